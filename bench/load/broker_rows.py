@@ -50,12 +50,22 @@ class Start:
             broker.start()
             if self.partitions:
                 pair.create_topic(broker, "many", pair.PAGE_CACHE, self.partitions)
+                # Pelton makes their files behind its answer, and a start would be measured that makes the rest.
+                await_directories(broker, "many", self.partitions)
             if self.gigabytes:
                 pair.fill(broker, "much", context.named(self.gigabytes, 0.3, "GB"), 120)
                 os.sync()  # a stop waits for what is not written yet, but not for long
             broker.stop()
             self._prepared[kind] = broker
         return self._prepared[kind]
+
+
+def await_directories(broker, topic, partitions):
+    until = time.monotonic() + 60
+    while len(list(broker.data_dir.glob(f"{topic}-*"))) < partitions:
+        if time.monotonic() > until:
+            raise AssertionError(f"{topic} has not all its directories")
+        time.sleep(0.1)
 
 
 class Idle:
@@ -81,21 +91,27 @@ class Rebalance:
     """A group of which one member leaves, again and again: until all others are stable."""
 
     own_brokers = False
-    has_raw = False
 
-    def __init__(self, name, members, rounds):
-        self.name, self.members, self.rounds = name, members, rounds
+    def __init__(self, name, members, rounds, spread_ms=0):
+        """spread_ms: over which the heartbeats lie that tell the members of it."""
+        self.name, self.members, self.rounds, self.spread_ms = name, members, rounds, spread_ms
+        self.has_raw = spread_ms == 0
 
     def sample(self, context, kind):
         broker = context.access(kind)
         with measure.Window(broker) as window:
             result = measure.program(
                 "group_rebalance", *broker.program_options(), "--pid", broker.pid, "--members", self.members,
-                "--rounds", context.named(self.rounds, 3, "rounds"), "--group", f"{self.name}-{context.round}",
-                timeout=300)
+                "--rounds", context.named(self.rounds, 1, "round"), "--group", f"{self.name}-{context.round}",
+                "--spread-ms", self.spread_ms, timeout=300)
         return {"left_p50_us": result["left_us"]["p50"], "left_max_us": result["left_us"]["max"],
-                "returned_p50_us": result["returned_us"]["p50"],
                 "cpu_ms_per_round": result["cpu_ms_per_round"], **window.facts()}
+
+    def raw_sample(self, _):
+        """A bare epoll responder's three answers to each member: Heartbeat, JoinGroup, SyncGroup."""
+        result = measure.program("long_poll", "bare", "--request-bytes", 150, "--answer-bytes", 130, "--wait-ms", 0,
+                                 "--consumers", self.members, "--seconds", 1, "--warm-up-s", 1)
+        return {"cpu_ms_per_round": result["cpu_us_per_answer"] * 3 * (self.members - 1) / 1000}
 
 
 class LongPoll:

@@ -49,18 +49,14 @@ class ColdCatchUp:
             # What the machine does to it while anybody reads the disk.
             control = other.submit(waiting_consumer, broker, "beside-dd", seconds, per_s)
             read_by_dd(segments)
-        page_cache.drop(segments)
-        trace = serving_thread(broker) if broker.name == "pelton" else None
-        program = [measure.PROGRAMS / "load_generator", "fetch", *broker.program_options(), "--topic", "cold"]
-        try:
-            cold = measure.processes.spawn(
-                # The other's warm-up is a second long.
-                ["sh", "-c", 'sleep 1; exec "$@"', "sh", *program, "--requests", size // MIB],
-                stdout=subprocess.PIPE, text=True)
-            beside = waiting_consumer(broker, "beside", seconds, per_s)
-            read = measure.json.loads(cold.communicate(timeout=300)[0])
-        finally:
-            calls = longest_call(trace)  # the kernel keeps a trace that nobody ends
+        read, beside = catch_up(broker, "beside", size, seconds, per_s)
+        calls = {}
+        # Once more for the trace, which costs what it watches.
+        if broker.name == "pelton" and (trace := serving_thread(broker)):
+            try:
+                catch_up(broker, "traced", size, seconds, per_s)
+            finally:
+                calls["longest_call_ms"] = trace.stop()[0]  # the kernel keeps a trace that nobody ends
         page_cache.drop(segments)
         rate, disk = read["bytes"] / 1e6 / read["seconds"], size / 1e6 / disk_seconds
         return {"mb_per_s": rate, "disk_mb_per_s": disk, "of_disk": rate / disk, "cold_gb": size / 1e9,
@@ -84,6 +80,18 @@ class ColdCatchUp:
         return self._prepared[kind]
 
 
+def catch_up(broker, hot_topic, size, seconds, per_s):
+    """What the cold reader says, and what the consumer at the end saw meanwhile."""
+    page_cache.drop(broker.segments("cold"))
+    program = [measure.PROGRAMS / "load_generator", "fetch", *broker.program_options(), "--topic", "cold"]
+    cold = measure.processes.spawn(
+        # The other's warm-up is a second long.
+        ["sh", "-c", 'sleep 1; exec "$@"', "sh", *program, "--requests", size // MIB],
+        stdout=subprocess.PIPE, text=True)
+    beside = waiting_consumer(broker, hot_topic, seconds, per_s)
+    return measure.json.loads(cold.communicate(timeout=300)[0]), beside
+
+
 def read_by_dd(paths):
     """Seconds that the disk takes to read the files."""
     page_cache.drop(paths)
@@ -101,11 +109,3 @@ def serving_thread(broker):
         return kernel_trace.LongestCall(thread)
     except kernel_trace.Unavailable:
         return None
-
-
-def longest_call(trace):
-    """As a metric; none when there was more to see than the kernel keeps."""
-    try:
-        return {"longest_call_ms": trace.stop()[0]} if trace else {}
-    except AssertionError:
-        return {}

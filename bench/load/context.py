@@ -19,7 +19,7 @@ class Context:
     pair: object = None
     round: int = 0
     long_poll: dict = None  # what the last broker's sample of that row said
-    saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker and transport
+    saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker, transport and round
     rate: int = 0  # of the last broker's latency sample
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
@@ -32,7 +32,8 @@ class Context:
         return self.pair.access(list(self.pair.brokers)[-1])
 
     def size(self, full, quick):
-        return quick if self.quick else type(full)(full * self.scale)
+        """--scale makes nothing smaller than a quick run has it."""
+        return quick if self.quick else max(type(full)(full * self.scale), quick)
 
     def named(self, full, quick, what):
         """A size that a case is called by, or that a goal is about: --scale leaves it alone. A quick run has less, and

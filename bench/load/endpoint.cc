@@ -19,6 +19,9 @@ std::shared_ptr<SSL_CTX> make_client_tls(const std::string& ca_file) {
   std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   if (!context || SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION) != 1) fail_tls("TLS");
   if (SSL_CTX_load_verify_locations(context.get(), ca_file.c_str(), nullptr) != 1) fail_tls(ca_file);
+  // What Java clients and an OpenSSL that nobody has configured offer first. A machine's openssl.cnf may put P-384
+  // there, with which a handshake costs five times as much: figures of two machines could not be compared.
+  if (SSL_CTX_set1_groups_list(context.get(), "X25519:P-256:P-384") != 1) fail_tls("groups for key agreement");
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
   // A connection that says nothing keeps no buffers: thousands are opened at once.
   SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);

@@ -42,7 +42,7 @@ struct Load {
   int64_t batches() const { return batches_per_s * (seconds + warm_up_s); }
 };
 
-// When each batch was sent, by its number; a batch that a consumer has was sent before.
+// When each batch was to be sent, by its number: a stall counts for all that it held back.
 using SentTimes = std::vector<std::atomic<int64_t>>;
 
 // Keeps the rate by the clock: a late answer does not hold the next batch back, up to `kInFlight` of them.
@@ -56,8 +56,9 @@ class Producer {
     const int64_t begin = monotonic_ns();
     int64_t in_flight = 0;
     for (int64_t i = 0; i < load_.batches(); ++i) {
-      sleep_until(begin + i * 1'000'000'000 / load_.batches_per_s);
-      sent_[static_cast<size_t>(i)] = monotonic_ns();
+      int64_t due = begin + i * 1'000'000'000 / load_.batches_per_s;
+      sent_[static_cast<size_t>(i)] = due;
+      sleep_until(due);
       client_.send_frame(frame_);
       if (++in_flight < kInFlight) continue;
       produced_at(client_.receive<proto::ProduceResponse>());

@@ -119,8 +119,8 @@ GOALS = [
     *(Ratio(row, f"consumed_{percentile}_us", "<=", factor, text)
       for row in ("latency", "latency-synced")
       for percentile, factor, text in (("p50", 1 / 2, "1/2"), ("p99", 1 / 3, "1/3"))),
-    Ratio("rebalance-200", "left_p50_us", "<=", 1, "1x"),
-    Ratio("rebalance-200", "cpu_ms_per_round", "<=", 1 / 5, "1/5"),
+    *(goal for row in ("rebalance-200", "rebalance-200-spread")
+      for goal in (Ratio(row, "left_p50_us", "<=", 1, "1x"), Ratio(row, "cpu_ms_per_round", "<=", 1 / 5, "1/5"))),
     Ratio("long-poll-1000", "cpu_us_per_answer", "<=", 1.3, "1.3x", "raw"),
     Limit("idle-connections", "bytes_per_connection", 8192, "bytes"),
     Limit("idle-connections-tls", "bytes_per_connection", 20480, "bytes"),

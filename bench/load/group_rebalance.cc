@@ -1,11 +1,12 @@
 // How long a group of the classic protocol takes until all members are stable again when one leaves, and what
-// that costs the broker. Every member has a connection, sends a heartbeat when somebody leaves or comes back (and
-// every so often), and joins as soon as one of them tells it of a rebalance; the leader assigns at once. The
-// member that left comes back before the next round.
+// that costs the broker. Every member has a connection, and joins as soon as a heartbeat tells it of a rebalance; the
+// leader assigns at once. The member that left comes back before the next round, which is not measured.
 // Prints one JSON object.
 //
-// usage: group_rebalance --port n --pid broker [--members 200] [--rounds 20] [--warmup 5] [--heartbeat-ms 100]
+// usage: group_rebalance --port n --pid broker [--members 200] [--rounds 20] [--warmup 20] [--spread-ms 0]
 //                        [--assignment-bytes 200]
+// --spread-ms: the members' next heartbeats lie evenly over so long after the leaving, as those of clients do over
+// heartbeat.interval.ms. That time is no broker's, and is taken off.
 #include <fmt/core.h>
 #include <poll.h>
 #include <unistd.h>
@@ -32,12 +33,12 @@ using proto::ErrorCode;
 
 constexpr int kStalledMs = 60'000;
 constexpr int32_t kTimeoutMs = 60'000;
+constexpr int64_t kHeartbeatNs = 100'000'000;  // for who has missed the beginning of a rebalance
 
 struct Shared {
   std::string group;
   std::vector<uint8_t> metadata;
   std::vector<uint8_t> assignment;
-  int64_t heartbeat_ns;
 };
 
 class Member {
@@ -52,6 +53,7 @@ class Member {
   int32_t generation() const { return generation_; }
   const std::string& id() const { return id_; }
   int64_t next_beat_ns() const { return next_beat_ns_; }
+  void beat_at(int64_t ns) { next_beat_ns_ = ns; }
 
   void join() {
     proto::JoinGroupRequest request;
@@ -87,7 +89,7 @@ class Member {
     request.member_id = id_;
     client_.send(request);
     beating_ = true;
-    next_beat_ns_ = now + shared_.heartbeat_ns;
+    next_beat_ns_ = now + kHeartbeatNs;
   }
 
   void on_answer() {
@@ -145,6 +147,7 @@ class Member {
     expect(response.error_code, "SyncGroup");
     if (response.assignment.size() != shared_.assignment.size()) fail("a wrong assignment");
     state_ = State::kStable;
+    next_beat_ns_ = monotonic_ns() + kHeartbeatNs;
   }
 
   KafkaClient client_;
@@ -166,40 +169,42 @@ class Group {
   void assemble() {
     for (auto& member : members_) member->join();
     run_until_stable(members_.size());
-    beat_all();
+    run_until_idle();
   }
 
-  // Nanoseconds from one's leaving until the others are stable, and from its return until all are.
-  std::pair<int64_t, int64_t> round(size_t leaver) {
-    run_until_idle();
-    Member& member = *members_[leaver];
+  // Until the others are stable.
+  void leave(size_t member, int64_t spread_ns) {
     int64_t started = monotonic_ns();
-    member.leave();
-    beat_all();  // or it would be the time between two heartbeats that is measured
+    members_[member]->leave();
+    beat_all(started, spread_ns);
     run_until_stable(members_.size() - 1);
-    int64_t left = monotonic_ns() - started;
-    started = monotonic_ns();
-    member.join();
-    while (member.state() == Member::State::kAsking) turn();
-    beat_all();
+  }
+
+  // Until all are stable, and nothing is under way.
+  void come_back(size_t member) {
+    members_[member]->join();
+    while (members_[member]->state() == Member::State::kAsking) turn();
+    beat_all(monotonic_ns(), 0);
     run_until_stable(members_.size());
-    return {left, monotonic_ns() - started};
+    run_until_idle();
   }
 
  private:
-  void beat_all() {
-    int64_t now = monotonic_ns();
+  void beat_all(int64_t from_ns, int64_t spread_ns) {
+    int64_t others = std::ssize(members_) - 1, told = 0;
     for (auto& member : members_) {
-      if (member->idle()) member->beat(now);
+      if (member->state() == Member::State::kStable) member->beat_at(from_ns + spread_ns * ++told / others);
     }
   }
 
   void run_until_stable(size_t wanted) {
     while (!stable(wanted)) turn();
+    for (const auto& member : members_) generation_ = std::max(generation_, member->generation());
   }
   void run_until_idle() {
     while (!std::ranges::all_of(members_, [](const auto& member) { return member->idle(); })) turn();
   }
+  // In a new generation: members that have not heard of the rebalance yet are stable too.
   bool stable(size_t wanted) const {
     size_t found = 0;
     int32_t generation = -1;
@@ -210,7 +215,7 @@ class Group {
       generation = member->generation();
       ++found;
     }
-    return found == wanted;
+    return found == wanted && generation > generation_;
   }
 
   void turn() {
@@ -231,6 +236,7 @@ class Group {
   }
 
   std::vector<std::unique_ptr<Member>> members_;
+  int32_t generation_ = -1;  // in which they were last stable
 };
 
 // Apache Kafka makes the offsets topic and loads coordinators first.
@@ -259,29 +265,37 @@ int main(int argc, char** argv) {
   Options options(argc, argv);
   uint16_t port = static_cast<uint16_t>(options.number("--port", 9092));
   int64_t pid = options.number("--pid", 0);
-  size_t members = static_cast<size_t>(options.number("--members", 200));
+  size_t members = static_cast<size_t>(std::max<int64_t>(options.number("--members", 200), 2));
   int64_t rounds = options.number("--rounds", 20);
-  int64_t warmup = options.number("--warmup", 5);
+  int64_t warmup = options.number("--warmup", 20);
+  int64_t spread_ns = options.number("--spread-ms", 0) * 1'000'000;
+  auto assignment_bytes = static_cast<size_t>(options.number("--assignment-bytes", 200));
   Shared shared{.group = options.text("--group", "rebalance-bench"),
                 .metadata = std::vector<uint8_t>(100, 'm'),
-                .assignment = std::vector<uint8_t>(static_cast<size_t>(options.number("--assignment-bytes", 200)), 'a'),
-                .heartbeat_ns = options.number("--heartbeat-ms", 100) * 1'000'000};
+                .assignment = std::vector<uint8_t>(assignment_bytes, 'a')};
   options.done();
 
   wait_for_coordinator(port, shared.group);
   Group group(port, members, shared);
   group.assemble();
-  for (int64_t i = 0; i < warmup; ++i) group.round(static_cast<size_t>(i) % members);
-  LatencyHistogram left, returned;
-  int64_t cpu = process_cpu_ns(pid);
-  for (int64_t i = 0; i < rounds; ++i) {
-    auto [leave_ns, return_ns] = group.round(static_cast<size_t>(i * 7 + 1) % members);
-    left.add_ns(leave_ns);
-    returned.add_ns(return_ns);
+  for (int64_t i = 0; i < warmup; ++i) {
+    group.leave(static_cast<size_t>(i) % members, 0);
+    group.come_back(static_cast<size_t>(i) % members);
   }
-  cpu = process_cpu_ns(pid) - cpu;
-  fmt::print(R"({{"members": {}, "rounds": {}, "left_us": {}, "returned_us": {}, "cpu_ms_per_round": {:.3f}}})"
+  LatencyHistogram left;
+  int64_t cpu = 0;
+  for (int64_t i = 0; i < rounds; ++i) {
+    size_t member = static_cast<size_t>(i * 7 + 1) % members;
+    int64_t cpu_before = process_cpu_ns(pid), started = monotonic_ns();
+    group.leave(member, spread_ns);
+    left.add_ns(monotonic_ns() - started - spread_ns);
+    // The kernel adds a thread's time to its process when it leaves the core.
+    ::usleep(2000);
+    cpu += process_cpu_ns(pid) - cpu_before;
+    group.come_back(member);
+    ::usleep(2000);
+  }
+  fmt::print(R"({{"members": {}, "rounds": {}, "left_us": {}, "cpu_ms_per_round": {:.3f}}})"
              "\n",
-             members, rounds, left.json_us(), returned.json_us(),
-             static_cast<double>(cpu) / 1e6 / static_cast<double>(rounds));
+             members, rounds, left.json_us(), static_cast<double>(cpu) / 1e6 / static_cast<double>(rounds));
 }

@@ -20,7 +20,7 @@ def program(broker, connections, settled_s, name, *arguments):
     for each of them, counted `settled_s` after the last one was opened. The program has to wait for that."""
     if broker.name != "kafka":
         return measure.program(name, *arguments, timeout=300), 0
-    before, files = _live_bytes(broker.pid), _open_files(broker.pid)
+    before, files = live_bytes(broker), _open_files(broker.pid)
     running = measure.processes.spawn([measure.PROGRAMS / name, *arguments], stdout=subprocess.PIPE, text=True)
     try:
         until = time.monotonic() + 240
@@ -29,7 +29,7 @@ def program(broker, connections, settled_s, name, *arguments):
                 raise AssertionError(f"{name} did not open {connections} connections")
             time.sleep(0.1)
         time.sleep(settled_s)
-        more = _live_bytes(broker.pid) - before
+        more = live_bytes(broker) - before
         if running.poll() is not None:
             raise AssertionError(f"{name} ended before the heap was counted")
         return json.loads(running.communicate(timeout=60)[0]), more / connections
@@ -37,9 +37,11 @@ def program(broker, connections, settled_s, name, *arguments):
         running.kill()
 
 
-def _live_bytes(pid):
-    """The JVM collects all garbage first."""
-    table = measure.processes.run(["jcmd", pid, "GC.class_histogram"], timeout=60).stdout
+def live_bytes(broker):
+    """The JVM collects all garbage first. 0 for Pelton, of which resident memory tells all."""
+    if broker.name != "kafka":
+        return 0
+    table = measure.processes.run(["jcmd", broker.pid, "GC.class_histogram"], timeout=60).stdout
     total, _, size = table.splitlines()[-1].split()
     if total != "Total":
         raise AssertionError(f"jcmd: {table[-500:]}")

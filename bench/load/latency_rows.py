@@ -3,6 +3,7 @@
 import os
 
 from bench.load import measure, pair
+from bench.load.context import touch_memory
 from bench.load.throughput_rows import generator_facts
 
 
@@ -17,7 +18,8 @@ class Latency:
 
     def sample(self, context, kind):
         broker = context.access(kind)
-        samples = context.size(self.full, 200)
+        samples = context.named(self.full, 200, "records")
+        touch_memory(context, 2 * samples * pair.RECORD)
         os.sync()
         with measure.Window(broker) as window:
             result = measure.program(
@@ -62,8 +64,8 @@ class OpenLatency:
                 **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()}}
 
     def _saturation(self, context, kind):
-        """Batches a second that go through when all that fit are in flight; found once in a run."""
-        key = kind, self.tls
+        """Batches a second that go through when all that fit are in flight; found once in a round."""
+        key = kind, self.tls, context.round
         if key not in context.saturation:
             result = self._run(context, context.access(kind, self.tls), 0, context.size(8, 2))
             context.saturation[key] = result["consumed_per_s"]

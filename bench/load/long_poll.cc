@@ -31,6 +31,7 @@ namespace {
 constexpr int kEvents = 256;
 constexpr size_t kLargestMessage = 4096;
 constexpr int kStalledMs = 20'000;
+constexpr int64_t kLooksForEndNs = 500'000'000;
 
 struct Load {
   size_t consumers;
@@ -59,6 +60,7 @@ class Consumer {
     receive();
     session_.end_session();
   }
+  bool in_session() const { return session_.in_session(); }
   size_t request_bytes() const { return session_.request_bytes(); }
   size_t answer_bytes() const { return session_.answer_bytes(); }
 
@@ -117,7 +119,7 @@ class Responder {
     std::array<epoll_event, kEvents> events;
     watch(epoll_.get(), listener_.get(), UINT64_MAX);
     while (!ended_) {
-      int64_t left = due_.empty() ? wait_ns_ : due_.front().at_ns - monotonic_ns();
+      int64_t left = due_.empty() ? kLooksForEndNs : due_.front().at_ns - monotonic_ns();
       int timeout = static_cast<int>(std::max<int64_t>(left + 999'999, 0) / 1'000'000);
       int count = ::epoll_wait(epoll_.get(), events.data(), kEvents, timeout);
       for (int i = 0; i < count; ++i) take(events[static_cast<size_t>(i)].data.u64);
@@ -159,6 +161,8 @@ class Run {
       : load_(load), clients_(std::move(clients)), epoll_(::epoll_create1(EPOLL_CLOEXEC)), sent_ns_(clients_.size()) {
     for (size_t i = 0; i < clients_.size(); ++i) watch(epoll_.get(), clients_[i]->fd(), i);
   }
+
+  const auto& clients() const { return clients_; }
 
   // `fields`: more of the JSON object, made while all clients wait.
   template <class CpuNs, class Fields>
@@ -228,9 +232,11 @@ void against_broker(Options& options, const Load& load) {
   std::vector<std::unique_ptr<Consumer>> consumers;
   for (size_t i = 0; i < load.consumers; ++i)
     consumers.push_back(std::make_unique<Consumer>(port, topic, load.wait_ms));
-  Run<Consumer>(load, std::move(consumers)).measure([pid] { return process_cpu_ns(pid); }, [&] {
+  Run<Consumer> run(load, std::move(consumers));
+  run.measure([pid] { return process_cpu_ns(pid); }, [&] {
     double more = static_cast<double>(process_rss_bytes(pid) - rss);
-    return fmt::format(R"("bytes_per_consumer": {:.0f}, )", more / static_cast<double>(load.consumers));
+    return fmt::format(R"("bytes_per_consumer": {:.0f}, "sessions": {}, )", more / static_cast<double>(load.consumers),
+                       std::ranges::count_if(run.clients(), &Consumer::in_session));
   });
   KafkaClient(port).delete_topic(topic);
 }

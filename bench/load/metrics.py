@@ -52,7 +52,7 @@ METRICS = {
     "idle_cpu_ms": Metric("CPU in 10 s of idling", "CPU ms", LESS, "Of the broker's process."),
     "left_p50_us": Metric("Rebalance after a member left, median", "µs", LESS,
                           "Until all others have their assignment."),
-    "cpu_ms_per_round": Metric("Broker CPU for each rebalance", "CPU ms", LESS, "One member leaves and comes back."),
+    "cpu_ms_per_round": Metric("Broker CPU for each rebalance", "CPU ms", LESS, "One member leaves."),
     "at_once_ms": Metric("1,000 topics in one request", "ms", LESS, "Until Metadata names all leaders."),
     "one_by_one_ms": Metric("1,000 topics one by one", "ms", LESS, "Until Metadata names all leaders."),
     "metadata_p50_us": Metric("Metadata of 10,000 partitions", "µs", LESS, "Median of the answers."),

@@ -1,11 +1,11 @@
-// What a broker does with more than it can take. First closed loops find how many connections, each with requests in
-// flight, bring the most through. Then rounds: closed loops of so many connections, whose rate is the peak, and
+// What a broker does with more than it can take. First closed loops find how many connections, with how many requests
+// in flight, bring the most through. Then rounds: such closed loops, whose rate is the peak, and
 // several times as many connections that send several times this peak, by the clock and whether they were answered
 // or not, as far as the sockets take it. What counts is the median of the rounds' goodput to peak: both of a round
 // have the same machine. Beside both one client asks for Metadata and produces one record to a topic of its own,
 // again and again. CPU for each request tells the generator's part from the broker's. Prints one JSON object.
 //
-// usage: overload --port n --pid broker [--records 15] [--seconds 5] [--rounds 3] [--times 4] [--connections 2,4,8]
+// usage: overload --port n --pid broker [--records 15] [--seconds 5] [--rounds 3] [--times 4] [--connections 2,8,32]
 //                 [--config k=v]...
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -31,7 +31,7 @@ namespace pelton::bench {
 namespace {
 
 constexpr int64_t kSecondNs = 1'000'000'000;
-constexpr int64_t kInFlight = 5;
+constexpr std::array<int64_t, 2> kInFlight = {5, 64};  // as clients have it, and so many that the broker never waits
 constexpr int64_t kOtherPauseNs = 20'000'000;
 constexpr int kPollMs = 5;
 
@@ -122,8 +122,8 @@ class Lanes {
           port, topic, static_cast<int32_t>(i % static_cast<size_t>(partitions)), batch));
   }
 
-  Rate closed(int64_t seconds) {
-    return run(seconds, [](const Lane& lane, int64_t) { return lane.answered() + kInFlight; });
+  Rate closed(int64_t seconds, int64_t in_flight) {
+    return run(seconds, [in_flight](const Lane& lane, int64_t) { return lane.answered() + in_flight; });
   }
   Rate offered(int64_t seconds, double per_s) {
     double each = per_s / static_cast<double>(lanes_.size());
@@ -236,13 +236,20 @@ struct Load {
   Lanes lanes(size_t count) const { return Lanes(port, pid, topic, count, kPartitions, batch); }
 };
 
-size_t find_saturating(const Load& load, const std::vector<int64_t>& steps) {
+struct ClosedLoops {
+  size_t connections = 1;
+  int64_t in_flight = 1;
+};
+
+ClosedLoops find_saturating(const Load& load, const std::vector<int64_t>& steps) {
   double most = 0;
-  size_t saturating = 1;
+  ClosedLoops saturating;
   for (int64_t step : steps) {
-    auto count = static_cast<size_t>(std::max<int64_t>(step, 1));
-    double got = load.lanes(count).closed(load.seconds).requests_per_s;
-    if (got > most) std::tie(most, saturating) = std::tuple(got, count);
+    for (int64_t in_flight : kInFlight) {
+      ClosedLoops tried{static_cast<size_t>(std::max<int64_t>(step, 1)), in_flight};
+      double got = load.lanes(tried.connections).closed(load.seconds, in_flight).requests_per_s;
+      if (got > most) std::tie(most, saturating) = std::tuple(got, tried);
+    }
   }
   return saturating;
 }
@@ -281,7 +288,7 @@ int main(int argc, char** argv) {
   load.seconds = std::max<int64_t>(options.number("--seconds", 5), 1);
   int64_t rounds = std::max<int64_t>(options.number("--rounds", 3), 1);
   int64_t times = std::max<int64_t>(options.number("--times", 4), 1);
-  std::vector<int64_t> steps = options.numbers("--connections", "2,4,8");
+  std::vector<int64_t> steps = options.numbers("--connections", "2,8,32");
   std::vector<std::string> configs = options.all("--config");
   options.done();
   raise_descriptor_limit();
@@ -290,14 +297,14 @@ int main(int argc, char** argv) {
   load.topic = admin.create_topic("overload", Load::kPartitions, configs);
   Topic other_topic = admin.create_topic("overload-other", 1, configs);
   load.batch = make_batch(records, 1024);
-  size_t saturating = find_saturating(load, steps);
+  auto [saturating, in_flight] = find_saturating(load, steps);
   Medians peak, over;
   std::vector<double> ratios;
   OtherSeen calm_seen, over_seen;
   for (int64_t round = 0; round < rounds; ++round) {
     {
       Other other(load.port, other_topic, load.pid, calm_seen);
-      peak.rates.push_back(load.lanes(saturating).closed(load.seconds));
+      peak.rates.push_back(load.lanes(saturating).closed(load.seconds, in_flight));
     }
     double offered = peak.rates.back().requests_per_s * static_cast<double>(times);
     {

@@ -176,9 +176,9 @@ def delete_topic(broker, name):
         raise AssertionError(f"delete {name}: {answer}")
 
 
-def _producer_arguments(broker, name, records, properties):
+def _producer_arguments(broker, name, records, properties, payload=("--record-size", RECORD)):
     return ["--bootstrap-server", broker.bootstrap, "--topic", name, "--num-records", records,
-            "--record-size", RECORD, "--throughput", -1,
+            *payload, "--throughput", -1,
             "--command-property", "acks=all", *properties, *broker.client_properties()]
 
 
@@ -194,9 +194,13 @@ def produce(broker, name, records, properties=()):
 
 def produce_parallel(broker, name, records, producers):
     """producer-perf-test `producers` times in one JVM: MB/s of all, by the slowest and in sum."""
+    # The loop in which the tool makes random records takes 3.5 s of CPU in one JVM and 21 s in the next.
+    payload = broker.log_file.with_name("payload")
+    payload.write_text("x" * RECORD + "\n")
     command = kafka_tools.java(
         measure.HERE / "ParallelProducerPerf.java", producers,
-        *_producer_arguments(broker, name, records, ()), heap="1g", flags=measure.CLIENT_FLAGS)
+        *_producer_arguments(broker, name, records, (), ("--payload-file", payload)),
+        heap="1g", flags=measure.CLIENT_FLAGS)
     output = measure.processes.run(command, timeout=300).stdout
     rates = [rate for sent, rate, *_ in measure.producer_lines(output) if sent == records]
     if len(rates) != producers:

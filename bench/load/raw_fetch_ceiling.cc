@@ -72,7 +72,7 @@ class Client {
     if (!ssl_ || SSL_set_fd(ssl_.get(), socket_.get()) != 1 || SSL_accept(ssl_.get()) != 1) fail_tls("TLS handshake");
     in_kernel_ = BIO_get_ktls_send(SSL_get_wbio(ssl_.get())) != 0;
     if (in_kernel_) return;
-    mapped_ = ::mmap(nullptr, log.size(), PROT_READ, MAP_SHARED, log.fd(), 0);
+    mapped_ = ::mmap(nullptr, log.size(), PROT_READ, MAP_SHARED | MAP_POPULATE, log.fd(), 0);
     if (mapped_ == MAP_FAILED) fail("mmap");
   }
   ~Client() {

@@ -1,5 +1,5 @@
-// What produce costs at the least: a server that receives Produce-sized requests, writes each with
-// pwritev into a preallocated file and answers 50 bytes; a client with several requests in flight.
+// What produce costs at the least: a server that receives Produce-sized requests, writes those of a receive with one
+// pwritev into a preallocated file and answers 50 bytes to each; a client with several requests in flight.
 // Knows nothing of Kafka. Prints one JSON object with a list: server CPU seconds per GB by request
 // size.
 //
@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
@@ -40,17 +41,20 @@ Fd open_log(const std::string& path, int64_t bytes) {
   return file;
 }
 
-void append(const Fd& file, Bytes bytes, off_t at) {
-  iovec piece{const_cast<uint8_t*>(bytes.data()), bytes.size()};
-  if (::pwritev(file.get(), &piece, 1, at) != static_cast<ssize_t>(bytes.size())) fail("pwritev");
+// Pieces of one size; their bytes.
+ssize_t append(const Fd& file, std::span<const iovec> pieces, off_t at) {
+  auto bytes = static_cast<ssize_t>(pieces.size() * pieces.front().iov_len);
+  if (::pwritev(file.get(), pieces.data(), static_cast<int>(pieces.size()), at) != bytes) fail("pwritev");
+  return bytes;
 }
 
 // Serves one connection to its end; the CPU it took.
 double serve(const Fd& listener, const Fd& file, size_t request, bool sync) {
   Fd socket = accept_one(listener);
   const size_t frame = kSizeBytes + request;
-  std::vector<uint8_t> buffer(2 * frame);
-  const std::array<uint8_t, kAnswer> answer{};
+  std::vector<uint8_t> buffer(kInFlight * frame);
+  std::array<iovec, kInFlight> pieces;
+  const std::array<uint8_t, kInFlight * kAnswer> answer{};
   size_t held = 0;
   off_t position = 0;
   int64_t started = thread_cpu_ns();
@@ -62,14 +66,12 @@ double serve(const Fd& listener, const Fd& file, size_t request, bool sync) {
     size_t used = 0, answers = 0;
     for (; held - used >= frame; used += frame, ++answers) {
       if (load_be<uint32_t>(buffer.data() + used) != request) fail("a frame of another size");
-      append(file, Bytes(buffer).subspan(used + kSizeBytes, request), position);
-      position += static_cast<off_t>(request);
-      if (!sync) send_all(socket, answer);
+      pieces[answers] = {buffer.data() + used + kSizeBytes, request};
     }
-    if (sync && answers > 0) {
-      if (::fdatasync(file.get()) != 0) fail("fdatasync");
-      for (; answers > 0; --answers) send_all(socket, answer);
-    }
+    if (answers == 0) continue;
+    position += append(file, std::span(pieces).first(answers), position);
+    if (sync && ::fdatasync(file.get()) != 0) fail("fdatasync");
+    send_all(socket, Bytes(answer).first(answers * kAnswer));
     held -= used;
     std::copy_n(buffer.begin() + static_cast<ptrdiff_t>(used), held, buffer.begin());
   }

@@ -1,5 +1,6 @@
 """Rows of the read path: many consumers, large sessions, many waits, cold reads."""
 
+import json
 import subprocess
 
 from bench.load import heap, measure, pair
@@ -58,7 +59,7 @@ class Waiting:
     def sample(self, context, kind):
         broker = pair.make(kind, context.fresh_dir(f"{self.name}-{kind}"))
         heap.touch(broker)
-        broker.start()
+        broker.start({"max.incremental.fetch.session.cache.slots": 2 * self.consumers})
         wait_s = 1 if context.quick else 5
         consumers = context.named(self.consumers, 2000, "consumers")
         # After two waits each has had an answer, and so a session. The warm-up lasts until the heap is counted: that is
@@ -68,6 +69,8 @@ class Waiting:
             "--topic", "waits", "--consumers", consumers, "--wait-ms", wait_s * 1000, "--seconds", wait_s,
             "--warm-up-s", wait_s + 5)
         broker.stop()
+        if result["sessions"] != consumers:
+            raise AssertionError(f"{result['sessions']} of {consumers} consumers have a session")
         return {"bytes_per_connection": result["bytes_per_consumer"] + in_heap,
                 "cpu_us_per_answer": result["cpu_us_per_answer"]}
 
@@ -87,7 +90,7 @@ class SlowConsumers:
         backlog, _ = cached(context, broker)
         seconds, each = context.size(self.seconds, 3), context.named(self.each, 200, "of each")
         alone = waiting_consumer(broker, f"{self.name}-{context.round}-alone", seconds)
-        threads, resident = measure.own_threads(broker.pid), broker.rss_bytes()
+        threads, memory = measure.own_threads(broker.pid), heap.live_bytes(broker) + broker.rss_bytes()
         readers = measure.processes.spawn(
             [measure.PROGRAMS / "slow_readers", *broker.program_options(), "--topic", backlog,
              "--slow", each, "--never", each],
@@ -96,10 +99,13 @@ class SlowConsumers:
             measure.processes.read_line(readers, 60)
             beside = waiting_consumer(broker, f"{self.name}-{context.round}-beside", seconds)
             more = {"threads_more": measure.own_threads(broker.pid) - threads,
-                    "rss_mib_more": (broker.rss_bytes() - resident) / MIB}
+                    "rss_mib_more": (broker.rss_bytes() + heap.live_bytes(broker) - memory) / MIB}
+            told = readers.communicate(timeout=60)[0]
         finally:
             readers.kill()  # else they stay connected under the next samples
-            readers.communicate()
+            readers.wait()
+        if readers.returncode != 0 or json.loads(told)["read_bytes"] < each * 1024 * seconds / 2:
+            raise AssertionError(f"the slow consumers were not served: {told}")
         return {**more, "alone_p99_us": alone["p99"], "beside_p99_us": beside["p99"],
                 "beside_of_alone": beside["p99"] / alone["p99"]}
 

@@ -8,6 +8,8 @@ import statistics
 FORMAT = 1
 KINDS = ("kafka", "pelton", "raw")
 NAMES = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "raw program"}
+# Bounds, which every round has to keep.
+WORST_CASES = {"longest_call_ms", "threads_more", "rss_mib_more", "rss_mib_max", "other_produce_max_us"}
 
 
 def summary(values):
@@ -28,11 +30,11 @@ def _metrics(taken):
 
 def value(summaries, row, kind, metric):
     """What a metric is compared by: the minimum for CPU, since other work on the machine only ever adds to it, the
-    median for everything else. None when it was not measured."""
+    maximum for worst cases, the median for everything else. None when it was not measured."""
     found = summaries.get(row, {}).get(kind, {}).get(metric)
     if found is None:
         return None
-    return found["min" if metric.startswith("cpu_") else "median"]
+    return found["min" if metric.startswith("cpu_") else "max" if metric in WORST_CASES else "median"]
 
 
 def short(number):

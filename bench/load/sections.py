@@ -78,8 +78,8 @@ SECTIONS = [
          ("at 10 % of what each takes at the most", OpenLatency("latency-10", 0.1, 20)),
          ("at 50 % of what each takes at the most", OpenLatency("latency-50", 0.5, 20)),
          ("at 80 % of what each takes at the most", OpenLatency("latency-80", 0.8, 20)),
-         ("one record at a time", Latency("latency", pair.PAGE_CACHE, 3000)),
-         ("one record at a time, on the disk", Latency("latency-synced", pair.SYNCED, 1000))],
+         ("one record at a time", Latency("latency", pair.PAGE_CACHE, 10_000)),
+         ("one record at a time, on the disk", Latency("latency-synced", pair.SYNCED, 10_000))],
         ["curve_us", "consumed_p99_us"]),
     Section(
         "cold", "Fetching what is on the disk alone",
@@ -114,10 +114,14 @@ SECTIONS = [
         ["start_ms", "rss_mib"]),
     Section(
         "control", "Groups, topics, overload", "What is not about records.",
-        [("a group of 200 of which one leaves", Rebalance("rebalance-200", 200, 20)), ("1,000 topics", Topics()),
+        [("a group of 200 of which one leaves", Rebalance("rebalance-200", 200, 20)),
+         ("the same, the others hear of it over 3 s", Rebalance("rebalance-200-spread", 200, 3, spread_ms=3000)),
+         ("1,000 topics", Topics()),
          ("four times the load that saturates", Overload())]),
     Section(
-        "calls", "System calls", "For each request, counted by strace.",
+        "calls", "System calls",
+        "For each request, counted by strace. Before version 6.6 that leaves out cachestat, of which Pelton has one "
+        "for each sendfile.",
         [("produce, 15 KiB",
           Calls("calls-produce-16k", 5000, ["produce", "--in-flight", 5, "--records", 15], pair.PAGE_CACHE)),
          ("produce, 120 KiB",

@@ -23,6 +23,8 @@ class SessionConsumer {
   // Gives the session back, as a consumer that closes does; nothing is outstanding.
   void end_session();
 
+  // A broker that has no room for a session answers without one.
+  bool in_session() const { return session_ != 0; }
   int64_t offset() const { return offset_; }
   // Goes on from there with the next Fetch.
   void seek(int64_t offset) { offset_ = offset; }

@@ -59,6 +59,8 @@ void run(const Load& load, const Topic& topic) {
     latency.add_ns(monotonic_ns() - sent);
   }
   cpu = process_cpu_ns(load.pid) - cpu;
+  errno = 0;
+  if (!consumer.in_session()) fail("the broker has given no session");
   double seconds = static_cast<double>(monotonic_ns() - began) / 1e9;
   fmt::print(R"({{"turns": {}, "seconds": {:.3f}, "cpu_us_per_turn": {:.3f}, "request_bytes": {}, "answer_bytes": {}, )"
              R"("turn_us": {}}})"

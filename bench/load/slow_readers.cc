@@ -37,6 +37,7 @@ int64_t read_slowly(const Readers& readers, size_t slow) {
     if (::poll(&end, 1, static_cast<int>(std::max<int64_t>(left, 0) / 1'000'000)) > 0) return read;
     for (size_t i = static_cast<size_t>(tick % kTicksPerSecond); i < slow; i += kTicksPerSecond) {
       ssize_t got = ::recv(readers[i]->fd(), bytes.data(), bytes.size(), MSG_DONTWAIT);
+      if (got < 0 && errno != EAGAIN) fail("recv of a slow consumer");
       errno = 0;
       if (got == 0) fail("the broker closed the connection of a slow consumer");
       read += std::max<ssize_t>(got, 0);

@@ -11,7 +11,8 @@ def markdown(document):
     lines = [f"# Pelton beside Apache Kafka, {machine['date']}", "", _setting(settings), "",
              "| machine | |", "|---|---|",
              *(f"| {name.replace('_', ' ')} | {fact} |" for name, fact in machine.items()), "",
-             "Each cell: minimum / median / maximum of the rounds. The last column compares minima of CPU and medians "
+             "Each cell: minimum / median / maximum of the rounds. The last column compares minima of CPU, maxima of "
+             "worst cases and medians "
              "of everything else."]
     for section in sections.SECTIONS:
         rows = table_rows(document, section)
@@ -55,7 +56,7 @@ def case_label(document, row, text):
     text += f" (here: {here[0]})" if here else ""
     if "kernel_tls" in kinds.get("pelton", {}) and row.endswith("-tls"):
         text += f" ({encryption(kinds['pelton']['kernel_tls'])})"
-    if any(metrics.get("generator_limit", {"max": 0})["max"] > 0 for metrics in kinds.values()):
+    if any(metrics.get("generator_limit", {"max": 0})["max"] > 0 for kind, metrics in kinds.items() if kind != "raw"):
         text += " (limit: the generator)"
     return text
 

@@ -63,6 +63,11 @@ class Verdicts(unittest.TestCase):
             {"start_ms": 30}, {"start_ms": 10}, {"start_ms": 20}]}})
         self.assertEqual(results.value(summary, "start-empty", "pelton", "start_ms"), 20)
 
+    def test_one_round_that_breaks_a_bound_misses_the_goal(self):
+        rounds = [{"rss_mib_max": mib} for mib in (50, 97, 50)]
+        verdicts = goals.judge(results.summarise({"overload": {"pelton": rounds}}))
+        self.assertEqual([verdict.reached for verdict in verdicts], [False])
+
     def test_ratio_at_its_limit_and_beyond(self):
         def reached(ours):
             verdicts = goals.judge(summaries(cpu(ours), cpu(8.0), cpu(1.0)))
@@ -112,6 +117,9 @@ class Choice(unittest.TestCase):
 
 
 class Sizes(unittest.TestCase):
+    def test_no_scale_takes_a_warm_up_away(self):
+        self.assertEqual(context.Context(None, quick=False, scale=0.3).size(3, 1), 1)
+
     def test_a_count_that_a_case_names_does_not_shrink_with_the_scale(self):
         run = context.Context(None, quick=False, scale=0.1)
         self.assertEqual((run.size(100, 5), run.named(10_000, 2000, "connections"), run.fewer), (10, 10_000, []))
