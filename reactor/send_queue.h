@@ -25,6 +25,9 @@
 
 namespace pelton {
 
+// Bytes up to which a copy costs less than the calls of a sendfile (bench/load/send_paths).
+inline constexpr size_t kSmallRange = 16 * 1024;
+
 // Which way file ranges go; a sender that encrypts has only one.
 enum class SendPath : uint8_t {
   kAuto,      // copied or by sendfile when cached; else read ahead and sendfile, or read and send
@@ -38,7 +41,7 @@ struct SendOptions {
   BufferPool* buffers = nullptr;      // the shard's; needed
   SendTurns* turns = nullptr;         // likewise
   size_t turn_quota = size_t{2} << 20;  // file bytes handed to one socket in one turn, fewer when they are encrypted
-  size_t small_range = 16 * 1024;       // up to here a copy costs less than the calls of a sendfile
+  size_t small_range = kSmallRange;
 };
 
 // Bytes handed to the kernel, by way. For the shard's metrics and for tests.

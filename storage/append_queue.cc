@@ -6,6 +6,7 @@
 #include "reactor/base/duration.h"
 #include "storage/log_dir.h"
 #include "storage/log_parts.h"
+#include "storage/read_windows.h"
 
 namespace pelton::storage {
 namespace {
@@ -96,6 +97,8 @@ Status AppendQueue::write(Log::Parts& log) {
     log.take_back(wrote.error(), /*cut=*/file.has_value());
     return wrote;
   }
+  if (ReadWindow* window = active.window())
+    window->on_written(active.written(), log.pending->pieces, log.pending->bytes);
   active.set_written(active.size());
   log.written_end = {log.next_offset, active.base_offset(), active.written()};
   log.unsynced_records += log.pending->records;

@@ -7,7 +7,9 @@
 // calls back). That costs one atomic add instead of a message for every answered fetch.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "reactor/file_system.h"
@@ -26,10 +28,18 @@ class SegmentPin {
   ~SegmentPin() { reset(); }
   void reset();  // counts one down; any shard
   explicit operator bool() const { return segment_ != nullptr; }
+  Segment& segment() const { return *segment_; }  // owner shard only
 
  private:
   Segment* segment_ = nullptr;
 };
+
+// Bytes in a window (read_windows.h), which this pins; released on any shard.
+struct UnpinWindow {
+  void operator()(const uint8_t*) const { pins->fetch_sub(1, std::memory_order_release); }
+  std::atomic<uint32_t>* pins = nullptr;
+};
+using SliceCopy = std::unique_ptr<const uint8_t, UnpinWindow>;
 
 struct FileSlice {
   FileFd file = -1;
@@ -39,6 +49,7 @@ struct FileSlice {
   uint32_t length = 0;  // 0 = nothing to give; file is -1 then
   uint32_t first_batch_bytes = 0;  // size of the first batch, which may be more than length holds
   SegmentPin pin;
+  SliceCopy copy;  // its `length` bytes; null: they are in the file alone
 };
 
 }  // namespace pelton::storage

@@ -33,6 +33,7 @@ storage_lib = static_library(
     'partition_files.cc',
     'producer_snapshot.cc',
     'producer_state.cc',
+    'read_windows.cc',
     'recovery.cc',
     'retention.cc',
     'segment.cc',

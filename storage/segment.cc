@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/check.h"
+#include "storage/read_windows.h"
 
 namespace pelton::storage {
 
@@ -49,6 +50,7 @@ Segment::Segment(DescriptorCache& descriptors, IndexBlockCache& blocks,
 
 Segment::~Segment() {
   CHECK(!pinned(), "a pinned segment is destroyed");
+  if (window_ != nullptr) window_->detach();
   descriptors_.close(*this);
 }
 
@@ -223,6 +225,7 @@ Status Segment::reset_for_scan(bool transactions) {
 }
 
 Status Segment::truncate(uint64_t size) {
+  if (window_ != nullptr) window_->detach();
   Result<FileFd> fd = file();
   if (!fd) return std::unexpected(fd.error());
   if (Status cut = files_.truncate(*fd, size); !cut) return cut;
@@ -248,6 +251,9 @@ void Segment::reserve_ahead(uint64_t bytes, uint64_t limit) {
 Result<int64_t> Segment::modified_ms() const { return files_.modified_ms(path(kLogSuffix)); }
 
 Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) {
+  if (window_ != nullptr) {
+    if (auto found = window_->locate(offset); found && found->position + found->size <= end) return found;
+  }
   // An index that is too short, or not what the batches say, costs time, never records.
   Result<OffsetIndex::Around> entries = offset_index_.around(offset_index_path(), offset);
   if (!entries && entries.error().code == EBADMSG) entries = OffsetIndex::Around{{base_offset_, 0}, std::nullopt};

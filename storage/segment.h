@@ -42,6 +42,8 @@ struct BatchPlace {
   uint32_t size = 0;
 };
 
+class ReadWindow;  // read_windows.h
+
 class Segment : public ListHook<DescriptorTag> {
  public:
   Segment(DescriptorCache& descriptors, IndexBlockCache& blocks,
@@ -116,6 +118,10 @@ class Segment : public ListHook<DescriptorTag> {
   TimeIndex& time_index() { return time_index_; }
   TransactionIndex& transaction_index() { return transaction_index_; }
 
+  // What of it is in memory; null for nothing.
+  ReadWindow* window() const { return window_; }
+  void set_window(ReadWindow* window) { window_ = window; }
+
   bool pinned() const { return pins_.load(std::memory_order_acquire) != 0; }
   // Its name in the directory is on stable storage.
   bool name_durable() const { return name_durable_; }
@@ -162,6 +168,7 @@ class Segment : public ListHook<DescriptorTag> {
   int64_t roll_jitter_ms_ = 0;
   Standing remembered_;
 
+  ReadWindow* window_ = nullptr;
   FileFd file_ = -1;
   uint64_t used_in_sweep_ = 0;
   std::atomic<uint32_t> pins_{0};

@@ -6,6 +6,7 @@
 #include "storage/log_creation.h"
 #include "storage/log_deletion.h"
 #include "storage/lookup_files.h"
+#include "storage/read_windows.h"
 #include "storage/segment.h"
 #include "storage/sync_queue.h"
 
@@ -18,6 +19,7 @@ ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
     : loop(loop_),
       files(std::make_unique<LookupFiles>(loop.io())),
       index_blocks(std::make_unique<IndexBlockCache>()),
+      windows(std::make_unique<ReadWindows>(loop.io())),
       descriptors(std::make_unique<DescriptorCache>(loop, *files, max_open_files)),
       syncs(std::make_unique<SyncQueue>(loop.io(), counters)),
       creations(std::make_unique<LogCreation>(loop)),

@@ -19,6 +19,7 @@ class IndexBlockCache;   // index_file.h
 class LogCreation;       // log_creation.h
 class LogDeletion;       // log_deletion.h
 class LookupFiles;       // lookup_files.h
+class ReadWindows;       // read_windows.h
 class SyncQueue;         // sync_queue.h
 
 // Counters for metrics and tests.
@@ -43,6 +44,7 @@ struct ShardStorage {
   StorageCounters counters;
   std::unique_ptr<LookupFiles> files;
   std::unique_ptr<IndexBlockCache> index_blocks;
+  std::unique_ptr<ReadWindows> windows;
   std::unique_ptr<DescriptorCache> descriptors;
   std::unique_ptr<SyncQueue> syncs;
   std::unique_ptr<LogCreation> creations;

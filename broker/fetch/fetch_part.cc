@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "broker/leader_epoch.h"
+#include "broker/net/connection_set.h"
 #include "broker/partition_set.h"
+#include "storage/read_windows.h"
 
 namespace pelton::broker {
 
@@ -187,6 +189,7 @@ void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::
                         /*needed=*/first && !fetch_.limits_.behind_others);
   if (!slice) return refuse(slot, slice.error());
   slot.slice = std::move(*slice);
+  if (here_->connections->send_options().path == SendPath::kAuto) here_->storage.windows->copy(slot.slice);
   slot.start = start_of(slot, log);
   if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;
   auto aborted = log.aborted_transactions(slot.fetch_offset, slot.slice);

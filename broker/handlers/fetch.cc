@@ -311,7 +311,7 @@ void fill(const BrokerShard& here, Request& request, const FetchState& fetch, co
   auto& ranges = request.reply().ranges();
   data.records =
       proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
-  ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home});
+  ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
 }
 
 // The answer's topics: consecutive partitions of one topic share an entry, as in Apache Kafka.

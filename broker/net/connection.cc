@@ -216,7 +216,11 @@ void Connection::push_pieces(Request& request) {
     at = hole.at;
     const ReplyRange& range = reply.ranges()[hole.token];
     here_.counters.bytes_from_files += range.length;
-    sender_.push(range.file, range.position, range.length);
+    if (range.copy != nullptr) {
+      sender_.push(Bytes(range.copy, range.length));
+    } else {
+      sender_.push(range.file, range.position, range.length);
+    }
   }
   sender_.push(bytes.subspan(at));
   sender_.end_reply(request.sending());

@@ -220,6 +220,7 @@ class TestIo final : public Io {
     return file ? *file : -file.error().code;
   }
   int64_t try_read(FileFd file, MutableBytes into, uint64_t position) override {
+    ++tried_reads;
     if (!tells_what_is_cached) return -EOPNOTSUPP;
     for (uint64_t page = position / kPage; page * kPage < position + into.size(); ++page)
       if (!in_memory_.contains({fs.paths[file], page})) return -EAGAIN;
@@ -251,6 +252,7 @@ class TestIo final : public Io {
   FaultyFiles fs;
   bool auto_complete = true;
   int read_error = 0;  // of reads off the shard's path
+  int tried_reads = 0;
   bool tells_what_is_cached = true;
   std::deque<Started> started;
   uint64_t time_ns = 1'700'000'000'000'000'000;

@@ -16,6 +16,7 @@ storage_test = executable(
     'log_start_checkpoint_test.cc',
     'log_test.cc',
     'producer_state_test.cc',
+    'read_windows_test.cc',
     'recovery_test.cc',
     'retention_test.cc',
     'sync_test.cc',
