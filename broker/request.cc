@@ -117,7 +117,7 @@ void Request::charge() {
   here_->connections->memory().charge(charged_, bytes);
 }
 
-void Request::works_on(ShardId shard) { connection_->note_target(shard); }
+void Request::works_on(ShardId shard, Work work) { connection_->note_target(shard, work); }
 
 void Request::uses_session(int32_t session_id) { connection_->note_session(session_id); }
 

@@ -164,9 +164,10 @@ class Request : public InFlight {
   // literal, logged at a limited rate.
   void close_connection(const char* why, CloseReason reason = CloseReason::kBadRequest);
 
+  enum class Work : uint8_t { kPartitions, kCoordinator };
   // The request's work lies on one shard (kNoShard: on several), so a connection whose requests all go to
   // one other shard can move there. Call on the home shard.
-  void works_on(ShardId shard);
+  void works_on(ShardId shard, Work work = Work::kPartitions);
   // The fetch session of the connection, which moves with it. Call on the home shard.
   void uses_session(int32_t session_id);
 

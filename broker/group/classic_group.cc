@@ -68,8 +68,22 @@ void ClassicGroup::transition_to(GroupState next, int64_t now_ms) {
 }
 
 ClassicMember* ClassicGroup::member(std::string_view id) const {
-  auto found = members_.find(id);
-  return found == members_.end() ? nullptr : found->second.get();
+  auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second;
+}
+
+void ClassicGroup::insert(std::unique_ptr<ClassicMember> member) {
+  const std::string& id = member->id();
+  auto [at, is_new] = members_.emplace(id, std::move(member));
+  CHECK(is_new, "member ids are unique");
+  by_id_.emplace(at->first, at->second.get());
+}
+
+void ClassicGroup::erase(const std::string& id) {
+  by_id_.erase(id);
+  members_.erase(id);
+  // Room for members that have gone is charged to nobody.
+  if (by_id_.size() < by_id_.bucket_count() / 8) by_id_.rehash(0);
 }
 
 ClassicMember* ClassicGroup::static_member(std::string_view instance_id) const {
@@ -97,8 +111,7 @@ ClassicMember& ClassicGroup::add(std::unique_ptr<ClassicMember> added, JoinWaite
   if (!leader_) leader_ = member.id();
   auto pending = pending_.find(member.id());
   if (pending != pending_.end()) pending_.erase(pending);
-  bool is_new = members_.emplace(member.id(), std::move(added)).second;
-  CHECK(is_new, "member ids are unique");
+  insert(std::move(added));
   count_protocols(member, 1);
   member.count_memory();
   set_join_waiter(member, waiter);
@@ -114,7 +127,7 @@ void ClassicGroup::remove(std::string_view id) {
     answer_gone(member);
     count_protocols(member, -1);
     if (member.instance_id) static_members_.erase(*member.instance_id);
-    members_.erase(found);
+    erase(removed);
   }
   if (is_leader(removed)) {
     leader_.reset();
@@ -158,9 +171,9 @@ ClassicMember& ClassicGroup::replace_static(ClassicMember& old, std::string new_
   added->assignment = old.assignment;
   added->count_memory();
   static_members_[*old.instance_id] = new_id;
-  members_.erase(old_id);
+  erase(old_id);
   ClassicMember& member = *added;
-  members_.emplace(std::move(new_id), std::move(added));
+  insert(std::move(added));
   if (is_leader(old_id)) leader_ = member.id();
   // A sync that is still missing is now expected from the new id.
   if (pending_sync_.erase(old_id) > 0) pending_sync_.insert(member.id());
@@ -170,9 +183,11 @@ ClassicMember& ClassicGroup::replace_static(ClassicMember& old, std::string new_
 void ClassicGroup::update(ClassicMember& member, JoinProtocols protocols,
                           int32_t rebalance_timeout_ms, int32_t session_timeout_ms,
                           JoinWaiter* waiter) {
-  count_protocols(member, -1);
-  member.set_protocols(protocols);
-  count_protocols(member, 1);
+  if (!member.matches(protocols)) {
+    count_protocols(member, -1);
+    member.set_protocols(protocols);
+    count_protocols(member, 1);
+  }
   member.rebalance_timeout_ms = rebalance_timeout_ms;
   member.session_timeout_ms = session_timeout_ms;
   member.count_memory();
@@ -198,7 +213,7 @@ ErrorCode ClassicGroup::validate(std::string_view member_id,
     if (found == static_members_.end()) return ErrorCode::kUnknownMemberId;
     if (found->second != member_id) return ErrorCode::kFencedInstanceId;
   }
-  return members_.contains(member_id) ? ErrorCode::kNone : ErrorCode::kUnknownMemberId;
+  return by_id_.contains(member_id) ? ErrorCode::kNone : ErrorCode::kUnknownMemberId;
 }
 
 Session& ClassicGroup::add_pending(std::string member_id) {

@@ -16,6 +16,8 @@
 #include <string_view>
 #include <vector>
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include "broker/group/classic_member.h"
 #include "proto/error_code.h"
 
@@ -122,6 +124,8 @@ class ClassicGroup {
   bool new_member_added = false;
 
  private:
+  void insert(std::unique_ptr<ClassicMember> member);
+  void erase(const std::string& id);
   size_t supporters(std::string_view protocol) const;
   void count_protocols(const ClassicMember& member, int by);
   void answer_gone(ClassicMember& member);
@@ -138,6 +142,8 @@ class ClassicGroup {
   std::optional<std::string> protocol_name_;
   std::optional<std::string> leader_;
   Members members_;
+  // The same, by the keys of members_: each request looks its member up, and ids differ only at their ends.
+  boost::unordered_flat_map<std::string_view, ClassicMember*> by_id_;
   std::map<std::string, std::string, std::less<>> static_members_;  // instance id -> member id
   std::map<std::string, std::unique_ptr<Session>, std::less<>> pending_;
   std::set<std::string, std::less<>> pending_sync_;

@@ -21,6 +21,7 @@ bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view gro
                        Request::Continue next) {
   auto place = coordinator_place(*here.catalog, group_id);
   if (!place) return false;
+  request.works_on(place->shard, Request::Work::kCoordinator);
   if (place->shard == here.shard.id()) {
     next(here, request);
   } else {

@@ -60,7 +60,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   bool peer_has_finished() const;
 
   // For Request: see works_on and uses_session.
-  void note_target(ShardId shard);
+  void note_target(ShardId shard, Request::Work work);
   void note_session(int32_t session_id) { session_id_ = session_id; }
   // For Request: the answer is ready (or there is none), and it has left (or will not).
   void on_answered(Request& request);

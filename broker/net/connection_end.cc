@@ -63,7 +63,7 @@ void Connection::on_idle_timer() {
 
 // ---------------------------------------------------------------- moving
 
-void Connection::note_target(ShardId shard) {
+void Connection::note_target(ShardId shard, Request::Work work) {
   // The client chose the shard; or one is chosen, and requests that come home late do not change that.
   if (info_.direct() || moving_) return;
   if (shard != target_ || shard == here_.shard.id()) {
@@ -72,7 +72,7 @@ void Connection::note_target(ShardId shard) {
     return;
   }
   if (shard == kNoShard || ++target_streak_ < kMoveAfter || ending_) return;
-  moving_ = set_.may_move_to(shard);
+  moving_ = set_.may_move_to(shard, work);
   if (moving_) reader_.pause();
   target_streak_ = 0;
 }

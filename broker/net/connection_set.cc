@@ -17,6 +17,8 @@ namespace {
 constexpr uint64_t kAcceptRetryNs = 100'000'000;
 // So many more than here a shard may have in any case and still be given another connection.
 constexpr size_t kFewConnections = 8;
+// The same for a group's members: no records go through their connections, so they are little load for who has them.
+constexpr size_t kFewMembers = 512;
 constexpr size_t kKeptBuffers = 8 * 1024 * 1024;
 constexpr size_t kLeastLimit = 64 * 1024 * 1024;
 
@@ -259,9 +261,10 @@ struct ConnectionSet::HandOver {
   }
 };
 
-bool ConnectionSet::may_move_to(ShardId shard) const {
+bool ConnectionSet::may_move_to(ShardId shard, Request::Work work) const {
   const BrokerShard& there = here_.peer(shard);
-  return there.open_connections.load(std::memory_order_relaxed) <= 2 * open_ + kFewConnections;
+  size_t more = work == Request::Work::kCoordinator ? kFewMembers : kFewConnections;
+  return there.open_connections.load(std::memory_order_relaxed) <= 2 * open_ + more;
 }
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls,

@@ -46,7 +46,7 @@ class ConnectionSet {
   // Closes them; how many.
   size_t close_least_used(size_t count, bool controllers, std::string_view protected_listener);
   // Whether another shard should take a connection of this one: not when it has far more already.
-  bool may_move_to(ShardId shard) const;
+  bool may_move_to(ShardId shard, Request::Work work) const;
   // Gives a connected socket, with its TLS and its fetch session, to another shard.
   void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, const ConnectionInfo& info,
                  int32_t session_id, Admission& admission);

@@ -1,6 +1,9 @@
 // A connection whose requests all go to one other shard moves there.
+#include "broker/group/group_lookup.h"
 #include "broker/net/connection_set.h"
 #include "proto/messages/fetch.h"
+#include "proto/messages/find_coordinator.h"
+#include "proto/messages/heartbeat.h"
 #include "proto/messages/list_offsets.h"
 #include "tests/unit/broker/served_broker.h"
 
@@ -37,6 +40,25 @@ TEST(ConnectionMove, ARequestThatComesHomeLateSendsItNowhereElse) {
   while (here.counters.requests < before + 1 + kUntilItMoves) here.shard.loop().run_turn(false);
   broker.turn_until([&] { return there.counters.connections_moved_here == 1; });
   EXPECT_EQ(here.requests_in_flight, 0u) << "all are answered";
+}
+
+TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
+  test::ServedBroker broker;
+  broker.start();
+  broker.call<proto::FindCoordinatorResponse>(proto::FindCoordinatorRequest{.key = "g"}, 3);
+  bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+  BrokerShard& here = broker.server->shard(at_first ? 0 : 1);
+  BrokerShard& there = broker.server->shard(at_first ? 1 : 0);
+  std::string name = "g";
+  broker.turn_until([&] { return group::coordinator_place(*here.catalog, name).has_value(); });
+  while (group::coordinator_place(*here.catalog, name)->shard != there.shard.id()) ++name[0];
+
+  auto beat = [&] { broker.call<proto::HeartbeatResponse>(proto::HeartbeatRequest{.group_id = name}, 4); };
+  for (int i = 0; i < kUntilItMoves; ++i) beat();
+  broker.turn_until([&] { return there.counters.connections_moved_here == 1; });
+  uint64_t hopped = here.counters.requests_hopped + there.counters.requests_hopped;
+  beat();
+  EXPECT_EQ(here.counters.requests_hopped + there.counters.requests_hopped, hopped);
 }
 
 }  // namespace
