@@ -15,7 +15,20 @@ DirectSender::DirectSender(Loop& loop, DirectSocket socket, const SendOptions& o
 bool DirectSender::step() {
   const SendPiece& front = pieces_.front();
   bool by_file = front.is_file() && buffered_.empty() && !is_copied(front);
-  return by_file ? send_file() : send_bytes();
+  bool goes_on = by_file ? send_file() : send_bytes();
+  if (!goes_on) cork(false);
+  return goes_on;
+}
+
+void DirectSender::drop_way() {
+  cork(false);
+  pipe_.drop();
+}
+
+// sendfile cannot be told that more follows: the end of a range, and the few bytes that a Fetch answer has behind it,
+// would each be a packet and wake the peer.
+void DirectSender::cork(bool on) {
+  if (std::exchange(corked_, on) != on) loop_.io().cork(socket_.fd(), on);
 }
 
 // ---------------------------------------------------------------- bytes
@@ -74,6 +87,7 @@ bool DirectSender::send_bytes() {
   if (all.vectors == 0) return send_file();
   int64_t sent = loop_.io().try_send(socket_.fd(), vectors_.data(), static_cast<int>(all.vectors),
                                      all.file_follows);
+  if (!all.file_follows) cork(false);
   if (sent == -EAGAIN) return wait_writable();
   if (sent < 0) {
     fail(SendEnd::kPeerFailed);
@@ -96,6 +110,7 @@ bool DirectSender::send_file() {
   bool may_be_cold = path_ == SendPath::kAuto || (path_ == SendPath::kSplice && !pipe_.holds_bytes());
   if (may_be_cold && !loop_.io().cached(piece.file, piece.position, static_cast<size_t>(chunk))) return load(chunk);
   if (path_ == SendPath::kSplice) return send_by_pipe();
+  cork(queued_bytes() > chunk);
   return sent_by_file(
       loop_.io().try_sendfile(socket_.fd(), piece.file, piece.position, static_cast<size_t>(chunk)), chunk);
 }

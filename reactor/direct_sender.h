@@ -7,7 +7,7 @@
 //   any other range        -> read off the shard's path, then as above or from a pooled buffer; or, when
 //                             splice is asked for, moved into a pipe off the shard's path and from there
 //
-// Owner, lifetime, invariants: SendQueue's.
+// Owner, lifetime, invariants: SendQueue's. The socket is never left corked while the queue waits or is empty.
 #pragma once
 
 #include <array>
@@ -40,12 +40,13 @@ class DirectSender final : public SendQueue {
 
   bool step() override;
   bool way_pending() const override { return pipe_.pending(); }
-  void drop_way() override { pipe_.drop(); }
+  void drop_way() override;
 
   bool is_copied(const SendPiece& piece) const { return piece.length <= small_range_ && quota_ > 0; }
   Gathered gather(Buffer& scratch);
   void gather_buffered(Gathered& so_far);
   bool copy_range(const SendPiece& piece, Buffer& scratch, size_t& used, Gathered& so_far);
+  void cork(bool on);
   bool send_bytes();
   bool send_file();
   bool sent_by_file(int64_t result, uint64_t asked);
@@ -53,6 +54,7 @@ class DirectSender final : public SendQueue {
   void on_filled(int32_t result);
 
   DirectSocket socket_;
+  bool corked_ = false;
   SendPath path_;
   size_t small_range_;
   SendPipe pipe_;  // with bytes of the front piece (a file)

@@ -131,6 +131,8 @@ class Io {
   virtual void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) = 0;
   // The socket is full when so many bytes wait that have not left yet (TCP_NOTSENT_LOWAT); 0: the machine's setting.
   virtual void limit_unsent(SocketFd, uint32_t /*bytes*/) {}
+  // While it is on only full packets leave (TCP_CORK); the rest when it is taken off, or after 200 ms.
+  virtual void cork(SocketFd, bool /*on*/) {}
   virtual void accept(SocketFd listener, AcceptOp& op) = 0;
   // Stops an accept; `op.done` runs once more with -ECANCELED.
   virtual void stop_accept(AcceptOp& op) = 0;

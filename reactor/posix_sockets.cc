@@ -188,6 +188,8 @@ void readable_from(SocketFd socket, uint32_t bytes) {
   set_option(socket, SOL_SOCKET, SO_RCVLOWAT, static_cast<int>(bytes));
 }
 
+void cork(SocketFd socket, bool on) { set_option(socket, IPPROTO_TCP, TCP_CORK, on ? 1 : 0); }
+
 void limit_unsent(SocketFd socket, uint32_t bytes) {
   set_option(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(bytes));
 }

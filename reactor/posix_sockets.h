@@ -31,6 +31,7 @@ Result<std::string, std::string> look_up(const std::string& host);
 Result<SocketAddress> local_address(SocketFd socket);
 Result<SocketAddress> peer_address(SocketFd socket);
 void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes);
+void cork(SocketFd socket, bool on);
 void limit_unsent(SocketFd socket, uint32_t bytes);
 // It counts as readable when it holds so many bytes, or all that its window allows, or the stream has ended.
 void readable_from(SocketFd socket, uint32_t bytes);

@@ -154,6 +154,7 @@ Result<SocketAddress> UringIo::peer_address(SocketFd socket) { return posix::pee
 void UringIo::set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) {
   posix::set_buffer_sizes(socket, send_bytes, receive_bytes);
 }
+void UringIo::cork(SocketFd socket, bool on) { posix::cork(socket, on); }
 void UringIo::limit_unsent(SocketFd socket, uint32_t bytes) { posix::limit_unsent(socket, bytes); }
 
 void UringIo::accept(SocketFd listener, AcceptOp& op) { acceptors_.accept(listener, op); }

@@ -64,6 +64,7 @@ class UringIo final : public Io {
   Result<SocketAddress> local_address(SocketFd socket) override;
   Result<SocketAddress> peer_address(SocketFd socket) override;
   void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) override;
+  void cork(SocketFd socket, bool on) override;
   void limit_unsent(SocketFd socket, uint32_t bytes) override;
   void accept(SocketFd listener, AcceptOp& op) override;
   void stop_accept(AcceptOp& op) override;

@@ -360,6 +360,7 @@ class ScriptedIo final : public test::PollIo {
     (empty ? pipes_given_back_empty : pipes_given_back_full)++;
     PollIo::give_back(pipe, empty);
   }
+  void cork(SocketFd, bool on) override { corks.push_back(on); }
   void limit_unsent(SocketFd socket, uint32_t bytes) override { unsent_limits[socket] = bytes; }
   std::map<SocketFd, uint32_t> unsent_limits;
   bool is_cached = true;
@@ -372,7 +373,7 @@ class ScriptedIo final : public test::PollIo {
   int64_t sendfile_error = 0;
   size_t sendfile_most = SIZE_MAX;
   int sendfiles = 0, inline_reads = 0, reads = 0;
-  std::vector<bool> more_flags;
+  std::vector<bool> more_flags, corks;
 };
 
 struct ScriptedSocketTest : testing::Test {
@@ -441,6 +442,25 @@ TEST_F(ScriptedSocketTest, SmallRangesGoOutWithTheBytesAroundThem) {
   std::string all = "head" + data.substr(100, 5'000) + "head" + data.substr(9'000, 16'384) +
                     data.substr(0, 1) + "head";
   EXPECT_EQ(here.collect(all.size()), all);
+}
+
+TEST_F(ScriptedSocketTest, ARangeLeavesWithWhatFollowsItAndNothingStaysCorked) {
+  SendQueue& queue = here.open(SendPath::kAuto);
+  data = pattern(3'000'000, 3);
+  file = here.make_file(data);
+  queue.push(file, 0, 20'000);
+  queue.push(as_bytes(answer.bytes));
+  queue.flush();
+  EXPECT_THAT(script->corks, ElementsAre(true, false));
+  EXPECT_EQ(here.collect(20'004), data.substr(0, 20'000) + "head");
+
+  queue.push(file, 0, data.size());
+  queue.flush();
+  EXPECT_FALSE(queue.idle());
+  EXPECT_THAT(script->corks, ElementsAre(true, false, true, false)) << "while the socket is full";
+  EXPECT_EQ(here.collect(data.size()), data);
+  here.turn_until([&] { return queue.idle(); });
+  EXPECT_FALSE(script->corks.back()) << "after a range that nothing follows";
 }
 
 TEST_F(ScriptedSocketTest, MoreThanTheScratchHoldsGoesInSeveralSends) {
