@@ -99,7 +99,7 @@ class Rebalance:
 
     def sample(self, context, kind):
         broker = context.access(kind)
-        with measure.Window(broker) as window:
+        with measure.Window(broker, for_latency=True) as window:
             result = measure.program(
                 "group_rebalance", *broker.program_options(), "--pid", broker.pid, "--members", self.members,
                 "--rounds", context.named(self.rounds, 1, "round"), "--group", f"{self.name}-{context.round}",

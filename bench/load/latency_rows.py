@@ -21,7 +21,7 @@ class Latency:
         samples = context.named(self.full, 200, "records")
         touch_memory(context, 2 * samples * pair.RECORD)
         os.sync()
-        with measure.Window(broker) as window:
+        with measure.Window(broker, for_latency=True) as window:
             result = measure.program(
                 "latency_probe", *broker.program_options(), "--topic", f"{self.name}-{context.round}",
                 *(part for key, value in self.configs.items()
@@ -50,7 +50,7 @@ class OpenLatency:
         if self.same_load:
             most = min(self._saturation(context, each) for each in context.pair.brokers)
         context.rate = max(int(most * self.share), 1)
-        with measure.Window(broker) as window:
+        with measure.Window(broker, for_latency=True) as window:
             result = self._run(context, broker, context.rate, context.size(self.seconds, 4))
         return {"saturation_per_s": most, "intended_per_s": context.rate, "consumed_per_s": result["consumed_per_s"],
                 **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()},

@@ -40,8 +40,9 @@ class Window:
     """A span of time around a load: the broker's CPU, its io-wq threads, CPU that others took, and over TLS who
     encrypted: the kernel, only when it says so itself."""
 
-    def __init__(self, broker):
-        self._broker = broker
+    def __init__(self, broker, for_latency=False):
+        """for_latency: threads are seldom looked at. Each look holds a record up, and 50 a second would be the p99."""
+        self._broker, self._pause = broker, 2 if for_latency else 0.02
         self._stop = threading.Event()
         self.io_workers = 0
         self._worker_runs = {}
@@ -72,7 +73,7 @@ class Window:
 
     def _sample(self):
         others = {}
-        while not self._stop.wait(0.02):
+        while not self._stop.wait(self._pause):
             now = worker_runs(self._broker.pid, others)
             self.io_workers = max(self.io_workers, len(now))
             self._worker_runs |= now
