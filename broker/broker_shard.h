@@ -89,8 +89,9 @@ struct BrokerShard {
   uint64_t fetch_watches = 0;
   uint64_t produce_watches = 0;
   uint64_t unsent_bytes = 0;                // in memory, of answers that have not left
-  // The only thing that other shards read: for choosing where a connection goes.
+  // All that other shards read: for choosing where a connection goes.
   std::atomic<size_t> open_connections{0};
+  std::atomic<size_t> member_connections{0};  // those of them whose last work was a coordinator's
   bool stopping = false;                    // waits end with what there is
 
   // peers: those of all shards by id, this one included; complete before the loops run.

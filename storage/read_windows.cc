@@ -10,7 +10,8 @@ namespace pelton::storage {
 
 static_assert(kSmallRange <= ReadWindow::kBytes);
 
-// What the file said is hostile here too: at anything but batches the caller's own lookup takes over, and tells.
+// What the file said is hostile here too: at anything but batches the caller's own lookup takes over, and tells. No
+// batch is believed where it ends: a damaged one could stand in for all behind it.
 std::optional<BatchPlace> ReadWindow::locate(int64_t offset) {
   auto header_at = [this](uint64_t at) { return Bytes(bytes_ + at, proto::kBatchHeaderSize); };
   bool goes_on = located_ > 0 && proto::BatchView(header_at(located_)).base_offset() <= offset;
@@ -18,7 +19,7 @@ std::optional<BatchPlace> ReadWindow::locate(int64_t offset) {
     proto::BatchView header(header_at(at));
     Result<size_t, proto::BatchError> size = proto::peek_batch_size(header_at(at));
     if (!size || header.base_offset() > offset) break;
-    if (header.last_offset() >= offset) {
+    if (header.base_offset() == offset) {
       located_ = static_cast<uint32_t>(at);
       return BatchPlace{header.base_offset(), header.last_offset(), position_ + at, static_cast<uint32_t>(*size)};
     }
@@ -65,9 +66,11 @@ ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   ReadWindow* own = segment.window();
   ReadWindow* window = own != nullptr && !own->pinned() ? own : take_unpinned();
   if (window == nullptr) return nullptr;
-  // More is read only for who goes on: readers at different places take the window from each other.
-  bool goes_on = own != nullptr && own->holds(slice.position, 0);
-  uint64_t length = goes_on ? std::min<uint64_t>(ReadWindow::kBytes, segment.written() - slice.position) : slice.length;
+  // More is read only for who goes on, twice as much each time: readers at different places take the window from each
+  // other.
+  uint32_t wanted = own != nullptr && own->holds(slice.position, 0) ? 2 * own->size_ : 0;
+  uint64_t length =
+      std::min<uint64_t>(std::clamp(wanted, slice.length, ReadWindow::kBytes), segment.written() - slice.position);
   if (own != nullptr) own->detach();
   window->detach();
   if (io_.try_read(slice.file, {window->bytes_, length}, slice.position) != static_cast<int64_t>(length))

@@ -25,7 +25,7 @@ class ReadWindow {
  public:
   static constexpr uint32_t kBytes = 64 * 1024;
 
-  // The batch that holds `offset`, if its header is here. Its size is the header's word.
+  // The batch that begins with `offset`, if its header is here. Its size is the header's word.
   std::optional<BatchPlace> locate(int64_t offset);
   // The segment's file has got these `bytes` at `position`.
   void on_written(uint64_t position, std::span<const iovec> pieces, uint64_t bytes);

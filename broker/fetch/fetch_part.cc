@@ -189,7 +189,10 @@ void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::
                         /*needed=*/first && !fetch_.limits_.behind_others);
   if (!slice) return refuse(slot, slice.error());
   slot.slice = std::move(*slice);
-  if (here_->connections->send_options().path == SendPath::kAuto) here_->storage.windows->copy(slot.slice);
+  // Only of an answer that leaves at once: it would pin its windows behind others, and a large one has to take turns.
+  bool leaves_at_once = !fetch_.limits_.behind_others && bytes_ + slot.slice.length <= kSmallRange;
+  if (leaves_at_once && here_->connections->send_options().path == SendPath::kAuto)
+    here_->storage.windows->copy(slot.slice);
   slot.start = start_of(slot, log);
   if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;
   auto aborted = log.aborted_transactions(slot.fetch_offset, slot.slice);

@@ -21,7 +21,9 @@ bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view gro
                        Request::Continue next) {
   auto place = coordinator_place(*here.catalog, group_id);
   if (!place) return false;
-  request.works_on(place->shard, Request::Work::kCoordinator);
+  // A connection is not read until it has moved, and these two wait for other members.
+  bool waits = request.api_key() == proto::ApiKey::kJoinGroup || request.api_key() == proto::ApiKey::kSyncGroup;
+  if (!waits) request.works_on(place->shard, Request::Work::kCoordinator);
   if (place->shard == here.shard.id()) {
     next(here, request);
   } else {

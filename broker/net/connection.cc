@@ -44,7 +44,10 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       memory_waiter_(Completion::bind<&Connection::on_memory>(this)),
       has_request_(!is_new) {}
 
-Connection::~Connection() { CHECK(in_flight_.empty() && sending_.empty() && reader_.idle()); }
+Connection::~Connection() {
+  CHECK(in_flight_.empty() && sending_.empty() && reader_.idle());
+  set_work(Request::Work::kPartitions);
+}
 
 void Connection::start() {
   last_active_ns_ = here_.shard.loop().now_ns();

@@ -112,6 +112,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void on_farewell(int32_t) { end_if_done(); }
   void on_end(int32_t result);
   void give_up_socket();
+  void set_work(Request::Work work);
   void move_if_ready();
 
   ConnectionSet& set_;
@@ -152,6 +153,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   bool moved_ = false;           // the socket is another shard's now
   // Moving to the shard that all its requests go to.
   ShardId target_ = kNoShard;    // of the last request
+  Request::Work work_ = Request::Work::kPartitions;
   int target_streak_ = 0;
   bool moving_ = false;          // reading pauses until nothing is in flight
   int32_t session_id_ = 0;

@@ -66,15 +66,28 @@ void Connection::on_idle_timer() {
 void Connection::note_target(ShardId shard, Request::Work work) {
   // The client chose the shard; or one is chosen, and requests that come home late do not change that.
   if (info_.direct() || moving_) return;
+  set_work(work);
   if (shard != target_ || shard == here_.shard.id()) {
     target_ = shard;
     target_streak_ = 0;
     return;
   }
   if (shard == kNoShard || ++target_streak_ < kMoveAfter || ending_) return;
+  // Heartbeats would lie unread for as long as another request waits.
+  if (work == Request::Work::kCoordinator && in_flight_count_ > 1) return;
   moving_ = set_.may_move_to(shard, work);
   if (moving_) reader_.pause();
   target_streak_ = 0;
+}
+
+void Connection::set_work(Request::Work work) {
+  if (std::exchange(work_, work) == work) return;
+  target_streak_ = 0;
+  if (work == Request::Work::kCoordinator) {
+    here_.member_connections.fetch_add(1, std::memory_order_relaxed);
+  } else {
+    here_.member_connections.fetch_sub(1, std::memory_order_relaxed);
+  }
 }
 
 void Connection::move_if_ready() {

@@ -263,8 +263,11 @@ struct ConnectionSet::HandOver {
 
 bool ConnectionSet::may_move_to(ShardId shard, Request::Work work) const {
   const BrokerShard& there = here_.peer(shard);
-  size_t more = work == Request::Work::kCoordinator ? kFewMembers : kFewConnections;
-  return there.open_connections.load(std::memory_order_relaxed) <= 2 * open_ + more;
+  size_t members_here = here_.member_connections.load(std::memory_order_relaxed);
+  size_t members_there = there.member_connections.load(std::memory_order_relaxed);
+  if (work == Request::Work::kCoordinator) return members_there <= 2 * members_here + kFewMembers;
+  size_t others_here = open_ - std::min(open_, members_here);
+  return there.open_connections.load(std::memory_order_relaxed) <= members_there + 2 * others_here + kFewConnections;
 }
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls,

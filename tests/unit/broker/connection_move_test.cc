@@ -59,6 +59,22 @@ TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
   uint64_t hopped = here.counters.requests_hopped + there.counters.requests_hopped;
   beat();
   EXPECT_EQ(here.counters.requests_hopped + there.counters.requests_hopped, hopped);
+  EXPECT_EQ(there.member_connections, 1u);
+  broker.turn_until([&] { return here.member_connections == 0; });
+}
+
+TEST(ConnectionMove, MembersKeepNobodyFromAPartitionsShard) {
+  test::ServedBroker broker;
+  broker.start();
+  ConnectionSet& here = *broker.server->shard(0).connections;
+  BrokerShard& there = broker.server->shard(1);
+  there.open_connections = 300;
+  EXPECT_FALSE(here.may_move_to(1, Request::Work::kPartitions));
+  there.member_connections = 300;
+  EXPECT_TRUE(here.may_move_to(1, Request::Work::kPartitions));
+  EXPECT_TRUE(here.may_move_to(1, Request::Work::kCoordinator));
+  there.member_connections = 600;
+  EXPECT_FALSE(here.may_move_to(1, Request::Work::kCoordinator));
 }
 
 }  // namespace

@@ -41,9 +41,21 @@ TEST_F(Windows, ConsumersAtTheEndCostOneReadForEver) {
 }
 
 TEST_F(Windows, WhoGoesThroughALogCostsOneReadForEachWindow) {
-  write(1 + 5 * 16);
-  for (int64_t offset = 0; offset < 1 + 5 * 16; ++offset) ASSERT_TRUE(is_the_files(take(offset)));
-  EXPECT_EQ(io.tried_reads, 1 + 5);
+  constexpr int kBatches = 1 + 2 + 4 + 8 + 5 * 16;
+  write(kBatches);
+  for (int64_t offset = 0; offset < kBatches; ++offset) ASSERT_TRUE(is_the_files(take(offset)));
+  EXPECT_EQ(io.tried_reads, 4 + 5);
+}
+
+TEST_F(Windows, ADamagedBatchHidesNoOthers) {
+  write(100);
+  std::string path = partition(segment_file_name(0, kLogSuffix)), bytes = read_all(path);
+  size_t batch = bytes.size() / 100;
+  constexpr size_t kLastOffsetDelta = 23;
+  bytes[10 * batch + kLastOffsetDelta] = 1;
+  write_all(path, bytes);
+  ASSERT_TRUE(take(9, 16'000).copy);
+  EXPECT_EQ(take(50).position, 50 * batch);
 }
 
 TEST_F(Windows, WhatIsLargeOrColdStaysInItsFile) {
