@@ -9,7 +9,6 @@ DirectSender::DirectSender(Loop& loop, DirectSocket socket, const SendOptions& o
     : SendQueue(loop, socket.fd(), socket.encrypts() ? SendCost::kKernelEncrypts : SendCost::kPlain, options),
       socket_(socket),
       path_(options.path),
-      small_range_(options.path == SendPath::kAuto ? options.small_range : 0),
       pipe_(loop.io(), socket.fd(), Completion::bind<&DirectSender::on_filled>(this)) {}
 
 bool DirectSender::step() {

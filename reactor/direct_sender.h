@@ -42,7 +42,9 @@ class DirectSender final : public SendQueue {
   bool way_pending() const override { return pipe_.pending(); }
   void drop_way() override;
 
-  bool is_copied(const SendPiece& piece) const { return piece.length <= small_range_ && quota_ > 0; }
+  bool is_copied(const SendPiece& piece) const {
+    return path_ == SendPath::kAuto && piece.length <= kSmallRange && quota_ > 0;
+  }
   Gathered gather(Buffer& scratch);
   void gather_buffered(Gathered& so_far);
   bool copy_range(const SendPiece& piece, Buffer& scratch, size_t& used, Gathered& so_far);
@@ -56,7 +58,6 @@ class DirectSender final : public SendQueue {
   DirectSocket socket_;
   bool corked_ = false;
   SendPath path_;
-  size_t small_range_;
   SendPipe pipe_;  // with bytes of the front piece (a file)
   std::array<iovec, kMaxVectors> vectors_;
 };

@@ -45,6 +45,7 @@ reactor_lib = static_library(
     'tls_sender.cc',
     'tls_session.cc',
     'tls_stream.cc',
+    'turn_line.cc',
     'uring_acceptors.cc',
     'uring_buffers.cc',
     'uring_io.cc',

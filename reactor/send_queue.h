@@ -41,7 +41,6 @@ struct SendOptions {
   BufferPool* buffers = nullptr;      // the shard's; needed
   SendTurns* turns = nullptr;         // likewise
   size_t turn_quota = size_t{2} << 20;  // file bytes handed to one socket in one turn, fewer when they are encrypted
-  size_t small_range = kSmallRange;
 };
 
 // Bytes handed to the kernel, by way. For the shard's metrics and for tests.
@@ -161,7 +160,7 @@ class SendQueue {
 
   Op writable_;
   ReadOp read_;
-  SendTurn next_share_;
+  TurnPlace next_share_;
   BufferWaiter buffer_waiter_;
 };
 

@@ -30,7 +30,7 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       socket_(socket),
       admission_(admission),
       stream_(std::move(stream)),
-      reader_(here.shard.io(), *stream_, set.receive_pool(), *this,
+      reader_(here.shard.io(), *stream_, set.receive_pool(), set.receive_turns(), *this,
               static_cast<uint32_t>(here.config.socket_request_max_bytes)),
       sender_(stream_->sender()),
       flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
@@ -49,12 +49,12 @@ Connection::~Connection() {
   set_work(Request::Work::kPartitions);
 }
 
-void Connection::start() {
+void Connection::start(Bytes begun) {
   last_active_ns_ = here_.shard.loop().now_ns();
   if (here_.config.connections_max_idle_ms > 0)
     here_.shard.loop().timers().start(idle_timer_, last_active_ns_ + idle_ns());
   if (!has_request_) start_deadline(here_.config.connection_setup_timeout_ms);
-  reader_.start();
+  reader_.start(begun);
 }
 
 // ---------------------------------------------------------------- requests

@@ -38,7 +38,8 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
              ConnectionInfo info, Admission& admission, bool is_new);
   ~Connection() override;
 
-  void start();
+  // begun: what the shard that it moved from had received, and not made requests of.
+  void start(Bytes begun);
   // Closes at once: answers under way are dropped. `why` is for the log, nullptr = say nothing.
   void close(CloseReason reason, const char* why = nullptr);
   // Stops reading; closes when what is in flight is answered and sent (shutdown).

@@ -40,7 +40,8 @@ void Connection::on_deadline() {
   // It waited for memory all the time: what it holds already may be what others wait for.
   if (!reader_.paused() && reader_.waits_for_buffer() && reader_.mid_frame() && received == 0)
     return close(CloseReason::kMemory, "there was no memory for the rest of a large request");
-  bool not_its_fault = reader_.paused() || reader_.waits_for_buffer() || reader_.has_waited();
+  bool not_its_fault =
+      reader_.paused() || reader_.waits_for_buffer() || reader_.waits_for_turn() || reader_.has_waited();
   if (not_its_fault || received >= kProgressBytes)
     return start_deadline(has_request_ ? here_.config.request_receive_timeout_ms
                                        : here_.config.connection_setup_timeout_ms);
@@ -93,11 +94,11 @@ void Connection::set_work(Request::Work work) {
 void Connection::move_if_ready() {
   if (!moving_ || ending_ || !in_flight_.empty() || !sending_.empty() || !sender_.idle()) return;
   moving_ = false;
-  // More has come already: another time.
+  // More is on its way: another time.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   ending_ = closed_ = moved_ = true;
+  set_.hand_over(target_, socket_, stream_->take_tls(), reader_.unread(), info_, session_id_, admission_);
   reader_.stop();
-  set_.hand_over(target_, socket_, stream_->take_tls(), info_, session_id_, admission_);
 }
 
 // ---------------------------------------------------------------- ending

@@ -67,6 +67,7 @@ ConnectionSet::ConnectionSet(BrokerShard& here)
       buffers_(here.shard.loop(), buffer_limit(here.config, here.shard.count()), kKeptBuffers),
       read_buffers_(here.shard.loop(), read_buffer_limit(buffers_.limit_bytes()), kKeptBuffers),
       send_turns_(here.shard.loop()),
+      receive_turns_(here.shard.loop(), FrameReader::kTurnBytes),
       receive_pool_(here.shard.io(), buffers_),
       memory_(here.shard.loop(), request_memory_limit(here.config, here.shard.count())),
       large_answers_(here.shard.loop(), memory_),
@@ -200,13 +201,13 @@ ConnectionInfo ConnectionSet::describe(const Admission& admission, const SocketA
 }
 
 void ConnectionSet::start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
-                                     Admission& admission, bool is_new) {
+                                     Admission& admission, bool is_new, Bytes begun) {
   auto* connection = new Connection(*this, here_, socket, std::move(stream), std::move(info), admission, is_new);
   connections_.push_back(*connection);
   tls_connections_.begins(connection->info().tls.get());
   ++open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);
-  connection->start();
+  connection->start(begun);
 }
 
 std::vector<Connection*> ConnectionSet::oldest(size_t count, bool controllers,
@@ -240,6 +241,7 @@ size_t ConnectionSet::close_least_used(size_t count, bool controllers, std::stri
 struct ConnectionSet::HandOver {
   SocketFd socket;
   std::unique_ptr<TlsSession> tls;
+  std::vector<uint8_t> unread;
   ConnectionInfo info;
   std::shared_ptr<FetchSession> session;
   Admission& admission;
@@ -255,7 +257,7 @@ struct ConnectionSet::HandOver {
       broker.sessions->put(std::move(session), there.loop().now_ns());
       ++broker.counters.connections_moved_here;
       auto stream = make_stream(there.loop(), socket, std::move(tls), broker.connections->send_options_);
-      broker.connections->start_connection(socket, std::move(stream), std::move(info), admission, false);
+      broker.connections->start_connection(socket, std::move(stream), std::move(info), admission, false, unread);
     }
     delete this;
   }
@@ -270,9 +272,10 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work) const {
   return there.open_connections.load(std::memory_order_relaxed) <= members_there + 2 * others_here + kFewConnections;
 }
 
-void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls,
+void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
                               const ConnectionInfo& info, int32_t session_id, Admission& admission) {
-  auto* travelling = new HandOver{socket, std::move(tls), info, here_.sessions->take(session_id), admission};
+  auto* travelling = new HandOver{
+      socket, std::move(tls), {unread.begin(), unread.end()}, info, here_.sessions->take(session_id), admission};
   here_.shard.send(to, travelling->message);
 }
 

@@ -47,9 +47,9 @@ class ConnectionSet {
   size_t close_least_used(size_t count, bool controllers, std::string_view protected_listener);
   // Whether another shard should take a connection of this one: not when it has far more already.
   bool may_move_to(ShardId shard, Request::Work work) const;
-  // Gives a connected socket, with its TLS and its fetch session, to another shard.
-  void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, const ConnectionInfo& info,
-                 int32_t session_id, Admission& admission);
+  // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
+  void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
+                 const ConnectionInfo& info, int32_t session_id, Admission& admission);
 
   // --- shutdown, in this order ---
   void stop_accepting();
@@ -67,13 +67,14 @@ class ConnectionSet {
   void remove(Connection& connection);  // destroys it
   void remove(Arrival& arrival);        // too
   void start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
-                        Admission& admission, bool is_new);
+                        Admission& admission, bool is_new, Bytes begun = {});
   // One line a second for each reason, and how many it stands for. Nothing when `why` is empty.
   void log_end(const ConnectionInfo& info, CloseReason reason, std::string_view why);
   // The kernel can encrypt what is sent over TLS.
   bool kernel_encrypts() const { return kernel_encrypts_; }
   TlsConnections& tls_connections() { return tls_connections_; }
   ReceivePool& receive_pool() { return receive_pool_; }
+  TurnLine& receive_turns() { return receive_turns_; }
   RequestMemory& memory() { return memory_; }
   LargeAnswers& large_answers() { return large_answers_; }
   TurnTime& turn_time() { return turn_time_; }
@@ -109,6 +110,7 @@ class ConnectionSet {
   BufferPool buffers_;           // frames beyond a receive buffer
   BufferPool read_buffers_;      // file ranges read to be sent, which frames must not keep from being sent
   SendTurns send_turns_;
+  TurnLine receive_turns_;
   ReceivePool receive_pool_;
   RequestMemory memory_;
   LargeAnswers large_answers_;

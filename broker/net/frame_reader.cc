@@ -18,15 +18,30 @@ constexpr size_t kTrustInNeed = 2;
 
 }  // namespace
 
-FrameReader::FrameReader(Io& io, ByteSource& source, ReceivePool& pool, FrameSink& sink,
+FrameReader::FrameReader(Io& io, ByteSource& source, ReceivePool& pool, TurnLine& turns, FrameSink& sink,
                          uint32_t max_frame_bytes)
     : io_(io),
       source_(source),
       pool_(pool),
+      turns_(turns),
       sink_(sink),
       max_frame_bytes_(max_frame_bytes),
       recv_(Completion::bind<&FrameReader::on_received>(this)),
-      buffer_(Completion::bind<&FrameReader::on_buffer>(this)) {}
+      buffer_(Completion::bind<&FrameReader::on_buffer>(this)),
+      place_(this, [](void* self) { static_cast<FrameReader*>(self)->go_on(); }) {}
+
+void FrameReader::start(Bytes begun) {
+  if (!begun.empty()) {
+    block_ = pool_.take_over(begun.size());
+    if (!block_) {
+      last_error_ = ENOMEM;
+      return end(ReadEnd::kError);
+    }
+    std::memcpy(block_->data, begun.data(), begun.size());
+    bytes_received_ = filled_ = begun.size();
+  }
+  resume();
+}
 
 void FrameReader::resume() {
   paused_ = false;
@@ -38,12 +53,17 @@ void FrameReader::resume() {
 void FrameReader::stop() {
   stopped_ = true;
   buffer_.unlink();
+  turns_.leave(place_);
   pool_.end_growing(this);
   if (!recv_.done.pending() && !parsing_) drop_block();
 }
 
 void FrameReader::on_buffer(int32_t) {
   if (stopped_) return sink_.on_stopped();
+  go_on();
+}
+
+void FrameReader::go_on() {
   has_waited_ = true;
   if (!paused_) resume();
 }
@@ -51,6 +71,7 @@ void FrameReader::on_buffer(int32_t) {
 void FrameReader::end(ReadEnd why) {
   if (stopped_) return;
   stopped_ = true;
+  turns_.leave(place_);
   drop_block();
   sink_.on_read_end(why);
 }
@@ -69,7 +90,11 @@ void FrameReader::drop_last() {
 // ---------------------------------------------------------------- receiving
 
 void FrameReader::receive() {
-  if (waits_for_buffer()) return;
+  if (waits_for_buffer() || waits_for_turn()) return;
+  if (last_received_ > kLittle) {
+    if (turns_.left() == 0) return turns_.wait(place_);
+    turns_.take(last_received_);
+  }
   if (block_) {
     if (!make_room()) return pool_.wait(buffer_);
     return receive_into_block();
@@ -130,7 +155,8 @@ void FrameReader::on_received(int32_t result) {
     last_error_ = -result;
     return end(result == 0 ? ReadEnd::kPeerFinished : ReadEnd::kError);
   }
-  bytes_received_ += static_cast<uint64_t>(result);
+  last_received_ = static_cast<uint32_t>(result);
+  bytes_received_ += last_received_;
   if (leased) block_ = pool_.adopt(recv_.lease);
   filled_ += static_cast<size_t>(result);
   if (stopped_) return drop_last();

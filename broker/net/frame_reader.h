@@ -3,6 +3,8 @@
 // Bytes are received into a block and the frames are views into it, one behind the other; the next receive
 // goes on behind what is there, so that a frame is copied only when it does not fit into the rest of its
 // block. Between frames no block is held: the Io lends one when bytes arrive.
+// Readers that get much take turns, so that a turn of the loop stays short however many clients send all they can: who
+// sends little is not behind all of them, and what was received is written while it is still in the core's cache.
 //
 // Owner: its connection. Invariants: at most one receive is pending; after stop() or an end nothing more is
 // delivered; the frame handed out is [hold, bytes] and may outlive the reader; a block is at most the size
@@ -14,6 +16,7 @@
 
 #include "broker/net/receive_pool.h"
 #include "reactor/byte_stream.h"
+#include "reactor/turn_line.h"
 
 namespace pelton::broker {
 
@@ -41,9 +44,18 @@ class FrameSink {
 
 class FrameReader {
  public:
-  FrameReader(Io& io, ByteSource& source, ReceivePool& pool, FrameSink& sink, uint32_t max_frame_bytes);
+  // Receives that a shard's readers begin in one turn, each counted as its last one: a core's second cache holds that.
+  static constexpr size_t kTurnBytes = 512 * 1024;
+  // Who got no more than this the last time does not take turns.
+  static constexpr uint32_t kLittle = 8 * 1024;
 
-  void start() { resume(); }
+  // turns: of the shard's readers.
+  FrameReader(Io& io, ByteSource& source, ReceivePool& pool, TurnLine& turns, FrameSink& sink,
+              uint32_t max_frame_bytes);
+  ~FrameReader() { turns_.leave(place_); }
+
+  // begun: unread() of the reader that had the socket before.
+  void start(Bytes begun = {});
   // Stops handing out frames and receiving more than what is under way.
   void pause() { paused_ = true; }
   void resume();
@@ -51,12 +63,15 @@ class FrameReader {
   void stop();
   bool idle() const { return !recv_.done.pending() && !buffer_.retry.pending(); }
   bool paused() const { return paused_; }
-  // No receive is pending and no byte is held: another reader could go on with the socket.
-  bool can_hand_over() const { return idle() && !mid_frame(); }
+  // No receive is pending and little is held: another reader could go on with the socket, and with unread().
+  bool can_hand_over() const { return idle() && unread().size() <= io_.lease_bytes(); }
+  // What has arrived and is not handed out; valid until the next call that is not const.
+  Bytes unread() const { return mid_frame() ? Bytes(block_->data + start_, filled_ - start_) : Bytes(); }
   bool mid_frame() const { return filled_ > start_; }
+  bool waits_for_turn() const { return place_.is_linked(); }
   // It does not receive because there is no memory for what would come.
   bool waits_for_buffer() const { return buffer_.is_linked() || buffer_.retry.pending(); }
-  // Such a wait has ended since forget_wait().
+  // One of these waits has ended since forget_wait().
   bool has_waited() const { return has_waited_; }
   void forget_wait() { has_waited_ = false; }
   int last_error() const { return last_error_; }
@@ -65,6 +80,7 @@ class FrameReader {
  private:
   void on_received(int32_t result);
   void on_buffer(int32_t result);
+  void go_on();         // after a wait
   void end(ReadEnd why);
   void receive();
   void receive_into_block();
@@ -81,10 +97,12 @@ class FrameReader {
   Io& io_;
   ByteSource& source_;
   ReceivePool& pool_;
+  TurnLine& turns_;
   FrameSink& sink_;
   uint32_t max_frame_bytes_;
   RecvOp recv_;
   BufferWaiter buffer_;  // in line for memory
+  TurnPlace place_;
   FrameHold block_;      // [start_, filled_) has arrived and is not handed out
   size_t start_ = 0;     // of a frame, at its size field
   size_t filled_ = 0;
@@ -93,6 +111,7 @@ class FrameReader {
   bool parsing_ = false;
   bool has_waited_ = false;
   int last_error_ = 0;
+  uint32_t last_received_ = 0;  // bytes, by one receive
   uint64_t bytes_received_ = 0;
 };
 

@@ -46,6 +46,11 @@ FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower) {
   return hold(buffers_.acquire(capacity, SIZE_MAX));
 }
 
+FrameHold ReceivePool::take_over(size_t bytes) {
+  if (auto lease = io_.lease()) return adopt(*lease);
+  return hold(buffers_.acquire(bytes, SIZE_MAX));
+}
+
 FrameHold ReceivePool::hold(std::optional<Buffer> buffer) {
   if (!buffer) return {};
   FrameBlock* block = empty_block();

@@ -28,6 +28,9 @@ class ReceivePool {
   // For `grower`, whose frame cannot go on otherwise: empty while another passes the limit, or what another has
   // passed it by is still in use.
   FrameHold acquire_beyond(size_t capacity, const void* grower);
+  // For bytes, no more than a lease holds, that have left another shard's pool: whatever the limit. Empty only when the
+  // machine has no memory.
+  FrameHold take_over(size_t bytes);
   // Its frame is whole, or given up.
   void end_growing(const void* grower) {
     if (grower_ == grower) grower_ = nullptr;

@@ -42,6 +42,29 @@ TEST(ConnectionMove, ARequestThatComesHomeLateSendsItNowhereElse) {
   EXPECT_EQ(here.requests_in_flight, 0u) << "all are answered";
 }
 
+// A client that sends all it can has always sent more already.
+TEST(ConnectionMove, RequestsThatHaveComeGoAlong) {
+  test::ServedBroker broker;
+  broker.start();
+  broker.create_topic("t", 2);
+  bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+  BrokerShard& here = broker.server->shard(at_first ? 0 : 1);
+  BrokerShard& there = broker.server->shard(at_first ? 1 : 0);
+  uint64_t before = here.counters.requests;
+
+  proto::ListOffsetsRequest::ListOffsetsPartition partition{.timestamp = -1};
+  partition.partition_index = here.catalog->find_partition("t", 0)->shard == there.shard.id() ? 0 : 1;
+  proto::ListOffsetsRequest::ListOffsetsTopic asked{.name = "t", .partitions = {&partition, 1}};
+  proto::ListOffsetsRequest offsets;
+  offsets.topics = {&asked, 1};
+  constexpr uint64_t kBehind = 7;
+  for (uint64_t i = 0; i < kUntilItMoves + kBehind; ++i) broker.send(offsets, 7);
+
+  broker.turn_until([&] { return there.counters.requests == kBehind && there.requests_in_flight == 0; });
+  EXPECT_EQ(there.counters.connections_moved_here, 1u);
+  EXPECT_EQ(here.counters.requests, before + kUntilItMoves);
+}
+
 TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
   test::ServedBroker broker;
   broker.start();

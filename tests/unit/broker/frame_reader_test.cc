@@ -61,7 +61,7 @@ class FrameReaderTest : public ::testing::Test {
     if (peer_ >= 0) ::close(peer_);
   }
   FrameReader& reader() {
-    if (!reader_) reader_.emplace(io_, source_.emplace(io_, here_), pool_, sink_, kMaxFrame);
+    if (!reader_) reader_.emplace(io_, source_.emplace(io_, here_), pool_, turns_, sink_, kMaxFrame);
     return *reader_;
   }
   // Sends all of it while the loop turns.
@@ -86,6 +86,7 @@ class FrameReaderTest : public ::testing::Test {
   Loop loop_{io_};
   BufferPool buffers_{loop_, 8 * 1024 * 1024, 1024 * 1024};
   ReceivePool pool_{io_, buffers_};
+  TurnLine turns_{loop_, FrameReader::kTurnBytes};
   Sink sink_;
   std::optional<SocketSource> source_;
   std::optional<FrameReader> reader_;
@@ -260,7 +261,7 @@ TEST_F(FrameReaderTest, TwoThatGrowDoNotBlockEachOther) {
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair), 0);
   Sink other_sink;
   SocketSource other_source(io_, pair[0]);
-  FrameReader other(io_, other_source, pool_, other_sink, kMaxFrame);
+  FrameReader other(io_, other_source, pool_, turns_, other_sink, kMaxFrame);
   other.start();
   std::string stream = framed(std::string(2'900'000, 'x'));
   // More than half is in use: blocks grow by what has come.
@@ -339,6 +340,59 @@ TEST_F(FrameReaderTest, WhoIsStoppedWhenMemoryIsThereAgainSaysWhenItIsIdle) {
   EXPECT_TRUE(reader().idle());
   EXPECT_EQ(sink_.stopped, 1);
   pool_.end_growing(&other);
+}
+
+TEST_F(FrameReaderTest, WhoGetsMuchTakesTurnsAndWhoGetsLittleDoesNot) {
+  // The line is used up in each turn by somebody else.
+  struct Greedy {
+    TurnLine& turns;
+    TurnPlace place{this, [](void* self) { static_cast<Greedy*>(self)->go(); }};
+    void go() {
+      turns.take(FrameReader::kTurnBytes);
+      turns.wait(place);
+    }
+  } greedy{turns_};
+  greedy.go();
+  auto send_one = [&](size_t bytes) {
+    size_t before = sink_.frames.size();
+    std::string frame = framed(std::string(bytes - 4, 'x'));
+    ASSERT_EQ(::send(peer_, frame.data(), bytes, 0), static_cast<ssize_t>(bytes));
+    for (int i = 0; i < 10 && sink_.frames.size() == before; ++i) loop_.run_turn(false);
+    ASSERT_EQ(sink_.frames.size(), before + 1);
+  };
+  send_one(FrameReader::kLittle);
+  EXPECT_FALSE(reader().waits_for_turn());
+  send_one(FrameReader::kLittle + 1);
+  EXPECT_TRUE(reader().waits_for_turn());
+  EXPECT_FALSE(reader().has_waited());
+  send_one(FrameReader::kLittle + 1);
+  EXPECT_TRUE(reader().has_waited()) << "its deadline must not blame the client";
+
+  ASSERT_TRUE(reader().waits_for_turn());
+  reader().stop();
+  EXPECT_TRUE(reader().idle());
+  turns_.leave(greedy.place);
+  EXPECT_EQ(turns_.waiting(), 0u);
+}
+
+TEST_F(FrameReaderTest, AnotherReaderGoesOnWithWhatIsUnread) {
+  sink_.pause_each = true;
+  std::string last = framed("ABCDEFGHIJKL");
+  send(framed("0123456789") + framed("abcdefghijk") + last.substr(0, 6));
+  ASSERT_TRUE(reader().can_hand_over());
+  std::string unread(as_text(reader().unread()));
+  reader().stop();
+  reader_.reset();
+
+  // Where neither a lease nor the limit leaves room for it.
+  std::vector<Lease> taken;
+  while (auto lease = io_.lease()) taken.push_back(*lease);
+  auto all = buffers_.acquire(8 * 1024 * 1024);
+  sink_.pause_each = false;
+  reader().start(as_bytes(unread));
+  send(last.substr(6));
+  EXPECT_EQ(sink_.frames, std::vector<std::string>({"0123456789", "abcdefghijk", "ABCDEFGHIJKL"}));
+  for (const Lease& lease : taken) io_.release(lease);
 }
 
 TEST_F(FrameReaderTest, TellsOfFramesThatAreNotWhole) {

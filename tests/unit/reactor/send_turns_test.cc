@@ -28,7 +28,7 @@ struct Socket {
   size_t left;
   SendCost cost;
   size_t got = 0;
-  SendTurn turn{this, [](void* self) { static_cast<Socket*>(self)->send(); }};
+  TurnPlace turn{this, [](void* self) { static_cast<Socket*>(self)->send(); }};
 };
 
 class SendTurnsTest : public ::testing::Test {
