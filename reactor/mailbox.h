@@ -5,7 +5,8 @@
 // and the sleep calls by shard `to` only.
 // Invariant: no wake is lost. The sender publishes and then reads the flag; the sleeper sets the flag
 // and then reads the rings; all four are sequentially consistent, so at least one of the two sees the
-// other.
+// other. A sender that sleeps on a full ring is woken likewise: it says so and then looks for room, the receiver makes
+// room and then asks, and both exchange one variable, so that the later sees what the earlier did.
 #pragma once
 
 #include <atomic>
@@ -43,6 +44,14 @@ class MailRing {
     return true;
   }
 
+  // Producer: it wants to hear of room. False = there is some already.
+  bool await_room() {
+    room_awaited_.exchange(true, std::memory_order_acq_rel);
+    return tail_.load(std::memory_order_relaxed) - head_.load(std::memory_order_acquire) > mask_;
+  }
+  // Consumer, after one or more pops: whether the producer wants to hear of that.
+  bool room_was_awaited() { return room_awaited_.exchange(false, std::memory_order_acq_rel); }
+
   // Consumer. nullptr = empty.
   Message* pop() {
     uint64_t head = head_.load(std::memory_order_relaxed);
@@ -67,6 +76,7 @@ class MailRing {
   // Written by the consumer.
   alignas(kCacheLine) std::atomic<uint64_t> head_{0};
   uint64_t seen_tail_ = 0;
+  std::atomic<bool> room_awaited_{false};  // by the producer too, seldom
   // Written by nobody.
   alignas(kCacheLine) const uint64_t mask_;
   const std::unique_ptr<Message*[]> slots_;
@@ -97,6 +107,17 @@ class Mailboxes {
     if (shard.asleep.load(std::memory_order_seq_cst) &&
         shard.asleep.exchange(false, std::memory_order_acq_rel))
       shard.io->wake();
+  }
+
+  // After one or more pops.
+  void made_room(ShardId from, ShardId to) {
+    if (ring(from, to).room_was_awaited()) wake_if_asleep(from);
+  }
+  // After prepare_sleep(self), of a ring that was full: `to` will wake it. False = there is room, do not sleep.
+  bool await_room(ShardId self, ShardId to) {
+    if (ring(self, to).await_room()) return true;
+    awake(self);
+    return false;
   }
 
   // Announces that `self` is about to sleep; false = mail is there, do not.

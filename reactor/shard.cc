@@ -87,12 +87,15 @@ bool Shard::deliver_mail() {
     delivered = true;
   }
   for (ShardId from = 0; from < mailboxes_.count(); ++from) {
-    for (int taken = 0; taken < kMailBudget; ++taken) {
+    int taken = 0;
+    for (; taken < kMailBudget; ++taken) {
       Message* message = mailboxes_.pop(from, id_);
       if (message == nullptr) break;
       message->deliver(*this);
-      delivered = true;
     }
+    if (taken == 0) continue;
+    delivered = true;
+    mailboxes_.made_room(from, id_);
   }
   if (has_overflow()) loop_.at_turn_end(overflow_end_);
   return delivered;
@@ -105,8 +108,10 @@ bool Shard::has_overflow() const {
 }
 
 bool Shard::may_wait() {
-  if (!to_self_.empty() || has_overflow()) return false;
-  return mailboxes_.prepare_sleep(id_);
+  if (!to_self_.empty() || !mailboxes_.prepare_sleep(id_)) return false;
+  for (ShardId to = 0; to < overflow_.size(); ++to)
+    if (!overflow_[to].empty() && !mailboxes_.await_room(id_, to)) return false;
+  return true;
 }
 
 void Shard::flush_overflow() {

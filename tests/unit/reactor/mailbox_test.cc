@@ -81,6 +81,24 @@ TEST(Mailboxes, WakesASleeperOnce) {
   EXPECT_EQ(io.wakes, 1);
 }
 
+TEST(Mailboxes, WhoSleepsOnAFullRingIsWokenByRoom) {
+  CountingIo io;
+  Mailboxes boxes(2, 1);
+  boxes.attach(0, io);
+  Item a(1), b(2);
+  ASSERT_TRUE(boxes.push(0, 1, a.message));
+  ASSERT_FALSE(boxes.push(0, 1, b.message));
+  EXPECT_TRUE(boxes.prepare_sleep(0) && boxes.await_room(0, 1));
+  EXPECT_NE(boxes.pop(0, 1), nullptr);
+  boxes.made_room(0, 1);
+  EXPECT_EQ(io.wakes, 1);
+
+  ASSERT_TRUE(boxes.prepare_sleep(0));
+  boxes.made_room(0, 1);
+  EXPECT_EQ(io.wakes, 1) << "it sleeps for another reason";
+  EXPECT_FALSE(boxes.await_room(0, 1)) << "there is room";
+}
+
 // The consumer sleeps for real (poll) whenever the protocol allows it; a lost wake hangs the test.
 TEST(Mailboxes, NoWakeIsLost) {
   constexpr int kCount = 20'000;

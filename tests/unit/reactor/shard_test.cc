@@ -1,5 +1,7 @@
 #include "reactor/shard.h"
 
+#include <algorithm>
+#include <chrono>
 #include <deque>
 #include <memory>
 #include <string>
@@ -76,11 +78,46 @@ TEST_F(TwoShards, AFullRingKeepsOrder) {
   // There is room in the ring now, but older ones wait: the new ones must queue behind them.
   for (int i = 30; i < 50; ++i) zero.send(1, notes[static_cast<size_t>(i)].message);
   for (int turn = 0; turn < 100 && log.size() < 50; ++turn) {
-    zero.loop().run_turn(true);  // must not sleep while its overflow waits
+    zero.loop().run_turn(true);  // must not sleep while there is room for its overflow
     one.loop().run_turn(false);
   }
   ASSERT_EQ(log.size(), 50u);
   for (int i = 0; i < 50; ++i) EXPECT_EQ(log[static_cast<size_t>(i)], i);
+}
+
+TEST_F(TwoShards, WhoFindsARingFullSleeps) {
+  std::deque<Note> notes;
+  for (int i = 0; i < 5; ++i) zero.send(1, notes.emplace_back(log, i).message);
+  zero.loop().run_turn(false);
+  Note outside(log, 99);
+  std::thread other([&] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    zero.send_from_outside(outside.message);
+  });
+  uint64_t before = zero.loop().counters().turns;
+  while (log.empty()) zero.loop().run_turn(true);
+  other.join();
+  EXPECT_EQ(zero.loop().counters().turns, before + 1);
+  while (log.size() < 6) {
+    one.loop().run_turn(false);
+    zero.loop().run_turn(false);
+  }
+}
+
+// Both sleep whenever they may; a lost wake hangs the test.
+TEST_F(TwoShards, AFullRingGoesOnByItself) {
+  constexpr size_t kCount = 20'000;
+  std::deque<Note> notes;
+  for (size_t i = 0; i < kCount; ++i) zero.send(1, notes.emplace_back(log, static_cast<int>(i)).message);
+  std::vector<int> ended;
+  Note end(ended, 0);
+  std::thread receiver([&] {
+    while (log.size() < kCount) one.loop().run_turn(true);
+    one.send(0, end.message);
+  });
+  while (ended.empty()) zero.loop().run_turn(true);
+  receiver.join();
+  EXPECT_TRUE(std::ranges::is_sorted(log));
 }
 
 TEST_F(TwoShards, MessagesFromOutsideAreDeliveredInOrderAndWake) {
