@@ -200,7 +200,9 @@ int64_t try_send(SocketFd socket, const iovec* pieces, int count, bool more) {
   message.msg_iovlen = static_cast<size_t>(count);
   int flags = MSG_DONTWAIT | MSG_NOSIGNAL | (more ? MSG_MORE : 0);
   while (true) {
-    ssize_t sent = ::sendmsg(socket, &message, flags);
+    // The kernel has less to read for one piece.
+    ssize_t sent =
+        count == 1 ? ::send(socket, pieces->iov_base, pieces->iov_len, flags) : ::sendmsg(socket, &message, flags);
     if (sent >= 0) return sent;
     if (errno != EINTR) return -errno;
   }

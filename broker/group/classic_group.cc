@@ -125,6 +125,7 @@ void ClassicGroup::remove(std::string_view id) {
   if (found != members_.end()) {
     ClassicMember& member = *found->second;
     answer_gone(member);
+    set_owes_sync(member, false);
     count_protocols(member, -1);
     if (member.instance_id) static_members_.erase(*member.instance_id);
     erase(removed);
@@ -134,7 +135,6 @@ void ClassicGroup::remove(std::string_view id) {
     if (!members_.empty()) leader_ = members_.begin()->first;
   }
   pending_.erase(removed);
-  pending_sync_.erase(removed);
 }
 
 // A client that is still there joins again.
@@ -169,14 +169,13 @@ ClassicMember& ClassicGroup::replace_static(ClassicMember& old, std::string new_
   added->protocol_type = old.protocol_type;
   added->protocols = old.protocols;
   added->assignment = old.assignment;
+  added->owes_sync = old.owes_sync;
   added->count_memory();
   static_members_[*old.instance_id] = new_id;
   erase(old_id);
   ClassicMember& member = *added;
   insert(std::move(added));
   if (is_leader(old_id)) leader_ = member.id();
-  // A sync that is still missing is now expected from the new id.
-  if (pending_sync_.erase(old_id) > 0) pending_sync_.insert(member.id());
   return member;
 }
 
@@ -219,6 +218,15 @@ ErrorCode ClassicGroup::validate(std::string_view member_id,
 Session& ClassicGroup::add_pending(std::string member_id) {
   auto session = std::make_unique<Session>(sessions_, memory_, id_, member_id);
   return *pending_.emplace(std::move(member_id), std::move(session)).first->second;
+}
+
+void ClassicGroup::set_owes_sync(ClassicMember& member, bool owes) {
+  if (std::exchange(member.owes_sync, owes) == owes) return;
+  owing_sync_ = owes ? owing_sync_ + 1 : owing_sync_ - 1;
+}
+
+void ClassicGroup::forgive_syncs() {
+  for (auto at = members_.begin(); owing_sync_ > 0; ++at) set_owes_sync(*at->second, false);
 }
 
 int32_t ClassicGroup::rebalance_timeout_ms() const {
@@ -272,7 +280,7 @@ void ClassicGroup::next_generation(int64_t now_ms) {
     compute_subscriptions();
     transition_to(GroupState::kCompletingRebalance, now_ms);
   }
-  pending_sync_.clear();
+  forgive_syncs();
 }
 
 void ClassicGroup::restore(int32_t generation, std::optional<std::string> protocol_type,

@@ -2,8 +2,8 @@
 // rules that need one group only; what happens over time is ClassicGroups' (classic_groups.h).
 //
 // Owner: ClassicGroups, on the coordinator partition's shard. Timers and waiters end with it.
-// Invariants: the leader is a member; awaiting_join() counts the members with a join waiter;
-// each static instance id names one member.
+// Invariants: the leader is a member; awaiting_join() counts the members with a join waiter, owing_sync() those
+// with owes_sync; each static instance id names one member.
 #pragma once
 
 #include <cstdint>
@@ -76,7 +76,9 @@ class ClassicGroup {
   bool is_pending(std::string_view id) const { return pending_.contains(id); }
   size_t pending_count() const { return pending_.size(); }
   // Members that have not sent SyncGroup in this generation.
-  std::set<std::string, std::less<>>& pending_sync() { return pending_sync_; }
+  size_t owing_sync() const { return owing_sync_; }
+  void set_owes_sync(ClassicMember& member, bool owes);
+  void forgive_syncs();
 
   size_t awaiting_join() const { return awaiting_join_; }
   bool all_joined() const { return members_.size() == awaiting_join_ && pending_.empty(); }
@@ -146,9 +148,9 @@ class ClassicGroup {
   boost::unordered_flat_map<std::string_view, ClassicMember*> by_id_;
   std::map<std::string, std::string, std::less<>> static_members_;  // instance id -> member id
   std::map<std::string, std::unique_ptr<Session>, std::less<>> pending_;
-  std::set<std::string, std::less<>> pending_sync_;
   std::map<std::string, size_t, std::less<>> supporters_;  // members that support each protocol
   size_t awaiting_join_ = 0;
+  size_t owing_sync_ = 0;
   std::optional<std::set<std::string, std::less<>>> subscribed_topics_;
   MemoryCharge charge_;  // without members
 };

@@ -162,7 +162,7 @@ class ClassicGroups final : public SessionOwner {
   void sync_completing(Entry& entry, const proto::SyncGroupRequest& request, SyncWaiter& waiter);
   void assignment_stored(AssignmentWrite& write, proto::ErrorCode error);
   void propagate_assignment(ClassicGroup& group, proto::ErrorCode error);
-  void sync_received(Entry& entry, std::string_view member_id);
+  void sync_received(Entry& entry, ClassicMember& member);
   proto::ErrorCode leave_one(Entry& entry, const proto::LeaveGroupRequest::MemberIdentity& member);
 
   const GroupConfig& config_;

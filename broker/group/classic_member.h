@@ -118,6 +118,7 @@ struct ClassicMember {
   std::vector<MemberProtocol> protocols;  // in the member's order of preference
   Blob assignment;
   bool is_new = false;
+  bool owes_sync = false;  // kept by its group
   JoinWaiter* join_waiter = nullptr;
   SyncWaiter* sync_waiter = nullptr;
   MemoryCharge charge;  // all but the session

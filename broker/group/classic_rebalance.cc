@@ -24,7 +24,7 @@ void ClassicGroups::prepare_rebalance(Entry& entry) {
     for (const auto& [id, member] : group.members()) member->set_assignment({});
     propagate_assignment(group, ErrorCode::kRebalanceInProgress);
   }
-  group.pending_sync().clear();
+  group.forgive_syncs();
   environment_.timers().cancel(entry.sync_timer);
 
   entry.initial = group.is(GroupState::kEmpty);
@@ -106,7 +106,7 @@ void ClassicGroups::answer_joins(Entry& entry) {
     group.answer_join(*member, response);
     start_session(*member);
     member->is_new = false;
-    group.pending_sync().insert(id);
+    group.set_owes_sync(*member, true);
   }
   entry.sync_generation = group.generation();
   start_timer(entry.sync_timer, group.rebalance_timeout_ms());
@@ -116,8 +116,11 @@ void ClassicGroups::sync_due(Entry& entry) {
   ClassicGroup& group = entry.group;
   if (entry.sync_generation != group.generation()) return;
   bool after_join = group.is(GroupState::kCompletingRebalance) || group.is(GroupState::kStable);
-  if (!after_join || group.pending_sync().empty()) return;
-  std::vector<std::string> missing(group.pending_sync().begin(), group.pending_sync().end());
+  if (!after_join || group.owing_sync() == 0) return;
+  std::vector<std::string> missing;
+  for (const auto& [id, member] : group.members()) {
+    if (member->owes_sync) missing.push_back(id);
+  }
   for (const std::string& id : missing) group.remove(id);
   prepare_rebalance(entry);
 }

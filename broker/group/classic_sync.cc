@@ -85,8 +85,9 @@ void ClassicGroups::sync(const SyncGroupRequest& request, SyncWaiter& waiter) {
       sync_completing(*found, request, waiter);
       return;
     case GroupState::kStable: {
-      sync_received(*found, request.member_id);
-      waiter.answer(assignment_of(group, *group.member(request.member_id)));
+      ClassicMember& member = *group.member(request.member_id);
+      sync_received(*found, member);
+      waiter.answer(assignment_of(group, member));
       return;
     }
     case GroupState::kEmpty:
@@ -107,12 +108,13 @@ void ClassicGroups::sync_completing(Entry& entry, const SyncGroupRequest& reques
     group.answer_sync(member, superseded);
   }
   member.sync_waiter = &waiter;
-  sync_received(entry, member.id());
+  sync_received(entry, member);
   // An assignment that is being stored stands: the log must not hold another one than the members get.
   if (!group.is_leader(member.id()) || entry.assigned_generation == group.generation()) return;
 
   entry.assigned_generation = group.generation();
   auto write = std::make_unique<AssignmentWrite>(*this, entry);
+  write->assignments.reserve(group.members().size());
   for (const auto& assignment : request.assignments) {
     if (group.member(assignment.member_id) == nullptr) continue;
     write->assignments.insert_or_assign(std::string(assignment.member_id),
@@ -155,11 +157,9 @@ void ClassicGroups::propagate_assignment(ClassicGroup& group, ErrorCode error) {
   }
 }
 
-void ClassicGroups::sync_received(Entry& entry, std::string_view member_id) {
-  auto& pending = entry.group.pending_sync();
-  auto found = pending.find(member_id);
-  if (found != pending.end()) pending.erase(found);
-  if (pending.empty()) environment_.timers().cancel(entry.sync_timer);
+void ClassicGroups::sync_received(Entry& entry, ClassicMember& member) {
+  entry.group.set_owes_sync(member, false);
+  if (entry.group.owing_sync() == 0) environment_.timers().cancel(entry.sync_timer);
 }
 
 ErrorCode ClassicGroups::heartbeat(const proto::HeartbeatRequest& request) {

@@ -4,9 +4,10 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/coordinator/record_buffer.h"
 #include "broker/group/classic_group.h"
@@ -17,7 +18,7 @@ namespace pelton::broker::group {
 using coordinator::RecordBuffer;
 
 // Member id -> assignment.
-using Assignments = std::map<std::string, Blob, std::less<>>;
+using Assignments = boost::unordered_flat_map<std::string, Blob>;
 
 // A group as it is, with the assignment each member has.
 void add_group_metadata(RecordBuffer& records, const ClassicGroup& group);
