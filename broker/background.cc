@@ -15,21 +15,20 @@ constexpr size_t kRetainedInATurn = 64;
 
 }  // namespace
 
-Background::Background(BrokerShard& here, std::vector<Background*>& all)
+Background::Background(BrokerShard& here, std::vector<Background*>& all, HelperThreads& disk_thread)
     : here_(here),
       all_(all),
+      disk_thread_(disk_thread),
       retention_(Timer::bind<&Background::on_retention>(this)),
       retain_some_(Message::bind<&Background::retain_some>(this)),
       checkpoint_(Timer::bind<&Background::on_checkpoint>(this)),
       collect_(Message::bind<&Background::collect>(this)),
-      collected_(Message::bind<&Background::collected>(this)) {}
+      collected_(Message::bind<&Background::collected>(this)),
+      save_(HelperJob::bind<&Background::save, &Background::saved>(this)) {}
 
 void Background::start() {
   start_retention_timer();
-  Loop& loop = here_.shard.loop();
-  if (here_.shard.id() == kCatalogShard)
-    loop.timers().start(checkpoint_,
-                        loop.now_ns() + ns_of_ms(here_.config.flush_offset_checkpoint_interval_ms));
+  if (here_.shard.id() == kCatalogShard) start_checkpoint_timer();
 }
 
 void Background::start_retention_timer() {
@@ -95,12 +94,25 @@ void Background::write() {
     }
     each->lines_ = {};
   }
-  if (Status written = here_.log_dirs.write_checkpoints(lines); !written)
-    log_error("Writing the checkpoints failed: {}", to_string(written.error()));
+  here_.log_dirs.note_checkpoints(lines);
+  if (disk_thread_.submit(here_.shard, save_, {})) return;
+  saved_ = sys_error(EAGAIN);  // there is no thread to be had
+  saved(here_.shard);
+}
+
+void Background::save(HelperContext&) { saved_ = here_.log_dirs.save_checkpoints(); }
+
+void Background::saved(Shard&) {
+  if (here_.stopping) return;
+  if (!saved_) log_error("Writing the checkpoints failed: {}", to_string(saved_.error()));
+  // Not before: it would wait for the directories' locks.
   here_.log_starts->write();
+  start_checkpoint_timer();
+}
+
+void Background::start_checkpoint_timer() {
   Loop& loop = here_.shard.loop();
-  loop.timers().start(checkpoint_,
-                      loop.now_ns() + ns_of_ms(here_.config.flush_offset_checkpoint_interval_ms));
+  loop.timers().start(checkpoint_, loop.now_ns() + ns_of_ms(here_.config.flush_offset_checkpoint_interval_ms));
 }
 
 }  // namespace pelton::broker

@@ -67,8 +67,9 @@ Result<void, std::string> Server::start_up(const Options& options) {
     here->helpers = helpers_.get();
     here->log_dir_failures = log_dir_failures_.get();
   }
-  compaction_thread_ = std::make_unique<HelperThreads>(
+  disk_thread_ = std::make_unique<HelperThreads>(
       shards_.size(), HelperThreads::Options{.threads = options.has_threads ? 1 : 0}, &BrokerHelperContext::make);
+  disk_thread_->start_early();  // every broker needs it within a minute
 
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
   broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
@@ -87,12 +88,12 @@ Result<void, std::string> Server::start_up(const Options& options) {
   broker_shards_[kCatalogShard]->connection_limits = connection_limits_.get();
 
   for (auto& here : broker_shards_)
-    background_.push_back(std::make_unique<Background>(*here, backgrounds_));
+    background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_thread_));
   for (auto& each : background_) backgrounds_.push_back(each.get());
   for (auto& each : background_) each->start();
   compaction_turns_ = std::make_unique<CompactionTurns>();
   for (auto& here : broker_shards_)
-    compactors_.push_back(std::make_unique<Compactor>(*here, *compaction_thread_, *compaction_turns_));
+    compactors_.push_back(std::make_unique<Compactor>(*here, *disk_thread_, *compaction_turns_));
   for (auto& each : compactors_) each->start();
   return {};
 }

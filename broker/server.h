@@ -72,14 +72,14 @@ class Server {
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<CompactionTurns> compaction_turns_;
   std::vector<std::unique_ptr<Compactor>> compactors_;
+  std::vector<std::unique_ptr<Background>> background_;
+  std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
   std::unique_ptr<HelperThreads> helpers_;
-  std::unique_ptr<HelperThreads> compaction_thread_;  // waits for the disk, which would hold up other jobs
+  std::unique_ptr<HelperThreads> disk_thread_;  // compaction and checkpoints, which would hold up other jobs
   std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::unique_ptr<storage::LogStarts> log_starts_;
   std::unique_ptr<CatalogWriter> catalog_writer_;
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
-  std::vector<std::unique_ptr<Background>> background_;
-  std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
   std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
   ServerStop stop_;
   friend class ServerStop;

@@ -139,8 +139,12 @@ void ServerStop::finish() {
     log_error("Closing the metadata log failed: {}", to_string(closed.error()));
     failed = true;
   }
-  Status written = failed ? Status{} : server_.log_dirs_->write_checkpoints(all);
-  if (written && !failed) written = server_.log_dirs_->mark_clean_shutdown();
+  Status written;
+  if (!failed) {
+    server_.log_dirs_->note_checkpoints(all);
+    written = server_.log_dirs_->save_checkpoints();
+    if (written) written = server_.log_dirs_->mark_clean_shutdown();
+  }
   if (!written) log_error("Writing the checkpoints failed: {}", to_string(written.error()));
   clean_.store(written.has_value() && !failed, std::memory_order_release);
   enter_all(Phase::kEnd);

@@ -51,13 +51,12 @@ class FileSystem {
   // page cache only; durable after sync.
   virtual Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) = 0;
   virtual Result<uint64_t> size(FileFd fd) = 0;
+  // Does nothing to a file that has this size.
   virtual Status truncate(FileFd fd, uint64_t size) = 0;
-  // Reserves blocks without changing the file's size (FALLOC_FL_KEEP_SIZE). ENOSPC is reported;
-  // EOPNOTSUPP counts as success.
-  virtual Status reserve(FileFd fd, uint64_t position, uint64_t length) = 0;
   // Blocking fdatasync, for start-up, shutdown and small metadata files only.
   virtual Status sync(FileFd fd) = 0;
-  // Starts write-back of a range without waiting (sync_file_range). A hint.
+  // Starts write-back of a range (sync_file_range). A hint. It waits for room in the disk's queue, seconds when that is
+  // long: shards call Io::write_back.
   virtual void start_writeback(FileFd fd, uint64_t position, uint64_t length) = 0;
 
   virtual Status rename(const std::string& from, const std::string& to) = 0;

@@ -69,6 +69,10 @@ bool HelperThreads::enqueue(Shard& home, HelperJob& job, const HelperTurn& turn)
   return true;
 }
 
+void HelperThreads::start_early() {
+  if (!helpers_.empty()) start_threads(false);
+}
+
 bool HelperThreads::start_threads(bool has_short) {
   for (Helper& helper : for_all_jobs()) start(helper);
   if (has_short) start(for_short_jobs());

@@ -90,6 +90,8 @@ class HelperThreads {
   // Ends after the jobs under way; those that wait are dropped.
   ~HelperThreads();
 
+  // Without waiting for the first job, which tries again what fails here.
+  void start_early();
   // False: too many are away (or no thread can be had), and the job was not taken.
   bool submit(Shard& home, HelperJob& job, const HelperTurn& turn);
   // The same; takes `bytes` up in `loan`, for the job's result, before the job begins.

@@ -188,6 +188,12 @@ class Io {
     read_ahead(around.file, around.position, around.length);
     read(around.file, position, op);
   }
+  // Asks that the range, of less than 4 GiB, be written to the disk, off the shard's path. Nothing is told; the file
+  // may be closed meanwhile. False: it was not asked for, since the disk has not taken the last one yet.
+  virtual bool write_back(FileRange range) {
+    files().start_writeback(range.file, range.position, range.length);
+    return true;
+  }
   // fdatasync: covers the writes that had returned before it was started.
   virtual void sync(FileFd file, Op& op) = 0;
   // syncfs on the file system that holds `directory`: one call for many dirty files. Reports write-back

@@ -138,17 +138,11 @@ Result<uint64_t> PosixFiles::size(FileFd fd) {
   return static_cast<uint64_t>(info.st_size);
 }
 
-Status PosixFiles::truncate(FileFd fd, uint64_t size) {
-  return status_of(retrying([&] { return ::ftruncate(fd, static_cast<off_t>(size)); }));
-}
-
-Status PosixFiles::reserve(FileFd fd, uint64_t position, uint64_t length) {
-  int result = retrying([&] {
-    return ::fallocate(fd, FALLOC_FL_KEEP_SIZE, static_cast<off_t>(position),
-                       static_cast<off_t>(length));
-  });
-  if (result != 0 && errno == EOPNOTSUPP) return {};
-  return status_of(result);
+// ext4 takes a file that was cut to nothing, even an empty one, for one that is being replaced: its close() then writes
+// it to the disk, behind all else that is on its way there (auto_da_alloc).
+Status PosixFiles::truncate(FileFd fd, uint64_t to) {
+  if (size(fd) == to) return {};
+  return status_of(retrying([&] { return ::ftruncate(fd, static_cast<off_t>(to)); }));
 }
 
 // EINTR is returned as it is by fdatasync only on exotic file systems; a failed sync is never retried

@@ -19,6 +19,7 @@ enum class UringKind : uint64_t {
   kWake = 4,       // no pointer
   kIgnored = 5,    // no pointer: the answer to a cancel
   kRead = 6,       // UringReads: Completion, or no pointer: a hint
+  kWriteBack = 7,  // no pointer
 };
 
 inline constexpr uint64_t kUringKindMask = 7;

@@ -1,6 +1,7 @@
 #include "reactor/uring_io.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -107,6 +108,9 @@ void UringIo::on_entry(const io_uring_cqe& entry) {
       wake_armed_ = false;
       return syncer_->take_ended(ended_);
     case UringKind::kIgnored:
+      return;
+    case UringKind::kWriteBack:
+      writes_back_ = false;
       return;
     case UringKind::kRead:
       reads_.ended();
@@ -261,6 +265,17 @@ void UringIo::read_with(FileRange around, uint64_t position, ReadOp& op) {
 }
 void UringIo::read_ahead(FileFd file, uint64_t position, uint64_t length) {
   reads_.read_ahead(file, position, length);
+}
+
+// One at a time: it keeps a worker for as long as the disk's queue is full, and syncs need the same workers. Its errors
+// come back from the sync that follows.
+bool UringIo::write_back(FileRange range) {
+  if (std::exchange(writes_back_, true)) return false;
+  io_uring_sqe& sqe = ring_.next();
+  io_uring_prep_sync_file_range(&sqe, range.file, static_cast<unsigned>(range.length), range.position,
+                                SYNC_FILE_RANGE_WRITE);
+  io_uring_sqe_set_data64(&sqe, static_cast<uint64_t>(UringKind::kWriteBack));
+  return true;
 }
 
 void UringIo::sync(FileFd file, Op& op) {

@@ -92,6 +92,7 @@ class UringIo final : public Io {
   void read(FileFd file, uint64_t position, ReadOp& op) override;
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
+  bool write_back(FileRange range) override;
   void sync(FileFd file, Op& op) override;
   void sync_file_system(FileFd directory, Op& op) override;
   void unlink(const char* path, Op& op) override;
@@ -122,6 +123,7 @@ class UringIo final : public Io {
   int wake_fd_ = -1;
   uint64_t wake_count_ = 0;
   bool wake_armed_ = false;
+  bool writes_back_ = false;
   uint64_t random_state_;
   std::optional<FileSystemSyncer> syncer_;  // goes before wake_fd_
 };

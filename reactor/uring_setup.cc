@@ -33,6 +33,7 @@ constexpr NeededOperation kNeededOperations[] = {
     {IORING_OP_READ, "read"},         {IORING_OP_FSYNC, "fsync"},
     {IORING_OP_UNLINKAT, "unlinkat"}, {IORING_OP_SPLICE, "splice"},
     {IORING_OP_FADVISE, "fadvise"},   {IORING_OP_STATX, "statx"},
+    {IORING_OP_SYNC_FILE_RANGE, "sync_file_range"},
 };
 
 std::optional<int> read_number(const char* path) {

@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kMaxPieces = 1024;                   // IOV_MAX
 constexpr size_t kSpareWrites = 64;                   // kept for the next turns
 constexpr uint64_t kWritebackStep = uint64_t{8} << 20;  // dirty pages of one segment stay below that
+constexpr uint64_t kLargestFolio = uint64_t{2} << 20;   // pages that the kernel locks and writes as one
 constexpr uint64_t kSteadyNs = 1'000'000'000;  // batches of a steady producer are no further apart
 
 }  // namespace
@@ -77,19 +78,18 @@ void AppendQueue::write_back(Log::Parts& log, FileFd file) {
     if (before != 0 && now - before < kSteadyNs) log.home->note_steady_syncs(now);
     return;
   }
-  uint64_t end = log.active().written();
+  // Not the folio that the next append writes to: it would stay locked until the disk's queue has room.
+  uint64_t end = log.active().written() / kLargestFolio * kLargestFolio;
   if (end - log.written_back < kWritebackStep || !log.home->has_steady_syncs(now)) return;
-  // What is older may be too much to begin in one turn.
+  // What is older may be too much to put before the syncs at once.
   uint64_t begin = std::max(log.written_back, end - std::min(end, 2 * kWritebackStep));
-  log.files.start_writeback(file, begin, end - begin);
-  log.written_back = end;
+  if (loop_.io().write_back({file, begin, end - begin})) log.written_back = end;
 }
 
 Status AppendQueue::write(Log::Parts& log) {
   if (log.failed) return std::unexpected(log.failure);
   if (!log.pending) return {};
   Segment& active = log.active();
-  active.reserve_ahead(log.pending->bytes, static_cast<uint64_t>(log.config.segment_bytes));
   Result<FileFd> file = active.file();
   Status wrote = file ? write_pieces(log, *file, active.written())
                       : Status(std::unexpected(file.error()));

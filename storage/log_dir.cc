@@ -244,7 +244,7 @@ std::optional<PartitionCheckpoint> LogDir::checkpoint_of(const TopicPartition& i
   return found->second;
 }
 
-Status LogDir::write_checkpoints(const std::vector<PartitionCheckpoint>& all) {
+void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
   std::lock_guard guard(state_->checkpoints_mutex);
   auto before = std::exchange(state_->checkpoints, {});
   for (const PartitionCheckpoint& checkpoint : all) {
@@ -261,7 +261,12 @@ Status LogDir::write_checkpoints(const std::vector<PartitionCheckpoint>& all) {
   }
   for (const auto& [name, line] : before) state_->note_gone(name, line);
   state_->find_log_starts();
-  return state_->save_checkpoints();
+  state_->lines_unsaved = true;
+}
+
+Status LogDir::save_checkpoints() {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  return state_->lines_unsaved ? state_->save_checkpoints() : Status();
 }
 
 void LogDir::note_log_start(const PartitionCheckpoint& line) {

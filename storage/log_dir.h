@@ -140,9 +140,12 @@ class LogDir {
 
   // Checkpoint of a log that was read at open, for a partition that is not loaded (yet).
   std::optional<PartitionCheckpoint> checkpoint_of(const TopicPartition& id) const;
-  // Recovery points, high watermarks and how far logs are compacted go into their files; log starts are noted
-  // (log_starts()). Lines of partitions that are not in `all` go, unless their log start was noted since the last time.
-  Status write_checkpoints(const std::vector<PartitionCheckpoint>& all);
+  // What the checkpoints are to say, log_starts() too. Lines of partitions that are not in `all` go, unless their log
+  // start was noted since the last time.
+  void note_checkpoints(const std::vector<PartitionCheckpoint>& all);
+  // Recovery points, high watermarks and how far logs are compacted go into their files, unless they are there since
+  // they were noted. On any thread; it may wait for the disk.
+  Status save_checkpoints();
 
   // The log start that clients are to be told of: it does not go back with older lines. The rest of the line
   // counts when there is none of this partition yet.

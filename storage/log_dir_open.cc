@@ -278,8 +278,10 @@ Status LogDir::State::save_checkpoints() {
   // Most directories have nothing that is compacted.
   bool nothing = compacted.empty() && !files.exists(path(kCleanerCheckpoint));
   Status saved = nothing ? Status() : save(kCleanerCheckpoint, compacted);
-  if (saved) stale_lines.clear();
-  return saved;
+  if (!saved) return saved;
+  stale_lines.clear();
+  lines_unsaved = false;
+  return {};
 }
 
 // Log starts of 0 say nothing and are left out, as in Apache Kafka.

@@ -91,6 +91,7 @@ struct LogDir::State {
   // Shards load their logs at the same time; the checkpoints are read and written rarely.
   std::mutex checkpoints_mutex;
   std::unordered_map<std::string, PartitionCheckpoint> checkpoints;  // by directory name
+  bool lines_unsaved = false;          // they were noted since the files were written
   std::set<std::string> offline_logs;  // of this run: the next clean stop does not vouch for them
   std::unordered_set<std::string> noted;  // whose log start was, since the checkpoints were written
   // Whose lines have left `checkpoints`, but maybe not yet the files that save_checkpoints() writes, and that of log

@@ -167,14 +167,20 @@ std::unique_ptr<Log> LogDirs::lost_log(ShardStorage& storage, LogObserver& obser
   return std::make_unique<Log>(std::move(parts));
 }
 
-Status LogDirs::write_checkpoints(const std::vector<PartitionCheckpoint>& all) const {
-  Status outcome;
+void LogDirs::note_checkpoints(const std::vector<PartitionCheckpoint>& all) const {
   for (LogDir* directory : online()) {
     std::vector<PartitionCheckpoint> lines;
     std::ranges::copy_if(all, std::back_inserter(lines),
                          [&](const PartitionCheckpoint& line) { return line.home == directory; });
-    Status written = directory->write_checkpoints(lines);
-    if (outcome) outcome = written;
+    directory->note_checkpoints(lines);
+  }
+}
+
+Status LogDirs::save_checkpoints() const {
+  Status outcome;
+  for (LogDir* directory : online()) {
+    Status saved = directory->save_checkpoints();
+    if (outcome) outcome = saved;
   }
   return outcome;
 }

@@ -70,7 +70,8 @@ class LogDirs {
                                        Uuid topic_id, const LogConfig& config);
 
   // As for one directory, each line in its own; the first error, though the others are written.
-  Status write_checkpoints(const std::vector<PartitionCheckpoint>& all) const;
+  void note_checkpoints(const std::vector<PartitionCheckpoint>& all) const;
+  Status save_checkpoints() const;
   Status forget(const std::vector<TopicPartition>& deleted) const;
   // An error too when a directory has gone offline: its next start recovers.
   Status mark_clean_shutdown() const;

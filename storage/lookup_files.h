@@ -53,9 +53,6 @@ class LookupFiles final : public FileSystem {
   }
   Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
   Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
-  Status reserve(FileFd fd, uint64_t position, uint64_t length) override {
-    return files_.reserve(fd, position, length);
-  }
   Status sync(FileFd fd) override { return files_.sync(fd); }
   void start_writeback(FileFd fd, uint64_t position, uint64_t length) override {
     files_.start_writeback(fd, position, length);

@@ -201,11 +201,7 @@ Status Segment::finish() {
   if (time_index_.maybe_append(last_time_entry_, largest_)) last_time_entry_ = largest_;
   if (Status flushed = flush_indexes(true); !flushed) return flushed;
   touched_ = false;
-  if (reserved_ <= written_) return {};
-  Result<FileFd> fd = file();
-  if (!fd) return std::unexpected(fd.error());
-  reserved_ = 0;
-  return files_.truncate(*fd, written_);
+  return {};
 }
 
 Status Segment::reset_for_scan(bool transactions) {
@@ -230,22 +226,7 @@ Status Segment::truncate(uint64_t size) {
   if (!fd) return std::unexpected(fd.error());
   if (Status cut = files_.truncate(*fd, size); !cut) return cut;
   size_ = written_ = size;
-  reserved_ = 0;
   return {};
-}
-
-// Small logs reserve nothing: a thousand idle partitions must not take the disk. Later the steps grow
-// with the file. A refusal is no error; the write itself will tell.
-void Segment::reserve_ahead(uint64_t bytes, uint64_t limit) {
-  constexpr uint64_t kFirst = 1 << 20;
-  constexpr uint64_t kLargestStep = 64 << 20;
-  uint64_t end = written_ + bytes;
-  if (end < kFirst || end <= reserved_ || end >= limit) return;
-  uint64_t step = std::clamp(written_, kFirst, kLargestStep);
-  uint64_t start = std::max(reserved_, written_);
-  uint64_t target = std::min(std::max(end, start + step), limit);
-  Result<FileFd> fd = file();
-  if (fd && files_.reserve(*fd, start, target - start)) reserved_ = target;
 }
 
 Result<int64_t> Segment::modified_ms() const { return files_.modified_ms(path(kLogSuffix)); }

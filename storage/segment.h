@@ -89,16 +89,13 @@ class Segment : public ListHook<DescriptorTag> {
 
   // Writes index blocks that are full, and whatever the transaction index has; all = what is left too.
   Status flush_indexes(bool all);
-  // Rolled or closed: the last time index entry, all entries into the files, reserved blocks given back.
+  // Rolled or closed: the last time index entry, and all entries into the files.
   Status finish();
   // Empties the indexes and counts from zero, for recovery to fill again. The transaction index too when
   // `transactions`.
   Status reset_for_scan(bool transactions);
   // Cuts the file; the indexes are the caller's (reset_for_scan).
   Status truncate(uint64_t size);
-
-  // Reserves blocks ahead for `bytes` at written().
-  void reserve_ahead(uint64_t bytes, uint64_t limit);
 
   // The first batch, below `end`, whose last offset is at or after `offset`. nullopt: none.
   Result<std::optional<BatchPlace>> locate(int64_t offset, uint64_t end);
@@ -153,7 +150,6 @@ class Segment : public ListHook<DescriptorTag> {
   int64_t base_offset_;
   uint64_t size_ = 0;
   uint64_t written_ = 0;
-  uint64_t reserved_ = 0;
   uint64_t bytes_since_index_entry_ = 0;
   OffsetIndex offset_index_;
   std::string offset_index_path_;  // from the first append or lookup on

@@ -3,8 +3,9 @@ on to a folder below. As a program it serves one mount; BadDisk starts it and gi
 
 Orders are words of the control file: `eio-read`, `eio-write`, `eio-sync` let those fail with EIO, `slow-read=MS`
 makes every read of file data wait, and the first look at each name: what the kernel knew of names before is forgotten.
-`held-read` and `held-sync` let no read of file data, and no sync, end until they are taken back. Syncs do not reach the
-disk below: no power is lost here, and its time would be that of every request behind them."""
+`held-read`, `held-sync` and `held-rename` let no read of file data, no sync, and no rename end until they are taken
+back. Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
+them."""
 
 import contextlib
 import ctypes
@@ -21,7 +22,7 @@ from tests.support import page_cache, processes
 _LOOKUP, _FORGET, _GETATTR, _SETATTR, _MKDIR, _UNLINK, _RMDIR, _RENAME = 1, 2, 3, 4, 9, 10, 11, 12
 _OPEN, _READ, _WRITE, _STATFS, _RELEASE, _FSYNC, _FLUSH, _INIT = 14, 15, 16, 17, 18, 20, 25, 26
 _OPENDIR, _READDIR, _RELEASEDIR, _FSYNCDIR, _CREATE, _INTERRUPT = 27, 28, 29, 30, 35, 36
-_DESTROY, _BATCH_FORGET, _FALLOCATE, _RENAME2 = 38, 42, 43, 45
+_DESTROY, _BATCH_FORGET, _RENAME2 = 38, 42, 45
 _KEEP_CACHE = 2
 _KNOWN_SECONDS = 60
 _MAX_WRITE = 1 << 20
@@ -54,7 +55,8 @@ class _Server:
             _, opcode, unique, node = struct.unpack_from("<IIQQ", request)
             if opcode in (_FORGET, _BATCH_FORGET, _INTERRUPT):
                 continue
-            waits_by = {_READ: {"slow-read", "held-read"}, _LOOKUP: {"slow-read"}, _FSYNC: {"held-sync"}}.get(opcode)
+            waits_by = {_READ: {"slow-read", "held-read"}, _LOOKUP: {"slow-read"}, _FSYNC: {"held-sync"},
+                        _RENAME: {"held-rename"}}.get(opcode)
             if waits_by and waits_by & self.orders().keys():
                 threading.Thread(target=self.answer, args=(opcode, unique, node, request[40:]),
                                  daemon=True).start()
@@ -102,6 +104,8 @@ class _Server:
         return struct.pack("<QQQQII", stat.st_ino, 0, known_seconds, 0, 0, 0) + self.attributes(stat)
 
     def hold(self, order, seconds=float("inf")):
+        if threading.current_thread() is threading.main_thread():
+            return  # the order came after this request, and would hold all others
         end = time.monotonic() + seconds
         while time.monotonic() < end and order in self.orders():
             time.sleep(0.02)
@@ -148,6 +152,7 @@ class _Server:
         (target,) = struct.unpack_from("<Q", body)
         old, new = (part.decode() for part in body[names:].split(b"\0")[:2])
         old, new = os.path.join(self.path(node), old), os.path.join(self.path(target), new)
+        self.hold("held-rename")
         os.rename(old, new)
         with self.lock:
             for number, path in self.paths.items():
@@ -221,12 +226,6 @@ class _Server:
             out += row
         return out
 
-    def fallocate(self, _, body):
-        handle, offset, length, mode = struct.unpack_from("<QQQI", body)
-        if _libc.fallocate(handle, mode, ctypes.c_int64(offset), ctypes.c_int64(length)) != 0:
-            raise OSError(ctypes.get_errno(), "fallocate")
-        return b""
-
 
 _METHODS = {
     _INIT: _Server.init, _LOOKUP: _Server.lookup, _GETATTR: _Server.getattr, _SETATTR: _Server.setattr,
@@ -234,7 +233,7 @@ _METHODS = {
     _RENAME2: _Server.rename2, _OPEN: _Server.open, _CREATE: _Server.create, _READ: _Server.read,
     _WRITE: _Server.write, _STATFS: _Server.statfs, _RELEASE: _Server.release, _RELEASEDIR: _Server.release,
     _FSYNC: _Server.fsync, _FSYNCDIR: _Server.fsync, _FLUSH: _Server.nothing, _DESTROY: _Server.nothing,
-    _OPENDIR: _Server.opendir, _READDIR: _Server.readdir, _FALLOCATE: _Server.fallocate,
+    _OPENDIR: _Server.opendir, _READDIR: _Server.readdir,
 }
 
 

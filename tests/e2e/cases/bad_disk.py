@@ -298,6 +298,35 @@ def syncs_beside_slow_reads(context):
             broker.stop()
 
 
+@case(smoke=True, brokers=("pelton",))
+def checkpoints_that_take_long(context):
+    """One shard, and the rename of a checkpoint does not end, as on ext4 while the disk's queue is long: records are
+    acknowledged meanwhile, and the checkpoint has them afterwards."""
+    with mounted_disk(context) as disk:
+        broker = _start(context, disk, {"pelton.shards": 1, "log.flush.offset.checkpoint.interval.ms": 100})
+        checkpoint = disk.below / broker.data_dir.name / "recovery-point-offset-checkpoint"
+        with Connection(broker.port) as connection:
+            log = KnownLog(connection, connection.create_topic("held"), 1)
+            await_that(lambda: checkpoint.exists() and "held 0 " in checkpoint.read_text(), "no checkpoint is written")
+            disk.order("held-rename")
+            try:
+                await_that(lambda: _stays(checkpoint.parent, "*-checkpoint.tmp"), "no rename is held")
+                for _ in range(20):
+                    answer = connection.produce(log.topic_id, 0, batch([(b"k", b"v")]))
+                    expect_equal(answer["ErrorCode"], 0, "produced")
+            finally:
+                disk.order()
+            await_that(lambda: f"held 0 {answer['BaseOffset'] + 1}\n" in checkpoint.read_text(), "the next checkpoint")
+        broker.stop()
+
+
+def _stays(folder, pattern):
+    """Whether such a file is there for some rounds of checkpoints."""
+    found = list(folder.glob(pattern))
+    time.sleep(0.5)
+    return any(each.exists() for each in found)
+
+
 def _latencies(connection, log, seconds, readers=()):
     """Of fetches one after the other; between them the readers take what is there."""
     found, end = [], time.monotonic() + seconds

@@ -176,11 +176,6 @@ Status SimDisk::truncate(FileFd fd, uint64_t size) {
   return {};
 }
 
-Status SimDisk::reserve(FileFd fd, uint64_t, uint64_t) {
-  (void)file(fd);
-  return {};
-}
-
 void SimDisk::start_writeback(FileFd fd, uint64_t, uint64_t) { (void)file(fd); }
 
 // ---------------------------------------------------------------- directories

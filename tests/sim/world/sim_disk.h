@@ -73,7 +73,6 @@ class SimDisk : public FileSystem {
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
   Result<uint64_t> size(FileFd fd) override;
   Status truncate(FileFd fd, uint64_t size) override;
-  Status reserve(FileFd fd, uint64_t position, uint64_t length) override;
   Status sync(FileFd fd) override;
   void start_writeback(FileFd fd, uint64_t position, uint64_t length) override;
   Status rename(const std::string& from, const std::string& to) override;

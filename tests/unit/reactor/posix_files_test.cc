@@ -80,14 +80,15 @@ TEST_F(PosixFilesTest, WritesMorePiecesThanOneCallTakes) {
   files.close(fd);
 }
 
-TEST_F(PosixFilesTest, ReserveKeepsTheSize) {
+TEST_F(PosixFilesTest, AFileIsNotCutToTheSizeThatItHas) {
   FileFd fd = open("a");
-  write(fd, "abc", 0);
-  ASSERT_TRUE(files.reserve(fd, 0, 1 << 20));
+  FileFd unwritable = open("a", OpenMode::kRead);  // the kernel would refuse it
+  EXPECT_TRUE(files.truncate(unwritable, 0));
+  write(fd, "abcd", 0);
+  EXPECT_FALSE(files.truncate(unwritable, 3));
+  files.close(unwritable);
+  ASSERT_TRUE(files.truncate(fd, 3));
   EXPECT_EQ(files.size(fd), 3u);
-  struct stat info;
-  ASSERT_EQ(::fstat(fd, &info), 0);
-  EXPECT_GE(info.st_blocks * 512, 1 << 20);
   files.start_writeback(fd, 0, 3);
   EXPECT_TRUE(files.sync(fd));
   files.close(fd);

@@ -81,9 +81,6 @@ class FaultyFiles final : public FileSystem {
     return files_.size(fd);
   }
   Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
-  Status reserve(FileFd fd, uint64_t position, uint64_t length) override {
-    return files_.reserve(fd, position, length);
-  }
   Status sync(FileFd) override {
     ++syncs;
     return sync_error == 0 ? Status() : sys_error(sync_error);
@@ -180,6 +177,10 @@ class TestIo final : public Io {
   }
   void wake() override {}
 
+  bool write_back(FileRange) override {
+    writebacks += takes_write_back ? 1 : 0;
+    return takes_write_back;
+  }
   void sync(FileFd file, Op& op) override { start({&op, file, false}); }
   void sync_file_system(FileFd directory, Op& op) override { start({&op, directory, true}); }
   void unlink(const char* path, Op& op) override {
@@ -251,6 +252,8 @@ class TestIo final : public Io {
 
   FaultyFiles fs;
   bool auto_complete = true;
+  bool takes_write_back = true;
+  int writebacks = 0;  // that were taken; those of `fs` are such as a shard would wait for
   int read_error = 0;  // of reads off the shard's path
   int tried_reads = 0;
   bool tells_what_is_cached = true;
@@ -374,6 +377,13 @@ inline Result<TimestampOffset, proto::ErrorCode> max_timestamp(Log& log, const L
 }
 
 // One data directory with the partition "t-0". stop() and start() play a restart.
+// Of a LogDir, or of all.
+template <class Directory>
+Status write_checkpoints(Directory& directory, const std::vector<PartitionCheckpoint>& all) {
+  directory.note_checkpoints(all);
+  return directory.save_checkpoints();
+}
+
 class Harness {
  public:
   explicit Harness(LogConfig config_ = {}) : config(config_) { start(); }
@@ -419,10 +429,8 @@ class Harness {
     crash();
   }
   void save_checkpoints() {
-    ASSERT_TRUE(log_dir
-                    ->write_checkpoints({{id, log->recovery_point(), log->log_start_offset(),
-                                          log->written_end().offset, topic_id, nullptr, log->clean_end()}})
-                    .has_value());
+    ASSERT_TRUE(write_checkpoints(*log_dir, {{id, log->recovery_point(), log->log_start_offset(),
+                                              log->written_end().offset, topic_id, nullptr, log->clean_end()}}));
     write_all(dir / "data/log-start-offset-checkpoint", log_dir->log_starts().text);
   }
   void restart() {

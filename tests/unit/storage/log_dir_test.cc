@@ -338,25 +338,40 @@ TEST(LogDir, ALogStartNotedMeanwhileIsNotLost) {
   TopicPartition made{"made", 0};
   Uuid made_id{{9}};
   h.log_dir->note_log_start({made, 5, 7, 9, made_id});
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20, h.topic_id}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}}));
   EXPECT_EQ(h.log_dir->log_starts().text, "0\n2\nmade 0 7\nt 0 10\n");
   EXPECT_EQ(h.log_dir->checkpoint_of(made)->recovery_point, 5);
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20, h.topic_id}, {made, 8, 0, 9, made_id}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}, {made, 8, 0, 9, made_id}}));
   EXPECT_EQ(h.log_dir->log_starts().text, "0\n2\nmade 0 7\nt 0 10\n");
   EXPECT_EQ(h.log_dir->checkpoint_of(made)->recovery_point, 8);
   // It is not there any more: that is no news of its log start.
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20, h.topic_id}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}}));
   EXPECT_EQ(h.log_dir->log_starts().text, "0\n1\nt 0 10\n");
   // Deleted after it was noted.
   h.log_dir->note_log_start({made, 5, 7, 9, made_id});
   ASSERT_TRUE(h.log_dir->forget({made}));
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20, h.topic_id}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}}));
   EXPECT_EQ(h.log_dir->checkpoint_of(made), std::nullopt);
+}
+
+// A thread that comes late writes nothing behind the sync of a clean stop.
+TEST(LogDir, LinesAreSavedOnce) {
+  Harness h;
+  std::string file = h.dir / "data/recovery-point-offset-checkpoint";
+  h.log_dir->note_checkpoints({{h.id, 30, 10, 20}});
+  h.io.fs.room = 0;
+  EXPECT_FALSE(h.log_dir->save_checkpoints());
+  h.io.fs.room.reset();
+  ASSERT_TRUE(h.log_dir->save_checkpoints());
+  EXPECT_EQ(read_all(file), "0\n1\nt 0 30\n");
+  std::filesystem::remove(file);
+  ASSERT_TRUE(h.log_dir->save_checkpoints());
+  EXPECT_FALSE(std::filesystem::exists(file));
 }
 
 TEST(LogDir, LinesThatCannotBeForgottenAreStillKnown) {
   Harness h;
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20}}));
   h.io.fs.room = 0;
   EXPECT_FALSE(h.log_dir->forget({h.id}));
   ASSERT_TRUE(h.log_dir->checkpoint_of(h.id).has_value());
@@ -377,7 +392,7 @@ TEST(LogDir, NoLogIsMadeWhileAFileHasLinesOfItsName) {
     h.log_dir->delete_log(*h.storage, std::move(h.log), h.id);
     h.io.fs.full = h.dir / ("data/" + std::string(file));
     (void)h.log_dir->forget({h.id});
-    (void)h.log_dir->write_checkpoints({});
+    (void)test::write_checkpoints(*h.log_dir, {});
     for (int tries = 0; tries < 2; ++tries)
       EXPECT_FALSE(h.log_dir->create_log(*h.storage, h.observer, h.id, Uuid{{7}}, h.config)) << file;
     h.io.fs.full.clear();
@@ -396,7 +411,7 @@ TEST(LogDir, NoLogIsMadeWhileAFileHasLinesOfItsName) {
 
 TEST(LogDir, ForgottenLinesLeaveTheCheckpoints) {
   Harness h;
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20}, {{"other", 3}, 1, 0, 1}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20}, {{"other", 3}, 1, 0, 1}}));
   ASSERT_TRUE(h.log_dir->forget({h.id, {"never", 0}}));
   EXPECT_EQ(h.log_dir->checkpoint_of(h.id), std::nullopt);
   EXPECT_EQ(read_all(h.dir / "data/recovery-point-offset-checkpoint"), "0\n1\nother 3 1\n");
@@ -441,7 +456,7 @@ TEST(LogDir, AnUnfinishedCreationIsDoneAgain) {
 
 TEST(LogDir, Checkpoints) {
   Harness h;
-  ASSERT_TRUE(h.log_dir->write_checkpoints({{h.id, 30, 10, 20}, {{"other", 3}, 1, 0, 1}}));
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20}, {{"other", 3}, 1, 0, 1}}));
   std::string text = read_all(h.dir / "data/recovery-point-offset-checkpoint");
   auto parsed = parse_offset_checkpoint(text);
   ASSERT_TRUE(parsed.has_value());

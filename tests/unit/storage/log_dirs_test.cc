@@ -119,14 +119,14 @@ TEST_F(LogDirsTest, EachHasTheLinesOfItsPartitions) {
   LogDir* a = dirs->places()[0].directory.get();
   LogDir* b = dirs->places()[1].directory.get();
   std::vector<PartitionCheckpoint> lines{{{"t", 0}, 5, 2, 5, {}, a}, {{"t", 1}, 7, 3, 7, {}, b}, {{"t", 2}, 9, 0, 9}};
-  ASSERT_TRUE(dirs->write_checkpoints(lines));
+  ASSERT_TRUE(test::write_checkpoints(*dirs, lines));
   EXPECT_EQ(read_all(path("a/recovery-point-offset-checkpoint")), "0\n1\nt 0 5\n");
   EXPECT_EQ(read_all(path("b/recovery-point-offset-checkpoint")), "0\n1\nt 1 7\n");
   // What is offline is not written to, and its next start recovers.
   EXPECT_TRUE(b->take_offline());
   EXPECT_FALSE(b->take_offline()) << "told once";
   lines[1].recovery_point = 8;
-  ASSERT_TRUE(dirs->write_checkpoints(lines));
+  ASSERT_TRUE(test::write_checkpoints(*dirs, lines));
   EXPECT_EQ(read_all(path("b/recovery-point-offset-checkpoint")), "0\n1\nt 1 7\n");
   EXPECT_FALSE(dirs->mark_clean_shutdown());
   EXPECT_TRUE(fs::exists(path("a/.kafka_cleanshutdown")));

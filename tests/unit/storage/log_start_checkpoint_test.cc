@@ -155,11 +155,11 @@ TEST_F(LogStartCheckpointTest, StopEndsEveryWait) {
 // Lines that shards made before a client was told of a later start.
 TEST_F(LogStartCheckpointTest, OlderLinesDoNotTakeItBack) {
   raise(0, 5);
-  ASSERT_TRUE(h_.log_dir->write_checkpoints({{h_.id, 1, 3, 1, h_.topic_id}}).has_value());
+  ASSERT_TRUE(test::write_checkpoints(*h_.log_dir, {{h_.id, 1, 3, 1, h_.topic_id}}).has_value());
   EXPECT_EQ(h_.log_dir->log_starts().text, "0\n1\nt 0 5\n");
   EXPECT_EQ(h_.log_dir->checkpoint_of(h_.id)->recovery_point, 1);
   // Another topic of that name has a start of its own.
-  ASSERT_TRUE(h_.log_dir->write_checkpoints({{h_.id, 1, 3, 1, Uuid{{9}}}}).has_value());
+  ASSERT_TRUE(test::write_checkpoints(*h_.log_dir, {{h_.id, 1, 3, 1, Uuid{{9}}}}).has_value());
   EXPECT_EQ(h_.log_dir->log_starts().text, "0\n1\nt 0 3\n");
 }
 

@@ -232,12 +232,12 @@ TEST(Sync, WriteBackBeginsEarlyBesideSteadySyncsOnly) {
   auto synced = h.log_dir->create_log(*h.storage, observer, {"synced", 0}, h.topic_id, config);
   ASSERT_TRUE(synced.has_value());
   auto write_back_of_20_mib = [&] {
-    int before = h.io.fs.writebacks;
+    int before = h.io.writebacks;
     for (int i = 0; i < 20; ++i) {
       h.append({.value_bytes = 1 << 20});
       h.turn();
     }
-    return h.io.fs.writebacks - before;
+    return h.io.writebacks - before;
   };
   auto sync_after = [&](uint64_t ms) {
     h.io.time_ns += ms * 1'000'000;
@@ -252,6 +252,11 @@ TEST(Sync, WriteBackBeginsEarlyBesideSteadySyncsOnly) {
   EXPECT_EQ(write_back_of_20_mib(), 0) << "one now and then";
   sync_after(100);
   EXPECT_EQ(write_back_of_20_mib(), 3) << "what was there already counts";
+  h.io.takes_write_back = false;
+  EXPECT_EQ(write_back_of_20_mib(), 0);
+  h.io.takes_write_back = true;
+  EXPECT_EQ(write_back_of_20_mib(), 3) << "and what the disk had no room for";
+  EXPECT_EQ(h.io.fs.writebacks, 0) << "on the shard";
   h.io.time_ns += 11'000'000'000;
   h.turn();
   EXPECT_EQ(write_back_of_20_mib(), 0);
