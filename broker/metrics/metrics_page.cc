@@ -39,6 +39,12 @@ void write_errors(MetricText& out, Shards shards) {
                count);
 }
 
+// Fine ones for every stage of every API would make the page three times as long.
+MetricText::Buckets buckets_of(proto::ApiKey api, Stage stage) {
+  bool fine = stage == Stage::kTotal || api == proto::ApiKey::kProduce || api == proto::ApiKey::kFetch;
+  return fine ? MetricText::Buckets::kAll : MetricText::Buckets::kCoarse;
+}
+
 void write_requests(MetricText& out, Shards shards) {
   RequestMetrics::ByApi all;
   for (const ShardSample* shard : shards)
@@ -52,7 +58,7 @@ void write_requests(MetricText& out, Shards shards) {
   for (const auto& [key, metrics] : all)
     for (size_t stage = 0; stage < kStages; ++stage)
       out.sample({{"request", api_name(key)}, {"stage", name(static_cast<Stage>(stage))}}, metrics.stages[stage],
-                 static_cast<Stage>(stage) == Stage::kTotal ? MetricText::Buckets::kAll : MetricText::Buckets::kCoarse);
+                 buckets_of(static_cast<proto::ApiKey>(key), static_cast<Stage>(stage)));
   write_errors(out, shards);
 }
 
