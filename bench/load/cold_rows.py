@@ -56,7 +56,8 @@ class ColdCatchUp:
             try:
                 catch_up(broker, "traced", size, seconds, per_s)
             finally:
-                calls["longest_call_ms"] = trace.stop()[0]  # the kernel keeps a trace that nobody ends
+                # The kernel keeps a trace that nobody ends.
+                calls["longest_call_ms"], calls["longest_sleep_ms"] = trace.stop()
         page_cache.drop(segments)
         rate, disk = read["bytes"] / 1e6 / read["seconds"], size / 1e6 / disk_seconds
         return {"mb_per_s": rate, "disk_mb_per_s": disk, "of_disk": rate / disk, "cold_gb": size / 1e9,

@@ -35,6 +35,8 @@ METRICS = {
                                    "From connecting to the first answer. The raw program does the handshake alone."),
     "cold_gb": Metric("Size of the cold log", "GB", MORE, "What the cold consumer reads."),
     "longest_call_ms": Metric("Longest system call of the serving thread", "ms", LESS, "Told by the kernel's trace."),
+    "longest_sleep_ms": Metric("The most that it slept in one", "ms", LESS,
+                               "For the disk or a lock. The rest of a long call is work, or others had the core."),
     "threads_more": Metric("Threads more than without them", "", LESS, "Of the broker's process."),
     "rss_mib_more": Metric("Memory more than without them", "MiB", LESS, "Of the broker's process."),
     "beside_of_alone": Metric("That against being alone", "times", LESS, "1: it notices nothing."),

@@ -9,7 +9,8 @@ FORMAT = 1
 KINDS = ("kafka", "pelton", "raw")
 NAMES = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "raw program"}
 # Bounds, which every round has to keep.
-WORST_CASES = {"longest_call_ms", "threads_more", "rss_mib_more", "rss_mib_max", "other_produce_max_us"}
+WORST_CASES = {"longest_call_ms", "longest_sleep_ms", "threads_more", "rss_mib_more", "rss_mib_max",
+               "other_produce_max_us"}
 
 
 def summary(values):

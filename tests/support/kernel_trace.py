@@ -131,24 +131,43 @@ class RingOperations:
 
 
 class LongestCall:
-    """How long the system calls of a thread take, but for the one in which it waits for its ring."""
+    """How long the system calls of a thread take, but for the one in which it waits for its ring; and how long it slept
+    in one of them. The rest of a long call is work, or time in which others had the core: other threads, or the host of
+    a virtual machine."""
 
     _WAITING = 426  # io_uring_enter
 
     def __init__(self, thread):
-        only = f"id != {self._WAITING}"
-        events = ("raw_syscalls/sys_enter", "raw_syscalls/sys_exit")
-        self._trace = _Trace(f"calls-{thread}", [str(thread)], events,
-                             {"buffer_size_kb": "65536", **{f"events/{event}/filter": only for event in events}})
+        calls = f"id != {self._WAITING}"
+        filters = {"raw_syscalls/sys_enter": calls, "raw_syscalls/sys_exit": calls,
+                   "sched/sched_switch": f"prev_pid == {thread}", "sched/sched_waking": f"pid == {thread}"}
+        self._trace = _Trace(f"calls-{thread}", [str(thread)], tuple(filters),
+                             {"buffer_size_kb": "65536",
+                              **{f"events/{event}/filter": only for event, only in filters.items()}})
 
     def stop(self):
-        """Ends the trace: the longest one's milliseconds and its number. Fails when the kernel dropped events."""
-        longest, began = (0.0, None), 0.0
-        for line in self._trace.stop():
-            if match := re.search(r" (\d+\.\d+): sys_(enter: NR|exit: NR) (\d+)", line):
-                at = float(match[1])
-                if match[2].startswith("enter"):
-                    began = at
-                elif began:
-                    longest = max(longest, ((at - began) * 1000, int(match[3])))
-        return longest
+        """Ends the trace: see longest_call(). Fails when the kernel dropped events."""
+        return longest_call(self._trace.stop())
+
+
+def longest_call(lines):
+    """Of LongestCall's trace, in milliseconds: the longest call, and the most that the thread slept in one."""
+    longest = most_slept = slept = 0.0
+    began = asleep = None
+    for line in lines:
+        match = re.search(r" (\d+\.\d+): (sys_enter|sys_exit|sched_switch|sched_waking):", line)
+        if not match:
+            continue
+        at, event = float(match[1]) * 1000, match[2]
+        if event == "sys_enter":
+            began, asleep, slept = at, None, 0.0
+        elif began is None:
+            continue
+        elif event == "sched_switch":
+            asleep = None if "prev_state=R" in line else at
+        else:
+            slept += at - (asleep or at)
+            asleep = None
+            if event == "sys_exit":
+                longest, most_slept, began = max(longest, at - began), max(most_slept, slept), None
+    return longest, most_slept

@@ -13,6 +13,7 @@ import unittest.mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
 from bench.load import comparison, context, goals, measure, progress, results, runner, sections  # noqa: E402
+from tests.support import kernel_trace  # noqa: E402
 
 PRODUCER = """\
 5001 records sent, 1000.2 records/sec (0.98 MB/sec), 12.3 ms avg latency, 400.0 ms max latency.
@@ -30,6 +31,16 @@ rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec
 class Parsers(unittest.TestCase):
     def test_only_the_final_line_of_a_producer_counts(self):
         self.assertEqual(measure.producer_lines(PRODUCER), [(10000, 51.40, 180.25, 184)])
+
+    def test_a_long_call_is_told_from_a_sleep_in_one(self):
+        events = [(1.000, "sched_switch: prev_pid=7 prev_state=S ==>"), (1.100, "sched_waking: pid=7"),  # in its ring
+                  (2.000, "sys_enter: NR 40"), (2.001, "sched_switch: prev_pid=7 prev_state=R+ ==>"),
+                  (2.030, "sys_exit: NR 40 = 1"),
+                  (3.000, "sys_enter: NR 296"), (3.001, "sched_switch: prev_pid=7 prev_state=D ==>"),
+                  (3.003, "sched_waking: pid=7"), (3.005, "sched_switch: prev_pid=7 prev_state=D ==>"),
+                  (3.006, "sched_waking: pid=7"), (3.010, "sys_exit: NR 296 = 1")]
+        longest, slept = kernel_trace.longest_call(f"shard-0-7 [000] ..... {at:.6f}: {what}" for at, what in events)
+        self.assertEqual((round(longest, 3), round(slept, 3)), (30, 3))
 
     def test_no_summary_is_an_error(self):
         with self.assertRaises(AssertionError):
