@@ -4,7 +4,7 @@
 //
 // Owner: whoever makes the shards; destroyed before them and after their loops have ended. submit(), release() and
 // usage() are called on shards and take no lock: a helper that has lost its core holds no shard up. The threads start
-// with the first job (a shard that comes meanwhile waits for that), run on any core and yield to the shards.
+// with the first job (a shard that comes meanwhile waits for that) or earlier, run on any core and yield to the shards.
 // Invariants: clients take turns (HelperTurns); jobs of one client begin in the order in which they were submitted,
 // whatever their shards, so that a job never waits for a later one. Jobs and memory are bounded (helper_limits.h).
 // With no threads (simulation: one thread for everything) a job runs on its shard's loop after a random

@@ -2,7 +2,7 @@
 // shards, and the flag that says whether a shard sleeps.
 //
 // Owner: whoever makes the shards; outlives them. push(from, to) is called by shard `from` only, pop
-// and the sleep calls by shard `to` only.
+// and made_room by shard `to` only, the sleep calls by the shard that sleeps.
 // Invariant: no wake is lost. The sender publishes and then reads the flag; the sleeper sets the flag
 // and then reads the rings; all four are sequentially consistent, so at least one of the two sees the
 // other. A sender that sleeps on a full ring is woken likewise: it says so and then looks for room, the receiver makes

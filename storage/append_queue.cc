@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kMaxPieces = 1024;                   // IOV_MAX
 constexpr size_t kSpareWrites = 64;                   // kept for the next turns
-constexpr uint64_t kWritebackStep = uint64_t{8} << 20;  // dirty pages of one segment stay below that
+constexpr uint64_t kWritebackStep = uint64_t{8} << 20;  // of one segment, while the disk keeps up
 constexpr uint64_t kLargestFolio = uint64_t{2} << 20;   // pages that the kernel locks and writes as one
 constexpr uint64_t kSteadyNs = 1'000'000'000;  // batches of a steady producer are no further apart
 

@@ -72,11 +72,14 @@ std::vector<std::string> LogDir::take_leftovers() { return std::exchange(state_-
 // An earlier partition that nobody has forgotten, or not in every file: a new log that the old recovery point speaks of
 // would look damaged. What is said of a log that was always empty is true of the new one.
 Status LogDir::State::forget_earlier(const std::string& name) {
-  std::lock_guard guard(checkpoints_mutex);
+  std::unique_lock guard(checkpoints_mutex);
   if (auto line = checkpoints.extract(name); line && !is_of_empty_log(line.mapped())) note_gone(name, line.mapped());
-  if (!stale_lines.contains(name) && !stale_starts.contains(name)) return {};
+  if (!stale_lines.contains(name) && !leaving_lines.contains(name) && !stale_starts.contains(name)) return {};
+  guard.unlock();
+  std::lock_guard saving(saving_mutex);
+  guard.lock();
   Status gone = save_log_starts();
-  if (gone) gone = save_checkpoints();
+  if (gone) gone = save_checkpoints(guard);
   if (gone) gone = files.sync_file_system(directory);
   if (!gone) stale_lines.insert(name);  // saved, maybe, but not synced
   return gone;
@@ -265,8 +268,9 @@ void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
 }
 
 Status LogDir::save_checkpoints() {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  return state_->lines_unsaved ? state_->save_checkpoints() : Status();
+  std::lock_guard saving(state_->saving_mutex);
+  std::unique_lock guard(state_->checkpoints_mutex);
+  return state_->lines_unsaved ? state_->save_checkpoints(guard) : Status();
 }
 
 void LogDir::note_log_start(const PartitionCheckpoint& line) {
@@ -303,7 +307,8 @@ std::vector<TopicPartition> LogDir::in_checkpoints() const {
 }
 
 Status LogDir::forget(const std::vector<TopicPartition>& deleted) {
-  std::lock_guard guard(state_->checkpoints_mutex);
+  std::lock_guard saving(state_->saving_mutex);
+  std::unique_lock guard(state_->checkpoints_mutex);
   std::vector<decltype(state_->checkpoints)::node_type> lines;
   for (const TopicPartition& id : deleted) {
     auto line = state_->checkpoints.extract(id.directory_name());
@@ -311,9 +316,10 @@ Status LogDir::forget(const std::vector<TopicPartition>& deleted) {
     state_->note_gone(line.key(), line.mapped());
     lines.push_back(std::move(line));
   }
-  if (lines.empty()) return {};
+  // Their lines may have gone with those that were noted last, and still be in the files.
+  if (lines.empty() && !state_->lines_unsaved) return {};
   state_->unsettled = true;
-  Status saved = state_->save_checkpoints();
+  Status saved = state_->save_checkpoints(guard);
   // They are on disk as before: whoever makes such a partition again has to know.
   if (!saved) {
     for (auto& line : lines) state_->checkpoints.insert(std::move(line));

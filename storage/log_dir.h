@@ -3,7 +3,7 @@
 //
 // Opened by the starting thread before the shards run. After that: create_log, load_log and delete_log
 // are called by the partition's owner shard and touch only that partition's directory; the checkpoint
-// and shutdown calls are made by one shard at a time (the catalog's writer).
+// and shutdown calls are made by the catalog's shard, but for those that say otherwise.
 //
 // What is on stable storage, and when:
 // - meta.properties, before open() returns.

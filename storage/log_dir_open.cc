@@ -261,8 +261,8 @@ void LogDir::State::note_failed_sync() {
   if (marks) (*marks)->note_failed_sync();
 }
 
-// The mutex is held, in these three.
-Status LogDir::State::save_checkpoints() {
+// The mutex of the checkpoints is held, in these three.
+Status LogDir::State::save_checkpoints(std::unique_lock<std::mutex>& lines) {
   std::vector<OffsetCheckpointEntry> recovery, watermark, compacted;
   for (const auto& [name, checkpoint] : checkpoints) {
     const auto& [topic, partition] = checkpoint.id;
@@ -273,15 +273,21 @@ Status LogDir::State::save_checkpoints() {
   auto save = [&](const char* name, const std::vector<OffsetCheckpointEntry>& entries) {
     return replace_file_unsynced(files, path(name), format_offset_checkpoint(entries));
   };
-  if (Status saved = save(kRecoveryPointCheckpoint, recovery); !saved) return saved;
-  if (Status saved = save(kHighWatermarkCheckpoint, watermark); !saved) return saved;
-  // Most directories have nothing that is compacted.
-  bool nothing = compacted.empty() && !files.exists(path(kCleanerCheckpoint));
-  Status saved = nothing ? Status() : save(kCleanerCheckpoint, compacted);
-  if (!saved) return saved;
-  stale_lines.clear();
+  leaving_lines.swap(stale_lines);
   lines_unsaved = false;
-  return {};
+  lines.unlock();
+  Status saved = save(kRecoveryPointCheckpoint, recovery);
+  if (saved) saved = save(kHighWatermarkCheckpoint, watermark);
+  // Most directories have nothing that is compacted.
+  if (saved && (!compacted.empty() || files.exists(path(kCleanerCheckpoint))))
+    saved = save(kCleanerCheckpoint, compacted);
+  lines.lock();
+  if (!saved) {
+    stale_lines.merge(leaving_lines);
+    lines_unsaved = true;
+  }
+  leaving_lines.clear();
+  return saved;
 }
 
 // Log starts of 0 say nothing and are left out, as in Apache Kafka.

@@ -49,7 +49,8 @@ struct LogDir::State {
   void note_failed_sync();
   template <class Set>
   Result<void, std::string> read_checkpoint(const char* name, Set set);
-  Status save_checkpoints();
+  // With both mutexes held; that of `lines` is given up while the files are written.
+  Status save_checkpoints(std::unique_lock<std::mutex>& lines);
   // The line has left `checkpoints`.
   void note_gone(const std::string& name, const PartitionCheckpoint& line) {
     stale_lines.insert(name);
@@ -88,7 +89,10 @@ struct LogDir::State {
   std::atomic<int32_t> next_marks{0};
   bool sync_failed = false;  // in an earlier run
 
-  // Shards load their logs at the same time; the checkpoints are read and written rarely.
+  // Taken first, by who calls save_checkpoints(). It may be held for seconds, which those that only tell or ask of a line
+  // must not wait for.
+  std::mutex saving_mutex;
+  // Over all that follows. Shards load their logs at the same time; the checkpoints are read and written rarely.
   std::mutex checkpoints_mutex;
   std::unordered_map<std::string, PartitionCheckpoint> checkpoints;  // by directory name
   bool lines_unsaved = false;          // they were noted since the files were written
@@ -97,6 +101,7 @@ struct LogDir::State {
   // Whose lines have left `checkpoints`, but maybe not yet the files that save_checkpoints() writes, and that of log
   // starts.
   std::unordered_set<std::string> stale_lines, stale_starts;
+  std::unordered_set<std::string> leaving_lines;  // stale ones of the save that is under way
   LogDir::LogStarts starts;      // of them; version 0: what the file held at open
   uint64_t starts_in_file = 0;  // the version that is in the file
 };

@@ -69,8 +69,9 @@ class LogDirs {
   static std::unique_ptr<Log> lost_log(ShardStorage& storage, LogObserver& observer, const TopicPartition& id,
                                        Uuid topic_id, const LogConfig& config);
 
-  // As for one directory, each line in its own; the first error, though the others are written.
+  // As for one directory, each line in its own.
   void note_checkpoints(const std::vector<PartitionCheckpoint>& all) const;
+  // These two tell the first error, though the others are written.
   Status save_checkpoints() const;
   Status forget(const std::vector<TopicPartition>& deleted) const;
   // An error too when a directory has gone offline: its next start recovers.

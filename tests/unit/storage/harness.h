@@ -376,7 +376,6 @@ inline Result<TimestampOffset, proto::ErrorCode> max_timestamp(Log& log, const L
   return **found;
 }
 
-// One data directory with the partition "t-0". stop() and start() play a restart.
 // Of a LogDir, or of all.
 template <class Directory>
 Status write_checkpoints(Directory& directory, const std::vector<PartitionCheckpoint>& all) {
@@ -384,6 +383,7 @@ Status write_checkpoints(Directory& directory, const std::vector<PartitionCheckp
   return directory.save_checkpoints();
 }
 
+// One data directory with the partition "t-0". stop() and start() play a restart.
 class Harness {
  public:
   explicit Harness(LogConfig config_ = {}) : config(config_) { start(); }

@@ -369,6 +369,14 @@ TEST(LogDir, LinesAreSavedOnce) {
   EXPECT_FALSE(std::filesystem::exists(file));
 }
 
+TEST(LogDir, ALineThatHasGoneFromMemoryAloneIsForgottenToo) {
+  Harness h;
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20}}));
+  h.log_dir->note_checkpoints({});
+  ASSERT_TRUE(h.log_dir->forget({h.id}));
+  EXPECT_EQ(read_all(h.dir / "data/recovery-point-offset-checkpoint"), "0\n0\n");
+}
+
 TEST(LogDir, LinesThatCannotBeForgottenAreStillKnown) {
   Harness h;
   ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20}}));
