@@ -40,8 +40,7 @@ void Connection::on_deadline() {
   // It waited for memory all the time: what it holds already may be what others wait for.
   if (!reader_.paused() && reader_.waits_for_buffer() && reader_.mid_frame() && received == 0)
     return close(CloseReason::kMemory, "there was no memory for the rest of a large request");
-  bool not_its_fault =
-      reader_.paused() || reader_.waits_for_buffer() || reader_.waits_for_turn() || reader_.has_waited();
+  bool not_its_fault = reader_.paused() || reader_.waits_for_buffer() || reader_.has_waited();
   if (not_its_fault || received >= kProgressBytes)
     return start_deadline(has_request_ ? here_.config.request_receive_timeout_ms
                                        : here_.config.connection_setup_timeout_ms);

@@ -60,11 +60,11 @@ void FrameReader::stop() {
 
 void FrameReader::on_buffer(int32_t) {
   if (stopped_) return sink_.on_stopped();
+  has_waited_ = true;
   go_on();
 }
 
 void FrameReader::go_on() {
-  has_waited_ = true;
   if (!paused_) resume();
 }
 

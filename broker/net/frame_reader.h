@@ -68,10 +68,11 @@ class FrameReader {
   // What has arrived and is not handed out; valid until the next call that is not const.
   Bytes unread() const { return mid_frame() ? Bytes(block_->data + start_, filled_ - start_) : Bytes(); }
   bool mid_frame() const { return filled_ > start_; }
+  // Its turn comes when each other in line has had one receive: no excuse for a client that is slow.
   bool waits_for_turn() const { return place_.is_linked(); }
   // It does not receive because there is no memory for what would come.
   bool waits_for_buffer() const { return buffer_.is_linked() || buffer_.retry.pending(); }
-  // One of these waits has ended since forget_wait().
+  // Such a wait has ended since forget_wait().
   bool has_waited() const { return has_waited_; }
   void forget_wait() { has_waited_ = false; }
   int last_error() const { return last_error_; }

@@ -364,9 +364,8 @@ TEST_F(FrameReaderTest, WhoGetsMuchTakesTurnsAndWhoGetsLittleDoesNot) {
   EXPECT_FALSE(reader().waits_for_turn());
   send_one(FrameReader::kLittle + 1);
   EXPECT_TRUE(reader().waits_for_turn());
-  EXPECT_FALSE(reader().has_waited());
   send_one(FrameReader::kLittle + 1);
-  EXPECT_TRUE(reader().has_waited()) << "its deadline must not blame the client";
+  EXPECT_FALSE(reader().has_waited()) << "who trickles a large frame would get its deadline put off";
 
   ASSERT_TRUE(reader().waits_for_turn());
   reader().stop();
