@@ -56,16 +56,16 @@ class Served:
                                 "grep '^pelton_tls_connections{.*transmit=\"kernel\"'", check=False)
         return self.offloaded("TlsCurrTxSw"), sum(int(line.rsplit(" ", 1)[1]) for line in told.splitlines())
 
-    def read(self, connection, sizes=(40_000, 1 << 20, 32 << 20)):
+    def read(self, connection, sizes=(40_000, 1 << 20, 32 << 20), log=None):
         """The log from its begin to its end in answers of each size, every byte compared; the bytes."""
-        total = 0
+        log, total = log or self.log, 0
         for size in sizes:
             offset = 0
-            while offset < self.log.count:
-                connection.sendall(self.log.request(offset, size))
-                got = self.log.check(wire.receive(connection), True, offset)
-                end = self.log.batch_start[offset] + got
-                offset = max(number for number, start in enumerate(self.log.batch_start) if start <= end)
+            while offset < log.count:
+                connection.sendall(log.request(offset, size))
+                got = log.check(wire.receive(connection), True, offset)
+                end = log.batch_start[offset] + got
+                offset = max(number for number, start in enumerate(log.batch_start) if start <= end)
                 total += got
         return total
 

@@ -67,6 +67,14 @@ class Connection:
             self.wait_for_leader(created["TopicId"], partition)
         return created["TopicId"]
 
+    def set_request_log(self, level):
+        """Of node 1; None: as it was at the start. Apache Kafka's tool sends an empty value then."""
+        answer = self.call("IncrementalAlterConfigs", 1, {"Resources": [
+            {"ResourceType": 8, "ResourceName": "1", "Configs": [
+                {"Name": "kafka.request.logger", "ConfigOperation": 1 if level is None else 0, "Value": level or ""}]}]})
+        if answer["Responses"][0]["ErrorCode"] != 0:
+            raise AssertionError(f"the level of the request log: {answer}")
+
     def wait_for_leader(self, topic_id, partition=0):
         """Apache Kafka answers CreateTopics, and starts, a moment before the leader takes requests."""
         end = time.monotonic() + 20

@@ -16,18 +16,18 @@ _HEADER_BYTES = 61
 
 
 @functools.cache
-def _batch(seed, number):
-    value = random.Random(seed * 1_000_003 + number).randbytes(VALUE_BYTES)
+def _batch(seed, number, value_bytes):
+    value = random.Random(seed * 1_000_003 + number).randbytes(value_bytes)
     return kafka_codec.batch([(b"%d/%d" % (seed, number), value)], timestamp=int(time.time() * 1000))
 
 
 class KnownLog:
-    """Writes `count` batches of one record each (about 100 kB, no two alike) to a partition that is empty.
+    """Writes `count` batches of one record each (about 100 kB unless told, no two alike) to a partition that is empty.
     `stored` is what any reader from offset 0 must get."""
 
-    def __init__(self, connection, topic_id, count, partition=0, seed=1):
+    def __init__(self, connection, topic_id, count, partition=0, seed=1, value_bytes=VALUE_BYTES):
         self.topic_id, self.partition, self.count = topic_id, partition, count
-        written = [_batch(seed, number) for number in range(count)]
+        written = [_batch(seed, number, value_bytes) for number in range(count)]
         for number, records in enumerate(written):
             answer = connection.produce(topic_id, partition, records)
             if (answer["ErrorCode"], answer["BaseOffset"]) != (0, number):

@@ -38,7 +38,7 @@ def streams(context):
     expect(internal <= listed, f"{internal} not in {listed}")
     changelog = tool(broker, "kafka-topics", "--describe", "--topic", f"{application}-counts-changelog")
     expect("cleanup.policy=compact" in changelog, changelog)
-    _expect_purged(context, broker, f"{application}-words-repartition")
+    _expect_purged(broker, f"{application}-words-repartition")
     _wait_for_empty_group(broker, application)
     said = tool(broker, "kafka-streams-application-reset", "--application-id", application,
                 "--input-topics", source)
@@ -49,11 +49,8 @@ def streams(context):
     expect(all(line.split()[3] == "0" for line in rows.splitlines() if line.startswith(application)), rows)
 
 
-def _expect_purged(context, broker, topic):
-    """Streams deletes from the repartition topic what it has counted, if the broker lets it."""
-    if "DeleteRecords(21): UNSUPPORTED" in tool(broker, "kafka-broker-api-versions"):
-        context.note("DeleteRecords is not served: nothing is deleted from the repartition topic")
-        return
+def _expect_purged(broker, topic):
+    """Streams deletes from the repartition topic what it has counted."""
     said = tool(broker, "kafka-get-offsets", "--topic", topic, "--time", "earliest")
     expect(sum(int(offset) for offset in re.findall(r":(\d+)$", said, re.M)) > 0, f"earliest: {said}")
 

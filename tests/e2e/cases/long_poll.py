@@ -182,7 +182,7 @@ def request_log(context):
     broker = context.own({"pelton.log.level": "warn"})
     with Connection(broker.port, client_id="logged") as connection:
         topic_id, record = connection.create_topic("logged"), kafka_codec.batch([(None, b"in no log")])
-        _set_level(connection, "DEBUG")
+        connection.set_request_log("DEBUG")
         expect_equal(connection.produce(topic_id, 0, record)["ErrorCode"], 0, "produce")
         session = connection.call("Fetch", 17, _body(topic_id, [0], 700, _MIB) | {"SessionEpoch": 0})["SessionId"]
         answer = connection.call("IncrementalAlterConfigs", 1, {"ValidateOnly": True, "Resources": [
@@ -191,7 +191,7 @@ def request_log(context):
         expect_equal(answer["Responses"][0]["ErrorCode"], 0, "a change with a secret")
         await_that(lambda: re.search('"Fetch".*"IncrementalAlterConfigs"', broker.log_file.read_text(), re.DOTALL),
                    "the last request is not logged")
-        _set_level(connection, None)
+        connection.set_request_log(None)
         connection.call("Fetch", 17, _body(topic_id, [0], 0))
         lines = [json.loads(line.partition("Completed request:")[2]) for line in
                  broker.log_file.read_text().splitlines() if "Completed request:" in line]
@@ -210,14 +210,6 @@ def request_log(context):
     expect(abs(fetch["totalTimeMs"] - sum(fetch[part] for part in parts)) < 0.01, f"times do not add up: {fetch}")
     for api in ("Produce", "IncrementalAlterConfigs"):
         expect_equal((of[api]["request"], of[api]["listener"]), (None, "PLAINTEXT"), f"{api}: body, listener")
-
-
-def _set_level(connection, level):
-    """Of the request log; None: as it was at the start. Apache Kafka's tool sends an empty value then."""
-    answer = connection.call("IncrementalAlterConfigs", 1, {"Resources": [
-        {"ResourceType": 8, "ResourceName": "1", "Configs": [
-            {"Name": "kafka.request.logger", "ConfigOperation": 1 if level is None else 0, "Value": level or ""}]}]})
-    expect_equal(answer["Responses"][0]["ErrorCode"], 0, "the level")
 
 
 @case(smoke=True, brokers=("pelton",))

@@ -30,6 +30,7 @@ def slots(context):
             expect_equal([len(part["Records"] or b"") for part in answer["Responses"][0]["Partitions"]],
                          [len(record), 0], "bytes read, with a session and without")
         expect_equal(_counts(broker), (_SLOTS, 0), "sessions and evictions")
+        expect_equal(metrics.total(metrics.page(broker), "kafka_fetch_session_partitions"), 2 * _SLOTS, "partitions")
         _fetch(connections[0], topic_id, sessions[0], -1, [])  # it ends
         expect_equal(_counts(broker), (_SLOTS - 1, 0), "when one has ended")
         expect_equal(_fetch(connections[1], topic_id, sessions[1], 1, [], forgotten=[0, 1])["SessionId"], 0,

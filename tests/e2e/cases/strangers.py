@@ -139,6 +139,20 @@ def names_in_logs_and_metrics(context):
         expect_equal(bad, set(), f"control and other bytes in the {what}")
         expect(b"\nE fake line" not in data, f"a line of a client's in the {what}")
     expect_equal(len(metrics.select(metrics.parse(page), "kafka_consumergroup_lag")), len(names), "groups with a lag")
+    _expect_escaped_in_request_log(broker, names)
+
+
+def _expect_escaped_in_request_log(broker, names):
+    """The one log that has clients' ids. It is UTF-8, so characters beyond ASCII stand as they are."""
+    with Connection(broker.port) as connection:
+        connection.set_request_log("DEBUG")
+    for name in names:
+        with Connection(broker.port, client_id=name) as connection:
+            connection.call("Metadata", 12, {"Topics": []})
+    for escaped in (r'"\u001b[2J\u0007"', r'"a\u000aE fake line"', r'"\u000d\u0000\u007f"'):
+        await_log(broker, escaped)
+    bad = {each for each in broker.log_file.read_bytes().decode() if each < " " and each != "\n" or each == "\x7f"}
+    expect_equal(bad, set(), "control characters in the request log")
 
 
 def _commit(connection, group, offset):

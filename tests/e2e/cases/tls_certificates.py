@@ -1,6 +1,7 @@
 """Certificates of TLS listeners: replaced under connections, by every way a file is replaced; refused; asked of
 clients."""
 
+import contextlib
 import json
 import os
 import socket
@@ -43,6 +44,16 @@ class Served:
         await_that(lambda: self.serves(identity), f"no certificate {identity.certificate.name}", _LIMIT)
         return time.monotonic() - started
 
+    @contextlib.contextmanager
+    def changing_to(self, identity):
+        """The block makes the change: it is served within 5 s of its end, and a connection from before goes on."""
+        with self.connect() as old:
+            expect_equal(wire.metadata_brokers(old), 1, "a connection")
+            yield
+            took = self.wait_for(identity)
+            expect(took < 5, f"{took:.1f} s until {identity.certificate.name} was served")
+            expect_equal(wire.metadata_brokers(old), 1, "an older connection")
+
     def metric(self, name, **labels):
         """Of the TLS listener, if no labels say of what."""
         return metrics.value(self.broker, name, **(labels or {"listener": "SSL"}))
@@ -68,14 +79,10 @@ def reload(context):
     served = Served(context, keystore)
     expect(served.serves(first), "the first certificate is not served")
     loaded = served.metric("pelton_tls_certificate_loaded_timestamp_seconds")
-    with served.connect() as old:
+    with served.changing_to(second):
         _replace(keystore, second)
-        took = [served.wait_for(second)]
-        expect_equal(wire.metadata_brokers(old), 1, "an older connection")
+    with served.changing_to(third):
         keystore.write_text(third.pem.read_text())  # in place
-        took.append(served.wait_for(third))
-        expect_equal(wire.metadata_brokers(old), 1, "an older connection")
-    expect(min(took) < 5, f"seconds until a new file was served: {took}")  # a busy machine may hold up one
     # In whole seconds, and each reload takes two looks at the file, a second apart.
     expect(served.metric("pelton_tls_certificate_loaded_timestamp_seconds") > loaded, "loaded no later than before")
     expect(served.metric("pelton_tls_certificate_expiry_timestamp_seconds") > time.time(), "expired in the metrics")
@@ -95,8 +102,8 @@ def symlink_swap(context):
     (volume / "broker.pem").symlink_to("..data/broker.pem")
     served = Served(context, volume / "broker.pem")
     (volume / "..data_tmp").symlink_to("two")
-    os.rename(volume / "..data_tmp", volume / "..data")
-    served.wait_for(certificates.Identity(authority.folder, "two"))
+    with served.changing_to(certificates.Identity(authority.folder, "two")):
+        os.rename(volume / "..data_tmp", volume / "..data")
 
 
 @case(brokers=("pelton",))
@@ -171,8 +178,8 @@ def changed_by_configuration(context):
                           ("ssl.client.auth=required", "ssl.truststore.location must name")):
         refused = alter(setting, check=False)
         expect(told in refused.stdout + refused.stderr, f"{setting}: {refused.stdout}{refused.stderr}")
-    alter(f"ssl.keystore.location={second.pem}")
-    served.wait_for(second)
+    with served.changing_to(second):
+        alter(f"ssl.keystore.location={second.pem}")
     served.broker.stop()
     served.broker.start()
     expect(served.serves(second), "a restart forgets the dynamic keystore")

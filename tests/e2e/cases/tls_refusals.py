@@ -74,9 +74,7 @@ def principals(context):
     authority = certificates.Authority(context.folder("certificates"))
     served = _served(context, authority, {"ssl.principal.mapping.rules": "RULE:^CN=([^,]+),OU=Dept$/$1@dept/U"})
     with Connection(served.broker.port) as connection:
-        connection.call("IncrementalAlterConfigs", 1, {"Resources": [
-            {"ResourceType": 8, "ResourceName": "1", "Configs": [
-                {"Name": "kafka.request.logger", "ConfigOperation": 0, "Value": "DEBUG"}]}]})
+        connection.set_request_log("DEBUG")
     expect_equal(_alert(served, authority.issue("ann", "/OU=Dept/CN=ann")), "", "refused")
     await_that(lambda: _logged_principals(served), "no request in the log")
     expect_equal(_logged_principals(served), ["User:ANN@DEPT"], "principals")

@@ -11,6 +11,8 @@ from tests.ktls_vm import kernel
 from tests.ktls_vm.served import CERTIFICATE, LIMIT, TLS_PORT, Served
 from tests.support import kernel_trace, wire
 from tests.support.certificates import RSA_KEY
+from tests.support.connection import Connection
+from tests.support.known_log import KnownLog
 from tests.support.tls_client import CIPHERS, TlsError
 
 _CONNECTIONS = 200
@@ -23,10 +25,13 @@ def every_cipher(machine):
     wire, where a plain connection shows them all."""
     served = machine.keep(Served)
     _await_start_line(served, "by the kernel")
+    with Connection(served.broker.port, LIMIT) as connection:
+        small = KnownLog(connection, connection.create_topic("small"), 24, seed=2, value_bytes=3000)
     before = served.offloaded()
     for count, cipher in enumerate(CIPHERS, 1):
         with served.connect(cipher) as client:
             served.read(client)
+            served.read(client, (1, 16_384, 16_385), small)  # from memory, and the least that is not
         expect_equal(served.offloaded(), before + count, f"connections that the kernel encrypted for, with {cipher}")
     expect_equal(served.seen(), 0, "batches in plain text")
     with wire.connect(served.broker.port, LIMIT) as plain:

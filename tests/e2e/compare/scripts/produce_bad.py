@@ -11,7 +11,7 @@ _STEPS = 56
 
 def run(s):
     # A partition for each step, so that what one broker took does not show in the next steps.
-    s.topic("bad", _STEPS)
+    bad_id = s.topic("bad", _STEPS)
     pair = [(b"key", b"value")]
     steps = []
 
@@ -40,6 +40,7 @@ def run(s):
     for size in (17, 61, 100, 1000):
         produce(f"{size} bytes of ones", b"\xff" * size)
         produce(f"{size} bytes of zeros", b"\0" * size)
+    s.call("100 bytes of ones v13", "Produce", 13, produce_body([(bad_id, [(0, b"\xff" * 100)])]))
     # Null records are left out: Apache Kafka 4.4.0 does not answer them at all.
     produce("two batches", batch(pair) + batch(pair))
     produce("two batches whose offsets overlap", batch(pair * 2) + batch(pair * 2, base_offset=1))
