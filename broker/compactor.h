@@ -1,6 +1,6 @@
 // Compactor: one shard's compaction of topics with cleanup.policy=compact. Looks at its partitions every
-// log.cleaner.backoff.ms; those that have enough to clean are cleaned one after the other (storage/compaction.h), on the
-// thread that may wait for the disk, with pauses as long as the work, and no faster than
+// log.cleaner.backoff.ms; those that have enough to clean are cleaned one after the other (storage/compaction.h), on
+// the thread that may wait for the disk, with pauses as long as the work, and no faster than
 // log.cleaner.io.max.bytes.per.second.
 //
 // One round runs at a time in the process, and has all of log.cleaner.dedupe.buffer.size: each reads its log from the

@@ -1,8 +1,8 @@
 // SendTurns: how much of files the sockets of a shard are handed in one turn of its loop, all together, and whose turn
 // it is when they want more.
 //
-// The more stand in line, the less each gets, so that who comes last waits for a few turns only. Little is sent at once,
-// whatever others want: consumers at the end of a log do not wait for those that catch up. A byte that has to be
+// The more stand in line, the less each gets, so that who comes last waits for a few turns only. Little is sent at
+// once, whatever others want: consumers at the end of a log do not wait for those that catch up. A byte that has to be
 // encrypted counts as several.
 //
 // Owner shard: one for each shard, on its thread. Lifetime: outlives the queues that use it.

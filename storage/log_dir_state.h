@@ -89,8 +89,8 @@ struct LogDir::State {
   std::atomic<int32_t> next_marks{0};
   bool sync_failed = false;  // in an earlier run
 
-  // Taken first, by who calls save_checkpoints(). It may be held for seconds, which those that only tell or ask of a line
-  // must not wait for.
+  // Taken first, by who calls save_checkpoints(). It may be held for seconds, which those that only tell or ask of a
+  // line must not wait for.
   std::mutex saving_mutex;
   // Over all that follows. Shards load their logs at the same time; the checkpoints are read and written rarely.
   std::mutex checkpoints_mutex;

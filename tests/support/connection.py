@@ -71,7 +71,7 @@ class Connection:
         """Of node 1; None: as it was at the start. Apache Kafka's tool sends an empty value then."""
         answer = self.call("IncrementalAlterConfigs", 1, {"Resources": [
             {"ResourceType": 8, "ResourceName": "1", "Configs": [
-                {"Name": "kafka.request.logger", "ConfigOperation": 1 if level is None else 0, "Value": level or ""}]}]})
+                {"Name": "kafka.request.logger", "ConfigOperation": int(level is None), "Value": level or ""}]}]})
         if answer["Responses"][0]["ErrorCode"] != 0:
             raise AssertionError(f"the level of the request log: {answer}")
 
