@@ -88,7 +88,7 @@ void ServerStop::OneShard::wait(uint64_t at_most_ns) {
 
 bool ServerStop::OneShard::busy() const {
   if (phase == Phase::kSync) return !here.storage.syncs->idle();
-  return here.connections->open_connections() > 0 || metrics_busy();
+  return !here.connections->is_drained() || metrics_busy();
 }
 
 // While it scrapes no log may be closed.

@@ -82,7 +82,7 @@ void Arrival::become_connection() {
   info_.tls = describe(stream_->session());
   here_.counters.tls.count(*info_.tls);
   log_how();
-  set_.start_connection(socket_, std::move(stream_), std::move(info_), admission_, true);
+  set_.start_connection(socket_, std::move(stream_), std::move(info_), admission_);
   here_.shard.loop().post(end_);
 }
 

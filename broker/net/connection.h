@@ -42,7 +42,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void start(Bytes begun);
   // Closes at once: answers under way are dropped. `why` is for the log, nullptr = say nothing.
   void close(CloseReason reason, const char* why = nullptr);
-  // Stops reading; closes when what is in flight is answered and sent (shutdown).
+  // Stops reading; closes when what is in flight is answered and sent (shutdown). Also instead of start().
   void drain();
 
   const ConnectionInfo& info() const { return info_; }

@@ -104,10 +104,11 @@ void Connection::move_if_ready() {
 
 void Connection::on_read_end(ReadEnd end) {
   switch (end) {
+    case ReadEnd::kTlsHello:
+      if (!has_request_) return close(CloseReason::kTlsHello, "it speaks TLS, and this listener does not");
+      [[fallthrough]];  // they were the first bytes on this shard only
     case ReadEnd::kBadFrameSize:
       return end_at_bad_request("a frame size outside the limits: not a Kafka client?");
-    case ReadEnd::kTlsHello:
-      return close(CloseReason::kTlsHello, "it speaks TLS, and this listener does not");
     case ReadEnd::kError:
       if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "it broke the TLS protocol");
       if (reader_.last_error() != EKEYEXPIRED) return close(CloseReason::kClient);

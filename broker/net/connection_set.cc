@@ -163,8 +163,7 @@ void ConnectionSet::on_decided(Admission& admission) {
                       std::max(config.socket_receive_buffer_bytes, 0));
   ConnectionInfo info = describe(admission, *client, *local);
   if (is_tls(here_.config, info.listener)) return start_arrival(socket, std::move(info), admission);
-  start_connection(socket, make_stream(here_.shard.loop(), socket, nullptr, send_options_), std::move(info), admission,
-                   true);
+  start_connection(socket, make_stream(here_.shard.loop(), socket, nullptr, send_options_), std::move(info), admission);
 }
 
 void ConnectionSet::start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission) {
@@ -201,13 +200,18 @@ ConnectionInfo ConnectionSet::describe(const Admission& admission, const SocketA
 }
 
 void ConnectionSet::start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
-                                     Admission& admission, bool is_new, Bytes begun) {
+                                     Admission& admission) {
+  add(socket, std::move(stream), std::move(info), admission, true).start({});
+}
+
+Connection& ConnectionSet::add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
+                               Admission& admission, bool is_new) {
   auto* connection = new Connection(*this, here_, socket, std::move(stream), std::move(info), admission, is_new);
   connections_.push_back(*connection);
   tls_connections_.begins(connection->info().tls.get());
   ++open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);
-  connection->start(begun);
+  return *connection;
 }
 
 std::vector<Connection*> ConnectionSet::oldest(size_t count, bool controllers,
@@ -239,27 +243,39 @@ size_t ConnectionSet::close_least_used(size_t count, bool controllers, std::stri
 // ---------------------------------------------------------------- moving
 
 struct ConnectionSet::HandOver {
+  ShardId from;
   SocketFd socket;
   std::unique_ptr<TlsSession> tls;
   std::vector<uint8_t> unread;
   ConnectionInfo info;
   std::shared_ptr<FetchSession> session;
   Admission& admission;
-  Message message = Message::bind<&HandOver::arrived>(this);
+  bool taken = false;
+  Message offer = Message::bind<&HandOver::offered>(this);
+  Message answer = Message::bind<&HandOver::answered>(this);
 
-  void arrived(Shard& there) {
+  // A shard that stops may have said already that it has no connections; the one that offers waits for the answer.
+  void offered(Shard& there) {
     auto& broker = there.context<BrokerShard>();
-    if (broker.stopping) {
-      ++broker.counters.connections_closed[static_cast<size_t>(CloseReason::kStopping)];
-      there.io().close(socket);
-      admission.leave(there);
-    } else {
-      broker.sessions->put(std::move(session), there.loop().now_ns());
+    taken = !broker.stopping;
+    if (taken) {
       ++broker.counters.connections_moved_here;
-      auto stream = make_stream(there.loop(), socket, std::move(tls), broker.connections->send_options_);
-      broker.connections->start_connection(socket, std::move(stream), std::move(info), admission, false, unread);
+      go_on(broker);
     }
+    there.send(from, answer);
+  }
+  void answered(Shard& home) {
+    auto& broker = home.context<BrokerShard>();
+    --broker.connections->handed_over_;
+    if (!taken) go_on(broker);
     delete this;
+  }
+  void go_on(BrokerShard& broker) {
+    ConnectionSet& set = *broker.connections;
+    broker.sessions->put(std::move(session), broker.shard.loop().now_ns());
+    auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
+    Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, false);
+    broker.stopping ? connection.drain() : connection.start(unread);
   }
 };
 
@@ -274,9 +290,10 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work) const {
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
                               const ConnectionInfo& info, int32_t session_id, Admission& admission) {
-  auto* travelling = new HandOver{
-      socket, std::move(tls), {unread.begin(), unread.end()}, info, here_.sessions->take(session_id), admission};
-  here_.shard.send(to, travelling->message);
+  auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
+                                  info, here_.sessions->take(session_id), admission};
+  ++handed_over_;
+  here_.shard.send(to, travelling->offer);
 }
 
 // ---------------------------------------------------------------- ending

@@ -48,6 +48,7 @@ class ConnectionSet {
   // Whether another shard should take a connection of this one: not when it has far more already.
   bool may_move_to(ShardId shard, Request::Work work) const;
   // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
+  // One that stops gives it back.
   void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
                  const ConnectionInfo& info, int32_t session_id, Admission& admission);
 
@@ -56,6 +57,8 @@ class ConnectionSet {
   void drain();                 // every connection closes when it has nothing in flight
   void close_all();
   size_t open_connections() const { return open_ + arriving_; }
+  // None is open, and none that was handed over may come back.
+  bool is_drained() const { return open_connections() == 0 && handed_over_ == 0; }
   // Of frames, and of file ranges that are read to be sent.
   size_t buffer_bytes() const { return buffers_.used_bytes() + read_buffers_.used_bytes(); }
   size_t buffer_limit_bytes() const { return buffers_.limit_bytes() + read_buffers_.limit_bytes(); }
@@ -67,7 +70,7 @@ class ConnectionSet {
   void remove(Connection& connection);  // destroys it
   void remove(Arrival& arrival);        // too
   void start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
-                        Admission& admission, bool is_new, Bytes begun = {});
+                        Admission& admission);
   // One line a second for each reason, and how many it stands for. Nothing when `why` is empty.
   void log_end(const ConnectionInfo& info, CloseReason reason, std::string_view why);
   // The kernel can encrypt what is sent over TLS.
@@ -101,6 +104,8 @@ class ConnectionSet {
 
   struct HandOver;  // a socket on its way
 
+  Connection& add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info, Admission& admission,
+                  bool is_new);
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
   std::vector<Connection*> oldest(size_t count, bool controllers, std::string_view protected_listener);
@@ -124,6 +129,7 @@ class ConnectionSet {
   std::vector<std::unique_ptr<Acceptor>> acceptors_;
   IntrusiveList<Connection, ConnectionTag> connections_;
   size_t open_ = 0;
+  size_t handed_over_ = 0;  // of which the other shard has not told yet
   TlsConnections tls_connections_;
   HandshakeLine handshakes_;
   IntrusiveList<Arrival, ArrivalTag> arrivals_;

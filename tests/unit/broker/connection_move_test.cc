@@ -42,27 +42,63 @@ TEST(ConnectionMove, ARequestThatComesHomeLateSendsItNowhereElse) {
   EXPECT_EQ(here.requests_in_flight, 0u) << "all are answered";
 }
 
-// A client that sends all it can has always sent more already.
-TEST(ConnectionMove, RequestsThatHaveComeGoAlong) {
+// A client that sends all it can, and so has always sent more already, to a partition of the other shard.
+class PipelinedMove : public testing::Test {
+ protected:
+  static constexpr uint64_t kBehind = 7;
+
+  void SetUp() override {
+    broker.start();
+    broker.create_topic("t", 2);
+    bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+    here = &broker.server->shard(at_first ? 0 : 1);
+    there = &broker.server->shard(at_first ? 1 : 0);
+    here->counters.requests = 0;
+  }
+  void send(uint64_t requests) {
+    proto::ListOffsetsRequest::ListOffsetsPartition partition{.timestamp = -1};
+    partition.partition_index = here->catalog->find_partition("t", 0)->shard == there->shard.id() ? 0 : 1;
+    proto::ListOffsetsRequest::ListOffsetsTopic asked{.name = "t", .partitions = {&partition, 1}};
+    proto::ListOffsetsRequest offsets;
+    offsets.topics = {&asked, 1};
+    for (uint64_t i = 0; i < requests; ++i) broker.send(offsets, 7);
+  }
+  static uint64_t closed(const BrokerShard& shard, CloseReason reason) {
+    return shard.counters.connections_closed[static_cast<size_t>(reason)];
+  }
+
   test::ServedBroker broker;
-  broker.start();
-  broker.create_topic("t", 2);
-  bool at_first = broker.server->shard(0).connections->open_connections() > 0;
-  BrokerShard& here = broker.server->shard(at_first ? 0 : 1);
-  BrokerShard& there = broker.server->shard(at_first ? 1 : 0);
-  uint64_t before = here.counters.requests;
+  BrokerShard* here = nullptr;
+  BrokerShard* there = nullptr;
+};
 
-  proto::ListOffsetsRequest::ListOffsetsPartition partition{.timestamp = -1};
-  partition.partition_index = here.catalog->find_partition("t", 0)->shard == there.shard.id() ? 0 : 1;
-  proto::ListOffsetsRequest::ListOffsetsTopic asked{.name = "t", .partitions = {&partition, 1}};
-  proto::ListOffsetsRequest offsets;
-  offsets.topics = {&asked, 1};
-  constexpr uint64_t kBehind = 7;
-  for (uint64_t i = 0; i < kUntilItMoves + kBehind; ++i) broker.send(offsets, 7);
+TEST_F(PipelinedMove, RequestsThatHaveComeGoAlong) {
+  send(kUntilItMoves + kBehind);
+  broker.turn_until([&] { return there->counters.requests == kBehind && there->requests_in_flight == 0; });
+  EXPECT_EQ(there->counters.connections_moved_here, 1u);
+  EXPECT_EQ(here->counters.requests, uint64_t{kUntilItMoves});
+  broker.turn_until([&] { return here->connections->is_drained(); });
+}
 
-  broker.turn_until([&] { return there.counters.requests == kBehind && there.requests_in_flight == 0; });
-  EXPECT_EQ(there.counters.connections_moved_here, 1u);
-  EXPECT_EQ(here.counters.requests, before + kUntilItMoves);
+// To close it would be a reset, which takes from the client the answers that it has not received.
+TEST_F(PipelinedMove, AShardThatStopsGivesItBack) {
+  there->stopping = true;
+  send(kUntilItMoves + kBehind);
+  broker.turn_until([&] {
+    EXPECT_FALSE(here->connections->is_drained());
+    return here->counters.requests == kUntilItMoves + kBehind && here->requests_in_flight == 0;
+  });
+  EXPECT_EQ(there->counters.connections_moved_here, 0u);
+  EXPECT_EQ(closed(*there, CloseReason::kStopping), 0u);
+}
+
+TEST_F(PipelinedMove, TheFirstBytesOnTheOtherShardAreNoTlsHello) {
+  send(kUntilItMoves);
+  broker.send_bytes(as_bytes("\x16\x03\x01\x02"));
+  broker.turn_until([&] { return there->counters.connections_moved_here == 1; });
+  broker.disconnect();
+  broker.turn_until([&] { return there->connections->is_drained(); });
+  EXPECT_EQ(closed(*there, CloseReason::kBadRequest), 1u);
 }
 
 TEST(ConnectionMove, AMemberFollowsItsCoordinator) {

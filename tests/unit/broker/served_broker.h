@@ -101,7 +101,14 @@ class ServedBroker {
     out.write_i32(static_cast<int32_t>(frame.size() - proto::kFrameSizeBytes));
     proto::write_request_header(out, key, version, ++correlation_, kClient);
     request.encode(out, version);
-    ASSERT_EQ(::send(socket_, frame.data(), frame.size(), 0), static_cast<ssize_t>(frame.size()));
+    send_bytes(frame);
+  }
+  void send_bytes(Bytes bytes) {
+    ASSERT_EQ(::send(socket_, bytes.data(), bytes.size(), 0), static_cast<ssize_t>(bytes.size()));
+  }
+  void disconnect() {
+    if (socket_ >= 0) ::close(socket_);
+    socket_ = -1;
   }
 
   template <class Response>
@@ -184,10 +191,6 @@ class ServedBroker {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address.sin_port = htons(port_);
     ASSERT_EQ(::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
-  }
-  void disconnect() {
-    if (socket_ >= 0) ::close(socket_);
-    socket_ = -1;
   }
   void end() {
     server.reset();
