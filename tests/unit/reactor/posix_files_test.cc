@@ -99,7 +99,7 @@ TEST_F(PosixFilesTest, ErrorsAreErrnos) {
   FileFd fd = open("a", OpenMode::kRead);
   iovec piece{const_cast<char*>("x"), 1};
   EXPECT_EQ(files.pwritev(fd, &piece, 1, 0).error().code, EBADF);
-  EXPECT_EQ(files.truncate(fd, 0).error().code, EINVAL);
+  EXPECT_EQ(files.truncate(fd, 1).error().code, EINVAL);
   files.close(fd);
   EXPECT_EQ(files.rename(dir / "none", dir / "b").error().code, ENOENT);
   EXPECT_EQ(files.unlink(dir / "none").error().code, ENOENT);
