@@ -105,7 +105,6 @@ void Background::save(HelperContext&) { saved_ = here_.log_dirs.save_checkpoints
 void Background::saved(Shard&) {
   if (here_.stopping) return;
   if (!saved_) log_error("Writing the checkpoints failed: {}", to_string(saved_.error()));
-  // Not before: it would wait for the directories' locks.
   here_.log_starts->write();
   start_checkpoint_timer();
 }

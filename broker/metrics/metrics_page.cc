@@ -39,7 +39,7 @@ void write_errors(MetricText& out, Shards shards) {
                count);
 }
 
-// Fine ones for every stage of every API would make the page three times as long.
+// Fine ones for every stage of every API would more than double these lines.
 MetricText::Buckets buckets_of(proto::ApiKey api, Stage stage) {
   bool fine = stage == Stage::kTotal || api == proto::ApiKey::kProduce || api == proto::ApiKey::kFetch;
   return fine ? MetricText::Buckets::kAll : MetricText::Buckets::kCoarse;
