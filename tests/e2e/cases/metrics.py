@@ -1,5 +1,6 @@
 """The metrics listener: what a scraper, a probe and somebody with bad manners get from it."""
 
+import itertools
 import os
 import signal
 import socket
@@ -161,7 +162,7 @@ def right_values(context):
         expect_equal(metrics.total(after, "pelton_connections_limit"), 77, "the limit of connections")
         await_that(lambda: metrics.value(broker, "pelton_io_workers") == _io_workers(broker),
                    "workers are counted wrong")
-        _expect_stalls(broker, connection)
+        _expect_stalls(broker, connection, topic_id)
         for group in range(20):
             _commit(connection, f"group-{group}", "counted", range(1001), 0)
         expect_equal(metrics.value(broker, "pelton_metrics_left_out"), 20, "committed offsets beyond 20,000")
@@ -171,19 +172,25 @@ def _io_workers(broker):
     return sum(name.startswith("iou-wrk") for name in broker.thread_names())
 
 
-def _expect_stalls(broker, connection):
-    """Stopped while it works on requests, it has had a turn of that length."""
+def _expect_stalls(broker, connection, topic_id):
+    """Stopped while it works on requests, it has had a turn of that length. They are much work and few bytes, fetches
+    of a session of 1,001 partitions, and no answer is awaited before the signal: a broker that shares its core with
+    this client may have done all by the time that the client sees the first."""
     stalls = metrics.value(broker, "pelton_loop_stalls_total")
-
-    frame = kafka_codec.encode_request("Metadata", 12, 1, {"Topics": None}, "x")
+    partitions = [{"Partition": number, "FetchOffset": int(number == 5), "PartitionMaxBytes": 1}
+                  for number in range(1001)]
+    session = connection.call("Fetch", 17, {"Topics": [{"TopicId": topic_id, "Partitions": partitions}],
+                                            "SessionEpoch": 0})["SessionId"]
+    epochs, many = itertools.count(1), 1000
 
     def stop_and_look():
-        connection.socket.sendall(frame * 30)
-        wire.receive(connection.socket)
+        connection.socket.sendall(b"".join(kafka_codec.encode_request("Fetch", 17, 1, {
+            "SessionId": session, "SessionEpoch": next(epochs)}) for _ in range(many)))
+        time.sleep(0.002)
         os.kill(broker.pid, signal.SIGSTOP)
         time.sleep(0.03)
         os.kill(broker.pid, signal.SIGCONT)
-        for _ in range(29):
+        for _ in range(many):
             wire.receive(connection.socket)
         return metrics.value(broker, "pelton_loop_stalls_total") > stalls
 
