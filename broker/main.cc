@@ -47,10 +47,10 @@ LogLevel level_of(const std::string& name) {
 // Cores this process may use, not those of the machine.
 int usable_cores() { return std::max(static_cast<int>(allowed_cores().size()), 1); }
 
-Result<std::vector<std::unique_ptr<UringIo>>, std::string> make_ios(int shards) {
+Result<std::vector<std::unique_ptr<UringIo>>, std::string> make_ios(const BrokerConfig& config) {
   std::vector<std::unique_ptr<UringIo>> ios;
-  for (int i = 0; i < shards; ++i) {
-    auto io = UringIo::create();
+  for (int i = 0; i < config.shards; ++i) {
+    auto io = UringIo::create({.force_cache_probe = config.cache_probe == "mincore"});
     if (!io) return std::unexpected(io.error());
     ios.push_back(std::move(*io));
   }
@@ -128,7 +128,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     return kExitStart;
   };
   if (auto prepared = prepare_addresses(config); !prepared) return fail(prepared.error());
-  auto ios = make_ios(config.shards);
+  auto ios = make_ios(config);
   if (!ios) return fail(ios.error());
   std::vector<Io*> io_pointers;
   for (auto& io : *ios) io_pointers.push_back(io.get());

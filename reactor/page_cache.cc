@@ -84,6 +84,10 @@ int64_t PageCache::read(int file, MutableBytes into, uint64_t position) {
   while (done < into.size()) {
     iovec piece{into.data() + done, into.size() - done};
     ssize_t got = ::preadv2(file, &piece, 1, static_cast<off_t>(position + done), RWF_NOWAIT);
+    if (got < 0 && errno == EOPNOTSUPP) {
+      if (!map_and_ask(file, position + done, piece.iov_len)) return -EOPNOTSUPP;
+      got = ::preadv(file, &piece, 1, static_cast<off_t>(position + done));
+    }
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return -errno;
     if (got == 0) break;

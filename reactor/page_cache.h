@@ -1,6 +1,7 @@
 // PageCache: whether a range of a file is wholly in the page cache, so that sendfile will not wait for
-// the disk. Asks cachestat(2) (Linux 6.5) and tries the last byte; where that is missing, or when told to, mincore(2)
-// on a mapping of the range, which is made for the question and never touched.
+// the disk. Asks cachestat(2) (Linux 6.5) and tries the last byte; where that is missing, where the file system has no
+// reads that do not wait (RWF_NOWAIT: FUSE, tmpfs), or when told to, mincore(2) on a mapping of the range, which is
+// made for the question and never touched.
 //
 // Owner shard: one for each Io. An answer is a guess about the next moment, never a promise.
 // mincore tells the truth about files that the process may write; of others it says that all is there.
@@ -18,7 +19,8 @@ class PageCache {
   explicit PageCache(bool avoid_cachestat);
 
   bool cached(int file, uint64_t position, size_t length);
-  // Reads what is cached: bytes, short at the end of the file; -EAGAIN when some of it is not.
+  // Reads what is cached: bytes, short at the end of the file; -EAGAIN when some of it is not. Where mincore has
+  // to tell, that is -EOPNOTSUPP, and so is a range beyond the file's last page.
   static int64_t read(int file, MutableBytes into, uint64_t position);
   bool uses_cachestat() const { return cachestat_; }
 

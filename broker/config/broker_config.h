@@ -28,6 +28,7 @@ struct ListenerConfig {
   int32_t first_broker_id = -1;
 
   bool direct() const { return first_broker_id >= 0; }
+  friend bool operator==(const ListenerConfig&, const ListenerConfig&) = default;
 };
 
 struct BrokerConfig {
@@ -35,6 +36,7 @@ struct BrokerConfig {
   std::string cluster_id;                       // empty: from the directory, or a new one
   std::string rack;
   std::vector<ListenerConfig> listeners;        // for clients
+  std::vector<ListenerConfig> replaced_listeners;  // those of the files, while `listeners` are others
   std::string direct_listeners;                 // pelton.direct.listeners; marked in `listeners`
   int32_t direct_first_broker_id = 1'000'000;   // pelton.direct.first.broker.id
   std::vector<ListenerConfig> controller_listeners;  // for admin tools that ask a controller
@@ -108,6 +110,7 @@ struct BrokerConfig {
   int64_t flush_offset_checkpoint_interval_ms = 60'000;
   int64_t groups_max_bytes = -1;                // pelton.groups.max.bytes; -1 = a share of the machine's memory
   std::string send_path = "auto";               // pelton.fetch.send.path: auto, sendfile, splice, copy
+  std::string cache_probe = "auto";             // pelton.page.cache.probe: auto, mincore
 
   // The texts behind all this, and those of keys that do nothing: what DescribeConfigs tells.
   ConfigLayers layers;

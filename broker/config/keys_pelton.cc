@@ -41,6 +41,10 @@ constexpr BrokerKey kKeys[] = {
     acts("pelton.metrics.listener", any(kString), "127.0.0.1:9404", kLow, kReadOnly,
          "Where metrics (/metrics, for Prometheus), /health and /ready are served by HTTP: address:port; "
          "empty: nowhere. When nothing is set and the port is taken, they are not served."),
+    acts("pelton.page.cache.probe", one_of(kString, "auto,mincore"), "auto", kLow, kReadOnly,
+         "How the kernel is asked whether records are in memory. auto: by cachestat where there is one (Linux 6.5); "
+         "mincore: as on older kernels.",
+         text<&B::cache_probe>),
     acts("pelton.pin.shards", any(kBoolean), "true", kLow, kReadOnly,
          "Each shard's thread stays on one core.",
          flag<&B::pin_shards>),

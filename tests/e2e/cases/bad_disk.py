@@ -189,13 +189,15 @@ def reads_that_take_long(context):
     """One shard, each read of the disk takes 2 s, with each send path that does not wait for the disk: while a
     client is sent what is not in the page cache, no system call of the shard's thread takes as long as a read,
     nor does another client's fetch. Where its bytes begin was looked up before the trace begins. With `auto`, one more
-    client is sent a cold log of its own over TLS in user space, which is the same with every path."""
+    client is sent a cold log of its own over TLS in user space, which is the same with every path; and `auto` is
+    tried with both ways of asking the page cache."""
     if not shutil.which("strace"):
         raise Skip("strace is not there")
     with mounted_disk(context) as disk:
-        for path in _UNBLOCKED:
-            tls_port = processes.free_port() if path == "auto" else None
-            broker = _start(context, disk, {"pelton.fetch.send.path": path, "pelton.shards": 1}, tls_port)
+        for path, probe in [*((path, "auto") for path in _UNBLOCKED), ("auto", "mincore")]:
+            tls_port = processes.free_port() if path == probe == "auto" else None
+            broker = _start(context, disk, {"pelton.fetch.send.path": path, "pelton.page.cache.probe": probe,
+                                            "pelton.shards": 1}, tls_port)
             with Connection(broker.port) as connection, contextlib.ExitStack() as opened:
                 cold, hot = _two_logs(broker, connection, path)
                 logs = {broker.port: cold}
@@ -211,7 +213,7 @@ def reads_that_take_long(context):
                 for reader in readers:
                     opened.enter_context(reader.socket).setblocking(False)
                 with _traced(context, broker) as calls:
-                    beside = _latencies(connection, hot, 3.5 * _SLOW_MS / 1000, readers)
+                    beside = _latencies(connection, hot, 2.5 * _SLOW_MS / 1000, readers)
                 got = [reader.log.check(bytes(reader.data[4:]), False) for reader in readers]
                 disk.order()
                 for reader in readers:
@@ -221,7 +223,7 @@ def reads_that_take_long(context):
             expect(calls, "strace has seen no system call")
             expect(calls[-1] < _SLOW_MS / 1000 * 0.8, f"a system call of {calls[-1] * 1000:.0f} ms")
             expect(beside[-1] < _SLOW_MS / 1000 * 0.8, f"a fetch of {beside[-1] * 1000:.0f} ms")
-            context.note(f"{path}: {got} cold bytes; system calls that do not wait for events: {len(calls)}, "
+            context.note(f"{path}, {probe}: {got} cold bytes; system calls that do not wait for events: {len(calls)}, "
                          f"p50/p99/longest {_spread(calls)} ms; hot fetch p50/p99/longest alone "
                          f"{_spread(alone)} ms, beside, traced, {_spread(beside)} ms")
             broker.stop()

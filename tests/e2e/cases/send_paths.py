@@ -43,6 +43,15 @@ def auto(context):
 
 
 @case(smoke=True, brokers=("pelton",))
+def auto_as_on_older_kernels(context):
+    """The same without cachestat: the segment is mapped for mincore, and still not read."""
+    moved = _fetched(context, "auto", probe="mincore")
+    _expect_sendfile(moved, _TOTAL)
+    expect(moved.mapped > 0, f"nothing was mapped to be asked about: {moved}")
+    expect(moved.read + moved.ring_read + moved.written < _LITTLE, f"through the broker's memory: {moved}")
+
+
+@case(smoke=True, brokers=("pelton",))
 def copy(context):
     """The contrary, which shows that the others' proof can fail: all of it is read, and sent from memory."""
     moved = _fetched(context, "copy")
@@ -97,9 +106,9 @@ def _expect_zero_copy(moved):
     expect(moved.written < _LITTLE, f"sent from memory: {moved}")
 
 
-def _fetched(context, path, isolation=0):
+def _fetched(context, path, isolation=0, probe="auto"):
     """48 MB by one connection, compared; how they went."""
-    broker = context.own({"pelton.fetch.send.path": path, "pelton.shards": 2})
+    broker = context.own({"pelton.fetch.send.path": path, "pelton.page.cache.probe": probe, "pelton.shards": 2})
     topic, topic_id, wanted = _written(context, broker)
     with Connection(broker.port) as connection:
         moved = traced(context, broker, topic, lambda: _expect_bytes(connection, topic_id, wanted, isolation))

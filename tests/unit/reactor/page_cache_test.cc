@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "tests/unit/reactor/temp_dir.h"
@@ -75,6 +76,17 @@ TEST_P(PageCacheTest, ARangeWithAHoleInTheCacheIsNotCached) {
   PageCache cache(GetParam());
   EXPECT_TRUE(cache.cached(fd_, 8192, 4096));
   EXPECT_FALSE(cache.cached(fd_, 8192, 3 * 65536));
+}
+
+// tmpfs refuses RWF_NOWAIT, as FUSE does.
+TEST_P(PageCacheTest, KnowsAndReadsFilesWithoutReadsThatDoNotWait) {
+  int file = ::memfd_create("page_cache_test", MFD_CLOEXEC);
+  std::vector<uint8_t> written(100'000, 7), got(50'000);
+  ASSERT_EQ(::write(file, written.data(), written.size()), 100'000);
+  EXPECT_TRUE(PageCache(GetParam()).cached(file, 1, 99'999));
+  EXPECT_EQ(PageCache::read(file, got, 50'000), 50'000);
+  EXPECT_EQ(got, std::vector<uint8_t>(50'000, 7));
+  ::close(file);
 }
 
 TEST_P(PageCacheTest, ABadDescriptorIsNotCached) {
