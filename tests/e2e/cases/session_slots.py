@@ -3,6 +3,7 @@ session ends."""
 
 import contextlib
 import struct
+import time
 
 from tests.e2e.case import case, expect, expect_equal
 from tests.support import kafka_codec, metrics, wire
@@ -11,6 +12,8 @@ from tests.support.connection import Connection
 _SLOTS = 4
 _MOST_PARTITIONS = 10_000
 _PIPELINED = 40
+_NOT_FOUND = 70
+_YOUNG_S = 120  # Apache Kafka's min.incremental.fetch.session.eviction.ms
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -39,6 +42,53 @@ def slots(context):
         for connection in connections[_SLOTS:]:
             expect(_fetch(connection, topic_id, 0, 0, [0, 1])["SessionId"] != 0, "a slot is free, and was not given")
         expect_equal(_counts(broker), (_SLOTS, 0), "at the end")
+
+
+@case(long=True)
+def evictions(context):
+    """Who makes room, after two minutes: of sessions that are used one for a larger session, none for one of its size;
+    of those that are not, one for any. Eight slots: Apache Kafka has its cache in as many parts, which it takes in
+    turns."""
+    slots, settings = 8, {"max.incremental.fetch.session.cache.slots": 8, "pelton.shards": 1}
+    brokers = [context.measured(settings) if context.kind == "pelton" else context.own(settings) for _ in range(2)]
+    with Connection(brokers[0].port) as one, Connection(brokers[1].port) as other:
+        used, unused = _Sessions(one), _Sessions(other)
+        for sessions in (used, unused):
+            expect(all(sessions.begin(2) for _ in range(slots)), "a free slot was not given")
+            expect(not sessions.begin(3), "a young session made room")
+        for _ in range(_YOUNG_S // 10):
+            time.sleep(10.2)
+            expect_equal(used.go_on(), slots, "sessions that go on")
+        expect(not used.begin(1) and not used.begin(2), "a session that is used made room for none that is larger")
+        expect(used.begin(3), "no room for a larger session")
+        expect(unused.begin(1), "no room in place of a session that nobody uses")
+        for sessions in (used, unused):
+            expect_equal(sessions.go_on(), slots, "sessions that go on, of one more")
+    if context.kind == "pelton":
+        expect_equal([_counts(broker) for broker in brokers], [(slots, 1)] * 2, "sessions and evictions")
+
+
+class _Sessions:
+    """Of one connection."""
+
+    def __init__(self, connection):
+        self.connection, self.topic_id, self.epochs = connection, connection.create_topic("evictions", 3), {}
+
+    def begin(self, partitions):
+        session = _fetch(self.connection, self.topic_id, 0, 0, range(partitions))["SessionId"]
+        if session:
+            self.epochs[session] = 1
+        return session
+
+    def go_on(self):
+        """How many the broker still has."""
+        for session, epoch in list(self.epochs.items()):
+            error = self.connection.call("Fetch", 17, {"SessionId": session, "SessionEpoch": epoch})["ErrorCode"]
+            expect(error in (0, _NOT_FOUND), f"error {error}")
+            self.epochs[session] += 1
+            if error:
+                del self.epochs[session]
+        return len(self.epochs)
 
 
 @case(smoke=True, brokers=("pelton",))
