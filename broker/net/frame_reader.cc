@@ -15,6 +15,14 @@ constexpr size_t kOwnReceiveBuffer = 64 * 1024;
 // Few copies while there is plenty of memory, little on credit when there is not.
 constexpr size_t kTrust = 8;
 constexpr size_t kTrustInNeed = 2;
+// Of a request that comes before authentication: anybody who reaches the port may send one.
+constexpr uint32_t kMostOfStrangers = 64 * 1024;
+
+// KIP-152.
+bool comes_before_authentication(proto::ApiKey key) {
+  using enum proto::ApiKey;
+  return key == kApiVersions || key == kSaslHandshake || key == kSaslAuthenticate;
+}
 
 }  // namespace
 
@@ -179,6 +187,13 @@ void FrameReader::parse() {
 // A record of a handshake, of any version: as a frame's size it would be 352 MiB.
 bool FrameReader::begins_tls() const { return block_->data[0] == 0x16 && block_->data[1] == 0x03; }
 
+uint32_t FrameReader::most_bytes() const {
+  size_t key_at = start_ + proto::kFrameSizeBytes;
+  bool of_stranger = filled_ >= key_at + sizeof(int16_t) &&
+                     comes_before_authentication(proto::ApiKey{load_be<int16_t>(block_->data + key_at)});
+  return of_stranger ? std::min(max_frame_bytes_, kMostOfStrangers) : max_frame_bytes_;
+}
+
 bool FrameReader::take_frame() {
   if (filled_ - start_ < proto::kFrameSizeBytes) return false;
   if (bytes_received_ == filled_ && begins_tls()) {
@@ -187,8 +202,7 @@ bool FrameReader::take_frame() {
   }
   uint8_t* data = block_->data + start_ + proto::kFrameSizeBytes;
   int32_t size = load_be<int32_t>(block_->data + start_);
-  if (size < static_cast<int32_t>(proto::kMinRequestBytes) ||
-      static_cast<uint32_t>(size) > max_frame_bytes_) {
+  if (size < static_cast<int32_t>(proto::kMinRequestBytes) || static_cast<uint32_t>(size) > most_bytes()) {
     end(ReadEnd::kBadFrameSize);
     return false;
   }

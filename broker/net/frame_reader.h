@@ -91,6 +91,7 @@ class FrameReader {
   void parse();         // every whole frame in the block
   bool take_frame();    // the first one
   bool begins_tls() const;
+  uint32_t most_bytes() const;  // of the frame at start_, as far as it is known what it is
   // Of the frame at start_, with its size field; as far as it is known.
   size_t frame_bytes() const;
   void drop_block();

@@ -83,8 +83,9 @@ _BOMBS = {
 
 @case(brokers=("pelton",))
 def decompression_bombs(context):
-    """Every codec's worst batch below message.max.bytes: refused, below 50 ms of CPU each (twice that here, as
-    other tests run beside), below 64 MiB of memory; a producer beside it does not notice."""
+    """Every codec's worst batch below message.max.bytes: refused, below 50 ms of CPU each (the least of some
+    tries: other tests run beside), below 64 MiB of memory; a producer beside it does not notice. On a machine where
+    zlib alone takes longer for what a batch may be and a quarter more, that is gzip's limit."""
     # Before anybody is timed: while Python copies hundreds of MB, no other thread of it runs.
     batches = {name: (kafka_codec.batch([b""], codec=codec, payload=make()), wanted)
                for name, (codec, make, wanted) in _BOMBS.items()}
@@ -99,19 +100,32 @@ def decompression_bombs(context):
             for name, (batch, wanted) in batches.items():
                 expect(len(batch) < 2 * _MIB, f"{name}: {len(batch)} bytes")
                 broker.forget_peak()
-                rss, cpu = broker.rss_bytes(), broker.cpu_seconds()
-                for _ in range(_TRIES):
-                    expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], wanted, name)
-                each = (broker.cpu_seconds() - cpu) / _TRIES
+                rss = broker.rss_bytes()
+                each = min(_cpu_for(broker, connection, topic_id, batch, wanted) for _ in range(_TRIES))
                 grown = (broker.peak_rss_bytes() - rss) / _MIB
                 context.note(f"{name}: {each * 1000:.0f} ms of CPU, +{grown:.0f} MiB at the most")
-                expect(each < 0.1, f"{name}: {each * 1000:.0f} ms of CPU each")
+                limit = max(0.05, _inflating_seconds(25 * _MIB)) if name == "gzip" else 0.05
+                expect(each < limit, f"{name}: {each * 1000:.0f} ms of CPU each")
                 expect(grown < 64, f"{name}: resident memory grew by {grown:.0f} MiB")
         finally:
             stop.set()
             beside.join()
     context.note(f"{len(waited)} batches beside, the slowest {max(waited):.2f} s")
     expect(len(waited) > 20 and max(waited) < 1, f"{len(waited)} batches beside, the slowest {max(waited):.2f} s")
+
+
+def _inflating_seconds(size):
+    zeros, left = zlib.decompressobj(), zlib.compress(bytes(size))
+    began = time.thread_time()
+    while zeros.decompress(left, 1 << 16):
+        left = zeros.unconsumed_tail
+    return time.thread_time() - began
+
+
+def _cpu_for(broker, connection, topic_id, batch, wanted):
+    before = broker.cpu_seconds()
+    expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], wanted, f"a batch of {len(batch)} bytes")
+    return broker.cpu_seconds() - before
 
 
 def _produce_beside(broker, topic_id, waited, stop):

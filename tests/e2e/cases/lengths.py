@@ -230,6 +230,24 @@ def _send_huge(context, mib):
         time.sleep(0.1)
 
 
+@case(smoke=True, brokers=("pelton",))
+def before_authentication(context):
+    """What a client may send before it is known is refused above 64 KiB, by its first six bytes."""
+    broker = context.shared()
+    for key in (wire.API_VERSIONS, kafka_codec.api_key("SaslHandshake"), kafka_codec.api_key("SaslAuthenticate")):
+        for size in (65_537, 100_000_000):
+            with wire.connect(broker.port) as connection:
+                connection.sendall(struct.pack(">ih", size, key))
+                expect(wire.closed_by_peer(connection, 5), f"{size} bytes of API {key} are waited for")
+    # Version 3: a header with one tagged field, then a name, a version and no more tags.
+    head, body = struct.pack(">hhih", wire.API_VERSIONS, 3, 7, -1) + b"\x01\x09", b"\x02a\x021\0"
+    filling = 65_536 - len(head) - 3 - len(body)
+    with wire.connect(broker.port) as connection:
+        connection.sendall(struct.pack(">i", 65_536) + head + kafka_codec.unsigned_varint(filling) + bytes(filling) +
+                           body)
+        expect_equal(wire.receive(connection)[:6], struct.pack(">ih", 7, 0), "the answer to 64 KiB")
+
+
 @case(brokers=("pelton",))
 def very_many_very_small(context):
     """Frames of 4 MB of tagged fields, empty strings, nested arrays: memory stays within what a frame, its decoding
