@@ -1,6 +1,7 @@
-"""The row of what is on the disk alone."""
+"""The rows of what is on the disk alone."""
 
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import shutil
@@ -25,7 +26,7 @@ class ColdCatchUp:
 
     def __init__(self, name, gigabytes, tls=False):
         self.name, self.gigabytes, self.tls = name, gigabytes, tls
-        self._prepared = {}
+        self._prepared, self._overrides = {}, {"pelton.shards": "1"}
 
     def sample(self, context, kind):
         own = self._pair(context, kind)
@@ -50,14 +51,7 @@ class ColdCatchUp:
             control = other.submit(waiting_consumer, broker, "beside-dd", seconds, per_s)
             read_by_dd(segments)
         read, beside = catch_up(broker, "beside", size, seconds, per_s)
-        calls = {}
-        # Once more for the trace, which costs what it watches.
-        if broker.name == "pelton" and (trace := serving_thread(broker)):
-            try:
-                catch_up(broker, "traced", size, seconds, per_s)
-            finally:
-                # The kernel keeps a trace that nobody ends.
-                calls["longest_call_ms"], calls["longest_sleep_ms"] = trace.stop()
+        calls = longest_calls(broker, size, seconds, per_s)
         page_cache.drop(segments)
         rate, disk = read["bytes"] / 1e6 / read["seconds"], size / 1e6 / disk_seconds
         return {"mb_per_s": rate, "disk_mb_per_s": disk, "of_disk": rate / disk, "cold_gb": size / 1e9,
@@ -70,7 +64,7 @@ class ColdCatchUp:
         if kind not in self._prepared:
             own = pair.Pair([kind], context.fresh_dir(f"{self.name}-{kind}"), () if self.tls else [kind])
             if kind == "pelton":
-                own.brokers[kind].overrides["pelton.shards"] = "1"
+                own.brokers[kind].overrides |= self._overrides
             own.start()
             free = shutil.disk_usage(context.work_dir).free / 1e9
             # Small batches: the last one of an answer is cut and read again.
@@ -79,6 +73,61 @@ class ColdCatchUp:
             own.stop()
             self._prepared[kind] = own
         return self._prepared[kind]
+
+
+class SlowDisk(ColdCatchUp):
+    """The same while the broker may read only so many MB a second."""
+
+    _SECONDS, _PER_S = 10, 2000
+
+    def __init__(self, name, mb_per_s, probe="auto"):
+        super().__init__(name, 1.0)
+        self.mb_per_s = mb_per_s
+        self._overrides["pelton.page.cache.probe"] = probe
+
+    def _measure(self, broker, quick):
+        segments, seconds = broker.segments("cold"), 2 if quick else self._SECONDS
+        size = min(self.mb_per_s * 10**6 * seconds, sum(segment.stat().st_size for segment in segments))
+        with read_limit(broker.pid, segments[0], self.mb_per_s * 10**6):
+            alone = waiting_consumer(broker, "alone", seconds, self._PER_S)
+            read, beside = catch_up(broker, "beside", size, seconds, self._PER_S)
+            calls = longest_calls(broker, size, seconds, self._PER_S)
+        rate = read["bytes"] / 1e6 / read["seconds"]
+        if rate > 1.5 * self.mb_per_s:
+            raise AssertionError(f"the limit does not hold: {rate:.0f} MB/s were read")
+        return {"mb_per_s": rate, "alone_p99.9_us": alone["p99.9"], "beside_p99.9_us": beside["p99.9"],
+                "beside_of_alone": beside["p99.9"] / alone["p99.9"], **calls}
+
+
+@contextlib.contextmanager
+def read_limit(pid, file, bytes_per_s):
+    """The process reads the file's disk no faster, by a control group below its own. Needs root, and version 1 of
+    control groups (blkio); OSError otherwise."""
+    own = [line.split(":")[2] for line in pathlib.Path(f"/proc/{pid}/cgroup").read_text().split() if ":blkio:" in line]
+    if not own:
+        raise OSError("no control group blkio, by which the disk is made slow")
+    parent, device = pathlib.Path(f"/sys/fs/cgroup/blkio{own[0]}"), file.stat().st_dev
+    group = parent / f"pelton-bench-{pid}"
+    group.mkdir()
+    try:
+        (group / "blkio.throttle.read_bps_device").write_text(f"{os.major(device)}:{os.minor(device)} {bytes_per_s}")
+        (group / "cgroup.procs").write_text(str(pid))
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            (parent / "cgroup.procs").write_text(str(pid))
+        group.rmdir()
+
+
+def longest_calls(broker, size, seconds, per_s):
+    """Of Pelton's thread, in a pass of its own: the trace costs what it watches."""
+    if broker.name != "pelton" or not (trace := serving_thread(broker)):
+        return {}
+    try:
+        catch_up(broker, "traced", size, seconds, per_s)
+    finally:
+        longest, slept = trace.stop()  # the kernel keeps a trace that nobody ends
+    return {"longest_call_ms": longest, "longest_sleep_ms": slept}
 
 
 def catch_up(broker, hot_topic, size, seconds, per_s):

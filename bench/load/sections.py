@@ -5,7 +5,7 @@ import dataclasses
 
 from bench.load import goals, pair
 from bench.load.broker_rows import Calls, Idle, IdleConnections, LongPoll, Overload, Rebalance, Start, Topics
-from bench.load.cold_rows import ColdCatchUp
+from bench.load.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.context import MIB
 from bench.load.latency_rows import Latency, OpenLatency
 from bench.load.read_rows import FanOut, Session, SlowConsumers, Waiting
@@ -133,6 +133,13 @@ SECTIONS = [
          ("fetch, 4 KiB", Calls("calls-fetch-4k", 5000, ["fetch", "--max-bytes", SMALL_BATCH], records=4)),
          ("one record to a waiting consumer", Calls("calls-one-record", 500, ["latency"], pair.PAGE_CACHE))],
         ["calls_per_request"], extra=True),
+    Section(
+        "slow-disk", "Fetching from a slow disk",
+        "The broker may read 20 MB a second. A consumer reads a log that is not in the page cache, while another waits "
+        "at the end of a partition that gets 2,000 records a second. Both are served by one thread of Pelton.",
+        [("a cold reader beside one at the end", SlowDisk("cold-slow-disk", 20)),
+         ("the same, Pelton asks by mincore", SlowDisk("cold-slow-disk-mincore", 20, "mincore"))],
+        ["mb_per_s", "beside_p99.9_us"], extra=True),
     Section(
         "tls-more", "More over TLS", "What the sections above show in plain text.",
         [("on the disk, one producer", Produce("produce-synced-tls", pair.SYNCED, 150_000, tls=True)),
