@@ -7,6 +7,7 @@
 #include "broker/group/group_shard.h"
 #include "broker/net/connection_limits.h"
 #include "broker/net/connection_set.h"
+#include "broker/net/listening.h"
 #include "broker/partition_set.h"
 #include "broker/produce/produce_shard.h"
 
@@ -51,6 +52,7 @@ void BrokerShard::use_catalog(std::shared_ptr<const CatalogSnapshot> newest) {
   catalog = std::move(newest);
   kept_metadata.clear();
   if (!same && connection_limits != nullptr) connection_limits->use_config();
+  if (!same && listening != nullptr) listening->use_config();
 }
 
 }  // namespace pelton::broker

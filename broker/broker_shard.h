@@ -39,6 +39,7 @@ class PartitionSet;      // partition_set.h
 class ProduceShard;      // produce/produce_shard.h
 class ConnectionLimits;  // net/connection_limits.h
 class ConnectionSet;     // net/connection_set.h
+class Listening;         // net/listening.h
 class TlsWatch;          // security/tls_watch.h
 namespace group {
 class GroupShard;        // group/group_shard.h
@@ -76,7 +77,8 @@ struct BrokerShard {
   CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only
   storage::LogStarts* log_starts = nullptr;           // on kCatalogShard only
   ConnectionLimits* connection_limits = nullptr;      // on kCatalogShard only
-  TlsWatch* tls_watch = nullptr;                      // on kCatalogShard, when a listener speaks TLS
+  TlsWatch* tls_watch = nullptr;                      // on kCatalogShard only
+  Listening* listening = nullptr;                     // on kCatalogShard only
   HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
   LogDirFailures* log_dir_failures = nullptr;  // likewise
   ShardCounters counters;

@@ -16,6 +16,7 @@
 #include "broker/metrics/http_listener.h"
 #include "broker/net/connection_limits.h"
 #include "broker/net/connection_set.h"
+#include "broker/net/listening.h"
 #include "broker/partition_set.h"
 #include "broker/security/tls_watch.h"
 #include "broker/strays.h"
@@ -86,6 +87,10 @@ Result<void, std::string> Server::start_up(const Options& options) {
       *broker_shards_[kCatalogShard], broker_shards_.size(), descriptors.connections,
       std::min(descriptors.waiting, static_cast<size_t>(config_.socket_listen_backlog)));
   broker_shards_[kCatalogShard]->connection_limits = connection_limits_.get();
+  tls_watch_ = std::make_unique<TlsWatch>(*broker_shards_[kCatalogShard]);
+  broker_shards_[kCatalogShard]->tls_watch = tls_watch_.get();
+  listening_ = std::make_unique<Listening>(*broker_shards_[kCatalogShard]);
+  broker_shards_[kCatalogShard]->listening = listening_.get();
 
   for (auto& here : broker_shards_)
     background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_thread_));
@@ -136,57 +141,22 @@ Result<void, std::string> Server::load_partitions(const Options& options) {
 }
 
 void Server::use_tls(std::vector<ListenerTlsAtStart> loaded) {
-  if (loaded.empty()) return;
-  BrokerShard& here = *broker_shards_[kCatalogShard];
-  tls_watch_ = std::make_unique<TlsWatch>(here, std::move(loaded));
-  here.tls_watch = tls_watch_.get();
+  // Dynamic configuration may have taken a listener away.
+  std::erase_if(loaded, [&](const ListenerTlsAtStart& each) {
+    auto found = std::ranges::find(config_.listeners, each.listener, &ListenerConfig::name);
+    return found != config_.listeners.end() && !listening_->is_wanted(*found);
+  });
+  tls_watch_->start(std::move(loaded));
   for (auto& each : broker_shards_) tls_watch_->fill(each->tls_contexts);
-  tls_watch_->start();
 }
-
-namespace {
-
-const char* encrypts(const BrokerShard& here, const ListenerConfig& listener) {
-  if (!here.tls_contexts.find(listener.name)->kernel_offload())
-    return "in user space, because of pelton.tls.kernel.offload";
-  if (!here.connections->kernel_encrypts())
-    return "in user space: the kernel's module for it is not loaded, or there is none (modprobe tls)";
-  return "by the kernel, for the ciphers that it knows";
-}
-
-}  // namespace
 
 Result<void, std::string> Server::listen() {
-  for (const auto* group : {&config_.listeners, &config_.controller_listeners}) {
-    for (const ListenerConfig& listener : *group) {
-      if (auto opened = listen(listener); !opened) return opened;
-    }
-  }
-  for (auto& here : broker_shards_) here->connections->start();
+  if (auto opened = listening_->start(config_, broker_shards_); !opened) return opened;
   // Not before: it may take long, and nobody has to wait for it.
   std::vector<std::string> leftovers;
   for (storage::LogDir* directory : log_dirs_->online())
     std::ranges::move(directory->take_leftovers(), std::back_inserter(leftovers));
   broker_shards_[kCatalogShard]->storage.deletions->delete_leftovers(std::move(leftovers));
-  return {};
-}
-
-Result<void, std::string> Server::listen(const ListenerConfig& listener) {
-  ListenerConfig on_port = listener;
-  for (auto& here : broker_shards_) {
-    if (listener.direct()) on_port.bind.port = static_cast<uint16_t>(listener.bind.port + here->shard.id());
-    if (Status opened = here->connections->listen(on_port, on_port.bind.port); !opened)
-      return std::unexpected("cannot listen on " + on_port.bind.to_string() + " (listener " +
-                             listener.name + "): " + to_string(opened.error()));
-  }
-  if (listener.direct())
-    log_info("Listening on {}://{} to {}, one port a shard, as brokers {} to {}", listener.name,
-             listener.bind.to_string(), on_port.bind.port, listener.first_broker_id,
-             listener.first_broker_id + static_cast<int>(broker_shards_.size()) - 1);
-  else
-    log_info("Listening on {}://{}", listener.name, on_port.bind.to_string());
-  if (listener.tls)
-    log_info("{}: what is sent is encrypted {}", listener.name, encrypts(*broker_shards_[kCatalogShard], listener));
   return {};
 }
 

@@ -23,6 +23,7 @@ class Background;    // background.h
 class Compactor;     // compactor.h
 struct CompactionTurns;
 class HttpListener;  // metrics/http_listener.h
+class Listening;     // net/listening.h
 class TlsWatch;      // security/tls_watch.h
 struct ListenerTlsAtStart;
 class LogDirFailures;  // log_dir_failures.h
@@ -62,7 +63,6 @@ class Server {
   Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
   Result<void, std::string> start_up(const Options& options);
   Result<void, std::string> load_partitions(const Options& options);
-  Result<void, std::string> listen(const ListenerConfig& listener);
 
   BrokerConfig config_;
   std::unique_ptr<storage::LogDirs> log_dirs_;
@@ -70,6 +70,7 @@ class Server {
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
+  std::unique_ptr<Listening> listening_;  // likewise
   std::unique_ptr<CompactionTurns> compaction_turns_;
   std::vector<std::unique_ptr<Compactor>> compactors_;
   std::vector<std::unique_ptr<Background>> background_;

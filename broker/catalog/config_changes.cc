@@ -55,6 +55,34 @@ std::vector<std::string> without(std::vector<std::string> list, const std::vecto
   return list;
 }
 
+// Elements are added to, or taken from, what the resource sets itself, else the key's default.
+ConfigFault alter_list(ConfigResourceType type, const ConfigAlteration& alteration, ConfigTexts& texts) {
+  const ConfigKey* key = find_list_key(type, alteration.name);
+  if (key == nullptr) {
+    return refuse(ErrorCode::kInvalidConfig,
+                  fmt::format("{} is no list: nothing can be appended or subtracted", alteration.name));
+  }
+  auto own = texts.find(alteration.name);
+  std::vector<std::string> list =
+      split_list(own != texts.end() ? std::string_view(own->second) : key->default_value.value_or(""));
+  std::vector<std::string> elements = split_list(*alteration.value);
+  bool subtracts = alteration.operation == static_cast<int8_t>(AlterOperation::kSubtract);
+  list = subtracts ? without(std::move(list), elements) : with(std::move(list), std::move(elements));
+  texts.insert_or_assign(std::string(alteration.name), fmt::format("{}", fmt::join(list, ",")));
+  return {};
+}
+
+ConfigFault alter(ConfigResourceType type, const ConfigAlteration& alteration, ConfigTexts& texts) {
+  std::string name(alteration.name);
+  switch (static_cast<AlterOperation>(alteration.operation)) {
+    case AlterOperation::kSet: texts[name] = *alteration.value; return {};
+    case AlterOperation::kDelete: texts.erase(name); return {};
+    case AlterOperation::kAppend:
+    case AlterOperation::kSubtract: return alter_list(type, alteration, texts);
+  }
+  return refuse(ErrorCode::kInvalidRequest, fmt::format("{}: there is no operation {}", name, alteration.operation));
+}
+
 class Planner {
  public:
   Planner(const CatalogReplay& state, const ConfigChange& change, PlannedConfigs& planned, MetadataRecords& records)
@@ -63,10 +91,8 @@ class Planner {
         records_(records) {}
 
   ConfigFault plan() {
-    after_ = change_.replaces ? ConfigTexts() : before_;
-    for (const ConfigAlteration& alteration : change_.alterations) {
-      if (ConfigFault done = alter(alteration); done.error != ErrorCode::kNone) return done;
-    }
+    after_ = before_;
+    if (ConfigFault done = alter_texts(change_, after_); done.error != ErrorCode::kNone) return done;
     if (std::string wrong = check_config_size(before_, after_); !wrong.empty()) {
       return refuse(ErrorCode::kInvalidConfig, std::move(wrong));
     }
@@ -77,35 +103,6 @@ class Planner {
   }
 
  private:
-  ConfigFault alter(const ConfigAlteration& alteration) {
-    std::string name(alteration.name);
-    switch (static_cast<AlterOperation>(alteration.operation)) {
-      case AlterOperation::kSet: after_[name] = *alteration.value; return {};
-      case AlterOperation::kDelete: after_.erase(name); return {};
-      case AlterOperation::kAppend:
-      case AlterOperation::kSubtract: return alter_list(alteration);
-    }
-    return refuse(ErrorCode::kInvalidRequest,
-                  fmt::format("{}: there is no operation {}", name, alteration.operation));
-  }
-
-  // Elements are added to, or taken from, what the resource sets itself, else the key's default.
-  ConfigFault alter_list(const ConfigAlteration& alteration) {
-    const ConfigKey* key = find_list_key(type_, alteration.name);
-    if (key == nullptr) {
-      return refuse(ErrorCode::kInvalidConfig,
-                    fmt::format("{} is no list: nothing can be appended or subtracted", alteration.name));
-    }
-    auto own = after_.find(alteration.name);
-    std::vector<std::string> list =
-        split_list(own != after_.end() ? std::string_view(own->second) : key->default_value.value_or(""));
-    std::vector<std::string> elements = split_list(*alteration.value);
-    bool subtracts = alteration.operation == static_cast<int8_t>(AlterOperation::kSubtract);
-    list = subtracts ? without(std::move(list), elements) : with(std::move(list), std::move(elements));
-    after_.insert_or_assign(std::string(alteration.name), fmt::format("{}", fmt::join(list, ",")));
-    return {};
-  }
-
   ConfigFault check() const {
     switch (type_) {
       case kTopic: return check_topic();
@@ -239,6 +236,15 @@ ConfigFault check_alterations(const ConfigChange& change) {
     if (!alteration.value && !deletes) {
       return refuse(ErrorCode::kInvalidRequest, fmt::format("{} has no value", alteration.name));
     }
+  }
+  return {};
+}
+
+ConfigFault alter_texts(const ConfigChange& change, ConfigTexts& texts) {
+  if (change.replaces) texts.clear();
+  for (const ConfigAlteration& alteration : change.alterations) {
+    ConfigFault done = alter(static_cast<ConfigResourceType>(change.type), alteration, texts);
+    if (done.error != ErrorCode::kNone) return done;
   }
   return {};
 }

@@ -31,6 +31,9 @@ struct ConfigChange {
 
 // Rules that hold for a change of any resource, before its kind is looked at.
 ConfigFault check_alterations(const ConfigChange& change);
+// Makes of what a resource sets itself what it sets after a change that check_alterations() has passed; the values are
+// not judged.
+ConfigFault alter_texts(const ConfigChange& change, ConfigTexts& texts);
 // Whether the name of a broker's resource is this node's id. `may_be_empty`: all brokers.
 ConfigFault check_broker_name(std::string_view name, int32_t node_id, bool may_be_empty);
 

@@ -13,7 +13,7 @@
 #include "broker/catalog/request_change.h"
 #include "broker/config/keys.h"
 #include "broker/config/loggers.h"
-#include "broker/security/tls_trial.h"
+#include "broker/net/listener_trial.h"
 #include "broker/topology.h"
 
 namespace pelton::broker {
@@ -157,7 +157,7 @@ void change_catalog(BrokerShard& here, Request& request) {
   run_change(here, std::make_unique<AlterConfigs>(here, request), validate_only);
 }
 
-void change(BrokerShard& here, Request& request) { try_tls_changes(here, request, change_catalog); }
+void change(BrokerShard& here, Request& request) { try_listener_changes(here, request, change_catalog); }
 
 }  // namespace
 

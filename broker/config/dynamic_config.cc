@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/broker_values.h"
+#include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
 
 namespace pelton::broker {
@@ -94,6 +95,23 @@ ConfigTexts sound_part(const ConfigTexts& texts, bool per_broker, std::vector<st
   return sound;
 }
 
+// The two keys hold together, or not at all.
+void use_dynamic_listeners(BrokerConfig& config, std::vector<std::string>* left_out) {
+  ConfigTexts& dynamic = config.layers.dynamic_broker;
+  auto listeners = listeners_with(config, dynamic);
+  if (!listeners) {
+    if (left_out != nullptr) left_out->push_back("dynamic configuration: " + listeners.error());
+    std::erase_if(dynamic, [](const auto& one) { return one.first == kListenersKey || one.first == kProtocolMapKey; });
+  } else if (*listeners != config.listeners) {
+    config.replaced_listeners = std::exchange(config.listeners, std::move(*listeners));
+  }
+}
+
+Outcome check_listeners(const BrokerConfig& now, const ConfigTexts& texts) {
+  auto listeners = listeners_with(now, texts);
+  return listeners ? check_protocols_stay(now.listeners, *listeners) : fail(listeners.error());
+}
+
 }  // namespace
 
 BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& defaults,
@@ -101,6 +119,7 @@ BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& def
   BrokerConfig config = from_files;
   config.layers.dynamic_default = sound_part(defaults, false, left_out);
   config.layers.dynamic_broker = sound_part(of_this_broker, true, left_out);
+  use_dynamic_listeners(config, left_out);
   ConfigTexts dynamic = config.layers.dynamic_default;
   lay_over(config.layers.dynamic_broker, dynamic);
   BrokerValues values;
@@ -121,7 +140,7 @@ Outcome check_dynamic(const BrokerConfig& now, const ConfigTexts& texts, bool pe
   parse_into(all, values);
   std::vector<KeyProblem> problems = check_between_keys(values);
   if (!problems.empty()) return fail(problems.front().why);
-  return {};
+  return per_broker ? check_listeners(now, texts) : Outcome();
 }
 
 }  // namespace pelton::broker

@@ -35,9 +35,9 @@ constexpr BrokerKey kKeys[] = {
          "when there are several; not set: PLAINTEXT.",
          upper_text<&B::inter_broker_listener>),
     acts("listener.security.protocol.map", any(kString),
-         "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", kLow, kReadOnly,
+         "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", kLow, kPerBroker,
          "Security protocol of each listener name."),
-    acts("listeners", not_empty(kList), "PLAINTEXT://:9092", kHigh, kReadOnly,
+    acts("listeners", not_empty(kList), "PLAINTEXT://:9092", kHigh, kPerBroker,
          "Where clients connect: NAME://host:port, separated by commas; an empty host is every address."),
     acts("max.connection.creation.rate", at_least(kInt, 0), "2147483647", kMedium, kClusterWide,
          "New connections a second, on the average of the quota windows; others wait. Of one listener too: "

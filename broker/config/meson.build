@@ -8,6 +8,7 @@ config_sources = files(
   'connection_limits_config.cc',
   'describe.cc',
   'dynamic_config.cc',
+  'dynamic_listeners.cc',
   'group_keys.cc',
   'keys.cc',
   'keys_groups.cc',

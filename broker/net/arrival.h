@@ -31,6 +31,7 @@ class Arrival final : public ListHook<ArrivalTag> {
 
   void start(HandshakeLine& line);
   void close(CloseReason reason);
+  const ConnectionInfo& info() const { return info_; }
 
  private:
   void on_handshake(int32_t result);

@@ -19,6 +19,7 @@ const char* name(CloseReason reason) {
     case CloseReason::kTlsHello: return "tls_on_plaintext";
     case CloseReason::kTlsFailed: return "tls_handshake";
     case CloseReason::kNewKeys: return "tls_new_keys";
+    case CloseReason::kListenerClosed: return "listener_closed";
   }
   return "";
 }

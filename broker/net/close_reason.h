@@ -23,8 +23,9 @@ enum class CloseReason : uint8_t {
   kTlsHello,         // one with TLS on a listener without
   kTlsFailed,        // the handshake failed
   kNewKeys,          // the client wants new TLS keys, and the kernel encrypts
+  kListenerClosed,   // dynamic configuration took its listener away, or moved it
 };
-inline constexpr size_t kCloseReasons = 15;
+inline constexpr size_t kCloseReasons = 16;
 const char* name(CloseReason reason);
 
 using CloseCounts = std::array<uint64_t, kCloseReasons>;

@@ -44,6 +44,8 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void close(CloseReason reason, const char* why = nullptr);
   // Stops reading; closes when what is in flight is answered and sent (shutdown). Also instead of start().
   void drain();
+  // The same for one whose listener is closed: what waits is answered with what there is.
+  void end_with_listener();
 
   const ConnectionInfo& info() const { return info_; }
   BrokerShard& broker_shard() { return here_; }
@@ -94,7 +96,8 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void count_and_give_back(Request& request);
   void blame_disk(Reply& reply);
   void end_after_sending(CloseReason reason, const char* why = nullptr);
-  void end_at_bad_request(const char* why);
+  void end_soon(CloseReason reason, const char* why = nullptr);
+  void end_at_bad_request(const char* why) { end_soon(CloseReason::kBadRequest, why); }
   void cut_at(const Request& request);
   void give_time_to_end(uint64_t time_ns);
   void on_end_timer();

@@ -144,15 +144,15 @@ void Connection::end_after_sending(CloseReason reason, const char* why) {
   here_.shard.loop().at_turn_end(flush_);
 }
 
-// Those before it are answered, with what there is.
-void Connection::end_at_bad_request(const char* why) {
+// Requests that were read are answered, with what there is.
+void Connection::end_soon(CloseReason reason, const char* why) {
   end_waits();
   // Some go on all the same (a group that rebalances), and nobody hears of the client's end any more.
   give_time_to_end(kHalfClosedNs);
-  end_after_sending(CloseReason::kBadRequest, why);
+  end_after_sending(reason, why);
 }
 
-// The same, as its handler found it: those before it have their answers, those behind it get none.
+// At a bad request that its handler found: those before it have their answers, those behind it get none.
 void Connection::cut_at(const Request& request) {
   cut_ = true;
   give_time_to_end(kHalfClosedNs);
@@ -167,6 +167,10 @@ void Connection::end_waits() {
 void Connection::drain() {
   if (tells_the_end()) return close(CloseReason::kStopping);
   end_after_sending(CloseReason::kStopping);
+}
+
+void Connection::end_with_listener() {
+  if (!ending_) end_soon(CloseReason::kListenerClosed);
 }
 
 void Connection::close(CloseReason reason, const char* why) {

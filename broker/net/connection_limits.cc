@@ -31,20 +31,34 @@ ConnectionLimits::ConnectionLimits(BrokerShard& here, size_t shards, size_t most
       controllers_{.rate = rate_of(here.config)},
       shedding_(here, shards, this,
                 [](void* self, size_t closed) { static_cast<ConnectionLimits*>(self)->on_shed(closed); }) {
-  const BrokerConfig& config = here.config;
-  for (const ListenerConfig& each : config.listeners)
-    listeners_.push_back(std::make_unique<Listener>(*this, each.name, clients_));
-  for (const ListenerConfig& each : config.controller_listeners)
-    listeners_.push_back(std::make_unique<Listener>(*this, each.name, controllers_));
-  for (auto& listener : listeners_)
-    listener->held_to_group = &listener->group == &controllers_ || config.listeners.size() == 1 ||
-                              listener->name != config.inter_broker_listener;
   use_config();
 }
 
 ConnectionLimits::~ConnectionLimits() = default;
 
+void ConnectionLimits::use_listeners() {
+  const BrokerConfig& config = here_.config;
+  for (auto& listener : listeners_) listener->closed = true;
+  auto use = [&](const ListenerConfig& each, Group& group) -> Listener& {
+    Listener* known = find(each.name);
+    if (known == nullptr) known = listeners_.emplace_back(std::make_unique<Listener>(*this, each.name, group)).get();
+    known->closed = false;
+    return *known;
+  };
+  for (const ListenerConfig& each : config.listeners)
+    use(each, clients_).held_to_group = config.listeners.size() == 1 || each.name != config.inter_broker_listener;
+  for (const ListenerConfig& each : config.controller_listeners) use(each, controllers_);
+  for (auto& listener : listeners_)
+    if (listener->closed) refuse_waiting(*listener, CloseReason::kListenerClosed);
+  forget_closed();
+}
+
+void ConnectionLimits::forget_closed() {
+  std::erase_if(listeners_, [](const auto& listener) { return listener->closed && listener->count == 0; });
+}
+
 void ConnectionLimits::use_config() {
+  use_listeners();
   const ConnectionLimitsConfig& limits = here_.config.connection_limits;
   for (Group* group : {&clients_, &controllers_}) {
     group->max = std::min<size_t>(static_cast<size_t>(limits.all.max_connections), most_);
@@ -65,7 +79,6 @@ void ConnectionLimits::use_config() {
 ConnectionLimits::Listener* ConnectionLimits::find(const std::string& name) {
   for (auto& listener : listeners_)
     if (listener->name == name) return listener.get();
-  CHECK(false, "a connection of no listener");
   return nullptr;
 }
 
@@ -83,7 +96,9 @@ bool ConnectionLimits::has_place(const Listener& listener) const {
 }
 
 void ConnectionLimits::ask(Admission& admission) {
-  Listener& listener = *find(admission.listener);
+  Listener* known = find(admission.listener);
+  if (known == nullptr || known->closed) return refuse(admission, CloseReason::kListenerClosed);
+  Listener& listener = *known;
   // Not only at the end: who waits would keep others of his address waiting for nothing.
   if (stopped_ || address_full(admission.address))
     return refuse(admission, stopped_ ? CloseReason::kStopping : CloseReason::kMaxPerAddress);
@@ -168,20 +183,23 @@ void ConnectionLimits::leave(Admission& admission) {
   auto counted = by_address_.find(admission.address);
   if (--counted->second == 0) by_address_.erase(counted);
   admission.tell_home(here_.shard, Admission::State::kLeft);
+  forget_closed();
   let_all_in();
+}
+
+void ConnectionLimits::refuse_waiting(Listener& listener, CloseReason reason) {
+  here_.shard.loop().timers().cancel(listener.timer);
+  while (!listener.waiting.empty()) {
+    Admission& each = listener.waiting.front();
+    listener.waiting.pop_front();
+    refuse(each, reason);
+  }
+  listener.waiting_count = 0;
 }
 
 void ConnectionLimits::stop() {
   stopped_ = true;
-  for (auto& listener : listeners_) {
-    here_.shard.loop().timers().cancel(listener->timer);
-    while (!listener->waiting.empty()) {
-      Admission& each = listener->waiting.front();
-      listener->waiting.pop_front();
-      refuse(each, CloseReason::kStopping);
-    }
-    listener->waiting_count = 0;
-  }
+  for (auto& listener : listeners_) refuse_waiting(*listener, CloseReason::kStopping);
 }
 
 // ---------------------------------------------------------------- closing what is too much

@@ -70,6 +70,7 @@ class ConnectionLimits {
     std::string name;
     Group& group;
     bool held_to_group = true;
+    bool closed = false;  // no longer configured; it goes with its last connection
     size_t count = 0;
     size_t max = 0;
     int32_t rate_limit = 0;
@@ -80,6 +81,9 @@ class ConnectionLimits {
     Timer timer;
   };
   Listener* find(const std::string& name);
+  void use_listeners();
+  void forget_closed();
+  void refuse_waiting(Listener& listener, CloseReason reason);
   bool address_full(const std::string& address) const;
   bool has_place(const Listener& listener) const;
   uint64_t count_in_time(Listener& listener);

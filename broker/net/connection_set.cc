@@ -14,7 +14,6 @@
 namespace pelton::broker {
 namespace {
 
-constexpr uint64_t kAcceptRetryNs = 100'000'000;
 // So many more than here a shard may have in any case and still be given another connection.
 constexpr size_t kFewConnections = 8;
 // The same for a group's members: no records go through their connections, so they are little load for who has them.
@@ -47,19 +46,6 @@ size_t request_memory_limit(const BrokerConfig& config, size_t shards) {
 // For what files are read into on the way to clients; some of them fit in always.
 size_t read_buffer_limit(size_t frame_bytes) { return std::max<size_t>(frame_bytes / 2, 4 * SendQueue::kReadChunk); }
 
-bool is_tls(const BrokerConfig& config, std::string_view listener) {
-  for (const auto* group : {&config.listeners, &config.controller_listeners}) {
-    auto found = std::ranges::find(*group, listener, &ListenerConfig::name);
-    if (found != group->end()) return found->tls;
-  }
-  return false;
-}
-
-bool has_tls(const BrokerConfig& config) {
-  return std::ranges::any_of(config.listeners, &ListenerConfig::tls) ||
-         std::ranges::any_of(config.controller_listeners, &ListenerConfig::tls);
-}
-
 }  // namespace
 
 ConnectionSet::ConnectionSet(BrokerShard& here)
@@ -71,8 +57,8 @@ ConnectionSet::ConnectionSet(BrokerShard& here)
       receive_pool_(here.shard.io(), buffers_),
       memory_(here.shard.loop(), request_memory_limit(here.config, here.shard.count())),
       large_answers_(here.shard.loop(), memory_),
-      handshakes_(here.shard.loop()),
-      kernel_encrypts_(has_tls(here.config) && here.shard.io().encrypts_tls()) {
+      acceptors_(here.shard, *this),
+      handshakes_(here.shard.loop()) {
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
   if (here.config.send_path == "sendfile") send_options_.path = SendPath::kSendfile;
@@ -87,44 +73,14 @@ ConnectionSet::~ConnectionSet() {
 
 // ---------------------------------------------------------------- accepting
 
-ConnectionSet::Acceptor::Acceptor(ConnectionSet& its_set, std::string name, SocketFd its_socket)
-    : set(its_set),
-      listener(std::move(name)),
-      socket(its_socket),
-      op(Completion::bind<&Acceptor::on_accept>(this)),
-      retry(Timer::bind<&Acceptor::on_retry>(this)) {}
-
-void ConnectionSet::Acceptor::on_accept(int32_t result) {
-  if (result >= 0) return set.adopt(result, listener);
-  if (stopped || result == -ECANCELED) return;
-  Loop& loop = set.here_.shard.loop();
-  uint64_t passed_over = 0;
-  if (set.accept_errors_.allow(loop.now_ns(), passed_over))
-    log_warn("Accepting on {} failed: {} ({} more)", listener, to_string(SysError{-result}),
-             passed_over);
-  // Out of descriptors, most likely: connections that wait are kept by the kernel meanwhile.
-  if (!op.done.pending()) loop.timers().start(retry, loop.now_ns() + kAcceptRetryNs);
-}
-
-void ConnectionSet::Acceptor::on_retry() {
-  if (!stopped && !op.done.pending()) set.here_.shard.io().accept(socket, op);
-}
-
-Status ConnectionSet::listen(const ListenerConfig& listener, uint16_t& bound_port) {
-  Io& io = here_.shard.io();
-  int backlog = here_.config.socket_listen_backlog;
-  // The first shard has taken the port; on a direct listener each takes its own.
-  bool joins = here_.shard.id() > 0 && !listener.direct();
-  auto socket = joins ? io.listen_too(listener.bind, backlog) : io.listen(listener.bind, backlog);
-  if (!socket) return std::unexpected(socket.error());
-  if (auto local = io.local_address(*socket)) bound_port = local->port;
-  acceptors_.push_back(std::make_unique<Acceptor>(*this, listener.name, *socket));
-  return {};
+Result<uint16_t> ConnectionSet::listen(const ListenerConfig& listener) {
+  if (listener.tls && !kernel_encrypts_) kernel_encrypts_ = here_.shard.io().encrypts_tls();
+  return acceptors_.open(listener, here_.config.socket_listen_backlog);
 }
 
 void ConnectionSet::start() {
   handshakes_.use_helpers(here_.shard, *here_.helpers);
-  for (auto& acceptor : acceptors_) here_.shard.io().accept(acceptor->socket, acceptor->op);
+  acceptors_.start();
 }
 
 void ConnectionSet::adopt(SocketFd socket, const std::string& listener) {
@@ -152,8 +108,10 @@ void ConnectionSet::on_decided(Admission& admission) {
   }
   auto client = io.peer_address(socket);
   auto local = io.local_address(socket);
-  if (here_.stopping || !client || !local) {
-    CloseReason reason = here_.stopping ? CloseReason::kStopping : CloseReason::kClient;
+  const ListenerConfig* listener = acceptors_.find(admission.listener);
+  if (listener == nullptr || !client || !local) {
+    CloseReason gone = here_.stopping ? CloseReason::kStopping : CloseReason::kListenerClosed;
+    CloseReason reason = listener == nullptr ? gone : CloseReason::kClient;
     ++here_.counters.connections_closed[static_cast<size_t>(reason)];
     io.close(socket);
     return admission.leave(here_.shard);
@@ -161,8 +119,8 @@ void ConnectionSet::on_decided(Admission& admission) {
   const BrokerConfig& config = here_.config;
   io.set_buffer_sizes(socket, std::max(config.socket_send_buffer_bytes, 0),
                       std::max(config.socket_receive_buffer_bytes, 0));
-  ConnectionInfo info = describe(admission, *client, *local);
-  if (is_tls(here_.config, info.listener)) return start_arrival(socket, std::move(info), admission);
+  ConnectionInfo info = describe(*listener, *client, *local);
+  if (listener->tls) return start_arrival(socket, std::move(info), admission);
   start_connection(socket, make_stream(here_.shard.loop(), socket, nullptr, send_options_), std::move(info), admission);
 }
 
@@ -175,7 +133,7 @@ void ConnectionSet::start_arrival(SocketFd socket, ConnectionInfo info, Admissio
 
 void ConnectionSet::log_refusal(const Admission& admission) {
   uint64_t passed_over = 0;
-  bool expected = admission.reason == CloseReason::kStopping || admission.reason == CloseReason::kClient;
+  bool expected = admission.reason != CloseReason::kMaxConnections && admission.reason != CloseReason::kMaxPerAddress;
   if (expected || !refusals_.allow(here_.shard.loop().now_ns(), passed_over)) return;
   log_warn("Refusing a connection of {} on {}: {} ({} more)", admission.address, admission.listener,
            admission.reason == CloseReason::kMaxPerAddress
@@ -185,14 +143,12 @@ void ConnectionSet::log_refusal(const Admission& admission) {
            passed_over);
 }
 
-ConnectionInfo ConnectionSet::describe(const Admission& admission, const SocketAddress& client,
+ConnectionInfo ConnectionSet::describe(const ListenerConfig& listener, const SocketAddress& client,
                                        const SocketAddress& local) {
   ConnectionInfo info;
-  info.listener = admission.listener;
-  info.controller =
-      std::ranges::count(here_.config.controller_listeners, admission.listener, &ListenerConfig::name) > 0;
-  auto of_clients = std::ranges::find(here_.config.listeners, admission.listener, &ListenerConfig::name);
-  if (of_clients != here_.config.listeners.end()) info.first_broker_id = of_clients->first_broker_id;
+  info.listener = listener.name;
+  info.controller = std::ranges::count(here_.config.controller_listeners, listener.name, &ListenerConfig::name) > 0;
+  info.first_broker_id = listener.first_broker_id;
   info.client = client;
   info.dialled = local;
   info.id = (uint64_t{here_.shard.id()} << 48) | ++next_id_;
@@ -275,7 +231,9 @@ struct ConnectionSet::HandOver {
     broker.sessions->put(std::move(session), broker.shard.loop().now_ns());
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, false);
-    broker.stopping ? connection.drain() : connection.start(unread);
+    if (broker.stopping) return connection.drain();
+    if (set.acceptors_.find(connection.info().listener) == nullptr) return connection.end_with_listener();
+    connection.start(unread);
   }
 };
 
@@ -298,13 +256,13 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
 
 // ---------------------------------------------------------------- ending
 
-void ConnectionSet::stop_accepting() {
-  for (auto& acceptor : acceptors_) {
-    acceptor->stopped = true;
-    here_.shard.loop().timers().cancel(acceptor->retry);
-    if (acceptor->op.done.pending()) here_.shard.io().stop_accept(acceptor->op);
-    here_.shard.io().close(acceptor->socket);
-  }
+void ConnectionSet::close_listener(const std::string& name) {
+  acceptors_.close(name);
+  here_.tls_contexts.erase(name);
+  for (Arrival& arrival : arrivals_)
+    if (arrival.info().listener == name) arrival.close(CloseReason::kListenerClosed);
+  for (Connection& connection : connections_)
+    if (connection.info().listener == name) connection.end_with_listener();
 }
 
 void ConnectionSet::drain() {

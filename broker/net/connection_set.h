@@ -8,10 +8,12 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/config/broker_config.h"
+#include "broker/net/acceptors.h"
 #include "broker/net/admission.h"
 #include "broker/net/arrival.h"
 #include "broker/net/connection.h"
@@ -31,9 +33,10 @@ class ConnectionSet {
   explicit ConnectionSet(BrokerShard& here);
   ~ConnectionSet();
 
-  // Opens the shard's socket for one listener; on the first shard before the others. bound_port: the port in use when
-  // the config says 0.
-  Status listen(const ListenerConfig& listener, uint16_t& bound_port);
+  // Opens the shard's socket for one listener; see Acceptors::open.
+  Result<uint16_t> listen(const ListenerConfig& listener);
+  // Closes it; its connections end when what they have asked is answered.
+  void close_listener(const std::string& name);
   // Accepts from now on.
   void start();
   // Takes over a connected socket, if the limits let it in.
@@ -53,7 +56,7 @@ class ConnectionSet {
                  const ConnectionInfo& info, int32_t session_id, Admission& admission);
 
   // --- shutdown, in this order ---
-  void stop_accepting();
+  void stop_accepting() { acceptors_.close_all(); }
   void drain();                 // every connection closes when it has nothing in flight
   void close_all();
   size_t open_connections() const { return open_ + arriving_; }
@@ -74,7 +77,7 @@ class ConnectionSet {
   // One line a second for each reason, and how many it stands for. Nothing when `why` is empty.
   void log_end(const ConnectionInfo& info, CloseReason reason, std::string_view why);
   // The kernel can encrypt what is sent over TLS.
-  bool kernel_encrypts() const { return kernel_encrypts_; }
+  bool kernel_encrypts() const { return kernel_encrypts_.value_or(false); }
   TlsConnections& tls_connections() { return tls_connections_; }
   ReceivePool& receive_pool() { return receive_pool_; }
   TurnLine& receive_turns() { return receive_turns_; }
@@ -89,19 +92,6 @@ class ConnectionSet {
   // and the answers take comes to it.
   static constexpr uint64_t kMostOfTurnNs = 3'000'000;
 
-  struct Acceptor {
-    Acceptor(ConnectionSet& set, std::string name, SocketFd socket);
-    void on_accept(int32_t result);
-    void on_retry();
-
-    ConnectionSet& set;
-    std::string listener;
-    SocketFd socket;
-    AcceptOp op;
-    Timer retry;
-    bool stopped = false;
-  };
-
   struct HandOver;  // a socket on its way
 
   Connection& add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info, Admission& admission,
@@ -109,7 +99,7 @@ class ConnectionSet {
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
   std::vector<Connection*> oldest(size_t count, bool controllers, std::string_view protected_listener);
-  ConnectionInfo describe(const Admission& admission, const SocketAddress& client, const SocketAddress& local);
+  ConnectionInfo describe(const ListenerConfig& listener, const SocketAddress& client, const SocketAddress& local);
 
   BrokerShard& here_;
   BufferPool buffers_;           // frames beyond a receive buffer
@@ -122,11 +112,10 @@ class ConnectionSet {
   TurnTime turn_time_{kMostOfTurnNs};
   SendOptions send_options_;
   std::array<LogLimiter, kCloseReasons> ends_;
-  LogLimiter accept_errors_;
   LogLimiter refusals_;
   // Of the sockets accepted here, until their connections are gone, wherever those are.
   IntrusiveList<Admission, OwnedTag> admissions_;
-  std::vector<std::unique_ptr<Acceptor>> acceptors_;
+  Acceptors acceptors_;
   IntrusiveList<Connection, ConnectionTag> connections_;
   size_t open_ = 0;
   size_t handed_over_ = 0;  // of which the other shard has not told yet
@@ -134,7 +123,7 @@ class ConnectionSet {
   HandshakeLine handshakes_;
   IntrusiveList<Arrival, ArrivalTag> arrivals_;
   size_t arriving_ = 0;
-  bool kernel_encrypts_;
+  std::optional<bool> kernel_encrypts_;  // asked when the first TLS listener opens
   uint64_t next_id_ = 0;
   std::vector<std::unique_ptr<Request>> free_requests_;
 };

@@ -6,7 +6,6 @@ security_sources = files(
   'principal_mapping.cc',
   'store_files.cc',
   'subject_name.cc',
-  'tls_trial.cc',
   'tls_watch.cc',
 )
 re2_dep = dependency('re2')

@@ -31,6 +31,7 @@ class TlsContexts {
            std::shared_ptr<const PrincipalMapping> principals) {
     entries_[listener] = {std::move(context), std::move(principals)};
   }
+  void erase(const std::string& listener) { entries_.erase(listener); }
 
  private:
   struct Entry {

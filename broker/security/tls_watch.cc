@@ -1,5 +1,7 @@
 #include "broker/security/tls_watch.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "broker/broker_shard.h"
@@ -45,16 +47,34 @@ Result<std::vector<ListenerTlsAtStart>, std::string> load_tls_at_start(const Bro
   return loaded;
 }
 
-TlsWatch::TlsWatch(BrokerShard& here, std::vector<ListenerTlsAtStart> loaded)
+TlsWatch::TlsWatch(BrokerShard& here)
     : here_(here),
       timer_(Timer::bind<&TlsWatch::look>(this)),
-      job_(HelperJob::bind<&TlsWatch::read_files, &TlsWatch::have_read>(this)) {
-  int64_t now_s = here.shard.loop().wall_ms() / 1'000;
+      job_(HelperJob::bind<&TlsWatch::read_files, &TlsWatch::have_read>(this)) {}
+
+void TlsWatch::start(std::vector<ListenerTlsAtStart> loaded) {
+  int64_t now_s = here_.shard.loop().wall_ms() / 1'000;
   for (ListenerTlsAtStart& each : loaded) {
     watched_.push_back({std::move(each.listener), std::move(each.tls), now_s});
     use_dynamic(watched_.back());
     warn_of_end(watched_.back());
   }
+  start_timer();
+}
+
+void TlsWatch::add(const std::string& listener, ListenerTls tls) {
+  watched_.push_back({listener, std::move(tls), here_.shard.loop().wall_ms() / 1'000});
+  publish(watched_.back());
+  if (looks_.empty() && !timer_.active()) start_timer();
+}
+
+void TlsWatch::remove(std::string_view listener) {
+  std::erase_if(watched_, [&](const Watched& each) { return each.listener == listener; });
+}
+
+const ListenerTls* TlsWatch::find(std::string_view listener) const {
+  auto found = std::ranges::find(watched_, listener, &Watched::listener);
+  return found == watched_.end() ? nullptr : &found->tls;
 }
 
 // What was changed while the broker ran before. Its files may have gone since.
@@ -77,21 +97,21 @@ void TlsWatch::fill(TlsContexts& contexts) const {
   for (const Watched& each : watched_) contexts.set(each.listener, each.tls.context, each.tls.principals);
 }
 
-void TlsWatch::start() { start_timer(); }
-
 void TlsWatch::start_timer() {
+  looks_.clear();
+  if (watched_.empty()) return;
   Loop& loop = here_.shard.loop();
   loop.timers().start(timer_, loop.now_ns() + kPeriodNs);
 }
 
 void TlsWatch::look() {
   if (here_.stopping) return;
-  looks_.clear();
   for (Watched& each : watched_) {
     warn_of_end(each);
-    looks_.push_back({SslTexts(here_.config.layers, each.listener), each.tls, each.last_seen, each.refused});
+    looks_.push_back(
+        {each.listener, SslTexts(here_.config.layers, each.listener), each.tls, each.last_seen, each.refused});
   }
-  if (!here_.helpers->submit(here_.shard, job_, {})) start_timer();
+  if (looks_.empty() || !here_.helpers->submit(here_.shard, job_, {})) start_timer();
 }
 
 void TlsWatch::Look::run() {
@@ -109,8 +129,11 @@ void TlsWatch::read_files(HelperContext&) {
 
 void TlsWatch::have_read(Shard&) {
   if (here_.stopping) return;
-  for (size_t i = 0; i < looks_.size(); ++i) judge(watched_[i], looks_[i]);
-  looks_.clear();
+  for (Look& look : looks_) {
+    // It may have gone meanwhile, and another of its name may have come.
+    auto watched = std::ranges::find(watched_, look.listener, &Watched::listener);
+    if (watched != watched_.end() && watched->tls.context == look.now.context) judge(*watched, look);
+  }
   start_timer();
 }
 

@@ -3,13 +3,14 @@
 // on. Those that are there keep theirs. What cannot be used leaves the old one in its place, and is told: one line of
 // the log and a counter.
 //
-// Owner: Server; lives on the catalog's shard, and is there only when a listener speaks TLS. Outlives the helper
-// threads, whose job is in it.
+// Owner: Server; lives on the catalog's shard, and rests while no listener speaks TLS. Outlives the helper threads,
+// whose job is in it.
 // Invariant: a change is judged when two looks in a row found the same: a file may be half written at the first.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/security/listener_tls.h"
@@ -34,12 +35,17 @@ Result<std::vector<ListenerTlsAtStart>, std::string> load_tls_at_start(const Bro
 
 class TlsWatch {
  public:
+  explicit TlsWatch(BrokerShard& here);
   // Takes what was loaded, or what the dynamic configuration puts in its place. Before the loops run: waits for the
   // disk.
-  TlsWatch(BrokerShard& here, std::vector<ListenerTlsAtStart> loaded);
+  void start(std::vector<ListenerTlsAtStart> loaded);
   // What is in force, into a shard's contexts; before the loops run.
   void fill(TlsContexts& contexts) const;
-  void start();
+  // A listener that is opened later: every shard is sent its context.
+  void add(const std::string& listener, ListenerTls tls);
+  void remove(std::string_view listener);
+  // What is in force; nullptr: the listener is not watched.
+  const ListenerTls* find(std::string_view listener) const;
 
   struct Facts {
     std::string listener;
@@ -48,15 +54,11 @@ class TlsWatch {
     uint64_t failures = 0;  // changes that could not be used
   };
   std::vector<Facts> facts() const;
-  // visit(name of the listener, what is in force)
-  template <class Visit>
-  void for_each(Visit visit) const {
-    for (const Watched& each : watched_) visit(each.listener, each.tls);
-  }
 
  private:
   // Of one listener; between submit and done the helper's.
   struct Look {
+    std::string listener;
     SslTexts texts;
     ListenerTls now;
     TlsDigest last_seen;
@@ -86,7 +88,7 @@ class TlsWatch {
 
   BrokerShard& here_;
   std::vector<Watched> watched_;
-  std::vector<Look> looks_;  // one for each watched
+  std::vector<Look> looks_;  // while the job is away: one for each that was watched when it left
   Timer timer_;
   HelperJob job_;
 };

@@ -56,6 +56,49 @@ TEST(DynamicConfig, WhatIsUnsoundIsLeftOutAndTold) {
                           "dynamic configuration: num.partitions cannot be changed while the broker runs"}));
 }
 
+constexpr const char* kListeners =
+    "listeners=IN://host.example:1,FAST://:10,OUT://:2,C://:3\ncontroller.listener.names=C\n"
+    "listener.security.protocol.map=IN:PLAINTEXT,FAST:PLAINTEXT,OUT:SSL,NEW:PLAINTEXT,C:PLAINTEXT\n"
+    "pelton.direct.listeners=FAST\n";
+
+TEST(DynamicConfig, ListenersComeAndGoWithTheAddressesThatWereLookedUp) {
+  BrokerConfig files = loaded(kListeners);
+  files.listeners[0].bind.host = "10.0.0.1";
+  ConfigTexts texts{{"listeners", "NEW://host.example:4,IN://host.example:1,FAST://:10,C://:3"}};
+  EXPECT_EQ(error_of(files, texts), "");
+  BrokerConfig now = with_dynamic(files, {}, texts);
+  ListenerConfig added{.name = "NEW", .bind = {"10.0.0.1", 4}};
+  EXPECT_TRUE(now.listeners == (std::vector{added, files.listeners[0], files.listeners[1]}));
+  EXPECT_TRUE(now.controller_listeners == files.controller_listeners);
+  EXPECT_EQ(error_of(now, {}), "");
+  // A name that has gone may come back with another protocol, and then that of the files may not.
+  texts = {{"listener.security.protocol.map", "IN:PLAINTEXT,FAST:PLAINTEXT,OUT:PLAINTEXT,C:PLAINTEXT"}};
+  EXPECT_EQ(error_of(now, texts), "");
+  std::string keeps = "listener.security.protocol.map: OUT keeps its protocol while it is among the listeners";
+  EXPECT_EQ(error_of(with_dynamic(files, {}, texts), {}), keeps);
+  EXPECT_EQ(error_of(files, texts), keeps);
+}
+
+TEST(DynamicConfig, SomeListenersStay) {
+  BrokerConfig files = loaded(kListeners);
+  auto error_with = [&](const char* listeners) { return error_of(files, {{"listeners", listeners}}); };
+  EXPECT_EQ(error_with("IN://host.example:5,FAST://:10,C://:3"),
+            "listeners: IN://host.example:1 cannot be changed while the broker runs: it is the way in that always "
+            "stays");
+  EXPECT_EQ(error_with("IN://host.example:1,FAST://:20,C://:3"),
+            "listeners: FAST://:10 cannot be changed while the broker runs: it is a direct listener");
+  EXPECT_EQ(error_with("IN://host.example:1,FAST://:10"),
+            "listeners: those of controller.listener.names cannot be changed while the broker runs");
+  EXPECT_EQ(error_with("IN://host.example:1,FAST://:10,C://:3,NEW://other.example:4"),
+            "listeners: other.example is no address, and names are looked up only when the broker starts");
+  // Persisted before the files were changed.
+  std::vector<std::string> left_out;
+  BrokerConfig config = with_dynamic(files, {}, {{"listeners", "IN://:5,FAST://:10,C://:3"}}, &left_out);
+  EXPECT_TRUE(config.listeners == files.listeners);
+  EXPECT_TRUE(config.layers.dynamic_broker.empty());
+  EXPECT_EQ(left_out.size(), 1u);
+}
+
 TEST(DynamicConfig, NobodyIsLockedOut) {
   BrokerConfig files = loaded();
   EXPECT_EQ(error_of(files, {{"max.connections", "0"}}), "max.connections=0 would let nobody in");
