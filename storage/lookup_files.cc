@@ -55,7 +55,7 @@ Result<size_t> LookupFiles::pread(FileFd fd, MutableBytes into, uint64_t positio
   if (scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
   int64_t got = io_.try_read(fd, into, position);
   if (got >= 0) return static_cast<size_t>(got);
-  // Some file systems cannot say whether they would wait (EOPNOTSUPP).
+  // EOPNOTSUPP: the file system cannot say whether it would wait, and the kernel does not vouch for the range either.
   MissingPiece piece{.file = fd,
                      .name = name_of(fd),
                      .file_size = files_.size(fd).value_or(0),

@@ -12,6 +12,7 @@
 #include "broker/config/client_metrics_keys.h"
 #include "broker/config/config_size.h"
 #include "broker/config/dynamic_config.h"
+#include "broker/config/dynamic_listeners.h"
 #include "broker/config/group_keys.h"
 #include "broker/config/keys.h"
 #include "broker/config/topic_keys.h"
@@ -92,6 +93,7 @@ class Planner {
 
   ConfigFault plan() {
     after_ = before_;
+    if (names_listeners()) forget_stale_listeners();
     if (ConfigFault done = alter_texts(change_, after_); done.error != ErrorCode::kNone) return done;
     if (std::string wrong = check_config_size(before_, after_); !wrong.empty()) {
       return refuse(ErrorCode::kInvalidConfig, std::move(wrong));
@@ -103,6 +105,18 @@ class Planner {
   }
 
  private:
+  bool names_listeners() const {
+    return type_ == kBroker && std::ranges::any_of(change_.alterations, is_listeners_key, &ConfigAlteration::name);
+  }
+
+  // Persisted ones that are passed over might hold again beside a new value of the other key, unasked.
+  void forget_stale_listeners() {
+    std::shared_ptr<const BrokerConfig> now = state_.broker_config();
+    std::erase_if(after_, [&](const auto& each) {
+      return is_listeners_key(each.first) && !now->layers.dynamic_broker.contains(each.first);
+    });
+  }
+
   ConfigFault check() const {
     switch (type_) {
       case kTopic: return check_topic();
@@ -143,6 +157,7 @@ class Planner {
     ConfigTexts sound = after_;
     const ConfigTexts& in_force = name_.empty() ? now->layers.dynamic_default : now->layers.dynamic_broker;
     for (const auto& [name, text] : before_) {
+      if (is_listeners_key(name) && names_listeners()) continue;
       auto kept = sound.find(name);
       if (kept != sound.end() && kept->second == text && !in_force.contains(name)) sound.erase(kept);
     }

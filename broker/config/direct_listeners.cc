@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/config_value.h"
+#include "broker/config/listeners.h"
 
 namespace pelton::broker {
 namespace {
@@ -21,11 +22,6 @@ bool same_name(const std::string& a, const std::string& b) {
 std::string last_port_fault(const ListenerConfig& listener, uint16_t first, int shards) {
   if (first + shards - 1 <= std::numeric_limits<uint16_t>::max()) return {};
   return fmt::format("{}: {} has {} shards, which need as many ports from {} on", kNames, listener.name, shards, first);
-}
-
-// One address may be a name or every address of the other.
-bool may_meet(const SocketAddress& a, const SocketAddress& b) {
-  return a.host == b.host || a.host.empty() || b.host.empty() || a.host == "0.0.0.0" || b.host == "0.0.0.0";
 }
 
 std::string port_fault(const ListenerConfig& direct, const ListenerConfig& other, int shards) {

@@ -95,13 +95,12 @@ ConfigTexts sound_part(const ConfigTexts& texts, bool per_broker, std::vector<st
   return sound;
 }
 
-// The two keys hold together, or not at all.
 void use_dynamic_listeners(BrokerConfig& config, std::vector<std::string>* left_out) {
   ConfigTexts& dynamic = config.layers.dynamic_broker;
   auto listeners = listeners_with(config, dynamic);
   if (!listeners) {
     if (left_out != nullptr) left_out->push_back("dynamic configuration: " + listeners.error());
-    std::erase_if(dynamic, [](const auto& one) { return one.first == kListenersKey || one.first == kProtocolMapKey; });
+    std::erase_if(dynamic, [](const auto& one) { return is_listeners_key(one.first); });
   } else if (*listeners != config.listeners) {
     config.replaced_listeners = std::exchange(config.listeners, std::move(*listeners));
   }

@@ -1,10 +1,12 @@
 #include "broker/config/dynamic_listeners.h"
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "broker/config/config_value.h"
 #include "broker/config/direct_listeners.h"
 #include "broker/config/keys.h"
 #include "broker/config/listeners.h"
@@ -14,6 +16,7 @@ namespace {
 
 // Each takes a descriptor of every shard, and has its series among the metrics.
 constexpr size_t kMostListeners = 64;
+constexpr size_t kLongestName = 64;
 
 using Outcome = Result<void, std::string>;
 
@@ -47,16 +50,36 @@ Outcome use_address(ListenerConfig& listener, const std::vector<ListenerConfig>&
   return fail(fmt::format("listeners: {} is no address, and names are looked up only when the broker starts", host));
 }
 
+// nullptr: it may change.
+const char* why_it_stays(const ListenerConfig& listener, const ListenerConfig& way_in) {
+  if (&listener == &way_in) return "it is the way in that is always there";
+  if (listener.direct()) return "it is a direct listener";
+  return listener.advertised_port != 0 ? "advertised.listeners tells clients of it" : nullptr;
+}
+
 Outcome check_those_that_stay(const BrokerConfig& config, const std::vector<ListenerConfig>& started,
                               const std::vector<ListenerConfig>& next) {
   auto way_in = std::ranges::find(started, config.inter_broker_listener, &ListenerConfig::name);
   if (way_in == started.end()) way_in = started.begin();
   for (const ListenerConfig& each : started) {
-    if ((&each != &*way_in && !each.direct()) || std::ranges::count(next, each) > 0) continue;
-    return fail(fmt::format("listeners: {}://{} cannot be changed while the broker runs: {}", each.name,
-                            each.bind.to_string(),
-                            each.direct() ? "it is a direct listener" : "it is the way in that always stays"));
+    const char* why = why_it_stays(each, *way_in);
+    if (why == nullptr || std::ranges::count(next, each) > 0) continue;
+    return fail(fmt::format("listeners: {}://{} has to stay as the broker was started with it: {}", each.name,
+                            each.bind.to_string(), why));
   }
+  return {};
+}
+
+// Of one that the files do not have. Its name goes into metrics and lines of the log. Which addresses keep each other
+// out on one port only the kernel could say.
+Outcome check_new(const ListenerConfig& listener, const Listeners& all) {
+  auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-'; };
+  if (listener.name.size() > kLongestName || !std::ranges::all_of(listener.name, is_plain))
+    return fail(fmt::format("listeners: a new name has at most {} letters, digits, _ and -", kLongestName));
+  auto shares = [&](const ListenerConfig& each) { return &each != &listener && each.bind.port == listener.bind.port; };
+  if (listener.bind.port == 0 || std::ranges::any_of(all.of_clients, shares) ||
+      std::ranges::any_of(all.of_controllers, shares))
+    return fail(fmt::format("listeners: {} needs a port of its own", listener.name));
   return {};
 }
 
@@ -66,20 +89,26 @@ Result<std::vector<ListenerConfig>, std::string> listeners_with(const BrokerConf
                                                                 const ConfigTexts& dynamic) {
   const auto& started = config.replaced_listeners.empty() ? config.listeners : config.replaced_listeners;
   if (!dynamic.contains(kListenersKey) && !dynamic.contains(kProtocolMapKey)) return started;
+  // Before they are compared, each with each.
+  auto list = dynamic.find(kListenersKey);
+  if (list != dynamic.end() && split_list(list->second).size() > kMostListeners)
+    return fail(fmt::format("listeners: there may be {} at most", kMostListeners));
   auto written = listeners_of(config.layers.from_files, {});
   auto wanted = listeners_of(config.layers.from_files, dynamic);
   if (!written || !wanted) return fail(written ? wanted.error() : written.error());
   if (!std::ranges::is_permutation(wanted->of_controllers, written->of_controllers))
-    return fail("listeners: those of controller.listener.names cannot be changed while the broker runs");
+    return fail("listeners: those of controller.listener.names have to stay as the broker was started with them");
   std::vector<ListenerConfig>& next = wanted->of_clients;
-  if (next.size() > std::max(kMostListeners, started.size()))
-    return fail(fmt::format("listeners: there may be {} at most", kMostListeners));
   for (ListenerConfig& listener : next) {
     if (auto known = use_address(listener, written->of_clients, started); !known) return fail(known.error());
   }
   if (auto marked = mark_direct_listeners(config.direct_listeners, config.direct_first_broker_id, next); !marked)
     return fail(marked.error());
   if (auto kept = check_those_that_stay(config, started, next); !kept) return fail(kept.error());
+  for (const ListenerConfig& listener : next) {
+    if (std::ranges::count(started, listener) > 0) continue;
+    if (auto sound = check_new(listener, *wanted); !sound) return fail(sound.error());
+  }
   return std::move(next);
 }
 

@@ -1,7 +1,8 @@
 // Listeners at run time: `listeners` and `listener.security.protocol.map` among the dynamic values of this broker.
 //
-// Listeners for clients come, go and move. Some stay as the files have them: those of controllers, direct ones, and
-// inter.broker.listener.name (the first one when there is no such), so that whatever was persisted an operator gets in.
+// Listeners for clients come, go and move. Some stay as the files have them: those of controllers, direct and
+// advertised ones, and the inter-broker listener (the first one when there is no such), so that whatever was persisted
+// an operator gets in.
 #pragma once
 
 #include <string>
@@ -15,6 +16,9 @@ namespace pelton::broker {
 
 inline constexpr std::string_view kListenersKey = "listeners";
 inline constexpr std::string_view kProtocolMapKey = "listener.security.protocol.map";
+
+// The two hold together, or not at all.
+constexpr bool is_listeners_key(std::string_view key) { return key == kListenersKey || key == kProtocolMapKey; }
 
 // The listeners for clients that `config` has with `dynamic` in place of its own dynamic values. Looks no name up: a
 // host is an address, or a name that the files' listeners have. The error is one sentence that names the key.

@@ -156,6 +156,10 @@ Result<std::vector<Endpoint>, std::string> parse_endpoints(std::string_view text
   return endpoints;
 }
 
+bool may_meet(const SocketAddress& a, const SocketAddress& b) {
+  return a.host == b.host || a.host.empty() || b.host.empty() || a.host == "0.0.0.0" || b.host == "0.0.0.0";
+}
+
 Result<SocketAddress, std::string> parse_bind_address(std::string_view text) {
   auto endpoint = parse_endpoint(fmt::format("HTTP://{}", text));
   if (!endpoint) return fail("address:port is expected, for example 127.0.0.1:9404 or [::1]:9404");

@@ -26,6 +26,9 @@ Result<std::map<std::string, std::string>, std::string> parse_protocol_map(std::
 // "address:port", "localhost:port" or ":port" (every address). The error is the end of a sentence.
 Result<SocketAddress, std::string> parse_bind_address(std::string_view text);
 
+// The hosts are the same, or one is every address.
+bool may_meet(const SocketAddress& a, const SocketAddress& b);
+
 struct ListenerTexts {
   std::string listeners;
   std::string advertised;  // empty: not set

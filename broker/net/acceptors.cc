@@ -21,6 +21,7 @@ struct Acceptors::Acceptor {
 
   Acceptors& all;
   ListenerConfig listener;
+  Opening opening;
   SocketFd socket;
   AcceptOp op{Completion::bind<&Acceptor::on_accept>(this)};
   Timer retry = Timer::bind<&Acceptor::accept>(this);
@@ -28,7 +29,7 @@ struct Acceptors::Acceptor {
 };
 
 void Acceptors::Acceptor::on_accept(int32_t result) {
-  if (result >= 0) return all.set_.adopt(result, listener.name);
+  if (result >= 0) return all.set_.adopt(result, listener.name, opening);
   if (closed || result == -ECANCELED) return;
   Loop& loop = all.shard_.loop();
   uint64_t passed_over = 0;
@@ -48,14 +49,14 @@ void Acceptors::Acceptor::close() {
 Acceptors::Acceptors(Shard& shard, ConnectionSet& set) : shard_(shard), set_(set) {}
 Acceptors::~Acceptors() = default;
 
-Result<uint16_t> Acceptors::open(const ListenerConfig& listener, int backlog) {
+Result<uint16_t> Acceptors::open(const ListenerConfig& listener, Opening opening, int backlog) {
   std::erase_if(acceptors_, [](const auto& each) { return each->closed && !each->op.done.pending(); });
   Io& io = shard_.io();
   // The first shard has taken the port; on a direct listener each takes its own.
   bool joins = shard_.id() > 0 && !listener.direct();
   auto socket = joins ? io.listen_too(listener.bind, backlog) : io.listen(listener.bind, backlog);
   if (!socket) return std::unexpected(socket.error());
-  acceptors_.emplace_back(new Acceptor{*this, listener, *socket});
+  acceptors_.emplace_back(new Acceptor{*this, listener, opening, *socket});
   if (started_) acceptors_.back()->accept();
   auto local = io.local_address(*socket);
   return local ? local->port : listener.bind.port;
@@ -66,9 +67,9 @@ void Acceptors::start() {
   for (auto& each : acceptors_) each->accept();
 }
 
-const ListenerConfig* Acceptors::find(std::string_view name) const {
+const ListenerConfig* Acceptors::find(Opening opening) const {
   for (const auto& each : acceptors_)
-    if (!each->closed && each->listener.name == name) return &each->listener;
+    if (!each->closed && each->opening == opening) return &each->listener;
   return nullptr;
 }
 

@@ -17,17 +17,21 @@ namespace pelton::broker {
 
 class ConnectionSet;
 
+// Tells the times apart that listeners were opened, on all shards alike: one that comes back under its name, on another
+// port or with another protocol, is not the one that accepted a socket before.
+enum class Opening : uint32_t {};
+
 class Acceptors {
  public:
   Acceptors(Shard& shard, ConnectionSet& set);
   ~Acceptors();
 
   // On the first shard before the others. Returns the port in use, which the kernel picks when the listener's is 0.
-  Result<uint16_t> open(const ListenerConfig& listener, int backlog);
+  Result<uint16_t> open(const ListenerConfig& listener, Opening opening, int backlog);
   // Accepts from now on, also on those that are opened later.
   void start();
-  // nullptr: no listener of that name is open here.
-  const ListenerConfig* find(std::string_view name) const;
+  // nullptr: it is not open here.
+  const ListenerConfig* find(Opening opening) const;
   // Its port is free on return, as far as this shard has held it.
   void close(std::string_view name);
   void close_all();

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 
+#include "broker/net/acceptors.h"
 #include "broker/net/close_reason.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/io.h"
@@ -32,6 +33,7 @@ struct Admission : ListHook<OwnedTag>, ListHook<WaitTag> {
   ConnectionSet& set;
   ShardId home;
   SocketFd socket = -1;   // while it asks
+  Opening opening{};      // of its listener
   std::string listener;
   std::string address;    // of the client, plain
   bool counted_in_time = false;  // its listener's rate has counted it; for ConnectionLimits

@@ -73,9 +73,9 @@ ConnectionSet::~ConnectionSet() {
 
 // ---------------------------------------------------------------- accepting
 
-Result<uint16_t> ConnectionSet::listen(const ListenerConfig& listener) {
+Result<uint16_t> ConnectionSet::listen(const ListenerConfig& listener, Opening opening) {
   if (listener.tls && !kernel_encrypts_) kernel_encrypts_ = here_.shard.io().encrypts_tls();
-  return acceptors_.open(listener, here_.config.socket_listen_backlog);
+  return acceptors_.open(listener, opening, here_.config.socket_listen_backlog);
 }
 
 void ConnectionSet::start() {
@@ -83,7 +83,7 @@ void ConnectionSet::start() {
   acceptors_.start();
 }
 
-void ConnectionSet::adopt(SocketFd socket, const std::string& listener) {
+void ConnectionSet::adopt(SocketFd socket, const std::string& listener, Opening opening) {
   Io& io = here_.shard.io();
   auto peer = io.peer_address(socket);
   if (here_.stopping || !peer) return io.close(socket);  // gone already
@@ -92,6 +92,7 @@ void ConnectionSet::adopt(SocketFd socket, const std::string& listener) {
   admissions_.push_back(*admission);
   admission->socket = socket;
   admission->listener = listener;
+  admission->opening = opening;
   admission->address = plain_address(peer->host);
   admission->ask(here_.shard);
 }
@@ -108,7 +109,7 @@ void ConnectionSet::on_decided(Admission& admission) {
   }
   auto client = io.peer_address(socket);
   auto local = io.local_address(socket);
-  const ListenerConfig* listener = acceptors_.find(admission.listener);
+  const ListenerConfig* listener = acceptors_.find(admission.opening);
   if (listener == nullptr || !client || !local) {
     CloseReason gone = here_.stopping ? CloseReason::kStopping : CloseReason::kListenerClosed;
     CloseReason reason = listener == nullptr ? gone : CloseReason::kClient;
@@ -232,7 +233,7 @@ struct ConnectionSet::HandOver {
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, false);
     if (broker.stopping) return connection.drain();
-    if (set.acceptors_.find(connection.info().listener) == nullptr) return connection.end_with_listener();
+    if (set.acceptors_.find(admission.opening) == nullptr) return connection.end_with_listener();
     connection.start(unread);
   }
 };

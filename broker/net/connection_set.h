@@ -34,13 +34,13 @@ class ConnectionSet {
   ~ConnectionSet();
 
   // Opens the shard's socket for one listener; see Acceptors::open.
-  Result<uint16_t> listen(const ListenerConfig& listener);
+  Result<uint16_t> listen(const ListenerConfig& listener, Opening opening);
   // Closes it; its connections end when what they have asked is answered.
   void close_listener(const std::string& name);
   // Accepts from now on.
   void start();
   // Takes over a connected socket, if the limits let it in.
-  void adopt(SocketFd socket, const std::string& listener);
+  void adopt(SocketFd socket, const std::string& listener, Opening opening);
   // For Admission: what became of it.
   void on_decided(Admission& admission);
   // When the `count` connections that were used least recently were used, the oldest first. Not those of

@@ -1,7 +1,9 @@
 #include "broker/net/listener_trial.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <optional>
+#include <ranges>
 #include <vector>
 
 #include <fmt/format.h>
@@ -12,6 +14,7 @@
 #include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
 #include "broker/helper_turn.h"
+#include "broker/net/listening.h"
 #include "broker/security/tls_watch.h"
 #include "reactor/posix_sockets.h"
 
@@ -31,12 +34,14 @@ struct Trial {
   size_t change;                      // its index
   std::string listener;
   std::optional<SocketAddress> port;  // has to be free
+  bool becomes_free = false;          // a listener that goes has it
   std::optional<SslTexts> texts;      // have to be sound
   std::optional<ListenerTls> now;     // and to be allowed after this
   std::string fault;
 
   std::string run() const {
-    if (Status free = port ? posix::check_free(*port) : Status(); !free)
+    Status free = port ? posix::check_free(*port) : Status();
+    if (!free && !(becomes_free && free.error().code == EADDRINUSE))
       return fmt::format("cannot listen on {} (listener {}): {}", port->to_string(), listener, to_string(free.error()));
     if (!texts) return {};
     auto tls = load_listener_tls(*texts, StoreFiles::read(*texts));
@@ -82,22 +87,20 @@ class ListenerTrial {
     for (const auto* group : {&std::as_const(*next), &here_.config.controller_listeners}) {
       for (const ListenerConfig& listener : *group) {
         bool is_new = group == &*next && std::ranges::count(here_.config.listeners, listener) == 0;
-        bool touched = std::ranges::any_of(change.alterations, [&](const ConfigAlteration& alteration) {
-          return concerns(alteration.name, listener.name);
-        });
         Trial trial{.change = index, .listener = listener.name};
-        if (is_new && !becomes_free(listener.bind.port, *next)) trial.port = listener.bind;
-        if (listener.tls && (is_new || touched)) trial.texts.emplace(layers, listener.name);
+        if (is_new) trial.port = listener.bind;
+        trial.becomes_free = is_new && here_.listening->holds(listener.bind);
+        if (listener.tls && (is_new || touches_tls(change, listener.name))) trial.texts.emplace(layers, listener.name);
         if (const ListenerTls* now = here_.tls_watch->find(listener.name)) trial.now = *now;
         if (trial.port || trial.texts) trials_.push_back(std::move(trial));
       }
     }
   }
 
-  bool becomes_free(uint16_t port, const std::vector<ListenerConfig>& next) const {
-    return std::ranges::any_of(here_.config.listeners, [&](const ListenerConfig& each) {
-      return each.bind.port == port && std::ranges::count(next, each) == 0;
-    });
+  bool touches_tls(const ConfigChange& change, std::string_view listener) const {
+    auto is_its = [&](std::string_view name) { return concerns(name, listener); };
+    return std::ranges::any_of(change.alterations, is_its, &ConfigAlteration::name) ||
+           (change.replaces && std::ranges::any_of(std::views::keys(here_.config.layers.dynamic_broker), is_its));
   }
 
   void run(HelperContext&) {

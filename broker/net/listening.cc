@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/listeners.h"
 #include "broker/net/connection_set.h"
 #include "broker/security/tls_watch.h"
 #include "reactor/base/log.h"
@@ -36,12 +37,18 @@ bool Listening::is_wanted(const ListenerConfig& listener) const {
          std::ranges::count(here_.config.controller_listeners, listener) > 0;
 }
 
+bool Listening::holds(const SocketAddress& address) const {
+  auto has = [&](const ListenerConfig& each) { return each.bind.port == address.port && may_meet(each.bind, address); };
+  return std::ranges::any_of(open_, has) || std::ranges::any_of(here_.config.listeners, has) ||
+         (errand_ && has(errand_->listener));
+}
+
 Result<void, std::string> Listening::start(const BrokerConfig& of_files,
                                            std::vector<std::unique_ptr<BrokerShard>>& shards) {
   for (const auto* group : {&of_files.listeners, &of_files.controller_listeners}) {
     for (const ListenerConfig& listener : *group) {
       if (!is_wanted(listener)) continue;
-      Errand errand{.listener = listener};
+      Errand errand{.listener = listener, .opening = Opening{++openings_}};
       for (auto& there : shards) {
         errand.run(*there);
         if (!errand.fault.empty()) return std::unexpected(errand.fault);
@@ -51,8 +58,11 @@ Result<void, std::string> Listening::start(const BrokerConfig& of_files,
   }
   for (auto& there : shards) there->connections->start();
   started_ = true;
+  if (here_.config.replaced_listeners.empty()) return {};
+  log_warn("The listeners are not those that the broker is started with: dynamic configuration stands over them, until "
+           "kafka-configs.sh --delete-config listeners,listener.security.protocol.map");
   Loop& loop = here_.shard.loop();
-  if (!here_.config.replaced_listeners.empty()) loop.timers().start(timer_, loop.now_ns());
+  loop.timers().start(timer_, loop.now_ns());
   return {};
 }
 
@@ -60,7 +70,7 @@ void Listening::Errand::run(BrokerShard& there) {
   if (!opens) return there.connections->close_listener(listener.name);
   ListenerConfig on_port = listener;
   if (there.shard.id() > 0) on_port.bind.port = static_cast<uint16_t>(port + (listener.direct() ? 1 : 0));
-  auto taken = there.connections->listen(on_port);
+  auto taken = there.connections->listen(on_port, opening);
   if (taken) {
     port = *taken;
     return;
@@ -111,7 +121,7 @@ void Listening::go_on() {
         continue;
       }
     }
-    errand_ = {.listener = each};
+    errand_ = {.listener = each, .opening = Opening{++openings_}};
     if (!each.tls) send_errand();
     return;
   }

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "broker/broker_shard.h"
+#include "broker/net/acceptors.h"
 #include "broker/security/listener_tls.h"
 #include "reactor/helper_threads.h"
 
@@ -31,11 +32,14 @@ class Listening {
   // The configuration has changed.
   void use_config();
   bool is_wanted(const ListenerConfig& listener) const;
+  // Whether a listener of this broker has the port, or is about to.
+  bool holds(const SocketAddress& address) const;
 
  private:
-  // What is under way; the shard that the errand is on holds it.
+  // What is under way; the shard that the errand is on holds it, but for `listener`, which does not change.
   struct Errand {
     ListenerConfig listener;
+    Opening opening{};
     bool opens = true;
     ShardId shard = 0;
     uint16_t port = 0;  // that the last shard has taken
@@ -56,6 +60,7 @@ class Listening {
 
   BrokerShard& here_;
   bool started_ = false;
+  uint32_t openings_ = 0;
   std::vector<ListenerConfig> open_;
   std::optional<Errand> errand_;
   std::vector<std::string> put_off_;         // names that wait for the next try

@@ -1,5 +1,6 @@
 """Listeners that come, move and go while the broker runs."""
 
+import contextlib
 import socket
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
@@ -86,7 +87,7 @@ def moved_and_taken_away(context):
             expect_equal(each.call("Metadata", 12, {"Topics": []})["Brokers"][0]["Port"], first, "the port told")
             each.send("Fetch", 17, {"MaxWaitMs": 600_000, "MinBytes": 1, "SessionEpoch": -1, "Topics": [
                 {"TopicId": topic_id, "Partitions": [{"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1}]}]})
-        await_equal(lambda: metrics.value(broker, "kafka_delayed_operations", operation="Fetch"), 20, "fetches that wait")
+        await_equal(lambda: metrics.value(broker, "kafka_delayed_operations", operation="Fetch"), 20, "fetches waiting")
         _set(broker, f"NEW://127.0.0.1:{second}", f"OTHER://127.0.0.1:{first}", through=first)
         for each in waiting:
             with each:
@@ -114,6 +115,10 @@ def with_tls(context):
     expect(code == _INVALID_REQUEST and "ssl.keystore" in why, f"without a certificate: {code} {why}")
     expect_equal(_alter(broker.port, listeners | {"listener.name.ssl.ssl.keystore.location": keystore}), (0, None),
                  "with one")
+    with Connection(broker.port) as admin:
+        (answer,) = admin.call("AlterConfigs", 2, {"Resources": [{"ResourceType": 4, "ResourceName": "1", "Configs": [
+            {"Name": "listeners", "Value": listeners["listeners"]}]}]})["Responses"]
+    expect_equal(answer["ErrorCode"], _INVALID_REQUEST, "all replaced, and no certificate among it")
     for _ in ("now", "after a restart"):
         await_that(lambda: _answers(port, TlsClient), "no answer over TLS")
         expect(not any(_answers(port) for _ in range(10)), "an answer without TLS")
@@ -142,10 +147,52 @@ def nobody_is_locked_out(context):
             expect(code == _INVALID_REQUEST and f"cannot listen on 127.0.0.1:{port}" in why, f"{code} {why}")
     _set(broker, new)
     await_that(lambda: _answers(port), "the new listener does not answer")
+    with socket.create_server(("127.0.0.2", port)):
+        for host in ("127.0.0.2", "192.0.2.1"):
+            expect_equal(_alter(broker.port, {"listeners": _listeners(broker, f"NEW://{host}:{port}")})[0],
+                         _INVALID_REQUEST, f"its own port at {host}")
+    for _ in range(100):  # a port that it is still closing is no stranger's
+        _set(broker)
+        _set(broker, new)
     broker.stop()
     with socket.create_server(("127.0.0.1", port)):
         broker.start()
-        await_log(broker, f"cannot listen on 127.0.0.1:{port} (listener NEW)")
+        await_log(broker, f"cannot listen on 127.0.0.1:{port} (listener NEW)", "dynamic configuration stands over")
     await_that(lambda: _answers(port), "the listener is not opened when its port is free")
     expect(_is_closed(of_files), "a listener that was taken away is back")
     broker.stop()
+
+
+@case(smoke=True, brokers=("pelton",))
+def who_waited_is_not_taken_over(context):
+    """Clients wait for a place at a listener that moves: they are not the new one's, which might speak another
+    protocol, and do not keep its clients out."""
+    broker, first, second = context.measured(), processes.free_port(), processes.free_port()
+    expect_equal(_alter(broker.port, {"listener.name.new.max.connections": 1}), (0, None), "the limit")
+    _set(broker, f"NEW://127.0.0.1:{first}")
+    await_log(broker, "Listening on NEW")
+    with contextlib.ExitStack() as opened:
+        clients = [opened.enter_context(wire.connect(first)) for _ in range(5)]
+        await_equal(lambda: metrics.value(broker, "pelton_listener_connections_waiting", listener="NEW"), 4, "waiting")
+        _set(broker, f"NEW://127.0.0.1:{second}")
+        expect(all(map(wire.closed_by_peer, clients)), "a client of the old port is kept")
+        await_that(lambda: _answers(second), "the new port does not answer")
+
+
+@case(smoke=True, brokers=("pelton",))
+def what_was_passed_over_does_not_come_back(context):
+    """Persisted listeners that no longer fit the files are passed over. A later change of one key does not bring the
+    other back, which would turn the files' TLS off."""
+    port = processes.free_port()
+    broker = context.own()
+    _set(broker, f"OTHER://127.0.0.1:{port}")
+    broker.stop()
+    broker.port = processes.free_port()
+    listeners = _listeners(broker, f"OTHER://127.0.0.1:{port}")
+    broker.start({"listeners": listeners, _MAP: "PLAINTEXT:PLAINTEXT,OTHER:SSL",
+                  "ssl.keystore.location": Authority(context.folder("certificates")).issue("broker").pem})
+    await_log(broker, "has to stay as the broker was started with it")
+    expect_equal(_alter(broker.port, {"listeners": listeners}), (0, None), "the same listeners")
+    broker.stop()
+    broker.start()
+    expect(_answers(port, TlsClient) and not _answers(port), "the listener does not speak TLS alone")

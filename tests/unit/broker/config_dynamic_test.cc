@@ -83,20 +83,39 @@ TEST(DynamicConfig, SomeListenersStay) {
   BrokerConfig files = loaded(kListeners);
   auto error_with = [&](const char* listeners) { return error_of(files, {{"listeners", listeners}}); };
   EXPECT_EQ(error_with("IN://host.example:5,FAST://:10,C://:3"),
-            "listeners: IN://host.example:1 cannot be changed while the broker runs: it is the way in that always "
-            "stays");
+            "listeners: IN://host.example:1 has to stay as the broker was started with it: it is the way in that is "
+            "always there");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:20,C://:3"),
-            "listeners: FAST://:10 cannot be changed while the broker runs: it is a direct listener");
+            "listeners: FAST://:10 has to stay as the broker was started with it: it is a direct listener");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:10"),
-            "listeners: those of controller.listener.names cannot be changed while the broker runs");
+            "listeners: those of controller.listener.names have to stay as the broker was started with them");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:10,C://:3,NEW://other.example:4"),
             "listeners: other.example is no address, and names are looked up only when the broker starts");
+  EXPECT_EQ(error_of(loaded(std::string(kListeners) + "advertised.listeners=OUT://out.example:2"),
+                     {{"listeners", "IN://host.example:1,FAST://:10,OUT://:5,C://:3"}}),
+            "listeners: OUT://:2 has to stay as the broker was started with it: advertised.listeners tells clients of "
+            "it");
   // Persisted before the files were changed.
   std::vector<std::string> left_out;
   BrokerConfig config = with_dynamic(files, {}, {{"listeners", "IN://:5,FAST://:10,C://:3"}}, &left_out);
   EXPECT_TRUE(config.listeners == files.listeners);
   EXPECT_TRUE(config.layers.dynamic_broker.empty());
   EXPECT_EQ(left_out.size(), 1u);
+}
+
+TEST(DynamicConfig, NewListenersAreFewWithPlainNamesAndPortsOfTheirOwn) {
+  auto error_with = [](const std::string& name, const std::string& address) {
+    return error_of(loaded(), {{"listeners", "PLAINTEXT://:9092," + name + "://" + address},
+                               {"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT," + name + ":PLAINTEXT"}});
+  };
+  EXPECT_EQ(error_with("A-b_1", "[::1]:1"), "");
+  for (const char* address : {"127.0.0.1:9092", ":0"})
+    EXPECT_EQ(error_with("A", address), "listeners: A needs a port of its own");
+  for (const std::string& name : {std::string("X\xc3\xa9"), std::string(65, 'X')})
+    EXPECT_EQ(error_with(name, ":1"), "listeners: a new name has at most 64 letters, digits, _ and -");
+  std::string many = ":1";
+  for (int i = 0; i < 63; ++i) many += ",A://:1";
+  EXPECT_EQ(error_with("A", many), "listeners: there may be 64 at most");
 }
 
 TEST(DynamicConfig, NobodyIsLockedOut) {

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "tests/unit/reactor/temp_dir.h"
