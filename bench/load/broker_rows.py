@@ -3,12 +3,13 @@ calls."""
 
 import json
 import os
+import statistics
 import subprocess
 import time
 
 from bench.load import heap, measure, pair
 from bench.load.context import MIB, cached
-from tests.support import processes
+from tests.support import kafka_tools, processes
 
 
 class Start:
@@ -112,6 +113,34 @@ class Rebalance:
         result = measure.program("long_poll", "bare", "--request-bytes", 150, "--answer-bytes", 130, "--wait-ms", 0,
                                  "--consumers", self.members, "--seconds", 1, "--warm-up-s", 1)
         return {"cpu_ms_per_round": result["cpu_us_per_answer"] * 3 * (self.members - 1) / 1000}
+
+
+class RebalanceOfConsumers:
+    """The same with Apache Kafka's consumers, a partition each: all that the broker does until they are stable, their
+    fetches and commits too. Most of the time passes until their next heartbeat."""
+
+    own_brokers = False
+    has_raw = False
+    _WARM_UP = 2  # rounds
+
+    def __init__(self, name, members, rounds):
+        self.name, self.members, self.rounds = name, members, rounds
+
+    def sample(self, context, kind):
+        broker, topic = context.access(kind), f"{self.name}-{context.round}"
+        pair.create_topic(broker, topic, pair.PAGE_CACHE, self.members)
+        rounds = self._WARM_UP + context.named(self.rounds, 1, "round")
+        group = processes.spawn(
+            kafka_tools.java(measure.HERE / "GroupOfConsumers.java", broker.bootstrap, topic, self.members, rounds,
+                             heap="1g"), stdout=subprocess.PIPE, text=True)
+        marks = [(time.monotonic(), broker.cpu_seconds()) for line in group.stdout if line in ("leaves\n", "stable\n")]
+        if group.wait() != 0 or len(marks) != 2 * rounds:
+            raise AssertionError(f"the consumers ended with {group.returncode} after {len(marks) // 2} rounds")
+        pair.delete_topic(broker, topic)
+        took = [(end - began, cpu - before) for (began, before), (end, cpu) in zip(marks[::2], marks[1::2])]
+        seconds, cpu = zip(*took[self._WARM_UP:])
+        return {"left_p50_us": statistics.median(seconds) * 1e6, "left_max_us": max(seconds) * 1e6,
+                "cpu_ms_per_round": statistics.mean(cpu) * 1e3}
 
 
 class LongPoll:

@@ -119,7 +119,7 @@ GOALS = [
     *(Ratio(row, f"consumed_{percentile}_us", "<=", factor, text)
       for row in ("latency", "latency-synced")
       for percentile, factor, text in (("p50", 1 / 2, "1/2"), ("p99", 1 / 3, "1/3"))),
-    *(goal for row in ("rebalance-200", "rebalance-200-spread")
+    *(goal for row in ("rebalance-200", "rebalance-200-spread", "rebalance-200-java")
       for goal in (Ratio(row, "left_p50_us", "<=", 1, "1x"), Ratio(row, "cpu_ms_per_round", "<=", 1 / 5, "1/5"))),
     Ratio("long-poll-1000", "cpu_us_per_answer", "<=", 1.3, "1.3x", "raw"),
     Limit("idle-connections", "bytes_per_connection", 8192, "bytes"),

@@ -4,7 +4,8 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 import dataclasses
 
 from bench.load import goals, pair
-from bench.load.broker_rows import Calls, Idle, IdleConnections, LongPoll, Overload, Rebalance, Start, Topics
+from bench.load.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Overload, Rebalance, RebalanceOfConsumers,
+                                    Start, Topics)
 from bench.load.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.context import MIB
 from bench.load.latency_rows import Latency, OpenLatency
@@ -116,6 +117,7 @@ SECTIONS = [
         "control", "Groups, topics, overload", "What is not about records.",
         [("a group of 200 of which one leaves", Rebalance("rebalance-200", 200, 20)),
          ("the same, the others hear of it over 3 s", Rebalance("rebalance-200-spread", 200, 3, spread_ms=3000)),
+         ("the same with Java consumers", RebalanceOfConsumers("rebalance-200-java", 200, 5)),
          ("1,000 topics", Topics()),
          ("four times the load that saturates", Overload())]),
     Section(
