@@ -18,6 +18,9 @@ namespace {
 constexpr uint64_t kProgressBytes = 1024 * 1024;
 // Requests in a row for one other shard, before the connection moves to it.
 constexpr int kMoveAfter = 32;
+// The same for a member's, from the shard that accepted it: clients keep one for their coordinator alone, and send a
+// heartbeat every three seconds.
+constexpr int kMemberMovesAfter = 2;
 // A client that closed its half, or was told to, still gets the answers that come within this time.
 constexpr uint64_t kHalfClosedNs = 30'000'000'000;
 // Less of one that is told while the broker stops, which waits for it.
@@ -72,7 +75,8 @@ void Connection::note_target(ShardId shard, Request::Work work) {
     target_streak_ = 0;
     return;
   }
-  if (shard == kNoShard || ++target_streak_ < kMoveAfter || ending_) return;
+  bool is_new_member = work == Request::Work::kCoordinator && admission_.home == here_.shard.id();
+  if (shard == kNoShard || ++target_streak_ < (is_new_member ? kMemberMovesAfter : kMoveAfter) || ending_) return;
   // Heartbeats would lie unread for as long as another request waits.
   if (work == Request::Work::kCoordinator && in_flight_count_ > 1) return;
   moving_ = set_.may_move_to(shard, work);

@@ -113,7 +113,7 @@ TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
   while (group::coordinator_place(*here.catalog, name)->shard != there.shard.id()) ++name[0];
 
   auto beat = [&] { broker.call<proto::HeartbeatResponse>(proto::HeartbeatRequest{.group_id = name}, 4); };
-  for (int i = 0; i < kUntilItMoves; ++i) beat();
+  for (int i = 0; i < 3; ++i) beat();
   broker.turn_until([&] { return there.counters.connections_moved_here == 1; });
   uint64_t hopped = here.counters.requests_hopped + there.counters.requests_hopped;
   beat();
