@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "broker/config/direct_listeners.h"
+#include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
 #include "broker/config/ssl_texts.h"
 
@@ -433,7 +434,8 @@ TEST(Keys, TableIsSortedDistinctAndSaysWhatEachKeyDoes) {
     EXPECT_FALSE(!key->acts() && key->set != nullptr) << key->name;
     // A key that can be changed at run time and acts is set by itself; those of TLS are read for each listener.
     EXPECT_FALSE(key->acts() && key->mode != UpdateMode::kReadOnly && key->set == nullptr &&
-                 key->name != "min.insync.replicas" && !is_listener_ssl_key(key->name))
+                 key->name != "min.insync.replicas" && !is_listener_ssl_key(key->name) &&
+                 !is_listeners_key(key->name))
         << key->name;
     if (key->default_value) {
       EXPECT_TRUE(parse_value(key->rule, *key->default_value).has_value()) << key->name;
