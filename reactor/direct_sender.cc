@@ -9,6 +9,7 @@ DirectSender::DirectSender(Loop& loop, DirectSocket socket, const SendOptions& o
     : SendQueue(loop, socket.fd(), socket.encrypts() ? SendCost::kKernelEncrypts : SendCost::kPlain, options),
       socket_(socket),
       path_(options.path),
+      send_(Completion::bind<&DirectSender::on_sent>(this)),
       pipe_(loop.io(), socket.fd(), Completion::bind<&DirectSender::on_filled>(this)) {}
 
 bool DirectSender::step() {
@@ -84,18 +85,40 @@ bool DirectSender::send_bytes() {
   Gathered all = gather(scratch);
   // The range in front could not be copied after all.
   if (all.vectors == 0) return send_file();
+  if (!scratch && is_of_crowd(all)) return send_with_crowd(all);
   int64_t sent = loop_.io().try_send(socket_.fd(), vectors_.data(), static_cast<int>(all.vectors),
                                      all.file_follows);
   if (!all.file_follows) cork(false);
-  if (sent == -EAGAIN) return wait_writable();
-  if (sent < 0) {
+  return sent_bytes(sent, all.bytes);
+}
+
+// Only what is all there is: more would take a turn for each send. A buffer is not held for a peer that may never read.
+bool DirectSender::is_of_crowd(const Gathered& all) {
+  return all.bytes == queued_bytes() && all.bytes <= SendTurns::kLittle && buffered_.empty() && !corked_ &&
+         !turns_.sends_at_once();
+}
+
+bool DirectSender::send_with_crowd(const Gathered& all) {
+  send_.pieces = vectors_.data();
+  send_.count = static_cast<int>(all.vectors);
+  loop_.io().send(socket_.fd(), send_);
+  return false;
+}
+
+void DirectSender::on_sent(int32_t result) {
+  if (goes_on() && sent_bytes(result, 0)) drive();
+}
+
+bool DirectSender::sent_bytes(int64_t result, uint64_t asked) {
+  if (result == -EAGAIN) return wait_writable();
+  if (result < 0) {
     fail(SendEnd::kPeerFailed);
     return false;
   }
-  counters_.memory_bytes += static_cast<uint64_t>(sent);
-  advance(static_cast<uint64_t>(sent));
+  counters_.memory_bytes += static_cast<uint64_t>(result);
+  advance(static_cast<uint64_t>(result));
   // When it took less than was there the socket is full.
-  return static_cast<uint64_t>(sent) == all.bytes || wait_writable();
+  return static_cast<uint64_t>(result) >= asked || wait_writable();
 }
 
 // ---------------------------------------------------------------- file ranges

@@ -2,6 +2,7 @@
 //
 //   bytes                  -> inline send; the bytes of all replies that wait go out together, held back
 //                             (MSG_MORE) when a file's first bytes follow
+//                             when a turn answers a crowd -> all their sends with the next poll
 //   a small range in the page cache -> copied into that send
 //   a larger one           -> inline sendfile up to a quota a turn, then the next turn
 //   any other range        -> read off the shard's path, then as above or from a pooled buffer; or, when
@@ -39,7 +40,7 @@ class DirectSender final : public SendQueue {
   };
 
   bool step() override;
-  bool way_pending() const override { return pipe_.pending(); }
+  bool way_pending() const override { return send_.done.pending() || pipe_.pending(); }
   void drop_way() override;
 
   bool is_copied(const SendPiece& piece) const {
@@ -50,6 +51,10 @@ class DirectSender final : public SendQueue {
   bool copy_range(const SendPiece& piece, Buffer& scratch, size_t& used, Gathered& so_far);
   void cork(bool on);
   bool send_bytes();
+  bool is_of_crowd(const Gathered& all);
+  bool send_with_crowd(const Gathered& all);
+  void on_sent(int32_t result);
+  bool sent_bytes(int64_t result, uint64_t asked);
   bool send_file();
   bool sent_by_file(int64_t result, uint64_t asked);
   bool send_by_pipe();
@@ -58,6 +63,7 @@ class DirectSender final : public SendQueue {
   DirectSocket socket_;
   bool corked_ = false;
   SendPath path_;
+  SendOp send_;    // of vectors_
   SendPipe pipe_;  // with bytes of the front piece (a file)
   std::array<iovec, kMaxVectors> vectors_;
 };

@@ -10,8 +10,8 @@ namespace pelton {
 SendQueue::SendQueue(Loop& loop, SocketFd socket, SendCost cost, const SendOptions& options)
     : loop_(loop),
       buffers_(*options.buffers),
-      socket_(socket),
       turns_(*options.turns),
+      socket_(socket),
       cost_(cost),
       turn_quota_(options.turn_quota),
       ahead_(loop.io()),

@@ -125,6 +125,7 @@ class SendQueue {
 
   Loop& loop_;
   BufferPool& buffers_;
+  SendTurns& turns_;
   size_t quota_ = 0;  // file bytes this turn may still take
   PieceRing pieces_;
   SendCounters counters_;
@@ -142,7 +143,6 @@ class SendQueue {
   bool end_if_aborted();
 
   SocketFd socket_;  // not to send on
-  SendTurns& turns_;
   SendCost cost_;
   ReadFault read_fault_;
   bool failed_ = false;

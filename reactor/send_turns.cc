@@ -12,4 +12,10 @@ size_t SendTurns::share(size_t most, uint64_t queued, SendCost cost) {
   return (plain + times - 1) / times;
 }
 
+bool SendTurns::sends_at_once() {
+  if (at_once_.left() == 0) return false;
+  at_once_.take(1);
+  return true;
+}
+
 }  // namespace pelton

@@ -28,7 +28,11 @@ class SendTurns {
   static constexpr size_t kLeastShare = size_t{128} << 10;
   static constexpr size_t kLittle = size_t{32} << 10;
 
-  explicit SendTurns(Loop& loop, size_t turn_bytes = kTurnBytes) : line_(loop, turn_bytes) {}
+  // Small sends of a turn that are a system call each: the answers to a producer and to the consumer that waited.
+  static constexpr size_t kSendsAtOnce = 2;
+
+  explicit SendTurns(Loop& loop, size_t turn_bytes = kTurnBytes)
+      : line_(loop, turn_bytes), at_once_(loop, kSendsAtOnce) {}
 
   // What a socket that has `queued` bytes to send may be handed of files now, `most` at most; 0: it has to wait for its
   // turn. `most` is for plain bytes.
@@ -36,11 +40,14 @@ class SendTurns {
   void take(size_t bytes, SendCost cost) { line_.take(bytes * static_cast<size_t>(cost)); }
   void wait(TurnPlace& place) { line_.wait(place); }
   void leave(TurnPlace& place) { line_.leave(place); }
+  // Counts a small send. False: it is one of a crowd, which the next poll hands to the kernel with one call.
+  bool sends_at_once();
   // The other thing that its sockets share.
   UnlimitedPlaces& unlimited_places() { return unlimited_places_; }
 
  private:
-  TurnLine line_;  // of plain bytes
+  TurnLine line_;     // of plain bytes
+  TurnLine at_once_;  // of sends; nobody stands in it
   UnlimitedPlaces unlimited_places_;
 };
 

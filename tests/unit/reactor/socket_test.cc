@@ -112,6 +112,11 @@ class Harness {
   SendQueue& queue() { return *queue_; }
   BufferPool& pool() { return *pool_; }
   SocketFd socket() const { return socket_; }
+  // Others have had their answers in this turn.
+  void make_crowd() {
+    while (turns_.sends_at_once()) {
+    }
+  }
 
  private:
   test::TempDir dir_;
@@ -242,6 +247,59 @@ TEST_P(SocketTest, AnEndMayPushAndFlush) {
   EXPECT_EQ(here_.collect(11), "firstsecond");
   here_.turn_until([&] { return queue.idle(); });
   EXPECT_THAT(second.ends, ElementsAre(SendEnd::kSent));
+}
+
+TEST_P(SocketTest, OneOfACrowdLeavesWithTheNextPoll) {
+  SendQueue& queue = here_.open(SendPath::kAuto);
+  Answer first("first"), second("second");
+  here_.make_crowd();
+  for (Answer* answer : {&first, &second}) {
+    queue.push(as_bytes(answer->bytes));
+    queue.end_reply(answer->reply);
+    queue.flush();
+  }
+  EXPECT_EQ(here_.client().take(11), "");
+  EXPECT_TRUE(first.ends.empty());
+  EXPECT_FALSE(queue.idle());
+  EXPECT_EQ(here_.collect(11), "firstsecond");
+  here_.turn_until([&] { return queue.idle(); });
+  for (Answer* answer : {&first, &second}) EXPECT_THAT(answer->ends, ElementsAre(SendEnd::kSent));
+  EXPECT_EQ(queue.counters().sent_bytes(), 11u);
+}
+
+class CrowdTest : public SocketTest {
+ protected:
+  // Answers, each as one of a crowd, until one finds the socket full.
+  void SetUp() override {
+    SendQueue& queue = here_.open(SendPath::kAuto);
+    while (queue.idle()) {
+      Answer& answer = answers_.emplace_back(pattern(30'000, static_cast<uint32_t>(answers_.size())));
+      all_ += answer.bytes;
+      queue.push(as_bytes(answer.bytes));
+      queue.end_reply(answer.reply);
+      here_.make_crowd();
+      queue.flush();
+      for (int turn = 0; turn < 4; ++turn) here_.loop().run_turn(false);
+    }
+  }
+
+  std::deque<Answer> answers_;
+  std::string all_;
+};
+
+INSTANTIATE_TEST_SUITE_P(Every, CrowdTest, testing::ValuesIn(test::kBackends), test::name_of);
+
+TEST_P(CrowdTest, AFullSocketGetsTheRestLater) {
+  EXPECT_TRUE(here_.collect(all_.size()) == all_);
+  here_.turn_until([&] { return here_.queue().idle(); });
+  for (Answer& answer : answers_) EXPECT_THAT(answer.ends, ElementsAre(SendEnd::kSent));
+}
+
+TEST_P(CrowdTest, AnAbortEndsWhatWaitsForAFullSocket) {
+  here_.io().shutdown(here_.socket());
+  here_.queue().abort();
+  here_.turn_until([&] { return here_.queue().idle(); });
+  EXPECT_THAT(answers_.back().ends, ElementsAre(SendEnd::kDropped));
 }
 
 TEST_P(SocketTest, APeerThatResetsIsThePeersFault) {
