@@ -154,8 +154,8 @@ class LongPoll:
         broker = context.access(kind)
         result = measure.program("long_poll", "broker", *broker.program_options(), "--pid", broker.pid,
                                  "--topic", f"{self.name}-{context.round}", *self._span(context),
-                                 # A connection moves to its partition's shard after 32 requests, 16 s.
-                                 "--warm-up-s", context.named(18, 2, "s of warm-up"))
+                                 # A connection moves to its partition's shard with its fourth request.
+                                 "--warm-up-s", context.named(18, 3, "s of warm-up"))
         context.long_poll = result
         return self._metrics(result)
 

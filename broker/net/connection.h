@@ -117,6 +117,8 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void on_end(int32_t result);
   void give_up_socket();
   void set_work(Request::Work work);
+  void begin_streak(ShardId shard);
+  void begin_move();
   void move_if_ready();
 
   ConnectionSet& set_;
@@ -158,7 +160,9 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   // Moving to the shard that all its requests go to.
   ShardId target_ = kNoShard;    // of the last request
   Request::Work work_ = Request::Work::kPartitions;
-  int target_streak_ = 0;
+  int target_streak_ = 0;        // requests for it in a row, after the first
+  uint64_t streak_began_ns_ = 0;
+  bool moves_with_next_ = false;  // the next request that finds it idle is taken along
   bool moving_ = false;          // reading pauses until nothing is in flight
   int32_t session_id_ = 0;
   std::unique_ptr<Farewell> farewell_;  // when the client may still send; null: none is needed, or not yet

@@ -18,9 +18,8 @@ namespace {
 constexpr uint64_t kProgressBytes = 1024 * 1024;
 // Requests in a row for one other shard, before the connection moves to it.
 constexpr int kMoveAfter = 32;
-// The same for a member's, from the shard that accepted it: clients keep one for their coordinator alone, and send a
-// heartbeat every three seconds.
-constexpr int kMemberMovesAfter = 2;
+// Or for so long: 32 long polls are 16 s, and as many heartbeats a minute and a half.
+constexpr uint64_t kMoveAfterNs = 1'000'000'000;
 // A client that closed its half, or was told to, still gets the answers that come within this time.
 constexpr uint64_t kHalfClosedNs = 30'000'000'000;
 // Less of one that is told while the broker stops, which waits for it.
@@ -70,23 +69,32 @@ void Connection::note_target(ShardId shard, Request::Work work) {
   // The client chose the shard; or one is chosen, and requests that come home late do not change that.
   if (info_.direct() || moving_) return;
   set_work(work);
-  if (shard != target_ || shard == here_.shard.id()) {
-    target_ = shard;
-    target_streak_ = 0;
-    return;
-  }
-  bool is_new_member = work == Request::Work::kCoordinator && admission_.home == here_.shard.id();
-  if (shard == kNoShard || ++target_streak_ < (is_new_member ? kMemberMovesAfter : kMoveAfter) || ending_) return;
+  if (shard != target_ || shard == here_.shard.id() || shard == kNoShard) return begin_streak(shard);
+  moves_with_next_ = here_.shard.loop().now_ns() - streak_began_ns_ >= kMoveAfterNs;
+  if (++target_streak_ < kMoveAfter || ending_) return;
   // Heartbeats would lie unread for as long as another request waits.
   if (work == Request::Work::kCoordinator && in_flight_count_ > 1) return;
-  moving_ = set_.may_move_to(shard, work);
-  if (moving_) reader_.pause();
+  begin_move();
+}
+
+void Connection::begin_streak(ShardId shard) {
+  target_ = shard;
   target_streak_ = 0;
+  streak_began_ns_ = here_.shard.loop().now_ns();
+  moves_with_next_ = false;
+}
+
+void Connection::begin_move() {
+  begin_streak(target_);
+  moving_ = set_.may_move_to(target_, work_);
+  if (!moving_) return;
+  reader_.pause();
+  here_.shard.loop().at_turn_end(flush_);
 }
 
 void Connection::set_work(Request::Work work) {
   if (std::exchange(work_, work) == work) return;
-  target_streak_ = 0;
+  begin_streak(kNoShard);
   if (work == Request::Work::kCoordinator) {
     here_.member_connections.fetch_add(1, std::memory_order_relaxed);
   } else {

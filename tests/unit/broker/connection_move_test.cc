@@ -11,6 +11,24 @@ namespace pelton::broker {
 namespace {
 
 constexpr int kUntilItMoves = 33;  // requests in a row
+constexpr uint64_t kSlowNs = 1'000'000'000;  // or for so long
+
+// One whose clock can be put forward.
+class HastyBroker final : public test::ServedBroker {
+ public:
+  ~HastyBroker() override { stop(); }
+  void pass(uint64_t time_ns) { ahead_ns_ += time_ns; }
+
+ private:
+  struct HastyIo final : pelton::test::PollIo {
+    explicit HastyIo(const uint64_t& ahead) : ahead_ns(ahead) {}
+    uint64_t now_ns() override { return PollIo::now_ns() + ahead_ns; }
+    const uint64_t& ahead_ns;
+  };
+  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<HastyIo>(ahead_ns_); }
+
+  uint64_t ahead_ns_ = 0;
+};
 
 // A fetch that looks for its session on the other shard reads from both when it is home again.
 TEST(ConnectionMove, ARequestThatComesHomeLateSendsItNowhereElse) {
@@ -67,7 +85,7 @@ class PipelinedMove : public testing::Test {
     return shard.counters.connections_closed[static_cast<size_t>(reason)];
   }
 
-  test::ServedBroker broker;
+  HastyBroker broker;
   BrokerShard* here = nullptr;
   BrokerShard* there = nullptr;
 };
@@ -101,8 +119,60 @@ TEST_F(PipelinedMove, TheFirstBytesOnTheOtherShardAreNoTlsHello) {
   EXPECT_EQ(closed(*there, CloseReason::kBadRequest), 1u);
 }
 
+// A client whose first request for the other shard was a second ago.
+class SlowMove : public PipelinedMove {
+ protected:
+  void SetUp() override {
+    PipelinedMove::SetUp();
+    ask();
+    broker.pass(kSlowNs);
+  }
+  void ask() {
+    send(1);
+    proto::ListOffsetsResponse answer;
+    broker.receive(answer, 7);
+  }
+};
+
+TEST_F(SlowMove, TheNextRequestIsTakenAlong) {
+  ask();
+  EXPECT_EQ(there->counters.connections_moved_here, 0u);
+  ask();
+  EXPECT_EQ(there->counters.connections_moved_here, 1u);
+  EXPECT_EQ(here->counters.requests, 2u);
+  EXPECT_EQ(there->counters.requests, 1u);
+}
+
+TEST_F(SlowMove, ARequestThatComesInPartsArrives) {
+  ask();
+  using namespace std::string_view_literals;
+  constexpr std::string_view kApiVersions = "\0\0\0\x0a\0\x12\0\0\0\0\0\x07\0\0"sv;
+  broker.send_bytes(as_bytes(kApiVersions.substr(0, 3)));
+  broker.turn_until([&] { return there->counters.connections_moved_here == 1; });
+  broker.send_bytes(as_bytes(kApiVersions.substr(3)));
+  broker.turn_until([&] { return there->counters.requests == 1; });
+}
+
+// One that waits for its move would not hear of its client's end until the wait is over.
+TEST_F(SlowMove, ItIsReadWhileAFetchWaits) {
+  proto::FetchRequest::FetchPartition partition{.partition_max_bytes = 1 << 20};
+  partition.partition = here->catalog->find_partition("t", 0)->shard == there->shard.id() ? 0 : 1;
+  proto::FetchRequest::FetchTopic fetched{.topic = "t", .partitions = {&partition, 1}};
+  proto::FetchRequest fetch;
+  fetch.max_wait_ms = 600'000;
+  fetch.min_bytes = 1;
+  fetch.topics = {&fetched, 1};
+  broker.send(fetch, 12);
+  broker.turn_until([&] { return here->counters.requests == 2; });
+  send(1);
+  broker.turn_until([&] { return here->counters.requests == 3; });
+  broker.disconnect();
+  broker.turn_until([&] { return here->connections->is_drained(); });
+  EXPECT_EQ(there->counters.connections_moved_here, 0u);
+}
+
 TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
-  test::ServedBroker broker;
+  HastyBroker broker;
   broker.start();
   broker.call<proto::FindCoordinatorResponse>(proto::FindCoordinatorRequest{.key = "g"}, 3);
   bool at_first = broker.server->shard(0).connections->open_connections() > 0;
@@ -113,10 +183,12 @@ TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
   while (group::coordinator_place(*here.catalog, name)->shard != there.shard.id()) ++name[0];
 
   auto beat = [&] { broker.call<proto::HeartbeatResponse>(proto::HeartbeatRequest{.group_id = name}, 4); };
-  for (int i = 0; i < 3; ++i) beat();
-  broker.turn_until([&] { return there.counters.connections_moved_here == 1; });
+  beat();
+  broker.pass(kSlowNs);
+  beat();
   uint64_t hopped = here.counters.requests_hopped + there.counters.requests_hopped;
   beat();
+  EXPECT_EQ(there.counters.connections_moved_here, 1u);
   EXPECT_EQ(here.counters.requests_hopped + there.counters.requests_hopped, hopped);
   EXPECT_EQ(there.member_connections, 1u);
   broker.turn_until([&] { return here.member_connections == 0; });
