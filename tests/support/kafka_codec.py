@@ -50,6 +50,9 @@ class Writer:
     def varint(self, value):
         self.data += unsigned_varint(value)
 
+    def append(self, other):
+        self.data += other.data
+
     def length(self, count, compact, width):
         """The length of a string (width h) or of bytes and arrays (width i); None is null."""
         if compact:
@@ -159,14 +162,14 @@ class _Message:
         for field in self.tagged(fields):
             value = values.get(field.name, self.default(field))
             if value != self.default(field):
-                inner = Writer()
+                inner = type(writer)()
                 self.encode_field(inner, field, value, f"{where}.{field.name}")
-                tags.append((field.tag, inner.data))
+                tags.append((field.tag, inner))
         writer.varint(len(tags))
-        for tag, data in tags:
+        for tag, inner in tags:
             writer.varint(tag)
-            writer.varint(len(data))
-            writer.data += data
+            writer.varint(len(inner.data))
+            writer.append(inner)
 
     def encode_field(self, writer, field, value, where):
         if value is None and self.version not in field.nullable:

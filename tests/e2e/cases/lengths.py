@@ -30,15 +30,19 @@ class _Marking(kafka_codec.Writer):
     def varint(self, value):
         start = len(self.data)
         super().varint(value)
-        if not self._inside:  # the number of tagged fields
+        if not self._inside:  # the number of tagged fields, a tag, or its field's size
             self.marks.append((start, len(self.data), "varint"))
+
+    def append(self, other):
+        self.marks += [(start + len(self.data), end + len(self.data), form) for start, end, form in other.marks]
+        super().append(other)
 
 
 def _filled(message, version, fields, given):
     """One of everything: arrays of one element, strings of one letter."""
     values = {}
     for field in fields:
-        if version not in field.versions or field.tag is not None:
+        if version not in field.versions:
             continue
         if field.name in given:
             values[field.name] = given[field.name]
@@ -46,8 +50,10 @@ def _filled(message, version, fields, given):
         if field.type.struct:
             one = _filled(message, version, message.structs[field.type.base].fields, given)
         else:
-            one = {"string": "a", "bytes": b"ab", "records": None, "uuid": bytes(16), "bool": False,
-                   "float64": 0.0}.get(field.type.base, 0)
+            # A tagged field that has its default is not written.
+            tagged = field.tag is not None
+            one = {"string": "a", "bytes": b"ab", "records": None, "uuid": bytes([tagged] * 16), "bool": tagged,
+                   "float64": 0.0}.get(field.type.base, int(tagged))
             if one is None:
                 one = kafka_codec.batch([(b"k", b"v")])
         values[field.name] = [one] if field.type.array else one
@@ -69,14 +75,19 @@ def _lies(form, left):
 def _frames(api, version):
     message = kafka_codec.schemas()[api, "request"]
     writer = _Marking()
+    writer.data += struct.pack(">hhi", message.key, version, 1)
+    writer.length(1, False, "h")
+    writer.data += b"x"
+    if version in message.flexible:
+        for number in (1, 7, 1):  # one tagged field, its tag and its size
+            writer.varint(number)
+        writer.data += b"t"
     kafka_codec._Message(message, version).encode(
         writer, message.fields, _filled(message, version, message.fields, _GIVEN), api)
-    body = bytes(writer.data)
-    head = struct.pack(">hhih", message.key, version, 1, 1) + b"x" + (
-        b"\0" if version in message.flexible else b"")
+    whole = bytes(writer.data)
     for start, end, form in writer.marks:
-        for lie in _lies(form, len(body) - end):
-            payload = head + body[:start] + lie + body[end:]
+        for lie in _lies(form, len(whole) - end):
+            payload = whole[:start] + lie + whole[end:]
             yield struct.pack(">i", len(payload)) + payload
 
 
@@ -116,8 +127,8 @@ def _served(broker):
 
 @case(brokers=("pelton",))
 def of_everything(context):
-    """Every length, count and number of tags of every API in every version, each set to -2, -1, 0, the largest
-    number, and more than is left: an answer or an end, and no memory."""
+    """Every length, count, tag and number of tags of every API in every version, header and tagged fields too, each
+    set to -2, -1, 0, the largest number, and more than is left: an answer or an end, and no memory."""
     broker = context.own()
     sender = _Sender(broker)
     apis = _served(broker)
