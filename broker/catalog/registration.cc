@@ -13,6 +13,7 @@ struct Address {
   std::string name;
   std::string host;
   uint16_t port = 0;
+  bool tls = false;
   std::string text() const { return fmt::format("{}://{}:{}", name, host, port); }
 };
 
@@ -24,7 +25,7 @@ std::vector<Address> addresses(const BrokerConfig& config) {
     bool advertised = !listener.advertised_host.empty();
     const std::string& host = advertised ? listener.advertised_host : listener.bind.host;
     all.push_back({listener.name, host.empty() ? "localhost" : host,
-                   advertised ? listener.advertised_port : listener.bind.port});
+                   advertised ? listener.advertised_port : listener.bind.port, listener.tls});
   }
   return all;
 }
@@ -46,10 +47,11 @@ void plan_registration(const CatalogReplay& state, const BrokerShard& here, int6
   const BrokerRegistration* registered = state.broker(here.config.node_id);
   if (registered != nullptr && up_to_date(*registered, here, now)) return;
 
+  constexpr int16_t kPlaintext = 0, kSsl = 1;  // Apache Kafka's ids of security protocols
   std::vector<Record::BrokerEndpoint> endpoints;
   for (const Address& address : now) {
     endpoints.push_back({.name = address.name, .host = address.host, .port = address.port,
-                         .security_protocol = 0});
+                         .security_protocol = address.tls ? kSsl : kPlaintext});
   }
   Record::BrokerFeature feature{.name = kMetadataVersionFeature,
                                 .min_supported_version = kMinMetadataVersion,

@@ -65,7 +65,7 @@ class ListenerTrial {
     for (size_t i = 0; i < asked_.changes.size(); ++i) {
       const ConfigChange& change = asked_.changes[i];
       bool of_broker = static_cast<ConfigResourceType>(change.type) == ConfigResourceType::kBroker &&
-                       change.name == std::to_string(here_.config.node_id);
+                       check_broker_name(change.name, here_.config.node_id, false).error == ErrorCode::kNone;
       if (of_broker && asked_.outcomes[i].error == ErrorCode::kNone) collect(i, change);
     }
     return !trials_.empty();
