@@ -16,18 +16,20 @@ namespace {
 
 using proto::ErrorCode;
 
-std::string check_brokers(const std::vector<int32_t>& brokers, int32_t node_id, int32_t partition) {
+constexpr const char* kCordoned = "all log directories of the broker are cordoned";
+
+std::string check_brokers(const std::vector<int32_t>& brokers, const ReplicaHome& home, int32_t partition) {
   if (brokers.empty()) return fmt::format("partition {} is assigned to no broker", partition);
   for (size_t i = 0; i < brokers.size(); ++i) {
     if (std::count(brokers.begin(), brokers.begin() + static_cast<std::ptrdiff_t>(i), brokers[i]) > 0) {
       return fmt::format("partition {} is assigned to broker {} twice", partition, brokers[i]);
     }
-    if (brokers[i] != node_id) {
+    if (brokers[i] != home.node_id) {
       return fmt::format("partition {} is assigned to broker {}, which is not registered", partition,
                          brokers[i]);
     }
   }
-  return {};
+  return home.cordoned ? kCordoned : "";
 }
 
 // Fills partitions and replication factor from the manual assignment.
@@ -46,7 +48,7 @@ TopicOutcome take_assignments(const NewTopic& topic, const ReplicaHome& home) {
       return refuse_topic(ErrorCode::kInvalidReplicaAssignment,
                           fmt::format("partition {} is assigned more than once", assignment.partition));
     }
-    std::string wrong = check_brokers(assignment.brokers, home.node_id, assignment.partition);
+    std::string wrong = check_brokers(assignment.brokers, home, assignment.partition);
     if (!wrong.empty()) return refuse_topic(ErrorCode::kInvalidReplicaAssignment, std::move(wrong));
   }
   if (*indexes.begin() != 0 || *indexes.rbegin() != static_cast<int32_t>(indexes.size()) - 1) {
@@ -59,7 +61,7 @@ TopicOutcome take_assignments(const NewTopic& topic, const ReplicaHome& home) {
   return outcome;
 }
 
-TopicOutcome take_counts(const NewTopic& topic, const BrokerConfig& defaults) {
+TopicOutcome take_counts(const NewTopic& topic, const BrokerConfig& defaults, const ReplicaHome& home) {
   if (topic.replication_factor < -1 || topic.replication_factor == 0) {
     return refuse_topic(ErrorCode::kInvalidReplicationFactor,
                         "the replication factor must be larger than 0, or -1 for the default");
@@ -73,6 +75,7 @@ TopicOutcome take_counts(const NewTopic& topic, const BrokerConfig& defaults) {
                         fmt::format("replication factor {} cannot be reached: 1 broker is registered",
                                     topic.replication_factor));
   }
+  if (home.cordoned) return refuse_topic(ErrorCode::kInvalidReplicationFactor, kCordoned);
   TopicOutcome outcome;
   outcome.partitions = topic.partitions == -1 ? defaults.num_partitions : topic.partitions;
   outcome.replication_factor = 1;
@@ -130,7 +133,13 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
 }
 
 ReplicaHome replica_home(const BrokerShard& here) {
-  return {.node_id = here.config.node_id, .directories = here.log_dirs.ids()};
+  ReplicaHome home{.node_id = here.config.node_id};
+  for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
+    if (!place.for_partitions || !place.online()) continue;
+    if (!here.config.cordons.has(place.path)) home.directories.push_back(place.directory->directory_id());
+    home.cordoned = home.directories.empty();
+  }
+  return home;
 }
 
 std::string check_topic_name(std::string_view name) {
@@ -184,7 +193,7 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
     return refuse_topic(ErrorCode::kInvalidConfig, std::move(wrong));
   }
   TopicOutcome outcome =
-      topic.assignments.empty() ? take_counts(topic, defaults) : take_assignments(topic, home);
+      topic.assignments.empty() ? take_counts(topic, defaults, home) : take_assignments(topic, home);
   if (outcome.error != ErrorCode::kNone) return outcome;
   if (outcome.partitions > kMaxPartitionsPerRequest) {
     return refuse_topic(ErrorCode::kPolicyViolation,
@@ -232,11 +241,11 @@ TopicOutcome plan_create_partitions(
                                       assignments->size()));
     }
     for (size_t i = 0; i < assignments->size(); ++i) {
-      std::string wrong =
-          check_brokers((*assignments)[i], home.node_id, current + static_cast<int32_t>(i));
+      std::string wrong = check_brokers((*assignments)[i], home, current + static_cast<int32_t>(i));
       if (!wrong.empty()) return refuse_topic(ErrorCode::kInvalidReplicaAssignment, std::move(wrong));
     }
   }
+  if (home.cordoned) return refuse_topic(ErrorCode::kInvalidReplicationFactor, kCordoned);
   add_partitions(state, home, topic->id, current, count, records);
   TopicOutcome outcome;
   outcome.id = topic->id;

@@ -25,7 +25,8 @@ inline constexpr int64_t kMaxPartitionsPerRequest = 10'000;
 // that has the fewest.
 struct ReplicaHome {
   int32_t node_id = 1;
-  std::vector<Uuid> directories;
+  std::vector<Uuid> directories;  // online, and not cordoned
+  bool cordoned = false;          // all that are online are: it takes no partition
 };
 
 ReplicaHome replica_home(const BrokerShard& here);

@@ -11,6 +11,7 @@
 
 #include "broker/config/config_layers.h"
 #include "broker/config/connection_limits_config.h"
+#include "broker/config/cordons.h"
 #include "reactor/io.h"
 #include "storage/log_config.h"
 
@@ -41,6 +42,7 @@ struct BrokerConfig {
   int32_t direct_first_broker_id = 1'000'000;   // pelton.direct.first.broker.id
   std::vector<ListenerConfig> controller_listeners;  // for admin tools that ask a controller
   std::vector<std::string> log_dirs;            // log.dirs, at least one
+  Cordons cordons;                              // cordoned.log.dirs
   std::string metadata_log_dir;                 // metadata.log.dir; empty: the first of them
   int shards = 0;                               // pelton.shards; 0 = number of cores
   bool pin_shards = true;

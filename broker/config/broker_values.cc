@@ -88,6 +88,7 @@ class Checker {
       fail("max.connections.per.ip.overrides", "max.connections.per.ip.overrides: " + limits.error());
     }
     check_cleaner();
+    check_cordons();
     return std::move(problems_);
   }
 
@@ -150,6 +151,12 @@ class Checker {
       blame({"log.cleaner.dedupe.buffer.size", "log.cleaner.threads"},
             "{0} must be more than 1 MiB for each of {1}");
     }
+  }
+
+  void check_cordons() {
+    constexpr std::string_view kKey = "cordoned.log.dirs";
+    std::string wrong = Cordons(text(kKey)).check(text(value("log.dirs") != nullptr ? "log.dirs" : "log.dir"));
+    if (!wrong.empty()) fail(kKey, fmt::format("{}={}: {}", kKey, text(kKey), wrong));
   }
 
   const BrokerValues& values_;

@@ -16,6 +16,8 @@ void cleanup_policy(BrokerConfig& config, const ConfigValue& value) {
 void timestamp_type(BrokerConfig& config, const ConfigValue& value) {
   config.log_defaults.log_append_time = value.text == "LogAppendTime";
 }
+void cordons(BrokerConfig& config, const ConfigValue& value) { config.cordons = Cordons(value.text); }
+
 void compression_type(BrokerConfig& config, const ConfigValue& value) {
   set_compression_type(config.log_defaults, value);
 }
@@ -39,7 +41,8 @@ constexpr BrokerKey kKeys[] = {
     acts("compression.zstd.level", between(kInt, -131'072, 22), "3", kMedium, kClusterWide,
          "Default of the topic key of this name.",
          log_number<&LogConfig::compression_zstd_level>),
-    idle(kOther, "cordoned.log.dirs", any(kList), "", kMedium, kPerBroker),
+    acts("cordoned.log.dirs", any(kList), "", kMedium, kPerBroker,
+         "Those of log.dirs that take no new partitions; * is all of them.", cordons),
     idle(kPlugins, "create.topic.policy.class.name", any(kClass), kNull, kLow, kReadOnly),
     acts("delete.topic.enable", any(kBoolean), "true", kHigh, kReadOnly, "Topics can be deleted.",
          flag<&B::delete_topic_enable>),

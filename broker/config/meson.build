@@ -5,6 +5,7 @@ config_sources = files(
   'config_layers.cc',
   'config_size.cc',
   'config_value.cc',
+  'cordons.cc',
   'connection_limits_config.cc',
   'describe.cc',
   'dynamic_config.cc',

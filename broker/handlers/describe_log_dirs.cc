@@ -78,6 +78,7 @@ DescribeLogDirsResponse::DescribeLogDirsResult describe(BrokerShard& here, Reque
     return result;
   }
   auto& state = *static_cast<SizesState*>(request.state);
+  result.is_cordoned = here.config.cordons.has(place.path);
   result.topics = topics_of(request.arena(), state.slots, place.directory.get());
   if (auto space = here.shard.io().files().space(place.path)) {
     result.total_bytes = static_cast<int64_t>(space->total_bytes);

@@ -24,11 +24,10 @@ _RECORD = batch([(b"k", b"v")])
 _LIMIT = 30
 
 
-def _unstarted(context, disk):
-    """A broker with a directory of its own, which has the metadata log, and the path of one on the disk. Apache Kafka
+def with_second_directory(context, second):
+    """A broker that is not started, with a directory of its own, which has the metadata log; and `second`. Apache Kafka
     takes none that its tool has not formatted."""
     broker = context.own_unstarted()
-    second = disk.path / "data"
     if context.kind == "kafka":
         broker.prepare()
         second.mkdir()
@@ -39,7 +38,7 @@ def _unstarted(context, disk):
 
 
 def _start(context, disk, overrides=None):
-    broker, second = _unstarted(context, disk)
+    broker, second = with_second_directory(context, disk.path / "data")
     broker.start(context.overrides | {"log.dirs": f"{broker.data_dir},{second}"} | (overrides or {}))
     return broker, str(broker.data_dir), str(second)
 
@@ -387,7 +386,7 @@ def one_is_moved(context):
 def none_is_left(context):
     """The last directory that takes partitions fails: the broker ends by itself and says why."""
     with mounted_disk(context) as disk:
-        broker, second = _unstarted(context, disk)
+        broker, second = with_second_directory(context, disk.path / "data")
         broker.start(context.overrides | {"log.dirs": second, "metadata.log.dir": broker.data_dir})
         with Connection(broker.port) as connection:
             topic_id = connection.create_topic(context.topic())

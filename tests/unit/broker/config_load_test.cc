@@ -1,6 +1,7 @@
 #include "broker/config/load_config.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <limits>
 #include <utility>
 
@@ -100,6 +101,16 @@ TEST(LoadConfig, TableDefaultsAreTheDefaults) {
   EXPECT_EQ(a.delete_policy, b.delete_policy);
   EXPECT_EQ(a.compact_policy, b.compact_policy);
   EXPECT_EQ(a.log_append_time, b.log_append_time);
+}
+
+TEST(LoadConfig, CordonsAreLogDirectoriesInAnySpelling) {
+  std::string absolute = std::filesystem::absolute("b");
+  Cordons cordons = loaded(file(fmt::format("log.dirs=/a,b,/c\ncordoned.log.dirs=/a/,{}", absolute))).cordons;
+  EXPECT_TRUE(cordons.has("/a"));
+  EXPECT_TRUE(cordons.has("b"));
+  EXPECT_FALSE(cordons.has("/c"));
+  EXPECT_EQ(errors(file("log.dir=/a\ncordoned.log.dirs=/b")),
+            Sentences{"server.properties:2: cordoned.log.dirs=/b: /b/ is not among the log directories"});
 }
 
 TEST(LoadConfig, OverrideWinsOverEnvironmentOverFile) {
@@ -432,7 +443,8 @@ TEST(Keys, TableIsSortedDistinctAndSaysWhatEachKeyDoes) {
     EXPECT_FALSE(key->text().empty()) << key->name;
     EXPECT_EQ(key->acts(), !key->documentation.empty()) << key->name;
     EXPECT_FALSE(!key->acts() && key->set != nullptr) << key->name;
-    // A key that can be changed at run time and acts is set by itself; those of TLS are read for each listener.
+    // A key that can be changed at run time and acts is set by itself; those of TLS are read for each listener, and the
+    // two that make the listeners are read together.
     EXPECT_FALSE(key->acts() && key->mode != UpdateMode::kReadOnly && key->set == nullptr &&
                  key->name != "min.insync.replicas" && !is_listener_ssl_key(key->name) &&
                  !is_listeners_key(key->name))

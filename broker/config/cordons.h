@@ -1,0 +1,28 @@
+// Cordons: the log directories that take no new partitions (cordoned.log.dirs, KIP-1066). A directory is known by its
+// absolute path, so that what DescribeLogDirs tells of a relative one may be used.
+//
+// Owner shard: none; a value, part of BrokerConfig.
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+
+namespace pelton::broker {
+
+class Cordons {
+ public:
+  Cordons() = default;
+  // list: paths with commas between them, or * for all directories.
+  explicit Cordons(std::string_view list);
+
+  bool has(std::string_view log_dir) const;
+  // Why they do not go with this list of log directories; empty: they do.
+  std::string check(std::string_view log_dirs) const;
+
+ private:
+  bool all_ = false;
+  std::set<std::string> paths_;
+};
+
+}  // namespace pelton::broker
