@@ -89,7 +89,15 @@ bool DirectSender::send_bytes() {
   int64_t sent = loop_.io().try_send(socket_.fd(), vectors_.data(), static_cast<int>(all.vectors),
                                      all.file_follows);
   if (!all.file_follows) cork(false);
-  return sent_bytes(sent, all.bytes);
+  if (sent == -EAGAIN) return wait_writable();
+  if (sent < 0) {
+    fail(SendEnd::kPeerFailed);
+    return false;
+  }
+  counters_.memory_bytes += static_cast<uint64_t>(sent);
+  advance(static_cast<uint64_t>(sent));
+  // When it took less than was there the socket is full.
+  return static_cast<uint64_t>(sent) == all.bytes || wait_writable();
 }
 
 // Only what is all there is: more would take a turn for each send. A buffer is not held for a peer that may never read.
@@ -106,19 +114,11 @@ bool DirectSender::send_with_crowd(const Gathered& all) {
 }
 
 void DirectSender::on_sent(int32_t result) {
-  if (goes_on() && sent_bytes(result, 0)) drive();
-}
-
-bool DirectSender::sent_bytes(int64_t result, uint64_t asked) {
-  if (result == -EAGAIN) return wait_writable();
-  if (result < 0) {
-    fail(SendEnd::kPeerFailed);
-    return false;
-  }
+  if (!goes_on()) return;
+  if (result == -EAGAIN) return static_cast<void>(wait_writable());
+  if (result < 0) return fail(SendEnd::kPeerFailed);
   counters_.memory_bytes += static_cast<uint64_t>(result);
-  advance(static_cast<uint64_t>(result));
-  // When it took less than was there the socket is full.
-  return static_cast<uint64_t>(result) >= asked || wait_writable();
+  advance_and_drive(static_cast<uint64_t>(result));
 }
 
 // ---------------------------------------------------------------- file ranges

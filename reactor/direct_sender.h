@@ -54,7 +54,6 @@ class DirectSender final : public SendQueue {
   bool is_of_crowd(const Gathered& all);
   bool send_with_crowd(const Gathered& all);
   void on_sent(int32_t result);
-  bool sent_bytes(int64_t result, uint64_t asked);
   bool send_file();
   bool sent_by_file(int64_t result, uint64_t asked);
   bool send_by_pipe();

@@ -94,6 +94,14 @@ void SendQueue::advance(uint64_t bytes) {
   }
 }
 
+// As in drive(): an end that flushes or aborts must not touch pieces that have left and are not taken off yet.
+void SendQueue::advance_and_drive(uint64_t bytes) {
+  driving_ = true;
+  advance(bytes);
+  driving_ = false;
+  go_on();
+}
+
 // Ends may push behind, and may abort.
 void SendQueue::pop_finished() {
   while (!pieces_.empty() && pieces_.front().length == 0) {

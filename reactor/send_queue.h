@@ -116,6 +116,8 @@ class SendQueue {
   void drive();
   // `bytes` of the first pieces are in the kernel's hands.
   void advance(uint64_t bytes);
+  // The same when an operation of its own has ended; it goes on with the rest.
+  void advance_and_drive(uint64_t bytes);
   void take_quota(uint64_t file_bytes);
   // A range that ends there was found in the page cache: the kernel reads ahead while what follows is missing.
   void sent_cached(FileFd file, uint64_t end);

@@ -154,9 +154,8 @@ class Checker {
   }
 
   void check_cordons() {
-    constexpr std::string_view kKey = "cordoned.log.dirs";
-    std::string wrong = Cordons(text(kKey)).check(text(value("log.dirs") != nullptr ? "log.dirs" : "log.dir"));
-    if (!wrong.empty()) fail(kKey, fmt::format("{}={}: {}", kKey, text(kKey), wrong));
+    std::string wrong = Cordons(text(kCordonsKey)).check(text(value("log.dirs") != nullptr ? "log.dirs" : "log.dir"));
+    if (!wrong.empty()) fail(kCordonsKey, fmt::format("{}={}: {}", kCordonsKey, text(kCordonsKey), wrong));
   }
 
   const BrokerValues& values_;

@@ -10,6 +10,8 @@
 
 namespace pelton::broker {
 
+inline constexpr std::string_view kCordonsKey = "cordoned.log.dirs";
+
 class Cordons {
  public:
   Cordons() = default;

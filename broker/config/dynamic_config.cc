@@ -106,6 +106,13 @@ void use_dynamic_listeners(BrokerConfig& config, std::vector<std::string>* left_
   }
 }
 
+// A cordon outlives a directory that was taken out of log.dirs, and is not held against other changes then.
+void leave_out_cordons_in_force(const BrokerConfig& now, ConfigTexts& all) {
+  auto next = all.find(kCordonsKey);
+  auto in_force = now.layers.dynamic_broker.find(kCordonsKey);
+  if (next != all.end() && in_force != now.layers.dynamic_broker.end() && *next == *in_force) all.erase(next);
+}
+
 Outcome check_listeners(const BrokerConfig& now, const ConfigTexts& texts) {
   auto listeners = listeners_with(now, texts);
   return listeners ? check_protocols_stay(now.listeners, *listeners) : fail(listeners.error());
@@ -135,6 +142,7 @@ Outcome check_dynamic(const BrokerConfig& now, const ConfigTexts& texts, bool pe
   ConfigTexts all = now.layers.from_files;
   lay_over(per_broker ? now.layers.dynamic_default : texts, all);
   lay_over(per_broker ? texts : now.layers.dynamic_broker, all);
+  leave_out_cordons_in_force(now, all);
   BrokerValues values;
   parse_into(all, values);
   std::vector<KeyProblem> problems = check_between_keys(values);

@@ -18,7 +18,8 @@ namespace {
 constexpr uint64_t kProgressBytes = 1024 * 1024;
 // Requests in a row for one other shard, before the connection moves to it.
 constexpr int kMoveAfter = 32;
-// Or for so long: 32 long polls are 16 s, and as many heartbeats a minute and a half.
+// Or for so long: 32 long polls are 16 s, and as many heartbeats a minute and a half. Who meets this by chance moves
+// once a second at most.
 constexpr uint64_t kMoveAfterNs = 1'000'000'000;
 // A client that closed its half, or was told to, still gets the answers that come within this time.
 constexpr uint64_t kHalfClosedNs = 30'000'000'000;

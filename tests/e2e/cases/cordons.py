@@ -9,10 +9,10 @@ _KEY = "cordoned.log.dirs"
 _INVALID_REPLICATION_FACTOR, _INVALID_REPLICA_ASSIGNMENT, _INVALID_REQUEST = 38, 39, 42
 
 
-def _cordon(connection, text, name="1"):
+def _alter(connection, key, text, name="1"):
     (answer,) = connection.call("IncrementalAlterConfigs", 1, {"Resources": [
         {"ResourceType": 4, "ResourceName": name, "Configs": [
-            {"Name": _KEY, "ConfigOperation": int(text is None), "Value": text}]}]})["Responses"]
+            {"Name": key, "ConfigOperation": 0, "Value": text}]}]})["Responses"]
     return answer["ErrorCode"]
 
 
@@ -45,16 +45,16 @@ def of_the_file_and_at_run_time(context):
         topic_id = connection.create_topic("a", 4)
         expect_equal(_directories(connection, "a"), {first: (True, 0), second: (False, 4)}, "by the file")
 
-        expect_equal(_cordon(connection, second), 0, "the other one")
+        expect_equal(_alter(connection, _KEY, second), 0, "the other one")
         await_equal(lambda: _directories(connection), {first: (False, 0), second: (True, 0)}, "cordons")
         connection.create_topic("b", 6)
         expect_equal(_directories(connection, "b"), {first: (False, 6), second: (True, 0)}, "by the change")
 
         for text in ("/nowhere", f"*,{first}"):
-            expect_equal(_cordon(connection, text), _INVALID_REQUEST, text)
-        expect_equal(_cordon(connection, first, name=""), _INVALID_REQUEST, "for all brokers")
+            expect_equal(_alter(connection, _KEY, text), _INVALID_REQUEST, text)
+        expect_equal(_alter(connection, _KEY, first, name=""), _INVALID_REQUEST, "for all brokers")
 
-        expect_equal(_cordon(connection, "*"), 0, "all")
+        expect_equal(_alter(connection, _KEY, "*"), 0, "all")
         await_equal(lambda: _would_create(connection), _INVALID_REPLICATION_FACTOR, "a new topic")
         expect_equal(_would_grow(connection, "a", 5, None), _INVALID_REPLICATION_FACTOR, "a new partition")
         expect_equal(_would_create(connection, Assignments=[{"PartitionIndex": 0, "BrokerIds": [1]}]),
@@ -63,6 +63,23 @@ def of_the_file_and_at_run_time(context):
                      "a new partition by hand")
         expect_equal(connection.produce(topic_id, 0, batch([(b"k", b"v")]))["ErrorCode"], 0, "produced")
 
-        expect_equal(_cordon(connection, ""), 0, "none")
+        expect_equal(_alter(connection, _KEY, ""), 0, "none")
         await_equal(lambda: _would_create(connection), 0, "a new topic")
         expect_equal(_directories(connection), {first: (False, 0), second: (False, 0)}, "cordons")
+
+
+@case(brokers=("pelton",))
+def outlives_its_directory(context):
+    """A cordoned directory is taken out of log.dirs: another cordon holds, and other keys can still be changed."""
+    broker = context.own_unstarted()
+    first, second, third = (str(context.folder("data")) for _ in range(3))
+    broker.start(context.overrides | {"log.dirs": f"{first},{second},{third}"})
+    with Connection(broker.port) as connection:
+        expect_equal(_alter(connection, _KEY, f"{first},{third}"), 0, "cordoned")
+    broker.stop()
+    broker.start(context.overrides | {"log.dirs": f"{first},{second}"})
+    with Connection(broker.port) as connection:
+        connection.create_topic("a", 2)
+        expect_equal(_directories(connection, "a"), {first: (True, 0), second: (False, 2)}, "after the start")
+        for name in ("1", ""):
+            expect_equal(_alter(connection, "log.retention.ms", "1000000", name), 0, f"another key of broker '{name}'")

@@ -267,6 +267,26 @@ TEST_P(SocketTest, OneOfACrowdLeavesWithTheNextPoll) {
   EXPECT_EQ(queue.counters().sent_bytes(), 11u);
 }
 
+TEST_P(SocketTest, AnEndInACrowdMayFlushOrAbort) {
+  using Then = void (*)(Answer&);
+  for (Then then : {+[](Answer& it) { it.queue->flush(); }, +[](Answer& it) { it.queue->abort(); }}) {
+    SendQueue& queue = here_.open(SendPath::kAuto);
+    Answer first("first"), second("second");
+    first.queue = &queue;
+    first.then = then;
+    for (Answer* answer : {&first, &second}) {
+      queue.push(as_bytes(answer->bytes));
+      queue.end_reply(answer->reply);
+    }
+    here_.make_crowd();
+    queue.flush();
+    here_.turn_until([&] { return queue.idle(); });
+    EXPECT_EQ(here_.collect(11), "firstsecond");
+    EXPECT_EQ(queue.counters().sent_bytes(), 11u);
+    EXPECT_THAT(second.ends, ElementsAre(SendEnd::kSent));
+  }
+}
+
 class CrowdTest : public SocketTest {
  protected:
   // Answers, each as one of a crowd, until one finds the socket full.
