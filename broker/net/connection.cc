@@ -93,7 +93,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
 
 void Connection::before_frames() {
   // Nothing is in flight, so that it need not be deaf while a long poll ends.
-  if (moves_with_next_ && requests() == 0) begin_move();
+  if (moves_with_next_ && requests() == 0) begin_move(Pace::kSeldom);
   if (usual_ns_ >= kLongNs && set_.turn_time().is_spent(here_.shard.loop().now_ns())) go_on_next_turn();
 }
 

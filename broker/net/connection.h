@@ -31,6 +31,9 @@ class ConnectionSet;
 struct Admission;
 struct ConnectionTag;
 
+// How often a client asks: 32 times in a second, or less.
+enum class Pace : uint8_t { kBusy, kSeldom };
+
 class Connection final : public FrameSink, public ListHook<ConnectionTag> {
  public:
   // stream: of `socket`. is_new: not moved here from another shard.
@@ -118,7 +121,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void give_up_socket();
   void set_work(Request::Work work);
   void begin_streak(ShardId shard);
-  void begin_move();
+  void begin_move(Pace pace);
   void move_if_ready();
 
   ConnectionSet& set_;

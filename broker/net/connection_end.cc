@@ -75,7 +75,7 @@ void Connection::note_target(ShardId shard, Request::Work work) {
   if (++target_streak_ < kMoveAfter || ending_) return;
   // Heartbeats would lie unread for as long as another request waits.
   if (work == Request::Work::kCoordinator && in_flight_count_ > 1) return;
-  begin_move();
+  begin_move(Pace::kBusy);
 }
 
 void Connection::begin_streak(ShardId shard) {
@@ -85,9 +85,9 @@ void Connection::begin_streak(ShardId shard) {
   moves_with_next_ = false;
 }
 
-void Connection::begin_move() {
+void Connection::begin_move(Pace pace) {
   begin_streak(target_);
-  moving_ = set_.may_move_to(target_, work_);
+  moving_ = set_.may_move_to(target_, work_, pace);
   if (!moving_) return;
   reader_.pause();
   here_.shard.loop().at_turn_end(flush_);

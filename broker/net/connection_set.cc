@@ -18,6 +18,8 @@ namespace {
 constexpr size_t kFewConnections = 8;
 // The same for a group's members: no records go through their connections, so they are little load for who has them.
 constexpr size_t kFewMembers = 512;
+// The same for those that ask seldom: so many consumers in long polls are a twentieth of a core.
+constexpr size_t kFewSeldom = 1024;
 constexpr size_t kKeptBuffers = 8 * 1024 * 1024;
 constexpr size_t kLeastLimit = 64 * 1024 * 1024;
 
@@ -238,13 +240,14 @@ struct ConnectionSet::HandOver {
   }
 };
 
-bool ConnectionSet::may_move_to(ShardId shard, Request::Work work) const {
+bool ConnectionSet::may_move_to(ShardId shard, Request::Work work, Pace pace) const {
   const BrokerShard& there = here_.peer(shard);
   size_t members_here = here_.member_connections.load(std::memory_order_relaxed);
   size_t members_there = there.member_connections.load(std::memory_order_relaxed);
   if (work == Request::Work::kCoordinator) return members_there <= 2 * members_here + kFewMembers;
   size_t others_here = open_ - std::min(open_, members_here);
-  return there.open_connections.load(std::memory_order_relaxed) <= members_there + 2 * others_here + kFewConnections;
+  size_t few = pace == Pace::kSeldom ? kFewSeldom : kFewConnections;
+  return there.open_connections.load(std::memory_order_relaxed) <= members_there + 2 * others_here + few;
 }
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,

@@ -49,7 +49,7 @@ class ConnectionSet {
   // Closes them; how many.
   size_t close_least_used(size_t count, bool controllers, std::string_view protected_listener);
   // Whether another shard should take a connection of this one: not when it has far more already.
-  bool may_move_to(ShardId shard, Request::Work work) const;
+  bool may_move_to(ShardId shard, Request::Work work, Pace pace = Pace::kBusy) const;
   // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
   // One that stops gives it back.
   void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,

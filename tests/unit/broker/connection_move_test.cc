@@ -143,6 +143,17 @@ TEST_F(SlowMove, TheNextRequestIsTakenAlong) {
   EXPECT_EQ(there->counters.requests, 1u);
 }
 
+TEST_F(SlowMove, ItHasAWiderLimitThanABusyOne) {
+  there->open_connections += 1000;
+  EXPECT_FALSE(here->connections->may_move_to(there->shard.id(), Request::Work::kPartitions));
+  ask();
+  ask();
+  EXPECT_EQ(there->counters.connections_moved_here, 1u);
+  there->open_connections = 2000;
+  EXPECT_FALSE(here->connections->may_move_to(there->shard.id(), Request::Work::kPartitions, Pace::kSeldom));
+  there->open_connections = 1;
+}
+
 TEST_F(SlowMove, ARequestThatComesInPartsArrives) {
   ask();
   using namespace std::string_view_literals;
