@@ -110,7 +110,7 @@ TEST(LoadConfig, CordonsAreLogDirectoriesInAnySpelling) {
   EXPECT_TRUE(cordons.has("b"));
   EXPECT_FALSE(cordons.has("/c"));
   EXPECT_EQ(errors(file("log.dir=/a\ncordoned.log.dirs=/b")),
-            Sentences{"server.properties:2: cordoned.log.dirs=/b: /b/ is not among the log directories"});
+            Sentences{"server.properties line 2: cordoned.log.dirs=/b: /b/ is not among the log directories"});
 }
 
 TEST(LoadConfig, OverrideWinsOverEnvironmentOverFile) {
