@@ -2,7 +2,8 @@
 written since the last flush. Killing QEMU alone loses nothing of that, since it has reached this machine's memory.
 
 The image holds every write at once. Beside it is what each write since the last flush replaced, so that they can be
-taken back. A write survives whole, not at all, or in some of its sectors; those that survive keep their order."""
+taken back. A write survives whole, not at all, or in some of its sectors; those that survive keep their order.
+Two blocks of ext4's own are never torn: the guest's kernel would not mount the disk again."""
 
 import os
 import pathlib
@@ -14,12 +15,15 @@ from tests.support import processes, wire
 
 _DISK_BYTES = 512 << 20
 _SECTOR = 512
+_TORN = 0.2  # of the writes that do not survive whole
 _OPTION_MAGIC, _REPLY_MAGIC = 0x49484156454F5054, 0x3E889045565A9
 _EXPORT_NAME, _ABORT, _GO = 1, 2, 7
 _ACK, _INFO, _UNSUPPORTED = 1, 3, 0x80000001
 _READ, _WRITE, _DISCONNECT, _FLUSH = range(4)
 _FLAGS = 1 | 4  # the flags mean something; flushes are understood
 _MAX_REQUEST = 32 << 20
+_SUPERBLOCK_END = 2048
+_COMMIT_BLOCK = struct.pack(">II", 0xC03B3998, 2)  # how it begins: the journal's magic number, the block's type
 
 
 def make_image(folder, content=None):
@@ -32,6 +36,12 @@ def make_image(folder, content=None):
     return image
 
 
+def _ext4_needs_whole(position, data):
+    """The superblock and the journal's commit blocks have a checksum over several sectors, which a mount checks before
+    it replays anything. Linux 6.1 leaves such a disk to e2fsck, whose repairs are not what is tested here."""
+    return position < _SUPERBLOCK_END or data.startswith(_COMMIT_BLOCK)
+
+
 class LossyDisk:
     """One image, one connection after another. `chance` decides what a power loss leaves."""
 
@@ -41,7 +51,7 @@ class LossyDisk:
         self._size = os.fstat(self._file).st_size
         self._chance = chance
         self._unflushed = []  # (position, before, after), in the order of the writes
-        self.flushes = 0
+        self._to_hang, self._hangs = threading.Event(), threading.Event()
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(str(self._socket_path))
         self._listener.listen()
@@ -53,11 +63,19 @@ class LossyDisk:
         self._server.start()
         return f"nbd:unix:{self._socket_path}"
 
+    def hang_in_flush(self, seconds):
+        """Lets the next flush that has something to do go unanswered, with all that follows, until the power goes.
+        Waits for it so long at most."""
+        self._to_hang.set()
+        self._hangs.wait(seconds)
+
     def power_loss(self):
         """After QEMU was killed: (writes since the last flush, how many of them survived whole)."""
         self._server.join(60)
         if self._server.is_alive():
             raise AssertionError("the disk is still in use")
+        self._to_hang.clear()
+        self._hangs.clear()
         writes, self._unflushed = self._unflushed, []
         for position, before, _ in reversed(writes):
             os.pwrite(self._file, before, position)
@@ -66,7 +84,7 @@ class LossyDisk:
             if self._chance.random() < survival:
                 whole += 1
                 os.pwrite(self._file, after, position)
-            elif self._chance.random() < 0.2:
+            elif self._chance.random() < _TORN and not _ext4_needs_whole(position, after):
                 self._tear(position, after)
         return len(writes), whole
 
@@ -121,7 +139,11 @@ class LossyDisk:
             self._unflushed.append((position, os.pread(self._file, size, position), written))
             os.pwrite(self._file, written, position)
         elif kind == _FLUSH:
-            self.flushes += 1
+            if self._to_hang.is_set() and self._unflushed:
+                self._hangs.set()
+                while client.recv(1 << 16):
+                    pass
+                return False
             self._unflushed.clear()
         client.sendall(struct.pack(">IIQ", 0x67446698, 0, handle) + data)
         return True

@@ -11,6 +11,8 @@ from tests.ktls_vm.ledger import Ledger, Lost
 # time, and in steady work.
 _BATCHES, _SECONDS = (1, 400), (0, 0.05)
 _LOAD_SECONDS = 300  # a bound for faults
+# Between flushes the disk has next to nothing to forget, so most losses wait for one; with Kafka's settings none comes.
+_IN_A_FLUSH, _FLUSH_SECONDS = 0.7, 0.5
 
 
 class Rounds:
@@ -43,6 +45,8 @@ class Rounds:
         load = self.ledger.load(broker.port)
         load.wait(before + self._chance.randint(*_BATCHES), _LOAD_SECONDS)
         time.sleep(self._chance.uniform(*_SECONDS))
+        if self._chance.random() < _IN_A_FLUSH:
+            self._disk.hang_in_flush(_FLUSH_SECONDS)
         load.ending()
         if load.problems:
             raise Lost(f"{'; '.join(load.problems)}; connections closed:\n{broker.closed_connections()}")
