@@ -122,7 +122,7 @@ std::vector<LogDir*> LogDirs::online() const {
 std::vector<Uuid> LogDirs::ids() const {
   std::vector<Uuid> all;
   for (const Place& place : places_) {
-    if (place.for_partitions && place.online()) all.push_back(place.directory->directory_id());
+    if (place.serves_partitions()) all.push_back(place.directory->directory_id());
   }
   return all;
 }
@@ -150,7 +150,7 @@ LogDir* LogDirs::assigned(Uuid directory) const {
 LogDir* LogDirs::for_new(Uuid directory) const {
   LogDir* home = assigned(directory);
   if (home != nullptr || !reserved(directory)) return home;
-  auto other = std::ranges::find_if(places_, [](const Place& place) { return place.for_partitions && place.online(); });
+  auto other = std::ranges::find_if(places_, &Place::serves_partitions);
   return other == places_.end() ? nullptr : other->directory.get();
 }
 

@@ -34,6 +34,7 @@ class LogDirs {
     std::unique_ptr<LogDir> directory;  // null: it could not be opened
     bool for_partitions = true;         // false: it has the metadata log alone
     bool online() const { return directory != nullptr && !directory->offline(); }
+    bool serves_partitions() const { return for_partitions && online(); }
   };
 
   // Opens, and formats where nothing is, each of them. The error is one sentence for the user; a directory whose disk

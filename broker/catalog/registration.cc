@@ -1,21 +1,13 @@
 #include "broker/catalog/registration.h"
 
-#include <algorithm>
-
-#include <fmt/format.h>
-
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker {
 namespace {
 
-struct Address {
-  std::string name;
-  std::string host;
-  uint16_t port = 0;
-  bool tls = false;
-  std::string text() const { return fmt::format("{}://{}:{}", name, host, port); }
-};
+using Address = BrokerRegistration::Endpoint;
+
+constexpr int16_t kPlaintext = 0, kSsl = 1;  // Apache Kafka's ids of security protocols
 
 // Where a listener without an advertised address can be reached is known to its clients only; the
 // record wants a host, so it gets the one that is bound.
@@ -25,16 +17,14 @@ std::vector<Address> addresses(const BrokerConfig& config) {
     bool advertised = !listener.advertised_host.empty();
     const std::string& host = advertised ? listener.advertised_host : listener.bind.host;
     all.push_back({listener.name, host.empty() ? "localhost" : host,
-                   advertised ? listener.advertised_port : listener.bind.port, listener.tls});
+                   advertised ? listener.advertised_port : listener.bind.port, listener.tls ? kSsl : kPlaintext});
   }
   return all;
 }
 
 bool up_to_date(const BrokerRegistration& registered, const BrokerShard& here,
                 const std::vector<Address>& now) {
-  bool same_addresses = std::ranges::equal(
-      registered.endpoints, now, [](const std::string& a, const Address& b) { return a == b.text(); });
-  return !registered.fenced && same_addresses && registered.log_dirs == here.log_dirs.ids() &&
+  return !registered.fenced && registered.endpoints == now && registered.log_dirs == here.log_dirs.ids() &&
          registered.rack.value_or("") == here.config.rack;
 }
 
@@ -47,11 +37,10 @@ void plan_registration(const CatalogReplay& state, const BrokerShard& here, int6
   const BrokerRegistration* registered = state.broker(here.config.node_id);
   if (registered != nullptr && up_to_date(*registered, here, now)) return;
 
-  constexpr int16_t kPlaintext = 0, kSsl = 1;  // Apache Kafka's ids of security protocols
   std::vector<Record::BrokerEndpoint> endpoints;
   for (const Address& address : now) {
     endpoints.push_back({.name = address.name, .host = address.host, .port = address.port,
-                         .security_protocol = address.tls ? kSsl : kPlaintext});
+                         .security_protocol = address.security_protocol});
   }
   Record::BrokerFeature feature{.name = kMetadataVersionFeature,
                                 .min_supported_version = kMinMetadataVersion,

@@ -29,6 +29,14 @@ namespace pelton::broker {
 
 // What replay knows of a registered broker.
 struct BrokerRegistration {
+  struct Endpoint {
+    std::string name;
+    std::string host;
+    uint16_t port = 0;
+    int16_t security_protocol = 0;  // Apache Kafka's id
+    bool operator==(const Endpoint&) const = default;
+  };
+
   int16_t version = 0;                 // of the record that registered it,
   std::vector<uint8_t> record;         // which a snapshot repeats with what has changed since
   int64_t epoch = -1;
@@ -36,7 +44,7 @@ struct BrokerRegistration {
   bool fenced = true;
   bool in_controlled_shutdown = false;
   std::optional<std::string> rack;
-  std::vector<std::string> endpoints;  // "PLAINTEXT://host:port"
+  std::vector<Endpoint> endpoints;
   std::vector<Uuid> log_dirs;
   std::optional<std::vector<Uuid>> cordoned_log_dirs;
 };

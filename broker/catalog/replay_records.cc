@@ -123,7 +123,8 @@ struct RecordAppliers {
     broker.in_controlled_shutdown = record.in_controlled_shutdown;
     if (record.rack) broker.rack = *record.rack;
     for (const auto& endpoint : record.end_points) {
-      broker.endpoints.push_back(fmt::format("{}://{}:{}", endpoint.name, endpoint.host, endpoint.port));
+      broker.endpoints.push_back(
+          {std::string(endpoint.name), std::string(endpoint.host), endpoint.port, endpoint.security_protocol});
     }
     broker.log_dirs.assign(record.log_dirs.begin(), record.log_dirs.end());
     if (record.cordoned_log_dirs) {

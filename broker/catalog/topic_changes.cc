@@ -135,7 +135,7 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
 ReplicaHome replica_home(const BrokerShard& here) {
   ReplicaHome home{.node_id = here.config.node_id};
   for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
-    if (!place.for_partitions || !place.online()) continue;
+    if (!place.serves_partitions()) continue;
     if (!here.config.cordons.has(place.path)) home.directories.push_back(place.directory->directory_id());
     home.cordoned = home.directories.empty();
   }

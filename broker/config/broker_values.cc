@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/keys.h"
+#include "broker/config/log_dir_paths.h"
 
 namespace pelton::broker {
 namespace {
@@ -154,7 +155,7 @@ class Checker {
   }
 
   void check_cordons() {
-    std::string wrong = Cordons(text(kCordonsKey)).check(text(value("log.dirs") != nullptr ? "log.dirs" : "log.dir"));
+    std::string wrong = Cordons(text(kCordonsKey)).check(text(log_dirs_key(values_)));
     if (!wrong.empty()) fail(kCordonsKey, fmt::format("{}={}: {}", kCordonsKey, text(kCordonsKey), wrong));
   }
 

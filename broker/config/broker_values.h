@@ -23,6 +23,7 @@ void set_listener_limits(BrokerConfig& config);
 struct KeyProblem {
   std::string_view key;  // to blame: one that has a value
   std::string why;       // names key and value
+  bool operator==(const KeyProblem&) const = default;
 };
 // The rules between keys, and those that a key's own rule cannot say. A key without a value has its default.
 std::vector<KeyProblem> check_between_keys(const BrokerValues& values);

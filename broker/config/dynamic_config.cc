@@ -1,5 +1,6 @@
 #include "broker/config/dynamic_config.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -106,11 +107,25 @@ void use_dynamic_listeners(BrokerConfig& config, std::vector<std::string>* left_
   }
 }
 
-// A cordon outlives a directory that was taken out of log.dirs, and is not held against other changes then.
-void leave_out_cordons_in_force(const BrokerConfig& now, ConfigTexts& all) {
-  auto next = all.find(kCordonsKey);
-  auto in_force = now.layers.dynamic_broker.find(kCordonsKey);
-  if (next != all.end() && in_force != now.layers.dynamic_broker.end() && *next == *in_force) all.erase(next);
+std::vector<KeyProblem> problems_of(const ConfigTexts& files, const ConfigTexts& defaults,
+                                    const ConfigTexts& of_this_broker) {
+  ConfigTexts all = files;
+  lay_over(defaults, all);
+  lay_over(of_this_broker, all);
+  BrokerValues values;
+  parse_into(all, values);
+  return check_between_keys(values);
+}
+
+// A change is refused only for problems that it brings. Others come from files that were edited under what is
+// persisted: a cordon outlives a directory that was taken out of log.dirs.
+Outcome check_new_problems(const ConfigLayers& now, const ConfigTexts& texts, bool per_broker) {
+  std::vector<KeyProblem> before = problems_of(now.from_files, now.dynamic_default, now.dynamic_broker);
+  for (const KeyProblem& problem : problems_of(now.from_files, per_broker ? now.dynamic_default : texts,
+                                               per_broker ? texts : now.dynamic_broker)) {
+    if (std::ranges::count(before, problem) == 0) return fail(problem.why);
+  }
+  return {};
 }
 
 Outcome check_listeners(const BrokerConfig& now, const ConfigTexts& texts) {
@@ -139,14 +154,7 @@ Outcome check_dynamic(const BrokerConfig& now, const ConfigTexts& texts, bool pe
   for (const auto& [name, text] : texts) {
     if (auto done = check_one(name, text, per_broker); !done) return done;
   }
-  ConfigTexts all = now.layers.from_files;
-  lay_over(per_broker ? now.layers.dynamic_default : texts, all);
-  lay_over(per_broker ? texts : now.layers.dynamic_broker, all);
-  leave_out_cordons_in_force(now, all);
-  BrokerValues values;
-  parse_into(all, values);
-  std::vector<KeyProblem> problems = check_between_keys(values);
-  if (!problems.empty()) return fail(problems.front().why);
+  if (auto done = check_new_problems(now.layers, texts, per_broker); !done) return done;
   return per_broker ? check_listeners(now, texts) : Outcome();
 }
 

@@ -1,7 +1,6 @@
 #include "broker/config/load_config.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <set>
@@ -14,6 +13,7 @@
 #include "broker/config/keys.h"
 #include "broker/config/direct_listeners.h"
 #include "broker/config/listeners.h"
+#include "broker/config/log_dir_paths.h"
 #include "broker/config/properties.h"
 #include "broker/config/topic_keys.h"
 #include "broker/config/ssl_texts.h"
@@ -186,17 +186,19 @@ class Loader {
   }
 
   void set_log_dirs() {
-    std::string_view key = given("log.dirs") != nullptr ? "log.dirs" : "log.dir";
-    if (given(key) != nullptr && !values_.contains(key)) return;  // told already
+    for (std::string_view key : {"log.dirs", "log.dir"}) {
+      if (given(key) != nullptr && !values_.contains(key)) return;  // told already
+    }
+    std::string_view key = log_dirs_key(values_);
     config_.log_dirs = split_list(text_of(key));
     config_.metadata_log_dir = text_of("metadata.log.dir");
-    auto plain = [](const std::string& path) { return std::filesystem::path(path + "/").lexically_normal(); };
-    std::set<std::filesystem::path> seen;
+    std::set<std::string> seen;
     for (const std::string& directory : config_.log_dirs) {
-      if (!seen.insert(plain(directory)).second)
+      std::string path = absolute_directory(directory);
+      if (!seen.insert(path).second)
         return fail(key, fmt::format("{}={}: {} is there twice", key, text_of(key), directory));
       // The same text for the same directory.
-      if (plain(directory) == plain(config_.metadata_log_dir)) config_.metadata_log_dir = directory;
+      if (path == absolute_directory(config_.metadata_log_dir)) config_.metadata_log_dir = directory;
     }
   }
 

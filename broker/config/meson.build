@@ -26,6 +26,7 @@ config_sources = files(
   'direct_listeners.cc',
   'listeners.cc',
   'load_config.cc',
+  'log_dir_paths.cc',
   'loggers.cc',
   'properties.cc',
   'ssl_texts.cc',

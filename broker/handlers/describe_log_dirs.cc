@@ -2,7 +2,6 @@
 
 #include "proto/messages/describe_log_dirs.h"
 
-#include <filesystem>
 #include <memory>
 #include <set>
 #include <string>
@@ -12,6 +11,7 @@
 #include "broker/answer_limit.h"
 #include "broker/authorize.h"
 #include "broker/broker_shard.h"
+#include "broker/config/log_dir_paths.h"
 #include "broker/dispatch.h"
 #include "broker/fan_out.h"
 #include "broker/handlers/handlers.h"
@@ -69,10 +69,8 @@ std::span<DescribeLogDirsResponse::DescribeLogDirsTopic> topics_of(proto::Arena&
 
 DescribeLogDirsResponse::DescribeLogDirsResult describe(BrokerShard& here, Request& request,
                                                         const storage::LogDirs::Place& place) {
-  std::error_code unknown;
-  std::string path = std::filesystem::absolute(place.path, unknown).lexically_normal();
   DescribeLogDirsResponse::DescribeLogDirsResult result;
-  result.log_dir = request.arena().copy(unknown ? std::string_view(place.path) : path);
+  result.log_dir = request.arena().copy(absolute_directory(place.path));
   if (!place.online()) {
     result.error_code = proto::wire(ErrorCode::kKafkaStorageError);
     return result;

@@ -240,7 +240,7 @@ TEST_F(CatalogReplayTest, BrokersFeaturesAndProducerIds) {
   ASSERT_NE(broker, nullptr);
   EXPECT_FALSE(broker->fenced);
   EXPECT_EQ(broker->epoch, 12);
-  EXPECT_EQ(broker->endpoints, std::vector<std::string>{"PLAINTEXT://h:9092"});
+  EXPECT_EQ(broker->endpoints, (std::vector<BrokerRegistration::Endpoint>{{"PLAINTEXT", "h", 9092, 0}}));
   EXPECT_EQ(broker->log_dirs, std::vector<Uuid>{directory});
   EXPECT_EQ(replay.features().size(), 1u);
   EXPECT_EQ(replay.next_producer_id(), 1000);

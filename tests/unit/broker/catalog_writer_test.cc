@@ -292,6 +292,10 @@ TEST_F(CatalogWriterTest, AChangedNodeRegistersAnew) {
   config_.rack = "r2";
   start();
   EXPECT_EQ(writer().state().broker(1)->rack, "r2");
+  stop();
+  config_.listeners.at(0).tls = true;
+  start();
+  EXPECT_EQ(writer().state().broker(1)->endpoints.at(0).security_protocol, 1);
 }
 
 TEST_F(CatalogWriterTest, TheQueueIsBounded) {
