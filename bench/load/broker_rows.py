@@ -88,6 +88,17 @@ class Idle:
         return {"rss_mib": rss, "idle_cpu_ms": window.cpu * 1000, "threads": threads}
 
 
+def _warm_for_groups(context, kind):
+    """The broker, after so many rebalances that more change nothing: over the first thousand, of which half are for
+    a member that comes back, Apache Kafka's CPU falls to less than a half."""
+    broker = context.access(kind)
+    if broker.pid not in context.warm_for_groups:
+        measure.program("group_rebalance", *broker.program_options(), "--pid", broker.pid, "--group", "warm-up",
+                        "--warmup", context.named(700, 10, "rebalances of warm-up"), "--rounds", 1, timeout=600)
+        context.warm_for_groups.add(broker.pid)
+    return broker
+
+
 class Rebalance:
     """A group of which one member leaves, again and again: until all others are stable."""
 
@@ -99,7 +110,7 @@ class Rebalance:
         self.has_raw = spread_ms == 0
 
     def sample(self, context, kind):
-        broker = context.access(kind)
+        broker = _warm_for_groups(context, kind)
         with measure.Window(broker, for_latency=True) as window:
             result = measure.program(
                 "group_rebalance", *broker.program_options(), "--pid", broker.pid, "--members", self.members,
@@ -127,7 +138,7 @@ class RebalanceOfConsumers:
         self.name, self.members, self.rounds = name, members, rounds
 
     def sample(self, context, kind):
-        broker, topic = context.access(kind), f"{self.name}-{context.round}"
+        broker, topic = _warm_for_groups(context, kind), f"{self.name}-{context.round}"
         pair.create_topic(broker, topic, pair.PAGE_CACHE, self.members)
         rounds = self._WARM_UP + context.named(self.rounds, 1, "round")
         group = processes.spawn(

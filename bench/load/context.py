@@ -20,6 +20,7 @@ class Context:
     round: int = 0
     long_poll: dict = None  # what the last broker's sample of that row said
     saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker, transport and round
+    warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
     rate: int = 0  # of the last broker's latency sample
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
