@@ -8,8 +8,6 @@
 
 #include "broker/config/config_value.h"
 #include "broker/config/direct_listeners.h"
-#include "broker/config/keys.h"
-#include "broker/config/listeners.h"
 
 namespace pelton::broker {
 namespace {
@@ -21,21 +19,6 @@ constexpr size_t kLongestName = 64;
 using Outcome = Result<void, std::string>;
 
 std::unexpected<std::string> fail(std::string why) { return std::unexpected(std::move(why)); }
-
-Result<Listeners, std::string> listeners_of(const ConfigTexts& files, const ConfigTexts& dynamic) {
-  auto text = [&](std::string_view key) {
-    for (const ConfigTexts* layer : {&dynamic, &files})
-      if (auto found = layer->find(key); found != layer->end()) return found->second;
-    return std::string(find_broker_key(key)->default_value.value_or(""));
-  };
-  std::vector<std::string> notices;  // of advertised addresses, which were told at the start
-  return make_listeners({.listeners = text(kListenersKey),
-                         .advertised = text("advertised.listeners"),
-                         .protocol_map = text(kProtocolMapKey),
-                         .protocol_map_given = dynamic.contains(kProtocolMapKey) || files.contains(kProtocolMapKey),
-                         .controller_names = text("controller.listener.names")},
-                        notices);
-}
 
 // written: the files' listeners with their hosts as they stand there. started: the same, looked up.
 Outcome use_address(ListenerConfig& listener, const std::vector<ListenerConfig>& written,
@@ -93,8 +76,9 @@ Result<std::vector<ListenerConfig>, std::string> listeners_with(const BrokerConf
   auto list = dynamic.find(kListenersKey);
   if (list != dynamic.end() && split_list(list->second).size() > kMostListeners)
     return fail(fmt::format("listeners: there may be {} at most", kMostListeners));
-  auto written = listeners_of(config.layers.from_files, {});
-  auto wanted = listeners_of(config.layers.from_files, dynamic);
+  std::vector<std::string> notices;  // of advertised addresses, which were told at the start
+  auto written = make_listeners(config.layers.from_files, {}, notices);
+  auto wanted = make_listeners(config.layers.from_files, dynamic, notices);
   if (!written || !wanted) return fail(written ? wanted.error() : written.error());
   if (!std::ranges::is_permutation(wanted->of_controllers, written->of_controllers))
     return fail("listeners: those of controller.listener.names have to stay as the broker was started with them");

@@ -10,12 +10,10 @@
 #include <vector>
 
 #include "broker/config/broker_config.h"
+#include "broker/config/listeners.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
-
-inline constexpr std::string_view kListenersKey = "listeners";
-inline constexpr std::string_view kProtocolMapKey = "listener.security.protocol.map";
 
 // The two hold together, or not at all.
 constexpr bool is_listeners_key(std::string_view key) { return key == kListenersKey || key == kProtocolMapKey; }

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/config_value.h"
+#include "broker/config/keys.h"
 
 namespace pelton::broker {
 namespace {
@@ -188,26 +189,32 @@ Result<std::map<std::string, std::string>, std::string> parse_protocol_map(std::
   return protocols;
 }
 
-Result<Listeners, std::string> make_listeners(const ListenerTexts& texts,
+Result<Listeners, std::string> make_listeners(const ConfigTexts& files, const ConfigTexts& dynamic,
                                               std::vector<std::string>& notices) {
-  auto endpoints = endpoints_of("listeners", texts.listeners);
+  auto text = [&](std::string_view key) -> std::string_view {
+    for (const ConfigTexts* layer : {&dynamic, &files})
+      if (auto found = layer->find(key); found != layer->end()) return found->second;
+    return find_broker_key(key)->default_value.value_or("");
+  };
+  bool has_protocols = dynamic.contains(kProtocolMapKey) || files.contains(kProtocolMapKey);
+  auto endpoints = endpoints_of(kListenersKey, text(kListenersKey));
   if (!endpoints) return fail(endpoints.error());
-  auto advertised = endpoints_of("advertised.listeners", texts.advertised);
+  auto advertised = endpoints_of("advertised.listeners", text("advertised.listeners"));
   if (!advertised) return fail(advertised.error());
-  auto protocols = parse_protocol_map(texts.protocol_map);
+  auto protocols = parse_protocol_map(text(kProtocolMapKey));
   if (!protocols) return fail(protocols.error());
   if (auto sound = check_distinct(*endpoints, "listeners", true); !sound) return fail(sound.error());
   if (auto sound = check_distinct(*advertised, "advertised.listeners", false); !sound) {
     return fail(sound.error());
   }
   std::vector<std::string> controllers;
-  for (const std::string& name : split_list(texts.controller_names)) controllers.push_back(upper(name));
+  for (const std::string& name : split_list(text("controller.listener.names"))) controllers.push_back(upper(name));
 
   Listeners listeners;
   for (const Endpoint& endpoint : *endpoints) {
     bool controller = std::ranges::count(controllers, endpoint.name) > 0;
     // As Apache Kafka: a controller's listener is PLAINTEXT where nobody says anything of protocols.
-    if (controller && !texts.protocol_map_given) protocols->try_emplace(endpoint.name, "PLAINTEXT");
+    if (controller && !has_protocols) protocols->try_emplace(endpoint.name, "PLAINTEXT");
     auto tls = read_protocol(endpoint.name, *protocols);
     if (!tls) return fail(tls.error());
     auto& group = controller ? listeners.of_controllers : listeners.of_clients;

@@ -11,6 +11,9 @@
 
 namespace pelton::broker {
 
+inline constexpr std::string_view kListenersKey = "listeners";
+inline constexpr std::string_view kProtocolMapKey = "listener.security.protocol.map";
+
 struct Endpoint {
   std::string name;  // upper case
   std::string host;  // empty: every address
@@ -29,21 +32,14 @@ Result<SocketAddress, std::string> parse_bind_address(std::string_view text);
 // The hosts are the same, or one is every address.
 bool may_meet(const SocketAddress& a, const SocketAddress& b);
 
-struct ListenerTexts {
-  std::string listeners;
-  std::string advertised;  // empty: not set
-  std::string protocol_map;
-  bool protocol_map_given = false;
-  std::string controller_names;
-};
-
 struct Listeners {
   std::vector<ListenerConfig> of_clients;
   std::vector<ListenerConfig> of_controllers;
 };
 
-// All listeners, with their advertised addresses. The error is one sentence that names the key. `notices`:
-// sentences about addresses that clients will probably not reach.
-Result<Listeners, std::string> make_listeners(const ListenerTexts& texts, std::vector<std::string>& notices);
+// All listeners, with their advertised addresses; a dynamic value takes the place of the files'. The error is one
+// sentence that names the key. `notices`: sentences about addresses that clients will probably not reach.
+Result<Listeners, std::string> make_listeners(const ConfigTexts& files, const ConfigTexts& dynamic,
+                                              std::vector<std::string>& notices);
 
 }  // namespace pelton::broker

@@ -152,12 +152,7 @@ class Loader {
   }
 
   void set_listeners() {
-    auto listeners = make_listeners({.listeners = text_of("listeners"),
-                                     .advertised = text_of("advertised.listeners"),
-                                     .protocol_map = text_of("listener.security.protocol.map"),
-                                     .protocol_map_given = given("listener.security.protocol.map") != nullptr,
-                                     .controller_names = text_of("controller.listener.names")},
-                                    notices_);
+    auto listeners = make_listeners(config_.layers.from_files, {}, notices_);
     if (listeners) {
       config_.listeners = std::move(listeners->of_clients);
       config_.controller_listeners = std::move(listeners->of_controllers);

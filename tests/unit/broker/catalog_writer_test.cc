@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "broker/catalog/metadata_log.h"
+#include "broker/catalog/registration.h"
 #include "broker/catalog/topic_changes.h"
 #include "broker/partition_set.h"
 #include "broker/server.h"
@@ -292,10 +293,17 @@ TEST_F(CatalogWriterTest, AChangedNodeRegistersAnew) {
   config_.rack = "r2";
   start();
   EXPECT_EQ(writer().state().broker(1)->rack, "r2");
-  stop();
-  config_.listeners.at(0).tls = true;
+}
+
+TEST_F(CatalogWriterTest, SoDoesOneWhoseListenerHasAnotherProtocol) {
   start();
-  EXPECT_EQ(writer().state().broker(1)->endpoints.at(0).security_protocol, 1);
+  BrokerShard& here = server_->shard(kCatalogShard);
+  MetadataRecords records;
+  plan_registration(writer().state(), here, 9, records);
+  EXPECT_EQ(records.count(), 0u);
+  const_cast<BrokerConfig&>(here.config).listeners.at(0).tls = true;  // a start with it would need a certificate
+  plan_registration(writer().state(), here, 9, records);
+  EXPECT_EQ(records.count(), 1u);
 }
 
 TEST_F(CatalogWriterTest, TheQueueIsBounded) {

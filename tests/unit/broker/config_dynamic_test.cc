@@ -129,6 +129,16 @@ TEST(DynamicConfig, NobodyIsLockedOut) {
   EXPECT_EQ(left_out, (std::vector<std::string>{"dynamic configuration: max.connections=0 would let nobody in"}));
 }
 
+TEST(DynamicConfig, AChangeIsRefusedOnlyForProblemsThatItBrings) {
+  ConfigTexts texts = {{"cordoned.log.dirs", "/gone"}};
+  BrokerConfig now = with_dynamic(loaded("log.dirs=/a"), {}, texts);
+  texts["message.max.bytes"] = "99";
+  EXPECT_EQ(error_of(now, texts), "");
+  EXPECT_EQ(error_of(now, {{"message.max.bytes", "99"}}, false), "");
+  texts["cordoned.log.dirs"] = "/other";
+  EXPECT_EQ(error_of(now, texts), "cordoned.log.dirs=/other: /other is not among the log directories");
+}
+
 TEST(DynamicConfig, LimitsOfConnections) {
   BrokerConfig files = loaded("listeners=PLAINTEXT://:9092,SECOND://:9093\n"
                               "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SECOND:PLAINTEXT\n"

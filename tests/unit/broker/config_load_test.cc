@@ -11,6 +11,7 @@
 #include "broker/config/direct_listeners.h"
 #include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
+#include "broker/config/log_dir_paths.h"
 #include "broker/config/ssl_texts.h"
 
 namespace pelton::broker {
@@ -110,7 +111,15 @@ TEST(LoadConfig, CordonsAreLogDirectoriesInAnySpelling) {
   EXPECT_TRUE(cordons.has("b"));
   EXPECT_FALSE(cordons.has("/c"));
   EXPECT_EQ(errors(file("log.dir=/a\ncordoned.log.dirs=/b")),
-            Sentences{"server.properties line 2: cordoned.log.dirs=/b: /b/ is not among the log directories"});
+            Sentences{"server.properties line 2: cordoned.log.dirs=/b: /b is not among the log directories"});
+}
+
+TEST(LoadConfig, ADirectoryHasOneSpelling) {
+  for (const char* path : {"/a/b", "/a/b/", "/a//b/.", "/a/c/../b//"}) EXPECT_EQ(absolute_directory(path), "/a/b");
+  EXPECT_EQ(absolute_directory("/"), "/");
+  std::string absolute = std::filesystem::absolute("b");
+  EXPECT_EQ(errors(file(fmt::format("log.dirs=b,{}", absolute))),
+            Sentences{fmt::format("server.properties line 1: log.dirs=b,{0}: {0} is there twice", absolute)});
 }
 
 TEST(LoadConfig, OverrideWinsOverEnvironmentOverFile) {
