@@ -38,6 +38,7 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       next_turn_(Completion::bind<&Connection::on_next_turn>(this)),
       turn_time_(kMostOfTurnNs),
       usual_ns_(kLongNs),  // nothing is known of it
+      move_timer_(Timer::bind<&Connection::on_move_timer>(this)),
       idle_timer_(Timer::bind<&Connection::on_idle_timer>(this)),
       end_timer_(Timer::bind<&Connection::on_end_timer>(this)),
       deadline_(Timer::bind<&Connection::on_deadline>(this)),

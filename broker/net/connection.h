@@ -4,7 +4,7 @@
 // the socket is closed and no request, receive or send of it is under way. The descriptor does not wait
 // for requests.
 // A connection whose requests all go to one other shard moves there, when nothing is in flight: a request
-// that has to hop costs two wake-ups more.
+// that has to hop costs two wake-ups more. It waits a second for that, unread, and no longer.
 // One whose requests take long gives way to the others until the next turn; so do all such connections of a shard when
 // their requests together took long in this one.
 // Invariants: requests in flight, and bytes of answers that the client has not read, are bounded (reading
@@ -123,6 +123,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   void begin_streak(ShardId shard);
   void begin_move(Pace pace);
   void move_if_ready();
+  void on_move_timer();
 
   ConnectionSet& set_;
   BrokerShard& here_;
@@ -144,6 +145,7 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   Completion next_turn_;         // pending: the other connections' requests go first
   TurnTime turn_time_;
   uint64_t usual_ns_;            // of its requests: the longest of the last ones, which is forgotten slowly
+  Timer move_timer_;             // gives a move up
   Timer idle_timer_;
   Timer end_timer_;              // instead of the idle timer, once it ends
   uint64_t last_active_ns_ = 0;

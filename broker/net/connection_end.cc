@@ -21,6 +21,8 @@ constexpr int kMoveAfter = 32;
 // Or for so long: 32 long polls are 16 s, and as many heartbeats a minute and a half. Who meets this by chance moves
 // once a second at most.
 constexpr uint64_t kMoveAfterNs = 1'000'000'000;
+// A connection is not read while its move waits for answers, and so would not hear of its client's end.
+constexpr uint64_t kMoveWaitsNs = 1'000'000'000;
 // A client that closed its half, or was told to, still gets the answers that come within this time.
 constexpr uint64_t kHalfClosedNs = 30'000'000'000;
 // Less of one that is told while the broker stops, which waits for it.
@@ -90,7 +92,14 @@ void Connection::begin_move(Pace pace) {
   moving_ = set_.may_move_to(target_, work_, pace);
   if (!moving_) return;
   reader_.pause();
-  here_.shard.loop().at_turn_end(flush_);
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(move_timer_, loop.now_ns() + kMoveWaitsNs);
+  loop.at_turn_end(flush_);
+}
+
+void Connection::on_move_timer() {
+  moving_ = false;
+  update_reading();
 }
 
 void Connection::set_work(Request::Work work) {
@@ -106,6 +115,7 @@ void Connection::set_work(Request::Work work) {
 void Connection::move_if_ready() {
   if (!moving_ || ending_ || !in_flight_.empty() || !sending_.empty() || !sender_.idle()) return;
   moving_ = false;
+  here_.shard.loop().timers().cancel(move_timer_);
   // More is on its way: another time.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   ending_ = closed_ = moved_ = true;
@@ -246,7 +256,8 @@ void Connection::on_end(int32_t) {
   memory_waiter_.unlink();
   if (!reader_.idle() || memory_waiter_.retry.pending() || next_turn_.pending() || (farewell_ && !farewell_->idle()))
     return here_.shard.loop().post(end_);
-  for (Timer* timer : {&idle_timer_, &end_timer_, &deadline_}) here_.shard.loop().timers().cancel(*timer);
+  for (Timer* timer : {&idle_timer_, &end_timer_, &deadline_, &move_timer_})
+    here_.shard.loop().timers().cancel(*timer);
   if (!moved_ && !socket_closed_) give_up_socket();
   socket_closed_ = true;
   if (in_flight_.empty()) set_.remove(*this);  // else the last answer comes by here again

@@ -81,6 +81,16 @@ class PipelinedMove : public testing::Test {
     offsets.topics = {&asked, 1};
     for (uint64_t i = 0; i < requests; ++i) broker.send(offsets, 7);
   }
+  void send_long_poll() {
+    proto::FetchRequest::FetchPartition partition{.partition_max_bytes = 1 << 20};
+    partition.partition = here->catalog->find_partition("t", 0)->shard == there->shard.id() ? 0 : 1;
+    proto::FetchRequest::FetchTopic fetched{.topic = "t", .partitions = {&partition, 1}};
+    proto::FetchRequest fetch;
+    fetch.max_wait_ms = 600'000;
+    fetch.min_bytes = 1;
+    fetch.topics = {&fetched, 1};
+    broker.send(fetch, 12);
+  }
   static uint64_t closed(const BrokerShard& shard, CloseReason reason) {
     return shard.counters.connections_closed[static_cast<size_t>(reason)];
   }
@@ -117,6 +127,17 @@ TEST_F(PipelinedMove, TheFirstBytesOnTheOtherShardAreNoTlsHello) {
   broker.disconnect();
   broker.turn_until([&] { return there->connections->is_drained(); });
   EXPECT_EQ(closed(*there, CloseReason::kBadRequest), 1u);
+}
+
+TEST_F(PipelinedMove, ItDoesNotWaitForALongPollWhoseClientIsGone) {
+  send(kUntilItMoves - 1);
+  broker.turn_until([&] { return here->counters.requests == kUntilItMoves - 1 && here->requests_in_flight == 0; });
+  send_long_poll();
+  broker.turn_until([&] { return here->counters.requests == kUntilItMoves; });
+  broker.disconnect();
+  broker.pass(2 * kSlowNs);
+  broker.turn_until([&] { return here->connections->is_drained(); });
+  EXPECT_EQ(there->counters.connections_moved_here, 0u);
 }
 
 // A client whose first request for the other shard was a second ago.
@@ -166,14 +187,7 @@ TEST_F(SlowMove, ARequestThatComesInPartsArrives) {
 
 // One that waits for its move would not hear of its client's end until the wait is over.
 TEST_F(SlowMove, ItIsReadWhileAFetchWaits) {
-  proto::FetchRequest::FetchPartition partition{.partition_max_bytes = 1 << 20};
-  partition.partition = here->catalog->find_partition("t", 0)->shard == there->shard.id() ? 0 : 1;
-  proto::FetchRequest::FetchTopic fetched{.topic = "t", .partitions = {&partition, 1}};
-  proto::FetchRequest fetch;
-  fetch.max_wait_ms = 600'000;
-  fetch.min_bytes = 1;
-  fetch.topics = {&fetched, 1};
-  broker.send(fetch, 12);
+  send_long_poll();
   broker.turn_until([&] { return here->counters.requests == 2; });
   send(1);
   broker.turn_until([&] { return here->counters.requests == 3; });
