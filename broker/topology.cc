@@ -48,8 +48,8 @@ int32_t persisted_id(const ConnectionInfo& connection, const BrokerConfig& confi
 std::string_view persisted_name(const ConnectionInfo& connection, const BrokerConfig& config, std::string_view name,
                                 proto::Arena& arena) {
   int32_t id = -1;
-  auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), id);
-  if (error != std::errc() || end != name.data() + name.size()) return name;
+  std::from_chars(name.data(), name.data() + name.size(), id);
+  if (name != std::to_string(id)) return name;
   int32_t persisted = persisted_id(connection, config, id);
   return persisted == id ? name : arena.copy(std::string_view(std::to_string(persisted)));
 }

@@ -1,7 +1,6 @@
 #include "broker/catalog/config_changes.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
@@ -266,10 +265,9 @@ ConfigFault alter_texts(const ConfigChange& change, ConfigTexts& texts) {
 
 ConfigFault check_broker_name(std::string_view name, int32_t node_id, bool may_be_empty) {
   if (name.empty() && may_be_empty) return {};
-  int32_t id = -1;
-  auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), id);
-  bool whole = error == std::errc() && end == name.data() + name.size();
-  if (whole && id == node_id) return {};
+  // Apache Kafka takes 01 for 1 too. But what is kept under such a name would never hold, and one request could have
+  // the whole configuration checked thousands of times.
+  if (name == std::to_string(node_id)) return {};
   return refuse(ErrorCode::kInvalidRequest,
                 fmt::format("\"{}\" is not this broker's id, {}", name, node_id));
 }

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "broker/config/keys.h"
-#include "broker/config/log_dir_paths.h"
 
 namespace pelton::broker {
 namespace {
@@ -82,14 +81,14 @@ class Checker {
       if (number(key) == 0) fail(key, fmt::format("{}=0 would let nobody in", key));
     }
     if (number("max.connections.per.ip") == 0 && text("max.connections.per.ip.overrides").empty()) {
-      fail("max.connections.per.ip", "max.connections.per.ip=0 without max.connections.per.ip.overrides "
-                                     "would let nobody in");
+      fail("max.connections.per.ip",
+           "max.connections.per.ip=0 without max.connections.per.ip.overrides would let nobody in",
+           "max.connections.per.ip.overrides");
     }
     if (auto limits = parse_address_limits(text("max.connections.per.ip.overrides")); !limits) {
       fail("max.connections.per.ip.overrides", "max.connections.per.ip.overrides: " + limits.error());
     }
     check_cleaner();
-    check_cordons();
     return std::move(problems_);
   }
 
@@ -107,7 +106,9 @@ class Checker {
   int64_t number(std::string_view key) const { return or_default(key).number; }
   std::string text(std::string_view key) const { return or_default(key).text; }
 
-  void fail(std::string_view key, std::string why) { problems_.push_back({key, std::move(why)}); }
+  void fail(std::string_view key, std::string why, std::string_view other = {}) {
+    problems_.push_back({.key = key, .other = other, .why = std::move(why)});
+  }
 
   // `form` with the two keys, each as key=value.
   void blame(const Order& keys, std::string_view form) {
@@ -115,7 +116,7 @@ class Checker {
     if (value(key) == nullptr) return;  // defaults
     std::string lower = fmt::format("{}={}", keys.lower, number(keys.lower));
     std::string upper = fmt::format("{}={}", keys.upper, number(keys.upper));
-    fail(key, fmt::format(fmt::runtime(form), lower, upper));
+    fail(key, fmt::format(fmt::runtime(form), lower, upper), key == keys.lower ? keys.upper : keys.lower);
   }
 
   void check_order(const Order& order) {
@@ -152,11 +153,6 @@ class Checker {
       blame({"log.cleaner.dedupe.buffer.size", "log.cleaner.threads"},
             "{0} must be more than 1 MiB for each of {1}");
     }
-  }
-
-  void check_cordons() {
-    std::string wrong = Cordons(text(kCordonsKey)).check(text(log_dirs_key(values_)));
-    if (!wrong.empty()) fail(kCordonsKey, fmt::format("{}={}: {}", kCordonsKey, text(kCordonsKey), wrong));
   }
 
   const BrokerValues& values_;

@@ -21,9 +21,9 @@ void set_values(const BrokerValues& values, BrokerConfig& config);
 void set_listener_limits(BrokerConfig& config);
 
 struct KeyProblem {
-  std::string_view key;  // to blame: one that has a value
-  std::string why;       // names key and value
-  bool operator==(const KeyProblem&) const = default;
+  std::string_view key;    // to blame: one that has a value
+  std::string_view other;  // that it does not go with; empty: it is wrong by itself
+  std::string why;         // names key and value
 };
 // The rules between keys, and those that a key's own rule cannot say. A key without a value has its default.
 std::vector<KeyProblem> check_between_keys(const BrokerValues& values);

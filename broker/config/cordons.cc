@@ -6,9 +6,17 @@
 #include "broker/config/log_dir_paths.h"
 
 namespace pelton::broker {
+namespace {
+
+// A shard spells each of them out, in one turn.
+constexpr size_t kMostCordons = 256;
+
+}  // namespace
 
 Cordons::Cordons(std::string_view list) {
-  for (const std::string& path : split_list(list)) {
+  std::vector<std::string> paths = split_list(list);
+  if (paths.size() > kMostCordons) paths.resize(kMostCordons);
+  for (const std::string& path : paths) {
     if (path == "*") {
       all_ = true;
     } else {
@@ -21,11 +29,14 @@ bool Cordons::has(std::string_view log_dir) const {
   return all_ || (!paths_.empty() && paths_.contains(absolute_directory(log_dir)));
 }
 
-std::string Cordons::check(std::string_view log_dirs) const {
-  if (all_ && !paths_.empty()) return "* stands alone";
-  std::set<std::string> others = paths_;
-  for (const std::string& path : split_list(log_dirs)) others.erase(absolute_directory(path));
-  return others.empty() ? std::string() : fmt::format("{} is not among the log directories", *others.begin());
+std::string Cordons::check(std::string_view list, const std::vector<std::string>& log_dirs) const {
+  if (split_list(list).size() > kMostCordons) return fmt::format("there may be {} at most", kMostCordons);
+  Cordons next(list);
+  if (next.all_ && !next.paths_.empty()) return "* stands alone";
+  for (const std::string& path : paths_) next.paths_.erase(path);
+  for (const std::string& path : log_dirs) next.paths_.erase(absolute_directory(path));
+  if (next.paths_.empty()) return {};
+  return fmt::format("{} is not among the log directories", *next.paths_.begin());
 }
 
 }  // namespace pelton::broker

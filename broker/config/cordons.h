@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace pelton::broker {
 
@@ -15,12 +16,13 @@ inline constexpr std::string_view kCordonsKey = "cordoned.log.dirs";
 class Cordons {
  public:
   Cordons() = default;
-  // list: paths with commas between them, or * for all directories.
+  // list: paths with commas between them, or * for all directories. Only so many count as check() allows.
   explicit Cordons(std::string_view list);
 
   bool has(std::string_view log_dir) const;
-  // Why they do not go with this list of log directories; empty: they do.
-  std::string check(std::string_view log_dirs) const;
+  // Why `list` may not take the place of these; empty: it may. Only what it adds has to be among `log_dirs`: a cordon
+  // outlives a directory that was taken out of them.
+  std::string check(std::string_view list, const std::vector<std::string>& log_dirs) const;
 
  private:
   bool all_ = false;

@@ -1,6 +1,5 @@
 #include "broker/config/dynamic_config.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -117,15 +116,28 @@ std::vector<KeyProblem> problems_of(const ConfigTexts& files, const ConfigTexts&
   return check_between_keys(values);
 }
 
-// A change is refused only for problems that it brings. Others come from files that were edited under what is
-// persisted: a cordon outlives a directory that was taken out of log.dirs.
-Outcome check_new_problems(const ConfigLayers& now, const ConfigTexts& texts, bool per_broker) {
-  std::vector<KeyProblem> before = problems_of(now.from_files, now.dynamic_default, now.dynamic_broker);
-  for (const KeyProblem& problem : problems_of(now.from_files, per_broker ? now.dynamic_default : texts,
-                                               per_broker ? texts : now.dynamic_broker)) {
-    if (std::ranges::count(before, problem) == 0) return fail(problem.why);
+// Values that were each sound when they were set may not be so together: one request may change both layers, and the
+// files may have been edited since.
+void leave_out_conflicts(ConfigLayers& layers, std::vector<std::string>* left_out) {
+  auto leave_out = [&](std::string_view key) {
+    return layers.dynamic_broker.erase(std::string(key)) > 0 || layers.dynamic_default.erase(std::string(key)) > 0;
+  };
+  for (bool again = true; again;) {
+    again = false;
+    for (const KeyProblem& problem : problems_of(layers.from_files, layers.dynamic_default, layers.dynamic_broker)) {
+      again = leave_out(problem.key) || (!problem.other.empty() && leave_out(problem.other));
+      if (!again) continue;
+      if (left_out != nullptr) left_out->push_back("dynamic configuration: " + problem.why);
+      break;
+    }
   }
-  return {};
+}
+
+Outcome check_cordons(const BrokerConfig& now, const ConfigTexts& texts) {
+  auto list = texts.find(kCordonsKey);
+  if (list == texts.end()) return {};
+  std::string wrong = now.cordons.check(list->second, now.log_dirs);
+  return wrong.empty() ? Outcome() : fail(fmt::format("{}={}: {}", kCordonsKey, list->second, wrong));
 }
 
 Outcome check_listeners(const BrokerConfig& now, const ConfigTexts& texts) {
@@ -140,6 +152,7 @@ BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& def
   BrokerConfig config = from_files;
   config.layers.dynamic_default = sound_part(defaults, false, left_out);
   config.layers.dynamic_broker = sound_part(of_this_broker, true, left_out);
+  leave_out_conflicts(config.layers, left_out);
   use_dynamic_listeners(config, left_out);
   ConfigTexts dynamic = config.layers.dynamic_default;
   lay_over(config.layers.dynamic_broker, dynamic);
@@ -154,7 +167,10 @@ Outcome check_dynamic(const BrokerConfig& now, const ConfigTexts& texts, bool pe
   for (const auto& [name, text] : texts) {
     if (auto done = check_one(name, text, per_broker); !done) return done;
   }
-  if (auto done = check_new_problems(now.layers, texts, per_broker); !done) return done;
+  std::vector<KeyProblem> problems = problems_of(now.layers.from_files, per_broker ? now.layers.dynamic_default : texts,
+                                                 per_broker ? texts : now.layers.dynamic_broker);
+  if (!problems.empty()) return fail(problems.front().why);
+  if (auto done = check_cordons(now, texts); !done) return done;
   return per_broker ? check_listeners(now, texts) : Outcome();
 }
 

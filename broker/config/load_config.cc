@@ -35,6 +35,7 @@ class Loader {
     set_listener_limits(config_);
     set_metrics_listener();
     set_log_dirs();
+    check_cordons();
     check_single_node();
     for (const KeyProblem& problem : check_between_keys(values_)) fail(problem.key, problem.why);
     give_idle_notices();
@@ -181,23 +182,26 @@ class Loader {
   }
 
   void set_log_dirs() {
-    for (std::string_view key : {"log.dirs", "log.dir"}) {
-      if (given(key) != nullptr && !values_.contains(key)) return;  // told already
-    }
-    std::string_view key = log_dirs_key(values_);
+    std::string_view key = given("log.dirs") != nullptr ? "log.dirs" : "log.dir";
+    if (given(key) != nullptr && !values_.contains(key)) return;  // told already
     config_.log_dirs = split_list(text_of(key));
     config_.metadata_log_dir = text_of("metadata.log.dir");
     std::set<std::string> seen;
     for (const std::string& directory : config_.log_dirs) {
-      std::string path = absolute_directory(directory);
+      std::string path = real_directory(directory);
       if (!seen.insert(path).second)
         return fail(key, fmt::format("{}={}: {} is there twice", key, text_of(key), directory));
       // The same text for the same directory.
-      if (path == absolute_directory(config_.metadata_log_dir)) config_.metadata_log_dir = directory;
+      if (path == real_directory(config_.metadata_log_dir)) config_.metadata_log_dir = directory;
     }
   }
 
   // --- rules that hold between keys ---
+  void check_cordons() {
+    std::string wrong = Cordons().check(text_of(kCordonsKey), config_.log_dirs);
+    if (!wrong.empty()) fail(*given(kCordonsKey), wrong);
+  }
+
   void check_single_node() {
     for (std::string_view key :
          {"default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor",

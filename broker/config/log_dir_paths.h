@@ -1,19 +1,17 @@
-// How log directories are named: which key lists them, and the one spelling by which two paths are compared.
+// The paths of log directories, which may be relative and spelled in many ways.
 //
-// Owner shard: none; nothing here touches a disk, so links are not followed.
+// Owner shard: none.
 #pragma once
 
 #include <string>
 #include <string_view>
 
-#include "broker/config/broker_values.h"
-
 namespace pelton::broker {
 
-// log.dirs where it has a value, else log.dir.
-std::string_view log_dirs_key(const BrokerValues& values);
-
-// From the root, without . and .. and without a slash at its end. DescribeLogDirs tells this one.
+// What clients know a directory by: from the root, without . and .. and without a slash at its end. Touches no disk.
 std::string absolute_directory(std::string_view path);
+
+// The same with links followed, as far as it exists: equal for one directory. Reads the disk, so for the start alone.
+std::string real_directory(std::string_view path);
 
 }  // namespace pelton::broker

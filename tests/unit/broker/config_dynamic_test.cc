@@ -129,14 +129,39 @@ TEST(DynamicConfig, NobodyIsLockedOut) {
   EXPECT_EQ(left_out, (std::vector<std::string>{"dynamic configuration: max.connections=0 would let nobody in"}));
 }
 
-TEST(DynamicConfig, AChangeIsRefusedOnlyForProblemsThatItBrings) {
+TEST(DynamicConfig, ACordonOutlivesItsDirectory) {
   ConfigTexts texts = {{"cordoned.log.dirs", "/gone"}};
   BrokerConfig now = with_dynamic(loaded("log.dirs=/a"), {}, texts);
   texts["message.max.bytes"] = "99";
   EXPECT_EQ(error_of(now, texts), "");
   EXPECT_EQ(error_of(now, {{"message.max.bytes", "99"}}, false), "");
+  texts["cordoned.log.dirs"] = "/gone,/a";
+  EXPECT_EQ(error_of(now, texts), "");
   texts["cordoned.log.dirs"] = "/other";
   EXPECT_EQ(error_of(now, texts), "cordoned.log.dirs=/other: /other is not among the log directories");
+}
+
+TEST(DynamicConfig, CordonsAreFew) {
+  std::string list = "/a";
+  for (int i = 1; i < 256; ++i) list += ",/a";
+  BrokerConfig now = loaded("log.dirs=/a");
+  EXPECT_EQ(error_of(now, {{"cordoned.log.dirs", list}}), "");
+  EXPECT_TRUE(error_of(now, {{"cordoned.log.dirs", list + ",/a"}}).ends_with(": there may be 256 at most"));
+}
+
+// The default was set while this broker's own value hid it; then that went.
+TEST(DynamicConfig, WhatBreaksARuleBetweenKeysIsLeftOutAndTold) {
+  BrokerConfig files = loaded("log.retention.hours=1");
+  std::vector<std::string> left_out;
+  BrokerConfig now = with_dynamic(
+      files, {{"log.retention.ms", "0"}, {"max.connections.per.ip", "0"}, {"message.max.bytes", "99"}}, {}, &left_out);
+  EXPECT_EQ(now.log_defaults.retention_ms, 3'600'000);
+  EXPECT_EQ(now.layers.dynamic_default, (ConfigTexts{{"message.max.bytes", "99"}}));
+  ASSERT_EQ(left_out.size(), 2u);
+  EXPECT_EQ(left_out[0], "dynamic configuration: log.retention.ms=0: must be -1 (no limit) or at least 1");
+
+  files = loaded("max.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.1:5");
+  EXPECT_TRUE(with_dynamic(files, {}, {{"max.connections.per.ip.overrides", ""}}).layers.dynamic_broker.empty());
 }
 
 TEST(DynamicConfig, LimitsOfConnections) {

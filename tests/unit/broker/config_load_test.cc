@@ -13,6 +13,7 @@
 #include "broker/config/keys.h"
 #include "broker/config/log_dir_paths.h"
 #include "broker/config/ssl_texts.h"
+#include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker {
 namespace {
@@ -120,6 +121,15 @@ TEST(LoadConfig, ADirectoryHasOneSpelling) {
   std::string absolute = std::filesystem::absolute("b");
   EXPECT_EQ(errors(file(fmt::format("log.dirs=b,{}", absolute))),
             Sentences{fmt::format("server.properties line 1: log.dirs=b,{0}: {0} is there twice", absolute)});
+}
+
+TEST(LoadConfig, LinksAreFollowedToTellDirectoriesApart) {
+  pelton::test::TempDir folder;
+  std::filesystem::create_directories(folder.path() + "/disk/sub");
+  std::filesystem::create_directory_symlink("disk/sub", folder.path() + "/link");
+  EXPECT_EQ(errors(file(fmt::format("log.dirs={0}/disk/sub,{0}/link", folder.path()))).size(), 1u);
+  BrokerConfig config = loaded(file(fmt::format("log.dirs={0}/d\nmetadata.log.dir={0}/link/../d", folder.path())));
+  EXPECT_EQ(config.metadata_log_dir, folder.path() + "/link/../d");
 }
 
 TEST(LoadConfig, OverrideWinsOverEnvironmentOverFile) {

@@ -195,6 +195,7 @@ def _broker(script):
     for label, name in (("another broker", "7"), ("no number", "x"), ("negative", "-1")):
         alter(label, ("log.retention.ms", _SET, "5"), name=name)
         script.replace(f"{label}, replaced", _BROKER, name, [])
+    alter("an id with a zero before it", ("log.retention.ms", _SET, "5000"), name="01")
     alter("broker nothing")
     script.replace("replace broker", _BROKER, "1", [("log.retention.ms", "9")])
     script.show("after replace broker", _BROKER, "1", {"log.retention.ms": "9", "log.cleanup.policy": "delete"})
