@@ -226,6 +226,10 @@ class Topics:
                                   "--topics", context.named(1000, 100, "topics"), timeout=300)
         told = measure.program("topic_load", "metadata", *broker.program_options(), "--topics", 100,
                                "--partitions", context.named(100, 10, "partitions of each of 100"), timeout=300)
+        # Apache Kafka removes the partitions after it has told that they are gone, and makes no new one meanwhile: the
+        # next sample, whoever's it is, waits for that.
+        with pair.topic(broker, f"after-topics-{context.round}", pair.PAGE_CACHE):
+            pass
         return {"at_once_ms": created["at_once_ms"], "one_by_one_ms": created["one_by_one_ms"],
                 "removed_ms": created["removed_ms"], "metadata_p50_us": told["metadata_us"]["p50"],
                 "created_ms": told["created_ms"]}

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <poll.h>
+#include <unistd.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -294,8 +295,9 @@ int main(int argc, char** argv) {
   raise_descriptor_limit();
 
   KafkaClient admin(load.port);
-  load.topic = admin.create_topic("overload", Load::kPartitions, configs);
-  Topic other_topic = admin.create_topic("overload-other", 1, configs);
+  std::string name = fmt::format("overload-{}", ::getpid());  // a run that failed leaves its topics
+  load.topic = admin.create_topic(name, Load::kPartitions, configs);
+  Topic other_topic = admin.create_topic(name + "-other", 1, configs);
   load.batch = make_batch(records, 1024);
   auto [saturating, in_flight] = find_saturating(load, steps);
   Medians peak, over;
