@@ -186,13 +186,14 @@ class Loader {
     if (given(key) != nullptr && !values_.contains(key)) return;  // told already
     config_.log_dirs = split_list(text_of(key));
     config_.metadata_log_dir = text_of("metadata.log.dir");
+    std::string metadata_path = real_directory(config_.metadata_log_dir);
     std::set<std::string> seen;
     for (const std::string& directory : config_.log_dirs) {
       std::string path = real_directory(directory);
       if (!seen.insert(path).second)
         return fail(key, fmt::format("{}={}: {} is there twice", key, text_of(key), directory));
       // The same text for the same directory.
-      if (path == real_directory(config_.metadata_log_dir)) config_.metadata_log_dir = directory;
+      if (path == metadata_path) config_.metadata_log_dir = directory;
     }
   }
 
