@@ -1,55 +1,7 @@
-storage_lib = static_library(
-  'storage',
-  files(
-    'append_queue.cc',
-    'batch_cleaner.cc',
-    'batch_reader.cc',
-    'checkpoint.cc',
-    'cleaned_transactions.cc',
-    'cold_read.cc',
-    'compaction.cc',
-    'descriptor_cache.cc',
-    'durable_marks.cc',
-    'index_file.cc',
-    'key_offsets.cc',
-    'leader_epochs.cc',
-    'log.cc',
-    'log_append.cc',
-    'log_compaction.cc',
-    'log_creation.cc',
-    'log_deletion.cc',
-    'log_dir.cc',
-    'log_dir_names.cc',
-    'log_dir_open.cc',
-    'log_dirs.cc',
-    'log_producers.cc',
-    'log_read.cc',
-    'log_start_checkpoint.cc',
-    'log_starts.cc',
-    'log_timestamps.cc',
-    'lookup_files.cc',
-    'meta_properties.cc',
-    'offset_index.cc',
-    'partition_files.cc',
-    'producer_snapshot.cc',
-    'producer_state.cc',
-    'read_windows.cc',
-    'recovery.cc',
-    'retention.cc',
-    'segment.cc',
-    'segment_rewrite.cc',
-    'segment_scan.cc',
-    'shard_storage.cc',
-    'sync_queue.cc',
-    'time_index.cc',
-    'timestamp_search.cc',
-    'transaction_index.cc',
-  ),
-  include_directories : root_include,
-  cpp_pch : '../' + precompiled,
-  dependencies : [reactor_dep, batch_dep, messages_dep, dependency('fmt')],
-)
-storage_dep = declare_dependency(
-  link_with : storage_lib,
-  dependencies : [reactor_dep, batch_dep, messages_dep],
-)
+storage_uses = [reactor_dep, batch_dep, messages_dep]
+storage_libs = []
+foreach folder : ['file', 'format', 'segment', 'producer', 'compaction', 'log', 'dir']
+  subdir(folder)
+  storage_libs += static_library('storage_' + folder, sources, dependencies : storage_uses)
+endforeach
+storage_dep = declare_dependency(link_with : storage_libs, dependencies : storage_uses)

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "bench/guest/raw_server.h"
-#include "bench/load/options.h"
+#include "bench/load/client/options.h"
 #include "reactor/base/bytes.h"
 
 namespace pelton::bench {

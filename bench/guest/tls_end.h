@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "bench/load/sockets.h"
+#include "bench/load/client/sockets.h"
 
 namespace pelton::bench {
 

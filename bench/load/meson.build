@@ -4,7 +4,13 @@
 openssl = dependency('openssl', version : '>=3.0')
 load_sockets_lib = static_library(
   'load_sockets',
-  files('endpoint.cc', 'latency_histogram.cc', 'options.cc', 'sockets.cc', 'stream.cc'),
+  files(
+    'client/endpoint.cc',
+    'client/latency_histogram.cc',
+    'client/options.cc',
+    'client/sockets.cc',
+    'client/stream.cc',
+  ),
   include_directories : root_include,
   dependencies : [base_dep, openssl],
   implicit_include_directories : false,
@@ -12,7 +18,7 @@ load_sockets_lib = static_library(
 load_sockets_dep = declare_dependency(link_with : load_sockets_lib, dependencies : [base_dep, openssl])
 load_client_lib = static_library(
   'load_client',
-  files('kafka_client.cc', 'partition_requests.cc', 'session_consumer.cc'),
+  files('client/kafka_client.cc', 'client/partition_requests.cc', 'client/session_consumer.cc'),
   dependencies : [batch_dep, load_sockets_dep, messages_dep],
   implicit_include_directories : false,
 )
@@ -25,7 +31,7 @@ load_programs = []
 foreach name : ['raw_echo', 'raw_handshake', 'raw_produce_ceiling']
   load_programs += executable(
     name,
-    files(name + '.cc'),
+    files('programs' / name + '.cc'),
     dependencies : [load_sockets_dep, threads_dep],
     implicit_include_directories : false,
   )
@@ -46,7 +52,7 @@ foreach name : [
 ]
   load_programs += executable(
     name,
-    files(name + '.cc'),
+    files('programs' / name + '.cc'),
     dependencies : [load_client_dep, threads_dep],
     implicit_include_directories : false,
   )
@@ -54,12 +60,12 @@ endforeach
 load_programs += executable(
   'load_generator',
   files(
-    'closed_load.cc',
-    'fetch_load.cc',
-    'generator.cc',
-    'load_generator.cc',
-    'open_load.cc',
-    'pipelined_connection.cc',
+    'programs/closed_load.cc',
+    'programs/fetch_load.cc',
+    'programs/generator.cc',
+    'programs/load_generator.cc',
+    'programs/open_load.cc',
+    'client/pipelined_connection.cc',
   ),
   dependencies : [load_client_dep, reactor_dep],
   implicit_include_directories : false,
@@ -70,7 +76,7 @@ test(
   'latency histogram',
   executable(
     'latency_histogram_test',
-    files('latency_histogram_test.cc'),
+    files('../../tests/unit/bench/latency_histogram_test.cc'),
     dependencies : [gtest_dep, load_sockets_dep],
     implicit_include_directories : false,
   ),

@@ -17,9 +17,9 @@
 #include <unistd.h>
 
 #include "reactor/base/check.h"
-#include "reactor/loop.h"
-#include "reactor/posix_sockets.h"
-#include "reactor/uring_io.h"
+#include "reactor/core/loop.h"
+#include "reactor/linux/posix_sockets.h"
+#include "reactor/uring/uring_io.h"
 
 namespace pelton {
 namespace {

@@ -10,8 +10,8 @@
 
 #include <benchmark/benchmark.h>
 
-#include "reactor/mailbox.h"
-#include "reactor/uring_io.h"
+#include "reactor/core/mailbox.h"
+#include "reactor/uring/uring_io.h"
 
 namespace pelton {
 namespace {

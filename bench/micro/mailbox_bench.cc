@@ -8,8 +8,8 @@
 #include <pthread.h>
 #include <sched.h>
 
-#include "reactor/mailbox.h"
-#include "reactor/uring_io.h"
+#include "reactor/core/mailbox.h"
+#include "reactor/uring/uring_io.h"
 
 namespace pelton {
 namespace {

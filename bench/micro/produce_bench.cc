@@ -8,7 +8,7 @@
 #include <benchmark/benchmark.h>
 
 #include "broker/produce/prepare.h"
-#include "proto/batch_builder.h"
+#include "proto/records/batch_builder.h"
 
 namespace pelton::broker {
 namespace {

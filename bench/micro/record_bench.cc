@@ -7,9 +7,9 @@
 
 #include <benchmark/benchmark.h>
 
-#include "proto/batch.h"
-#include "proto/batch_builder.h"
-#include "proto/record_walk.h"
+#include "proto/records/batch.h"
+#include "proto/records/batch_builder.h"
+#include "proto/records/record_walk.h"
 
 namespace pelton::proto {
 namespace {

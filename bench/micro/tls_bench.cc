@@ -10,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "reactor/tls_stream.h"
-#include "reactor/uring_io.h"
+#include "reactor/tls/tls_stream.h"
+#include "reactor/uring/uring_io.h"
 #include "tests/unit/reactor/backends.h"
 #include "tests/unit/reactor/temp_dir.h"
-#include "tests/unit/reactor/tls_identity.h"
+#include "tests/unit/reactor/tls/tls_identity.h"
 
 namespace pelton {
 namespace {

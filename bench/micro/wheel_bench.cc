@@ -6,7 +6,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include "reactor/timer_wheel.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton {
 namespace {

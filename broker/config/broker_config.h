@@ -12,8 +12,8 @@
 #include "broker/config/config_layers.h"
 #include "broker/config/connection_limits_config.h"
 #include "broker/config/cordons.h"
-#include "reactor/io.h"
-#include "storage/log_config.h"
+#include "reactor/core/io.h"
+#include "storage/file/log_config.h"
 
 namespace pelton::broker {
 

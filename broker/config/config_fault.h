@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 
 namespace pelton::broker {
 

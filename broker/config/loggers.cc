@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/config_resource.h"
-#include "broker/request_log.h"
+#include "broker/request/request_log.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {

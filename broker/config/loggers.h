@@ -6,9 +6,9 @@
 #include <optional>
 #include <string_view>
 
+#include "broker/common/notices.h"
 #include "broker/config/config_fault.h"
 #include "broker/config/describe.h"
-#include "broker/notices.h"
 
 namespace pelton::broker {
 

@@ -8,7 +8,7 @@
 
 #include "broker/config/config_key.h"
 #include "broker/config/config_layers.h"
-#include "storage/log_config.h"
+#include "storage/file/log_config.h"
 
 namespace pelton::broker {
 

@@ -6,8 +6,8 @@
 
 #include <cstdint>
 
-#include "broker/partition.h"
-#include "proto/error_code.h"
+#include "broker/partition/partition.h"
+#include "proto/messages/error_code.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/result.h"
 

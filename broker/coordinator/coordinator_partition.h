@@ -21,8 +21,8 @@
 #include "broker/coordinator/coordinator_log.h"
 #include "broker/coordinator/log_replay.h"
 #include "broker/coordinator/state_machine.h"
-#include "proto/batch_builder.h"
-#include "proto/compression.h"
+#include "proto/compression/compression.h"
+#include "proto/records/batch_builder.h"
 
 namespace pelton::broker::coordinator {
 

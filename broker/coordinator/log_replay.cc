@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "proto/batch.h"
-#include "proto/batch_builder.h"
-#include "proto/compression.h"
+#include "proto/compression/compression.h"
+#include "proto/records/batch.h"
+#include "proto/records/batch_builder.h"
 
 namespace pelton::broker::coordinator {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/coordinator/state_machine.h"
-#include "reactor/loop.h"
+#include "reactor/core/loop.h"
 
 namespace pelton::broker::coordinator {
 

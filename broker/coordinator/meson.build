@@ -1,4 +1,4 @@
-coordinator_sources = files(
+sources = files(
   'coordinator_partition.cc',
   'log_replay.cc',
   'loop_environment.cc',

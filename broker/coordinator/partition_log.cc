@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "proto/batch.h"
+#include "proto/records/batch.h"
 
 namespace pelton::broker::coordinator {
 

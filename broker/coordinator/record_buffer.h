@@ -10,8 +10,8 @@
 #include <optional>
 #include <vector>
 
-#include "proto/record.h"
-#include "proto/wire.h"
+#include "proto/records/record.h"
+#include "proto/wire/wire.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 

@@ -10,9 +10,9 @@
 #include <optional>
 
 #include "broker/coordinator/record_buffer.h"
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "reactor/base/bytes.h"
-#include "reactor/timer_wheel.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker::coordinator {
 

@@ -20,15 +20,15 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/broker_shard.h"
 #include "broker/fetch/fetch_wait.h"
 #include "broker/fetch/shelved_fetch.h"
-#include "broker/partition.h"
-#include "broker/request.h"
-#include "proto/error_code.h"
-#include "reactor/timer_wheel.h"
-#include "storage/file_slice.h"
-#include "storage/transaction_index.h"
+#include "broker/partition/partition.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
+#include "proto/messages/error_code.h"
+#include "reactor/core/timer_wheel.h"
+#include "storage/file/file_slice.h"
+#include "storage/format/transaction_index.h"
 
 namespace pelton::broker {
 

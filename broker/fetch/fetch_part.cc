@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "broker/leader_epoch.h"
+#include "broker/common/leader_epoch.h"
 #include "broker/net/connection_set.h"
-#include "broker/partition_set.h"
-#include "storage/read_windows.h"
+#include "broker/partition/partition_set.h"
+#include "storage/segment/read_windows.h"
 
 namespace pelton::broker {
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "broker/fetch/delayed_fetch.h"
-#include "storage/cold_read.h"
+#include "storage/log/cold_read.h"
 
 namespace pelton::broker {
 

@@ -23,7 +23,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
 
 namespace pelton::broker {

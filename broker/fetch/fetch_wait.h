@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "reactor/base/uuid.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
 
 namespace pelton::broker {
 

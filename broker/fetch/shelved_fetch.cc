@@ -5,11 +5,11 @@
 #include <new>
 #include <utility>
 
-#include "broker/broker_shard.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
-#include "broker/partition_set.h"
+#include "broker/partition/partition_set.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 

@@ -10,9 +10,9 @@
 #include <memory>
 
 #include "broker/fetch/fetch_wait.h"
-#include "broker/partition.h"
-#include "broker/request.h"
-#include "reactor/timer_wheel.h"
+#include "broker/partition/partition.h"
+#include "broker/request/request.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
 

@@ -19,7 +19,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/group/classic_member.h"
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 
 namespace pelton::broker::group {
 

@@ -16,7 +16,7 @@
 #include "proto/messages/join_group.h"
 #include "proto/messages/sync_group.h"
 #include "reactor/base/bytes.h"
-#include "reactor/timer_wheel.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker::group {
 

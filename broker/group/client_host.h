@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker::group {
 

@@ -1,8 +1,8 @@
 #include "broker/group/group_lookup.h"
 
-#include "broker/broker_shard.h"
-#include "broker/catalog/internal_topics.h"
+#include "broker/controller/internal_topics.h"
 #include "broker/group/java_string.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker::group {
 

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string_view>
 
-#include "broker/catalog/snapshot.h"
-#include "broker/request.h"
+#include "broker/metadata/snapshot.h"
+#include "broker/request/request.h"
 #include "reactor/base/uuid.h"
 
 namespace pelton::broker::group {

@@ -10,7 +10,7 @@
 
 #include "broker/group/group_coordinator.h"
 #include "proto/messages/offset_records.h"
-#include "proto/wire.h"
+#include "proto/wire/wire.h"
 
 namespace pelton::broker::group {
 namespace {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/broker_shard.h"
-#include "broker/catalog/internal_topics.h"
+#include "broker/controller/internal_topics.h"
 #include "broker/coordinator/partition_log.h"
 #include "broker/group/group_lookup.h"
-#include "broker/partition_set.h"
+#include "broker/partition/partition_set.h"
+#include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker::group {

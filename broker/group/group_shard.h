@@ -10,14 +10,14 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/catalog/snapshot.h"
 #include "broker/coordinator/coordinator_partition.h"
 #include "broker/coordinator/loop_environment.h"
 #include "broker/group/group_config.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/metadata/snapshot.h"
 #include "reactor/base/log.h"
-#include "reactor/loop.h"
-#include "reactor/shard.h"
+#include "reactor/core/loop.h"
+#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 struct BrokerShard;

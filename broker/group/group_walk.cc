@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "broker/broker_shard.h"
 #include "broker/group/group_lookup.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker::group {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "broker/coordinator/state_machine.h"
 #include "broker/net/large_answers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker::group {
 

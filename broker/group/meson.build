@@ -1,4 +1,4 @@
-group_sources = files(
+sources = files(
   'classic_group.cc',
   'classic_groups.cc',
   'classic_join.cc',
@@ -18,18 +18,4 @@ group_sources = files(
   'java_string.cc',
   'offset_store.cc',
   'subscription.cc',
-)
-
-group_handler_sources = files(
-  '../handlers/delete_groups.cc',
-  '../handlers/describe_groups.cc',
-  '../handlers/find_coordinator.cc',
-  '../handlers/heartbeat.cc',
-  '../handlers/join_group.cc',
-  '../handlers/leave_group.cc',
-  '../handlers/list_groups.cc',
-  '../handlers/offset_commit.cc',
-  '../handlers/offset_delete.cc',
-  '../handlers/offset_fetch.cc',
-  '../handlers/sync_group.cc',
 )

@@ -1,7 +1,7 @@
 #include "broker/group/subscription.h"
 
 #include "proto/messages/consumer_protocol.h"
-#include "proto/wire.h"
+#include "proto/wire/wire.h"
 
 namespace pelton::broker::group {
 

@@ -2,9 +2,9 @@
 
 #include "proto/messages/alter_configs.h"
 
-#include "broker/catalog/config_request.h"
+#include "broker/controller/config_request.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker {
 

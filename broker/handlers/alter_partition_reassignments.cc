@@ -3,12 +3,12 @@
 
 #include "proto/messages/alter_partition_reassignments.h"
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/snapshot.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/snapshot.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

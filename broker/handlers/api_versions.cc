@@ -6,12 +6,12 @@
 #include <array>
 #include <vector>
 
-#include "broker/broker_shard.h"
-#include "broker/catalog/registration.h"
-#include "broker/dispatch.h"
+#include "broker/controller/registration.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "broker/authorize.h"
+#include "broker/auth/authorize.h"
 
 namespace pelton::broker {
 

@@ -10,14 +10,14 @@
 #include <utility>
 #include <vector>
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/topics_change.h"
+#include "broker/auth/authorize.h"
 #include "broker/config/describe.h"
+#include "broker/controller/topics_change.h"
 #include "broker/handlers/handlers.h"
+#include "broker/metadata/topology.h"
 #include "broker/net/large_answers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

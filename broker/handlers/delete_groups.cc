@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/answer_limit.h"
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
+#include "broker/auth/authorize.h"
+#include "broker/common/answer_limit.h"
 #include "broker/group/group_shard.h"
 #include "broker/group/group_walk.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

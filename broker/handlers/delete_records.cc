@@ -7,16 +7,16 @@
 #include <map>
 #include <utility>
 
-#include "broker/answer_limit.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/writer.h"
-#include "broker/checkpoints.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/common/answer_limit.h"
+#include "broker/controller/writer.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
-#include "storage/log_starts.h"
+#include "broker/partition/checkpoints.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
+#include "storage/dir/log_starts.h"
 
 namespace pelton::broker {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "broker/authorize.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker {
 namespace {

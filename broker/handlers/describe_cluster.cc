@@ -2,11 +2,11 @@
 
 #include "proto/messages/describe_cluster.h"
 
-#include "broker/broker_shard.h"
 #include "broker/handlers/authorized_operations.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

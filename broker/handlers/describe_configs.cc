@@ -11,17 +11,17 @@
 
 #include <fmt/format.h>
 
-#include "broker/answer_limit.h"
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/config_changes.h"
-#include "broker/catalog/topic_changes.h"
+#include "broker/auth/authorize.h"
+#include "broker/common/answer_limit.h"
 #include "broker/config/describe.h"
 #include "broker/config/loggers.h"
+#include "broker/controller/config_changes.h"
+#include "broker/controller/topic_changes.h"
 #include "broker/handlers/handlers.h"
+#include "broker/metadata/topology.h"
 #include "broker/net/large_answers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

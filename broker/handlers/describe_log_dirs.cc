@@ -8,15 +8,15 @@
 #include <utility>
 #include <vector>
 
-#include "broker/answer_limit.h"
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
+#include "broker/auth/authorize.h"
+#include "broker/common/answer_limit.h"
 #include "broker/config/log_dir_paths.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -6,15 +6,15 @@
 #include <atomic>
 #include <vector>
 
-#include "broker/answer_limit.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/topic_changes.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/common/answer_limit.h"
+#include "broker/controller/topic_changes.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
 #include "broker/net/large_answers.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

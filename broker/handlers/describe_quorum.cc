@@ -5,13 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/metadata_log.h"
-#include "broker/catalog/writer.h"
+#include "broker/auth/authorize.h"
+#include "broker/controller/metadata_log.h"
+#include "broker/controller/writer.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

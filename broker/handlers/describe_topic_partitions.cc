@@ -6,13 +6,13 @@
 #include <set>
 #include <vector>
 
-#include "broker/broker_shard.h"
-#include "broker/catalog/internal_topics.h"
-#include "broker/catalog/topic_changes.h"
+#include "broker/controller/internal_topics.h"
+#include "broker/controller/topic_changes.h"
 #include "broker/handlers/authorized_operations.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

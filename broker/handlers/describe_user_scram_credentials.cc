@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/authorize.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker {
 namespace {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/snapshot.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/metadata/snapshot.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

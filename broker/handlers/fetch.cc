@@ -9,14 +9,14 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
 #include "broker/fetch/delayed_fetch.h"
 #include "broker/fetch/fetch_session.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
+#include "broker/metadata/topology.h"
 #include "broker/net/connection.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

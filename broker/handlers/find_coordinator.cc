@@ -3,14 +3,14 @@
 
 #include "proto/messages/find_coordinator.h"
 
-#include "broker/answer_limit.h"
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/internal_topics.h"
+#include "broker/auth/authorize.h"
+#include "broker/common/answer_limit.h"
+#include "broker/controller/internal_topics.h"
 #include "broker/group/group_lookup.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
-#include "broker/topology.h"
+#include "broker/metadata/topology.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -2,12 +2,12 @@
 
 #include "proto/messages/heartbeat.h"
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
+#include "broker/auth/authorize.h"
 #include "broker/group/group_lookup.h"
 #include "broker/group/group_shard.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

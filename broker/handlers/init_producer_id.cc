@@ -2,11 +2,11 @@
 
 #include "proto/messages/init_producer_id.h"
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/writer.h"
+#include "broker/auth/authorize.h"
+#include "broker/controller/writer.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
-#include "broker/answer_limit.h"
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
+#include "broker/auth/authorize.h"
+#include "broker/common/answer_limit.h"
 #include "broker/group/group_shard.h"
 #include "broker/handlers/handlers.h"
 #include "broker/net/large_answers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -4,15 +4,15 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/common/helper_turn.h"
+#include "broker/common/leader_epoch.h"
+#include "broker/fetch/timestamp_lookup.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/helper_turn.h"
-#include "broker/leader_epoch.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
-#include "broker/timestamp_lookup.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

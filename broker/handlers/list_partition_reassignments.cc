@@ -2,10 +2,10 @@
 
 #include "proto/messages/list_partition_reassignments.h"
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 

@@ -2,13 +2,13 @@
 
 #include "proto/messages/offset_for_leader_epoch.h"
 
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/common/leader_epoch.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/leader_epoch.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -1,8 +1,7 @@
 // Produce: looks at each partition's batch on the connection's shard (large compressed ones on a helper
 // thread), appends on the owner's, answers when the batches are written (acks=1) or committed (acks=all).
 
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
 #include "broker/produce/batch_check.h"
 #include "broker/produce/produce_answer.h"
@@ -10,7 +9,8 @@
 #include "broker/produce/produce_job.h"
 #include "broker/produce/produce_shard.h"
 #include "broker/produce/produce_state.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -5,12 +5,12 @@
 #include <memory>
 #include <string>
 
-#include "broker/authorize.h"
-#include "broker/broker_shard.h"
-#include "broker/catalog/feature_change.h"
-#include "broker/catalog/request_change.h"
+#include "broker/auth/authorize.h"
+#include "broker/controller/feature_change.h"
+#include "broker/controller/request_change.h"
 #include "broker/handlers/handlers.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -4,14 +4,14 @@
 
 #include <vector>
 
-#include "broker/answer_limit.h"
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
-#include "broker/fan_out.h"
+#include "broker/common/answer_limit.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
-#include "broker/partition_set.h"
-#include "broker/request.h"
-#include "proto/batch_builder.h"
+#include "broker/partition/partition_set.h"
+#include "broker/request/fan_out.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
+#include "proto/records/batch_builder.h"
 
 namespace pelton::broker {
 namespace {

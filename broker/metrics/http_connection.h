@@ -12,8 +12,8 @@
 
 #include "broker/metrics/http_message.h"
 #include "reactor/base/intrusive_list.h"
-#include "reactor/io.h"
-#include "reactor/loop.h"
+#include "reactor/core/io.h"
+#include "reactor/core/loop.h"
 
 namespace pelton::broker {
 

@@ -13,11 +13,11 @@
 #include <string>
 #include <vector>
 
-#include "broker/broker_shard.h"
 #include "broker/metrics/http_connection.h"
 #include "broker/metrics/scrape.h"
 #include "broker/service/liveness.h"
-#include "reactor/io.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/io.h"
 
 namespace pelton::broker {
 

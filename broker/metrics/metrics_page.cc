@@ -9,8 +9,8 @@
 
 #include "broker/metrics/metric_text.h"
 #include "broker/metrics/process_stats.h"
-#include "proto/api.h"
-#include "proto/error_code.h"
+#include "proto/messages/api.h"
+#include "proto/messages/error_code.h"
 
 namespace pelton::broker {
 namespace {

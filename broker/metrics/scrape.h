@@ -11,7 +11,7 @@
 
 #include "broker/metrics/metrics_page.h"
 #include "broker/metrics/shard_sample.h"
-#include "reactor/helper_threads.h"
+#include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 

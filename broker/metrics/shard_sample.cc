@@ -1,10 +1,10 @@
 #include "broker/metrics/shard_sample.h"
 
-#include "broker/catalog/snapshot.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/group/group_shard.h"
+#include "broker/metadata/snapshot.h"
 #include "broker/net/connection_set.h"
-#include "broker/partition_set.h"
+#include "broker/partition/partition_set.h"
 
 namespace pelton::broker {
 namespace {

@@ -12,14 +12,14 @@
 #include <string>
 #include <vector>
 
-#include "broker/broker_shard.h"
+#include "broker/common/request_metrics.h"
 #include "broker/config/config_size.h"
-#include "broker/metrics/request_metrics.h"
+#include "broker/listener/tls_watch.h"
 #include "broker/net/connection_limits.h"
 #include "broker/net/tls_connections.h"
-#include "broker/security/tls_watch.h"
+#include "broker/shard/broker_shard.h"
 #include "reactor/base/uuid.h"
-#include "reactor/helper_threads.h"
+#include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 

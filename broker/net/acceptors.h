@@ -11,7 +11,7 @@
 
 #include "broker/config/broker_config.h"
 #include "reactor/base/log.h"
-#include "reactor/shard.h"
+#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 

@@ -1,8 +1,8 @@
 #include "broker/net/admission.h"
 
-#include "broker/broker_shard.h"
 #include "broker/net/connection_limits.h"
 #include "broker/net/connection_set.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 

@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <string>
 
+#include "broker/common/close_reason.h"
 #include "broker/net/acceptors.h"
-#include "broker/net/close_reason.h"
 #include "reactor/base/intrusive_list.h"
-#include "reactor/io.h"
-#include "reactor/shard.h"
+#include "reactor/core/io.h"
+#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "broker/broker_shard.h"
 #include "broker/net/connection_set.h"
 #include "broker/security/subject_name.h"
+#include "broker/shard/broker_shard.h"
 #include "reactor/base/check.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"

@@ -10,12 +10,12 @@
 #include <memory>
 #include <string>
 
-#include "broker/net/close_reason.h"
+#include "broker/common/close_reason.h"
 #include "broker/net/farewell.h"
 #include "broker/net/tls_connections.h"
-#include "broker/request.h"
-#include "reactor/timer_wheel.h"
-#include "reactor/tls_stream.h"
+#include "broker/request/request.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/tls/tls_stream.h"
 
 namespace pelton::broker {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/broker_shard.h"
-#include "broker/dispatch.h"
-#include "broker/log_dir_failures.h"
+#include "broker/controller/log_dir_failures.h"
+#include "broker/handlers/dispatch.h"
 #include "broker/net/connection_set.h"
-#include "proto/frame.h"
-#include "reactor/posix_sockets.h"
+#include "broker/shard/broker_shard.h"
+#include "proto/messages/frame.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
 namespace {

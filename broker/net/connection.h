@@ -20,10 +20,10 @@
 #include "broker/net/farewell.h"
 #include "broker/net/frame_reader.h"
 #include "broker/net/turn_time.h"
-#include "broker/request.h"
-#include "reactor/byte_stream.h"
-#include "reactor/send_queue.h"
-#include "reactor/timer_wheel.h"
+#include "broker/request/request.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/net/byte_stream.h"
+#include "reactor/net/send_queue.h"
 
 namespace pelton::broker {
 

@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
-#include "broker/broker_shard.h"
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
+#include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
-#include "reactor/posix_sockets.h"
-#include "reactor/tls_session.h"
+#include "reactor/linux/posix_sockets.h"
+#include "reactor/tls/tls_session.h"
 
 namespace pelton::broker {
 namespace {

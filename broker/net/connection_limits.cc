@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "broker/net/connection_set.h"
-#include "reactor/posix_sockets.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
 namespace {

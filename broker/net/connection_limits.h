@@ -18,11 +18,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "broker/broker_shard.h"
 #include "broker/net/admission.h"
 #include "broker/net/connection_rate.h"
 #include "broker/net/shedding.h"
-#include "reactor/timer_wheel.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
 

@@ -6,10 +6,10 @@
 
 #include <unistd.h>
 
-#include "broker/broker_shard.h"
 #include "broker/fetch/fetch_session.h"
-#include "broker/request.h"
-#include "reactor/tls_session.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/tls/tls_session.h"
 
 namespace pelton::broker {
 namespace {

@@ -19,9 +19,9 @@
 #include "broker/net/connection.h"
 #include "broker/net/large_answers.h"
 #include "broker/net/receive_pool.h"
-#include "broker/net/request_memory.h"
 #include "broker/net/tls_connections.h"
 #include "broker/net/turn_time.h"
+#include "broker/request/request_memory.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {

@@ -12,7 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "reactor/byte_stream.h"
+#include "reactor/net/byte_stream.h"
 
 namespace pelton::broker {
 

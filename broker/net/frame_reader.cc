@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "proto/frame.h"
+#include "proto/messages/frame.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker {

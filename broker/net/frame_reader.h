@@ -15,8 +15,8 @@
 #include <cstdint>
 
 #include "broker/net/receive_pool.h"
-#include "reactor/byte_stream.h"
-#include "reactor/turn_line.h"
+#include "reactor/core/turn_line.h"
+#include "reactor/net/byte_stream.h"
 
 namespace pelton::broker {
 

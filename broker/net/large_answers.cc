@@ -1,9 +1,9 @@
 #include "broker/net/large_answers.h"
 
-#include "broker/answer_limit.h"
-#include "broker/broker_shard.h"
+#include "broker/common/answer_limit.h"
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

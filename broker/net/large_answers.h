@@ -11,10 +11,10 @@
 #include <cstdint>
 #include <optional>
 
-#include "broker/net/request_memory.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/request/request_memory.h"
 #include "reactor/base/intrusive_list.h"
-#include "reactor/loop.h"
+#include "reactor/core/loop.h"
 
 namespace pelton::broker {
 

@@ -10,9 +10,9 @@
 #include <cstddef>
 #include <optional>
 
-#include "broker/net/frame_hold.h"
-#include "reactor/buffer_pool.h"
-#include "reactor/io.h"
+#include "broker/common/frame_hold.h"
+#include "reactor/core/buffer_pool.h"
+#include "reactor/core/io.h"
 
 namespace pelton::broker {
 

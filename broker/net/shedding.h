@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/broker_shard.h"
-#include "reactor/shard.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "broker/net/tls_facts.h"
+#include "broker/common/tls_facts.h"
 
 namespace pelton::broker {
 

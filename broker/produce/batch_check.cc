@@ -1,6 +1,6 @@
 #include "broker/produce/batch_check.h"
 
-#include "proto/batch_error.h"
+#include "proto/records/batch_error.h"
 
 namespace pelton::broker {
 namespace {

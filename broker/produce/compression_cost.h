@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "proto/compression.h"
+#include "proto/compression/compression.h"
 
 namespace pelton::broker {
 

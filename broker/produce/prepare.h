@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "broker/produce/record_check.h"
-#include "proto/compression.h"
+#include "proto/compression/compression.h"
 #include "reactor/base/bytes.h"
-#include "storage/log_config.h"
+#include "storage/file/log_config.h"
 
 namespace pelton::broker {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <tuple>
 
-#include "broker/answer_limit.h"
+#include "broker/common/answer_limit.h"
 #include "broker/produce/produce_job.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
 
 namespace pelton::broker {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "broker/broker_shard.h"
-#include "broker/partition_set.h"
+#include "broker/partition/partition_set.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -1,11 +1,11 @@
 #include "broker/produce/produce_job.h"
 
-#include "broker/broker_shard.h"
-#include "broker/helper_context.h"
-#include "broker/helper_turn.h"
+#include "broker/common/helper_context.h"
+#include "broker/common/helper_turn.h"
 #include "broker/produce/compression_cost.h"
 #include "broker/produce/produce_shard.h"
-#include "broker/request.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "broker/produce/prepare.h"
 #include "broker/produce/produce_state.h"
-#include "reactor/helper_threads.h"
+#include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 

@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "broker/produce/produce_order.h"
-#include "proto/compression.h"
+#include "proto/compression/compression.h"
 
 namespace pelton::broker {
 

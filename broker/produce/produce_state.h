@@ -10,14 +10,14 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/fan_out.h"
-#include "broker/partition.h"
+#include "broker/partition/partition.h"
 #include "broker/produce/prepare.h"
 #include "broker/produce/produce_order.h"
+#include "broker/request/fan_out.h"
 #include "proto/messages/produce.h"
-#include "reactor/helper_threads.h"
-#include "reactor/timer_wheel.h"
-#include "storage/cold_read.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/log/cold_read.h"
 
 namespace pelton::broker {
 

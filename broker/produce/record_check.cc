@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "proto/record_scan.h"
-#include "proto/record_walk.h"
+#include "proto/records/record_scan.h"
+#include "proto/records/record_walk.h"
 
 namespace pelton::broker {
 namespace {

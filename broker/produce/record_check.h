@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "proto/batch.h"
-#include "proto/error_code.h"
-#include "storage/log_config.h"
+#include "proto/messages/error_code.h"
+#include "proto/records/batch.h"
+#include "storage/file/log_config.h"
 
 namespace pelton::broker {
 

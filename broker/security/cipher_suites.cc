@@ -7,7 +7,7 @@
 
 #include "broker/config/config_value.h"
 #include "broker/config/keys.h"
-#include "reactor/tls_objects.h"
+#include "reactor/tls/tls_objects.h"
 
 namespace pelton::broker {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "reactor/base/result.h"
-#include "reactor/tls_objects.h"
+#include "reactor/tls/tls_objects.h"
 
 namespace pelton::broker {
 

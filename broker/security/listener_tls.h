@@ -12,7 +12,7 @@
 #include "broker/security/store_files.h"
 #include "broker/security/tls_fault.h"
 #include "reactor/base/result.h"
-#include "reactor/tls_context.h"
+#include "reactor/tls/tls_context.h"
 
 namespace pelton::broker {
 

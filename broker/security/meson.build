@@ -1,4 +1,4 @@
-security_sources = files(
+sources = files(
   'cipher_suites.cc',
   'key_store.cc',
   'listener_tls.cc',
@@ -6,6 +6,4 @@ security_sources = files(
   'principal_mapping.cc',
   'store_files.cc',
   'subject_name.cc',
-  'tls_watch.cc',
 )
-re2_dep = dependency('re2')

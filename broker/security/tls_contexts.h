@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "broker/security/principal_mapping.h"
-#include "reactor/tls_context.h"
+#include "reactor/tls/tls_context.h"
 
 namespace pelton::broker {
 

@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "reactor/shard.h"
+#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/log.h"
-#include "reactor/posix_sockets.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
 namespace {

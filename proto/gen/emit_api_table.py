@@ -34,7 +34,7 @@ def api_table(files):
                  f"{boolean('controller' in file.api.listeners)}}},")
     code.close(";")
     code.add(f"const size_t kApiTableSize = {len(apis)};")
-    head = banner("proto/schema/api") + '#include "proto/api.h"\n\n#include <cstddef>\n\n'
+    head = banner("proto/schema/api") + '#include "proto/messages/api.h"\n\n#include <cstddef>\n\n'
     declared = Code()
     declared.add("extern const ApiInfo kApiTable[];")
     declared.add("extern const size_t kApiTableSize;")
@@ -55,7 +55,7 @@ def message_table(files):
         code.add(f"&{type_name(message)},")
     code.close(";")
     code.add(f"const size_t kMessageTableSize = {len(messages)};")
-    return namespaced(banner("proto/schema") + '#include "proto/any_message.h"\n\n', code)
+    return namespaced(banner("proto/schema") + '#include "proto/messages/any_message.h"\n\n', code)
 
 
 def parse_error_codes(text, path):
@@ -102,5 +102,5 @@ def error_code_table(rows):
     code.close(";")
     code.add(f"const int16_t kFirstErrorCode = {rows[0][0]};")
     code.add(f"const int16_t kLastErrorCode = {rows[-1][0]};")
-    head = banner("proto/schema/error_codes.table") + '#include "proto/error_code.h"\n\n'
+    head = banner("proto/schema/error_codes.table") + '#include "proto/messages/error_code.h"\n\n'
     return namespaced(head, code)

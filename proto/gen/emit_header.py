@@ -10,7 +10,7 @@ def emit(file):
         code.add()
         emit_message(code, file, message)
     includes = ["<cstddef>", "<cstdint>", "<optional>", "<span>", "<string>", "<string_view>"]
-    own = (['"proto/api.h"'] if file.api else []) + ['"proto/types.h"']
+    own = (['"proto/messages/api.h"'] if file.api else []) + ['"proto/wire/types.h"']
     head = banner(file.path) + "#pragma once\n\n"
     head += "".join(f"#include {i}\n" for i in includes) + "\n"
     head += "".join(f"#include {i}\n" for i in own)

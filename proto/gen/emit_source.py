@@ -13,7 +13,7 @@ def emit(file):
         emit_dump.emit_functions(code, message)
     head = banner(file.path)
     head += f'#include "proto/messages/{header_name(file)}"\n\n'
-    head += "".join(f'#include "proto/{h}.h"\n' for h in ("any_message", "json_dump", "wire"))
+    head += "".join(f'#include "proto/{h}.h"\n' for h in ("messages/any_message", "wire/json_dump", "wire/wire"))
     head += "\nnamespace pelton::proto {\nnamespace {\n\n"
     tail = Code()
     for message in file.messages:

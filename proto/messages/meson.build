@@ -1,3 +1,5 @@
+sources = files('any_message.cc', 'api.cc', 'error_code.cc', 'frame.cc')
+
 # Everything generated from proto/schema: one .h and one .cc per schema file, and the tables over all.
 # The generator writes only what changed, and stops when these lists and the schemas differ.
 api_schemas = [

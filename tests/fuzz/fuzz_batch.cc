@@ -5,10 +5,10 @@
 #include <optional>
 #include <vector>
 
-#include "proto/batch.h"
-#include "proto/batch_builder.h"
-#include "proto/record_scan.h"
-#include "proto/record_walk.h"
+#include "proto/records/batch.h"
+#include "proto/records/batch_builder.h"
+#include "proto/records/record_scan.h"
+#include "proto/records/record_walk.h"
 #include "reactor/base/check.h"
 
 namespace pelton::proto {

@@ -1,9 +1,9 @@
 // The frame splitter and the headers, over a stream that arrives in pieces.
 #include <algorithm>
 
-#include "proto/api.h"
-#include "proto/arena.h"
-#include "proto/frame.h"
+#include "proto/messages/api.h"
+#include "proto/messages/frame.h"
+#include "proto/wire/arena.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "proto/any_message.h"
-#include "proto/api.h"
-#include "proto/arena.h"
-#include "proto/wire.h"
+#include "proto/messages/any_message.h"
+#include "proto/messages/api.h"
+#include "proto/wire/arena.h"
+#include "proto/wire/wire.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 

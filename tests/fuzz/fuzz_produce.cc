@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "broker/produce/prepare.h"
-#include "proto/batch.h"
+#include "proto/records/batch.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker {

@@ -26,7 +26,7 @@ fuzzed_sources = {
     '../../broker/group/java_string.cc',
     '../../broker/group/offset_store.cc',
     '../../broker/group/subscription.cc',
-    '../../reactor/timer_wheel.cc',
+    '../../reactor/core/timer_wheel.cc',
   ),
   'fuzz_http': files('../../broker/metrics/http_message.cc'),
   'fuzz_produce': files(

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "broker/broker_shard.h"
 #include "broker/config/load_config.h"
+#include "broker/shard/broker_shard.h"
 #include "reactor/base/check.h"
 #include "tests/sim/client/client_tls.h"
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/server.h"
-#include "reactor/tls_context.h"
+#include "broker/server/server.h"
+#include "reactor/tls/tls_context.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/sim/world/sim_network.h"

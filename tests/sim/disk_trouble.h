@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/world.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "reactor/loop.h"
+#include "reactor/core/loop.h"
 #include "tests/sim/world/sim_io.h"
 
 namespace pelton::sim {

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "reactor/base/check.h"
-#include "reactor/posix_sockets.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::test {
 namespace {

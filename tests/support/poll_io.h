@@ -9,11 +9,11 @@
 #include <optional>
 #include <vector>
 
-#include "reactor/io.h"
-#include "reactor/page_cache.h"
-#include "reactor/pipe_pool.h"
-#include "reactor/posix_files.h"
-#include "reactor/posix_sockets.h"
+#include "reactor/core/io.h"
+#include "reactor/linux/page_cache.h"
+#include "reactor/linux/pipe_pool.h"
+#include "reactor/linux/posix_files.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::test {
 

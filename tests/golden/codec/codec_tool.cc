@@ -16,8 +16,8 @@
 #include <string_view>
 #include <vector>
 
-#include "proto/any_message.h"
-#include "proto/arena.h"
+#include "proto/messages/any_message.h"
+#include "proto/wire/arena.h"
 #include "reactor/base/check.h"
 #include "tests/golden/codec/random_message.h"
 

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <type_traits>
 
-#include "proto/arena.h"
-#include "proto/types.h"
+#include "proto/wire/arena.h"
+#include "proto/wire/types.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/strong.h"
 #include "reactor/base/uuid.h"

@@ -1,7 +1,7 @@
 // Record batches through Apache Kafka's own classes.
 //   GoldenBatches write DIR      writes the files of tests/golden/batches
 //   GoldenBatches read FILE...   reads batches, checks their CRC and prints every record
-// tests/unit/proto/batch_golden_test.cc makes the same records by the same rules.
+// tests/unit/proto/records/batch_golden_test.cc makes the same records by the same rules.
 
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

@@ -9,7 +9,7 @@
 
 #include "broker/security/principal_mapping.h"
 #include "broker/security/subject_name.h"
-#include "reactor/tls_objects.h"
+#include "reactor/tls/tls_objects.h"
 
 int main(int, char** arguments) {
   std::unique_ptr<BIO, pelton::FreeWith<BIO_free_all>> certificates(BIO_new_file(arguments[1], "r"));

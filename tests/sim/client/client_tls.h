@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "reactor/base/bytes.h"
-#include "reactor/tls_context.h"
+#include "reactor/tls/tls_context.h"
 
 namespace pelton::sim {
 

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/offset_commit.h"
 #include "tests/sim/client/committed_offset.h"

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "proto/frame.h"
-#include "proto/wire.h"
+#include "proto/messages/frame.h"
+#include "proto/wire/wire.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/world/sim_network.h"
 #include "tests/sim/world/world.h"

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/heartbeat.h"
 #include "proto/messages/leave_group.h"

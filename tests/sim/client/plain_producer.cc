@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "tests/sim/client/produce_request.h"
 #include "tests/sim/client/records.h"
 

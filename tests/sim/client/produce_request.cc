@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "proto/batch.h"
 #include "proto/messages/produce.h"
+#include "proto/records/batch.h"
 
 namespace pelton::sim {
 namespace {

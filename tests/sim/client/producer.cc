@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "proto/error_code.h"
+#include "proto/messages/error_code.h"
 #include "proto/messages/init_producer_id.h"
 #include "proto/messages/produce.h"
 #include "tests/sim/client/produce_request.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "proto/batch_builder.h"
+#include "proto/records/batch_builder.h"
 #include "tests/sim/model.h"
 #include "tests/sim/world/world.h"
 

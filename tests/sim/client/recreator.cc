@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "proto/error_code.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_topics.h"
+#include "proto/messages/error_code.h"
 #include "proto/messages/offset_commit.h"
 #include "proto/messages/produce.h"
 #include "tests/sim/client/committed_offset.h"

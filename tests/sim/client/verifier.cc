@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "proto/messages/error_code.h"
 #include "proto/messages/fetch.h"
-#include "proto/error_code.h"
 #include "tests/sim/client/committed_offset.h"
 #include "tests/sim/client/records.h"
 

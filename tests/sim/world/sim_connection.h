@@ -14,7 +14,7 @@
 #include <sys/uio.h>
 
 #include "reactor/base/bytes.h"
-#include "reactor/io.h"
+#include "reactor/core/io.h"
 #include "tests/sim/world/world.h"
 
 namespace pelton::sim {

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "reactor/file_system.h"
+#include "reactor/core/file_system.h"
 #include "tests/sim/world/sim_file.h"
 #include "tests/sim/world/world.h"
 

@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "reactor/io.h"
+#include "reactor/core/io.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_network.h"
 #include "tests/sim/world/world.h"

@@ -12,7 +12,8 @@ import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load import comparison, context, goals, measure, progress, results, runner, sections  # noqa: E402
+from bench.load.report import comparison  # noqa: E402
+from bench.load.suite import context, goals, measure, progress, results, runner, sections  # noqa: E402
 from tests.support import kernel_trace  # noqa: E402
 
 PRODUCER = """\

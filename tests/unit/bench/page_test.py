@@ -9,7 +9,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load import goals, page, results, sections, tables  # noqa: E402
+from bench.load.report import page, tables  # noqa: E402
+from bench.load.suite import goals, results, sections  # noqa: E402
 
 CURVE = [[0, 50.0], [50, 100.0], [90, 180.0], [99, 900.0], [99.9, 4000.0], [99.99, 30000.0]]
 MACHINE = {"date": "2026-01-01 12:00", "processor": "A <processor> & more", "cores": 2, "memory_gib": 8,

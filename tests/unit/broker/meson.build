@@ -2,27 +2,27 @@
 broker_tests = {
   # Pieces of the connection and the fetch path, without a server.
   'broker parts': [
-    'connection_rate_test.cc',
-    'fetch_session_test.cc',
-    'frame_reader_test.cc',
-    'kept_metadata_test.cc',
-    'notices_test.cc',
+    'net/connection_rate_test.cc',
+    'fetch/fetch_session_test.cc',
+    'net/frame_reader_test.cc',
+    'metadata/kept_metadata_test.cc',
+    'common/notices_test.cc',
   ],
   # Configuration and the catalog: no IO.
   'config': [
-    'config_describe_test.cc',
-    'config_dynamic_test.cc',
-    'config_load_test.cc',
-    'config_properties_test.cc',
-    'config_topic_test.cc',
+    'config/config_describe_test.cc',
+    'config/config_dynamic_test.cc',
+    'config/config_load_test.cc',
+    'config/config_properties_test.cc',
+    'config/config_topic_test.cc',
   ],
   'catalog': [
-    'catalog_config_changes_test.cc',
-    'catalog_replay_test.cc',
-    'catalog_snapshot_test.cc',
-    'catalog_topic_changes_test.cc',
-    'feature_change_test.cc',
-    'topology_test.cc',
+    'controller/catalog_config_changes_test.cc',
+    'metadata/catalog_replay_test.cc',
+    'controller/catalog_snapshot_test.cc',
+    'controller/catalog_topic_changes_test.cc',
+    'controller/feature_change_test.cc',
+    'metadata/topology_test.cc',
   ],
   # The coordinator runtime and the group state machine, without requests, sockets or files.
   'group': [
@@ -45,22 +45,22 @@ broker_tests = {
   # What the process tells a service manager.
   'service': ['service/liveness_test.cc', 'service/systemd_notify_test.cc'],
   # Whole servers, each in a process of its own.
-  'auto creation': ['auto_creation_test.cc'],
-  'catalog writer': ['catalog_writer_test.cc'],
-  'compactor': ['compactor_test.cc'],
-  'connection limits': ['connection_limits_test.cc'],
-  'connection move': ['connection_move_test.cc'],
-  'describe configs': ['describe_configs_test.cc'],
-  'full disk': ['full_disk_test.cc'],
+  'auto creation': ['handlers/auto_creation_test.cc'],
+  'catalog writer': ['controller/catalog_writer_test.cc'],
+  'compactor': ['maintenance/compactor_test.cc'],
+  'connection limits': ['net/connection_limits_test.cc'],
+  'connection move': ['net/connection_move_test.cc'],
+  'describe configs': ['handlers/describe_configs_test.cc'],
+  'full disk': ['server/full_disk_test.cc'],
   'metrics listener': ['metrics/http_listener_test.cc'],
-  'server stop': ['server_stop_test.cc'],
+  'server stop': ['server/server_stop_test.cc'],
   # Bring an authorizer of their own.
-  'replica fetch': ['replica_fetch_test.cc'],
-  'authorize': ['authorize_test.cc'],
-  'transaction markers': ['write_txn_markers_test.cc'],
-  'steady state': ['steady_state_test.cc'],
-  'unclean start': ['unclean_start_test.cc'],
-  'waiting fetches in turns': ['waiting_fetches_test.cc'],
+  'replica fetch': ['fetch/replica_fetch_test.cc'],
+  'authorize': ['auth/authorize_test.cc'],
+  'transaction markers': ['handlers/write_txn_markers_test.cc'],
+  'steady state': ['server/steady_state_test.cc'],
+  'unclean start': ['server/unclean_start_test.cc'],
+  'waiting fetches in turns': ['fetch/waiting_fetches_test.cc'],
 }
 # Count what the allocator is asked for; sanitizers bring their own, and are only to compile them.
 not_with_sanitizers = ['steady state']

@@ -15,12 +15,12 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/partition_set.h"
-#include "broker/server.h"
-#include "proto/batch_builder.h"
-#include "proto/frame.h"
+#include "broker/partition/partition_set.h"
+#include "broker/server/server.h"
 #include "proto/messages/create_topics.h"
+#include "proto/messages/frame.h"
 #include "proto/messages/produce.h"
+#include "proto/records/batch_builder.h"
 #include "tests/support/poll_io.h"
 #include "tests/unit/reactor/temp_dir.h"
 

@@ -1,6 +1,6 @@
 # Compiled together, so that their common headers are read once.
-message_tests = ['api', 'arena', 'batch_error', 'frame', 'messages', 'wire']
-batch_tests = ['batch', 'batch_golden', 'compression', 'crc32c', 'record']
+message_tests = ['messages/api', 'wire/arena', 'records/batch_error', 'messages/frame', 'messages/messages', 'wire/wire']
+batch_tests = ['records/batch', 'records/batch_golden', 'compression/compression', 'records/crc32c', 'records/record']
 proto_test_sources = []
 foreach name : message_tests + batch_tests
   proto_test_sources += name + '_test.cc'
@@ -16,7 +16,7 @@ foreach name : message_tests + batch_tests
   test(
     name,
     executable(
-      name + '_test',
+      name.split('/')[1] + '_test',
       objects : proto_test_objects.extract_objects(name + '_test.cc'),
       dependencies : [gtest_dep, batch_dep, messages_dep, codec_deps],
     ),
@@ -28,6 +28,6 @@ endforeach
 test(
   'generator',
   python,
-  args : ['-m', 'unittest', 'tests/unit/proto/generator_test.py'],
+  args : ['-m', 'unittest', 'tests/unit/proto/gen/generator_test.py'],
   workdir : meson.project_source_root(),
 )

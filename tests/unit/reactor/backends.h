@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #include "reactor/base/check.h"
-#include "reactor/loop.h"
-#include "reactor/uring_io.h"
+#include "reactor/core/loop.h"
+#include "reactor/uring/uring_io.h"
 #include "tests/support/poll_io.h"
 
 namespace pelton::test {

@@ -1,28 +1,28 @@
 # Compiled together, so that their common headers are read once, and linked by themselves: some of them look at the
 # whole process.
 reactor_tests = [
-  'buffer_pool_test',
-  'handshake_line_test',
-  'helper_threads_test',
-  'helper_turns_test',
-  'io_test',
-  'log_test',
-  'loop_test',
-  'mailbox_test',
-  'page_cache_test',
-  'posix_files_test',
-  'posix_sockets_test',
-  'read_ahead_test',
-  'send_turns_test',
-  'shard_test',
-  'socket_test',
-  'timer_wheel_test',
-  'tls_context_test',
-  'tls_session_test',
-  'tls_stream_test',
-  'uring_reads_test',
-  'uring_ring_test',
-  'uring_setup_test',
+  'core/buffer_pool_test',
+  'tls/handshake_line_test',
+  'workers/helper_threads_test',
+  'workers/helper_turns_test',
+  'core/io_test',
+  'base/log_test',
+  'core/loop_test',
+  'core/mailbox_test',
+  'linux/page_cache_test',
+  'linux/posix_files_test',
+  'linux/posix_sockets_test',
+  'net/read_ahead_test',
+  'net/send_turns_test',
+  'core/shard_test',
+  'net/socket_test',
+  'core/timer_wheel_test',
+  'tls/tls_context_test',
+  'tls/tls_session_test',
+  'tls/tls_stream_test',
+  'uring/uring_reads_test',
+  'uring/uring_ring_test',
+  'uring/uring_setup_test',
 ]
 reactor_test_sources = []
 foreach name : reactor_tests
@@ -39,7 +39,7 @@ reactor_test_objects = static_library(
 foreach name : reactor_tests
   test(
     name,
-    executable(name, objects : reactor_test_objects.extract_objects(name + '.cc'), dependencies : reactor_test_deps),
+    executable(name.split('/')[1], objects : reactor_test_objects.extract_objects(name + '.cc'), dependencies : reactor_test_deps),
     suite : 'unit',
   )
 endforeach

@@ -16,13 +16,13 @@
 
 #include <gtest/gtest.h>
 
-#include "proto/batch_builder.h"
-#include "reactor/loop.h"
-#include "reactor/posix_files.h"
-#include "storage/durable_marks.h"
-#include "storage/log_dir.h"
-#include "storage/shard_storage.h"
-#include "storage/timestamp_search.h"
+#include "proto/records/batch_builder.h"
+#include "reactor/core/loop.h"
+#include "reactor/linux/posix_files.h"
+#include "storage/dir/log_dir.h"
+#include "storage/format/durable_marks.h"
+#include "storage/log/shard_storage.h"
+#include "storage/segment/timestamp_search.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::storage::test {

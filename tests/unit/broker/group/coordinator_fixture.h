@@ -14,7 +14,7 @@
 
 #include "broker/coordinator/coordinator_partition.h"
 #include "broker/group/group_coordinator.h"
-#include "proto/batch.h"
+#include "proto/records/batch.h"
 
 namespace pelton::broker::group {
 

@@ -7,7 +7,7 @@
 
 #include <unistd.h>
 
-#include "reactor/posix_sockets.h"
+#include "reactor/linux/posix_sockets.h"
 #include "tests/unit/broker/served_broker.h"
 #include "tests/unit/reactor/backends.h"
 

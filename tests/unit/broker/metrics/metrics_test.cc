@@ -3,12 +3,12 @@
 
 #include <gtest/gtest.h>
 
+#include "broker/common/request_metrics.h"
+#include "broker/common/response_errors.h"
 #include "broker/metrics/http_message.h"
 #include "broker/metrics/metric_text.h"
 #include "broker/metrics/metrics_page.h"
 #include "broker/metrics/process_stats.h"
-#include "broker/metrics/request_metrics.h"
-#include "broker/metrics/response_errors.h"
 #include "proto/messages/fetch.h"
 #include "reactor/base/latency.h"
 

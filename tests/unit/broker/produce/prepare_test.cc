@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "proto/batch_builder.h"
-#include "proto/record_scan.h"
+#include "proto/records/batch_builder.h"
+#include "proto/records/record_scan.h"
 
 namespace pelton::broker {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "proto/batch_builder.h"
+#include "proto/records/batch_builder.h"
 
 namespace pelton::broker {
 namespace {

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "broker/config/load_config.h"
-#include "broker/security/tls_watch.h"
+#include "broker/listener/tls_watch.h"
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"
 

@@ -7,7 +7,7 @@
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
 
-#include "tests/unit/reactor/tls_identity.h"
+#include "tests/unit/reactor/tls/tls_identity.h"
 
 namespace pelton::broker::test {
 

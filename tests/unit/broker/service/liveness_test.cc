@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "reactor/mailbox.h"
+#include "reactor/core/mailbox.h"
 #include "tests/support/poll_io.h"
 
 namespace pelton::broker {

@@ -1,0 +1,37 @@
+// A blocking connection to an endpoint, plain or TLS: bytes in, bytes out. Anything unexpected ends the program.
+#pragma once
+
+#include <memory>
+
+#include "bench/load/client/endpoint.h"
+#include "bench/load/client/sockets.h"
+
+namespace pelton::bench {
+
+struct SslFree {
+  void operator()(SSL* ssl) const { SSL_free(ssl); }
+};
+using Ssl = std::unique_ptr<SSL, SslFree>;
+
+class Stream {
+ public:
+  // Connects; over TLS the handshake is done.
+  explicit Stream(const Endpoint& endpoint);
+
+  int fd() const { return socket_.get(); }
+  void send_all(Bytes bytes);
+  // False when the peer closed before the first byte; a close in the middle fails.
+  bool receive_exact(MutableBytes into);
+  // Reads and forgets `count` bytes through `scratch`.
+  void drop(size_t count, MutableBytes scratch);
+  // Bytes are here already of which poll() on the descriptor says nothing.
+  bool has_buffered() const { return ssl_ && SSL_pending(ssl_.get()) > 0; }
+  // For who reads and writes the descriptor himself from now on; none for plain text.
+  Ssl take_tls() { return std::move(ssl_); }
+
+ private:
+  Fd socket_;
+  Ssl ssl_;
+};
+
+}  // namespace pelton::bench

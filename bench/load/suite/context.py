@@ -1,0 +1,70 @@
+"""What the rows share: sizes, folders, topics that are filled once."""
+
+import contextlib
+import dataclasses
+import shutil
+
+from bench.load.suite import pair
+from tests.support import page_cache
+
+MIB = 1 << 20
+
+
+@dataclasses.dataclass
+class Context:
+    """What the rows share. `pair` is up while rows of throughput, latency and calls run."""
+    work_dir: object
+    quick: bool
+    scale: float = 1.0
+    pair: object = None
+    round: int = 0
+    long_poll: dict = None  # what the last broker's sample of that row said
+    saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker, transport and round
+    warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
+    rate: int = 0  # of the last broker's latency sample
+    fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
+    held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
+
+    def access(self, kind, tls=False):
+        return self.pair.access(kind, tls)
+
+    def last_access(self):
+        """For raw programs that serve a broker's files."""
+        return self.pair.access(list(self.pair.brokers)[-1])
+
+    def size(self, full, quick):
+        """--scale makes nothing smaller than a quick run has it."""
+        return quick if self.quick else max(type(full)(full * self.scale), quick)
+
+    def named(self, full, quick, what):
+        """A size that a case is called by, or that a goal is about: --scale leaves it alone. A quick run has less, and
+        the report says so."""
+        if self.quick:
+            self.fewer.append(f"{quick:,} {what}")
+        return quick if self.quick else full
+
+    def fresh_dir(self, name):
+        path = self.work_dir / name
+        shutil.rmtree(path, ignore_errors=True)
+        return path
+
+
+def touch_memory(context, size):
+    """Writes and removes a file of the size of the coming load. On a virtual machine the first use of
+    a page faults in the host (a 64 KiB write then costs 80 us instead of 16), and the page cache would
+    make whoever writes next pay for it."""
+    path = context.work_dir / "touch"
+    chunk = bytes(MIB)
+    with open(path, "wb", buffering=0) as file:
+        for _ in range(size // MIB + 1):
+            file.write(chunk)
+    path.unlink()
+
+
+def cached(context, broker, records=15):
+    """A topic in the page cache, of batches of so many records, which all rows share: its name and how many."""
+    name = f"cached-{records}"
+    if name not in broker.filled:
+        broker.filled[name] = pair.fill(broker, name, context.size(2.0 if records >= 15 else 0.2, 0.3), records)
+        context.held.enter_context(page_cache.held(broker.segments(name)))
+    return name, broker.filled[name]

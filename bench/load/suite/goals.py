@@ -1,0 +1,143 @@
+"""What must be reached: the one place where figures are judged. A goal looks at the results of all rows and gives a
+verdict, or None when what it needs was not measured.
+
+Three figures are no loads and have tests of their own: 100,000 waiting fetches (tests/sim/waiting_fetches_test.cc), no
+payload through user space with kernel TLS (tests/ktls_vm), and cancelling timers (bench/micro)."""
+
+import dataclasses
+import operator
+
+from bench.load.suite.results import value
+
+COMPARE = {"<=": operator.le, ">=": operator.ge}
+# Samples that belong to no row.
+AFTER_LOAD, IN_GUEST = "memory-after-load", "kernel-tls-in-a-guest"
+
+
+@dataclasses.dataclass
+class Verdict:
+    row: str
+    goal: str
+    measured: str
+    reached: bool
+
+
+@dataclasses.dataclass
+class Limit:
+    """Pelton's own figure against a number."""
+    row: str
+    metric: str
+    limit: float
+    unit: str
+    relation: str = "<="
+
+    def judge(self, results):
+        got = value(results, self.row, "pelton", self.metric)
+        if got is None:
+            return None
+        return Verdict(self.row, f"{self.metric} {self.relation} {self.limit:g} {self.unit}",
+                       f"{got:.3g} {self.unit}", COMPARE[self.relation](got, self.limit))
+
+
+@dataclasses.dataclass
+class Ratio:
+    """Pelton's figure divided by that of Apache Kafka, or of the raw program of the same run."""
+    row: str
+    metric: str
+    relation: str
+    factor: float
+    text: str
+    other: str = "kafka"
+
+    def judge(self, results):
+        ours = value(results, self.row, "pelton", self.metric)
+        theirs = value(results, self.row, self.other, self.metric)
+        if ours is None or not theirs:
+            return None
+        ratio = ours / theirs
+        shown = f"{ratio:.2f}x" if ratio >= 1 else f"1/{1 / ratio:.2f}" if ratio else "0"
+        goal = f"{self.metric} {self.relation} {self.text} of {self.other}'s"
+        return Verdict(self.row, goal, shown, COMPARE[self.relation](ratio, self.factor))
+
+
+GOALS = [
+    Limit("start-empty", "start_ms", 20, "ms"),
+    Limit("start-1000", "start_ms", 100, "ms"),
+    Limit("start-3gb", "start_ms", 30, "ms"),
+    Limit("idle", "rss_mib", 12, "MiB"),
+    Limit("idle", "idle_cpu_ms", 1, "ms in 10 s"),
+    Limit(AFTER_LOAD, "rss_mib", 96, "MiB"),
+    # None for appends; making, rolling and removing a log's files takes a few.
+    *(Limit(row, "worker_runs", 20, "runs of kernel workers") for row in ("produce", "produce-128k")),
+    Ratio("produce", "mb_per_s", ">=", 1, "1x"),
+    Ratio("produce", "cpu_s_per_gb", "<=", 1 / 5, "1/5"),
+    Ratio("produce-128k", "cpu_s_per_gb", "<=", 1 / 8, "1/8"),
+    Ratio("produce-128k", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
+    Ratio("flat-produce", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
+    Ratio("flat-produce-128k", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
+    Ratio("flat-fetch-1m", "cpu_s_per_gb", "<=", 1.25, "1.25x", "raw"),
+    Ratio("flat-fetch-1m", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    Ratio("flat-fetch-64k", "cpu_s_per_gb", "<=", 1.25, "1.25x", "raw"),
+    Ratio("flat-fetch-64k", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    *(goal for row in ("flat-fetch-1m-tls", "flat-fetch-64k-tls")
+      for goal in (Ratio(row, "cpu_s_per_gb", "<=", 1.15, "1.15x", "raw"),
+                   Ratio(row, "cpu_s_per_gb", "<=", 1 / 2, "1/2"), Ratio(row, "mb_per_s", ">=", 1, "1x"))),
+    # The kernel's own cipher takes nearly all of the first (bench/guest); the second is what the broker adds.
+    Limit(IN_GUEST, "of_ssl_write", 0.6, "of the instructions of SSL_write"),
+    Limit(IN_GUEST, "of_raw_kernel_tls", 1.25, "times those of raw sendfile with kernel TLS"),
+    Ratio("consume-tls", "cpu_s_per_gb", "<=", 1 / 2, "1/2"),
+    Ratio("consume-tls", "mb_per_s", ">=", 1, "1x"),
+    Ratio("produce-tls", "cpu_s_per_gb", "<=", 1 / 3, "1/3"),
+    Ratio("produce-128k-tls", "cpu_s_per_gb", "<=", 1 / 3, "1/3"),
+    Limit("handshakes", "made_per_s", 1900, "of 2,000 clients/s", ">="),
+    Limit("handshakes", "beside_of_alone", 2, "times p99 alone"),
+    Ratio("flat-fetch-4k", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
+    Limit("calls-fetch-4k", "calls_per_request", 2, "calls"),
+    Ratio("fan-out-50", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    Ratio("fan-out-50", "consumed_p99_us", "<=", 1 / 3, "1/3"),
+    Ratio("session-1000", "cpu_us_per_turn", "<=", 1 / 5, "1/5"),
+    Limit("waiting-10000", "bytes_per_connection", 8192, "bytes"),
+    Limit("cold-catch-up", "beside_of_alone", 2, "times p99.9 alone"),
+    Limit("cold-catch-up", "longest_call_ms", 5, "ms"),
+    Limit("cold-catch-up", "of_disk", 0.8, "of the disk's rate", ">="),
+    Limit("slow-consumers", "threads_more", 0, "threads"),
+    Limit("slow-consumers", "rss_mib_more", 128, "MiB"),
+    Limit("slow-consumers", "beside_of_alone", 1.5, "times p99 alone, which is what rounds differ by"),
+    Ratio("produce-synced", "mb_per_s", ">=", 3, "3x"),
+    Ratio("produce-synced-16", "mb_per_s", ">=", 8, "8x"),
+    Ratio("produce-synced-16x16", "mb_per_s", ">=", 8, "8x"),
+    Ratio("flat-synced", "mb_per_s", ">=", 3, "3x"),
+    Ratio("flat-synced-16", "mb_per_s", ">=", 8, "8x"),
+    Ratio("flat-synced-16x16", "mb_per_s", ">=", 8, "8x"),
+    Ratio("consume", "mb_per_s", ">=", 1, "1x"),
+    Ratio("consume", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    Ratio("consume", "cpu_s_per_gb", "<=", 1.3, "1.3x", "raw"),
+    Ratio("consume-64k-buffer", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    Ratio("consume-64k-buffer", "cpu_s_per_gb", "<=", 1.3, "1.3x", "raw"),
+    Ratio("consume-4m-64k-buffer", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
+    Ratio("consume-4m-64k-buffer", "cpu_s_per_gb", "<=", 1.3, "1.3x", "raw"),
+    *(Ratio(row, f"consumed_{percentile}_us", "<=", factor, text)
+      for row in ("latency", "latency-synced")
+      for percentile, factor, text in (("p50", 1 / 2, "1/2"), ("p99", 1 / 3, "1/3"))),
+    *(goal for row in ("rebalance-200", "rebalance-200-spread", "rebalance-200-java")
+      for goal in (Ratio(row, "left_p50_us", "<=", 1, "1x"), Ratio(row, "cpu_ms_per_round", "<=", 1 / 5, "1/5"))),
+    Ratio("long-poll-1000", "cpu_us_per_answer", "<=", 1.3, "1.3x", "raw"),
+    Limit("idle-connections", "bytes_per_connection", 8192, "bytes"),
+    Limit("idle-connections-tls", "bytes_per_connection", 20480, "bytes"),
+    Ratio("topics", "at_once_ms", "<=", 1 / 5, "1/5"),
+    Ratio("topics", "one_by_one_ms", "<=", 1 / 5, "1/5"),
+    Ratio("topics", "metadata_p50_us", "<=", 1 / 5, "1/5"),
+    Limit("overload", "goodput_of_peak", 0.9, "of peak", ">="),
+    Limit("overload", "rss_mib_max", 96, "MiB"),
+    Limit("overload", "other_produce_max_us", 1_000_000, "us"),
+]
+
+
+def split(rows):
+    """The rows that a goal needs, and the others, each in their order."""
+    needed = {goal.row for goal in GOALS}
+    return [row for row in rows if row.name in needed], [row for row in rows if row.name not in needed]
+
+
+def judge(results):
+    return [verdict for goal in GOALS if (verdict := goal.judge(results)) is not None]

@@ -1,0 +1,190 @@
+"""The catalogue: every case that is measured, by the section of the report in which it is told. To add a case, add a
+line here; what one sample of it is, is a row class in *_rows.py."""
+
+import dataclasses
+
+from bench.load.suite import goals, pair
+from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Overload, Rebalance,
+                                          RebalanceOfConsumers, Start, Topics)
+from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
+from bench.load.suite.context import MIB
+from bench.load.suite.latency_rows import Latency, OpenLatency
+from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
+from bench.load.suite.throughput_rows import (DEFAULT_BATCH, LARGE_BATCH, SMALL_BATCH, Consume, FlatOut, FlatOutSynced,
+                                              Produce, ProduceParallel)
+from bench.load.suite.tls_rows import Handshakes
+
+
+@dataclasses.dataclass
+class Section:
+    name: str
+    title: str
+    text: str
+    cases: list  # (what it is called in the report, row)
+    plots: list = dataclasses.field(default_factory=list)  # metrics with a plot of their own, or "curve_us"
+    also: list = dataclasses.field(default_factory=list)  # rows of other sections that the plots show beside
+    extra: bool = False  # measured with --all, or when it is asked for; but not what a goal needs
+
+
+SECTIONS = [
+    Section(
+        "produce", "Producing",
+        "Records of 1 KiB, acks=all. “In the page cache” is how Apache Kafka is usually run: a record is acknowledged "
+        "when the kernel has it. “On the disk”: it is acknowledged when it is on stable storage (flush.messages=1).",
+        [("kafka-producer-perf-test, default batches",
+          Produce("produce", pair.PAGE_CACHE, 1_000_000, raw_bytes=DEFAULT_BATCH)),
+         ("kafka-producer-perf-test, batches of 128 KiB",
+          Produce("produce-128k", pair.PAGE_CACHE, 1_000_000, pair.LARGE_BATCHES, raw_bytes=LARGE_BATCH)),
+         ("load generator, batches of 15 KiB", FlatOut("flat-produce", "produce", 15, DEFAULT_BATCH, 60_000)),
+         ("load generator, batches of 127 KiB", FlatOut("flat-produce-128k", "produce", 126, LARGE_BATCH, 8_000)),
+         ("on the disk, one producer", Produce("produce-synced", pair.SYNCED, 150_000, raw_bytes=DEFAULT_BATCH)),
+         ("on the disk, 16 producers, one partition", ProduceParallel("produce-synced-16", 16, 1, 30_000)),
+         ("on the disk, 16 producers, 16 partitions", ProduceParallel("produce-synced-16x16", 16, 16, 30_000)),
+         ("on the disk, load generator, one producer", FlatOutSynced("flat-synced", 1, 1, 8_000)),
+         ("on the disk, load generator, 16 producers, one partition", FlatOutSynced("flat-synced-16", 16, 1, 16_000)),
+         ("on the disk, load generator, 16 producers, 16 partitions",
+          FlatOutSynced("flat-synced-16x16", 16, 16, 16_000))],
+        ["cpu_s_per_gb", "mb_per_s"]),
+    Section(
+        "fetch", "Fetching what is in the page cache",
+        "What consumers do that keep up, or that read what was written lately.",
+        [("kafka-consumer-perf-test", Consume("consume", 1 << 20, 2 << 20)),
+         ("kafka-consumer-perf-test, small receive buffer", Consume("consume-64k-buffer", 1 << 20, 64 << 10)),
+         ("kafka-consumer-perf-test, answers of 4 MiB", Consume("consume-4m-64k-buffer", 4 << 20, 64 << 10)),
+         ("load generator, answers of 1 MiB", FlatOut("flat-fetch-1m", "fetch", 15, MIB, 2_000)),
+         ("load generator, answers of 64 KiB", FlatOut("flat-fetch-64k", "fetch", 15, 64 << 10, 20_000)),
+         ("load generator, answers of 4 KiB", FlatOut("flat-fetch-4k", "fetch", 4, SMALL_BATCH, 60_000))],
+        ["cpu_s_per_gb", "mb_per_s"]),
+    Section(
+        "tls", "TLS",
+        "The same loads over TLS 1.3. A row is called kernel TLS only where the kernel itself says that it encrypted; "
+        "the others were encrypted in user space. The raw program sends the file by the cheapest way that this machine "
+        "has.",
+        [("produce over TLS, default batches", Produce("produce-tls", pair.PAGE_CACHE, 500_000, tls=True)),
+         ("produce over TLS, batches of 128 KiB",
+          Produce("produce-128k-tls", pair.PAGE_CACHE, 500_000, pair.LARGE_BATCHES, tls=True)),
+         ("consume over TLS, kafka-consumer-perf-test", Consume("consume-tls", 1 << 20, 2 << 20, tls=True)),
+         ("fetch over TLS, answers of 1 MiB", FlatOut("flat-fetch-1m-tls", "fetch", 15, MIB, 2_000, tls=True)),
+         ("fetch over TLS, answers of 64 KiB", FlatOut("flat-fetch-64k-tls", "fetch", 15, 64 << 10, 20_000, tls=True)),
+         ("2,000 new clients a second, beside a consumer", Handshakes("handshakes", 2000, 8))],
+        ["cpu_s_per_gb", "mb_per_s", "cpu_us_per_handshake", "beside_p99_us"],
+        also=["produce", "produce-128k", "consume", "flat-fetch-1m", "flat-fetch-64k"]),
+    Section(
+        "latency", "From producer to consumer",
+        "Records of 1 KiB, one in a batch, to four partitions, with a consumer that waits at the end of each. They are "
+        "sent at times that are set beforehand, and it is from those times that latency is counted: a stall counts for "
+        "every record that had to wait for its end. The load is a share of what each broker takes at the most.",
+        [("both at the same load: half of what the slower one takes",
+          OpenLatency("latency-same", 0.5, 20, same_load=True)),
+         ("at 10 % of what each takes at the most", OpenLatency("latency-10", 0.1, 20)),
+         ("at 50 % of what each takes at the most", OpenLatency("latency-50", 0.5, 20)),
+         ("at 80 % of what each takes at the most", OpenLatency("latency-80", 0.8, 20)),
+         ("one record at a time", Latency("latency", pair.PAGE_CACHE, 10_000)),
+         ("one record at a time, on the disk", Latency("latency-synced", pair.SYNCED, 10_000))],
+        ["curve_us", "consumed_p99_us"]),
+    Section(
+        "cold", "Fetching what is on the disk alone",
+        "A consumer reads a log that is not in the page cache, while another waits at the end of a partition that gets "
+        "up to 5,000 records a second. Both are served by one thread of Pelton.",
+        [("a cold reader beside one at the end", ColdCatchUp("cold-catch-up", 10.0))],
+        ["mb_per_s", "beside_p99.9_us"]),
+    Section(
+        "fan-out", "Many consumers of one partition",
+        "50 consumers at the end of a partition that gets 500 batches of 10 KiB a second.",
+        [("50 consumers", FanOut("fan-out-50", 50, 8))],
+        ["cpu_s_per_gb", "consumed_p99_us"]),
+    Section(
+        "partitions", "Many partitions",
+        "Producing to 1,000 partitions, and a consumer of 1,000 partitions of which one at a time has something new.",
+        [("produce to 1,000 partitions", Produce("produce-1000-partitions", pair.PAGE_CACHE, 500_000, partitions=1000)),
+         ("fetch session of 1,000 partitions", Session("session-1000", 1000, 10_000))],
+        ["cpu_s_per_gb", "cpu_us_per_turn"]),
+    Section(
+        "connections", "Many connections",
+        "What clients cost that do next to nothing: connected and silent, or waiting for records that do not come.",
+        [("10,000 silent connections", IdleConnections("idle-connections")),
+         ("10,000 silent connections over TLS", IdleConnections("idle-connections-tls", tls=True)),
+         ("10,000 waiting consumers", Waiting("waiting-10000", 10_000)),
+         ("1,000 consumers whose waits expire", LongPoll()),
+         ("2,000 consumers that read 1 KiB a second or never", SlowConsumers("slow-consumers", 1000, 10))],
+        ["bytes_per_connection", "cpu_us_per_answer", "beside_p99_us"]),
+    Section(
+        "start", "Starting and idling", "From exec to the first answer, and a broker that nobody talks to.",
+        [("empty directory", Start("start-empty")), ("1,000 partitions", Start("start-1000", partitions=1000)),
+         ("a log of 3 GB", Start("start-3gb", gigabytes=3.0)), ("idle", Idle())],
+        ["start_ms", "rss_mib"]),
+    Section(
+        "control", "Groups, topics, overload", "What is not about records.",
+        [("a group of 200 of which one leaves", Rebalance("rebalance-200", 200, 20)),
+         ("the same, the others hear of it over 3 s", Rebalance("rebalance-200-spread", 200, 3, spread_ms=3000)),
+         ("the same with Java consumers", RebalanceOfConsumers("rebalance-200-java", 200, 5)),
+         ("1,000 topics", Topics()),
+         ("four times the load that saturates", Overload())]),
+    Section(
+        "calls", "System calls",
+        "For each request, counted by strace. Before version 6.6 that leaves out cachestat, of which Pelton has one "
+        "for each sendfile.",
+        [("produce, 15 KiB",
+          Calls("calls-produce-16k", 5000, ["produce", "--in-flight", 5, "--records", 15], pair.PAGE_CACHE)),
+         ("produce, 120 KiB",
+          Calls("calls-produce-128k", 2000, ["produce", "--in-flight", 5, "--records", 120], pair.PAGE_CACHE)),
+         ("produce on the disk",
+          Calls("calls-produce-synced", 1000, ["produce", "--in-flight", 5, "--records", 15], pair.SYNCED)),
+         ("fetch, 1 MiB", Calls("calls-fetch-1m", 1000, ["fetch"])),
+         ("fetch, 64 KiB", Calls("calls-fetch-64k", 5000, ["fetch", "--max-bytes", 64 << 10])),
+         ("fetch, 4 KiB", Calls("calls-fetch-4k", 5000, ["fetch", "--max-bytes", SMALL_BATCH], records=4)),
+         ("one record to a waiting consumer", Calls("calls-one-record", 500, ["latency"], pair.PAGE_CACHE))],
+        ["calls_per_request"], extra=True),
+    Section(
+        "slow-disk", "Fetching from a slow disk",
+        "The broker may read 20 MB a second. A consumer reads a log that is not in the page cache, while another waits "
+        "at the end of a partition that gets 2,000 records a second. Both are served by one thread of Pelton.",
+        [("a cold reader beside one at the end", SlowDisk("cold-slow-disk", 20)),
+         ("the same, Pelton asks by mincore", SlowDisk("cold-slow-disk-mincore", 20, "mincore"))],
+        ["mb_per_s", "beside_p99.9_us"], extra=True),
+    Section(
+        "tls-more", "More over TLS", "What the sections above show in plain text.",
+        [("on the disk, one producer", Produce("produce-synced-tls", pair.SYNCED, 150_000, tls=True)),
+         ("50 consumers", FanOut("fan-out-50-tls", 50, 8, tls=True)),
+         ("producer to consumer, at 50 % of the most", OpenLatency("latency-50-tls", 0.5, 20, tls=True)),
+         ("a cold reader beside one at the end", ColdCatchUp("cold-catch-up-tls", 2.0, tls=True)),
+         ("answers of 64 KiB, kernel TLS turned off",
+          FlatOut("flat-fetch-64k-user-space-tls", "fetch", 15, 64 << 10, 20_000, tls=pair.USER_SPACE)),
+         ("500 new clients a second, RSA-2048", Handshakes("handshakes-rsa", 500, 8, tls=pair.RSA))],
+        ["cpu_s_per_gb", "cpu_us_per_handshake", "consumed_p99_us"], extra=True),
+]
+
+
+_NO_CASES = {goals.AFTER_LOAD: "memory after all that goals need", goals.IN_GUEST: "kernel TLS, counted in a guest"}
+
+
+def label(row):
+    """What a row is called in the report."""
+    return next((text for section in SECTIONS for text, each in section.cases if each.name == row),
+                _NO_CASES.get(row, row))
+
+
+def choose(names, everything=False):
+    """The rows that are so named, else those of the section so named, else those that begin so; KeyError for a name
+    that fits nothing. "latency/" is the section even where a row has its name."""
+    rows = [(section, row) for section in SECTIONS for _, row in section.cases]
+    if not names:
+        needed, _ = goals.split([row for _, row in rows])
+        return [row for section, row in rows if everything or not section.extra or row in needed]
+    chosen = []
+    for name in names:
+        found = ([row for _, row in rows if row.name == name] or
+                 [row for section, row in rows if section.name == name.removesuffix("/")] or
+                 [row for _, row in rows if row.name.startswith(name)])
+        if not found:
+            raise KeyError(name)
+        chosen += [row for row in found if row not in chosen]
+    return chosen
+
+
+def listing(chosen):
+    lines = []
+    for section in SECTIONS:
+        rows = [f"  {row.name:26}{text}" for text, row in section.cases if row in chosen]
+        lines += [f"{section.name}: {section.title}", *rows] if rows else []
+    return "\n".join(lines)

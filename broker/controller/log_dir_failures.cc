@@ -1,0 +1,70 @@
+#include "broker/controller/log_dir_failures.h"
+
+#include "broker/controller/leaders.h"
+#include "broker/controller/writer.h"
+#include "broker/partition/partition_set.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kRetryNs = 1'000'000'000;
+
+}  // namespace
+
+LogDirFailures::News::News(LogDirFailures& its_failures, const storage::LogDir& its_directory)
+    : failures(its_failures), directory(its_directory), message(Message::bind<&News::arrived>(this)) {}
+
+LogDirFailures::LogDirFailures(const std::vector<std::unique_ptr<BrokerShard>>& shards,
+                               const storage::LogDirs& directories, GiveUp give_up)
+    : shards_(shards), directories_(directories), stop_process_(give_up) {
+  for (storage::LogDir* directory : directories.online()) {
+    if (directory == &directories.metadata()) continue;
+    for (size_t shard = 0; shard < shards.size(); ++shard) news_.push_back(std::make_unique<News>(*this, *directory));
+  }
+}
+
+LogDirFailures::~LogDirFailures() { shards_[kCatalogShard]->shard.loop().timers().cancel(again_); }
+
+bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysError error) {
+  if (&directory == &directories_.metadata()) return false;
+  if (!directory.take_offline()) return true;
+  log_error("The log directory {} is offline, and the partitions in it, until the next start: {}", directory.path(),
+            to_string(error));
+  ShardId shard = 0;
+  for (auto& news : news_) {
+    if (&news->directory != &directory) continue;
+    news->error = error;
+    here.shard.send(shard++, news->message);
+  }
+  return true;
+}
+
+void LogDirFailures::News::arrived(Shard& shard) {
+  shard.context<BrokerShard>().partitions->fail_in(directory, error);
+  if (shard.id() == kCatalogShard) failures.tell_catalog();
+}
+
+void LogDirFailures::tell_catalog() {
+  BrokerShard& here = *shards_[kCatalogShard];
+  if (here.stopping) return;
+  if (directories_.ids().empty()) {
+    log_error("No log directory is left: the broker stops");
+    return stop_broker();
+  }
+  auto refused = here.catalog_writer->submit(std::make_unique<LostLogDirChange>(here));
+  if (refused != nullptr) here.shard.loop().timers().start(again_, here.shard.loop().now_ns() + kRetryNs);
+}
+
+void LogDirFailures::metadata_log_failed() {
+  log_error("The metadata log in {} failed: the broker stops; a restart looks at what is on the disk",
+            directories_.metadata().path());
+  stop_broker();
+}
+
+void LogDirFailures::stop_broker() {
+  gave_up_ = true;
+  if (stop_process_ != nullptr) stop_process_();
+}
+
+}  // namespace pelton::broker

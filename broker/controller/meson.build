@@ -1,0 +1,18 @@
+sources = files(
+  'config_changes.cc',
+  'config_request.cc',
+  'feature_change.cc',
+  'internal_topics.cc',
+  'leaders.cc',
+  'listener_trial.cc',
+  'log_dir_failures.cc',
+  'metadata_log.cc',
+  'metadata_snapshots.cc',
+  'publication.cc',
+  'registration.cc',
+  'removed_topics.cc',
+  'request_change.cc',
+  'snapshot_records.cc',
+  'topic_changes.cc',
+  'writer.cc',
+)

@@ -1,0 +1,66 @@
+#include "broker/controller/registration.h"
+
+#include "proto/messages/metadata_records.h"
+
+namespace pelton::broker {
+namespace {
+
+using Address = BrokerRegistration::Endpoint;
+
+constexpr int16_t kPlaintext = 0, kSsl = 1;  // Apache Kafka's ids of security protocols
+
+// Where a listener without an advertised address can be reached is known to its clients only; the
+// record wants a host, so it gets the one that is bound.
+std::vector<Address> addresses(const BrokerConfig& config) {
+  std::vector<Address> all;
+  for (const ListenerConfig& listener : config.listeners) {
+    bool advertised = !listener.advertised_host.empty();
+    const std::string& host = advertised ? listener.advertised_host : listener.bind.host;
+    all.push_back({listener.name, host.empty() ? "localhost" : host,
+                   advertised ? listener.advertised_port : listener.bind.port, listener.tls ? kSsl : kPlaintext});
+  }
+  return all;
+}
+
+bool up_to_date(const BrokerRegistration& registered, const BrokerShard& here,
+                const std::vector<Address>& now) {
+  return !registered.fenced && registered.endpoints == now && registered.log_dirs == here.log_dirs.ids() &&
+         registered.rack.value_or("") == here.config.rack;
+}
+
+}  // namespace
+
+void plan_registration(const CatalogReplay& state, const BrokerShard& here, int64_t epoch,
+                       MetadataRecords& records) {
+  using Record = proto::RegisterBrokerRecord;
+  std::vector<Address> now = addresses(here.config);
+  const BrokerRegistration* registered = state.broker(here.config.node_id);
+  if (registered != nullptr && up_to_date(*registered, here, now)) return;
+
+  std::vector<Record::BrokerEndpoint> endpoints;
+  for (const Address& address : now) {
+    endpoints.push_back({.name = address.name, .host = address.host, .port = address.port,
+                         .security_protocol = address.security_protocol});
+  }
+  Record::BrokerFeature feature{.name = kMetadataVersionFeature,
+                                .min_supported_version = kMinMetadataVersion,
+                                .max_supported_version = kMetadataVersion};
+  std::vector<Uuid> directories = here.log_dirs.ids();
+  Record record;
+  record.broker_id = proto::BrokerId(here.config.node_id);
+  record.incarnation_id = random_uuid(here.shard.io());
+  record.broker_epoch = epoch;
+  record.end_points = endpoints;
+  record.features = {&feature, 1};
+  record.rack = std::nullopt;
+  if (!here.config.rack.empty()) record.rack = here.config.rack;
+  record.fenced = false;
+  record.log_dirs = directories;
+  // Levels below 15 and 4.4's own did not have these fields; the newest level has them all.
+  auto level = state.features().find(kMetadataVersionFeature);
+  bool newest = level == state.features().end() || level->second >= kMetadataVersion;
+  constexpr int16_t kWithCordonedDirs = 4, kWithLogDirs = 3;
+  records.add(record, newest ? kWithCordonedDirs : kWithLogDirs);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,23 @@
+// What a start adds to the metadata log so that it says the truth about this node: that it is registered, with its
+// addresses and log directories, and not fenced. What it leads: leaders.h.
+#pragma once
+
+#include <cstdint>
+
+#include "broker/metadata/metadata_record.h"
+#include "broker/metadata/replay.h"
+#include "broker/shard/broker_shard.h"
+
+namespace pelton::broker {
+
+inline constexpr std::string_view kMetadataVersionFeature = "metadata.version";
+// Apache Kafka 4.4's levels.
+inline constexpr int16_t kMinMetadataVersion = 7;
+inline constexpr int16_t kMetadataVersion = 33;
+
+// Adds a registration when the last one is not this node's as it is now. `epoch` = the record's offset
+// if it is appended next.
+void plan_registration(const CatalogReplay& state, const BrokerShard& here, int64_t epoch,
+                       MetadataRecords& records);
+
+}  // namespace pelton::broker

@@ -1,0 +1,4 @@
+sources = files(
+  'listening.cc',
+  'tls_watch.cc',
+)

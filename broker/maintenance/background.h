@@ -1,0 +1,57 @@
+// Background: one shard's slow clock: retention of its partitions, a few a turn, and on the catalog's shard the
+// checkpoint files, for which every shard sends its lines. They are written on the thread that may wait for the disk:
+// ext4 writes a file out when it is renamed over another, behind all that is on its way there.
+//
+// Owner shard: one each; the catalog's shard also leads the checkpoint rounds. One round at a time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/shard.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/dir/log_dir.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+class Background {
+ public:
+  // `all`: one for each shard, by id; complete before start().
+  Background(BrokerShard& here, std::vector<Background*>& all, HelperThreads& disk_thread);
+  void start();
+
+ private:
+  void on_retention();
+  void retain_some(Shard&);
+  void go_on();
+  void start_retention_timer();
+  void on_checkpoint();
+  void collect(Shard&);    // on each shard: copies its lines
+  void collected(Shard&);  // back on the catalog's shard
+  void write();
+  void save(HelperContext&);
+  void saved(Shard&);
+  void start_checkpoint_timer();
+
+  BrokerShard& here_;
+  std::vector<Background*>& all_;
+  HelperThreads& disk_thread_;
+  Timer retention_;
+  Message retain_some_;
+  std::vector<std::pair<Uuid, int32_t>> to_retain_;  // of the round, the next one last
+  std::unique_ptr<storage::ColdRead> cold_;
+  Timer checkpoint_;
+  Message collect_;
+  Message collected_;
+  HelperJob save_;
+  Status saved_;
+  std::vector<storage::PartitionCheckpoint> lines_;
+  size_t pending_ = 0;  // of the round, on the catalog's shard
+};
+
+}  // namespace pelton::broker

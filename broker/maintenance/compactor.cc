@@ -1,0 +1,157 @@
+#include "broker/maintenance/compactor.h"
+
+#include <algorithm>
+
+#include "broker/partition/partition_set.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+namespace {
+
+// Partitions without anything to clean that are looked at in one turn.
+constexpr size_t kLookedAtInATurn = 64;
+constexpr uint64_t kLongestPauseNs = 1'000'000'000;
+constexpr uint64_t kRestNs = uint64_t{3'600} * 1'000'000'000;
+// Between two looks whether it is this shard's turn.
+constexpr uint64_t kTurnNs = 20'000'000;
+
+}  // namespace
+
+Compactor::Compactor(BrokerShard& here, HelperThreads& helpers, CompactionTurns& turns)
+    : here_(here),
+      helpers_(helpers),
+      turns_(turns),
+      due_(Timer::bind<&Compactor::on_due>(this)),
+      job_(HelperJob::bind<&Compactor::work, &Compactor::worked>(this)) {}
+
+void Compactor::start() {
+  if (here_.config.log_cleaner_enable) wait(ns_of_ms(here_.config.log_cleaner_backoff_ms));
+}
+
+void Compactor::wait(uint64_t ns) {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(due_, loop.now_ns() + std::max<uint64_t>(ns, 1'000'000));
+}
+
+void Compactor::on_due() {
+  if (here_.stopping || gave_up_) return;
+  if (round_) return submit();
+  if (to_look_at_.empty()) {
+    std::erase_if(resting_, [now_ns = here_.shard.loop().now_ns()](const auto& rest) { return rest.second <= now_ns; });
+    here_.partitions->for_each([&](Partition& partition) {
+      std::pair<Uuid, int32_t> key(partition.topic_id(), partition.id().partition);
+      if (partition.config().compact_policy && !resting_.contains(key)) to_look_at_.push_back(key);
+    });
+  }
+  if (!to_look_at_.empty() && !has_turn()) return wait(kTurnNs);
+  begin_next();
+}
+
+bool Compactor::has_turn() {
+  if (!turn_) turn_ = turns_.asked.fetch_add(1, std::memory_order_relaxed);
+  return turns_.ended.load(std::memory_order_acquire) == *turn_;
+}
+
+// A stop leaves it as it is: it ends the other shards too.
+void Compactor::end_turn() {
+  if (!turn_) return;
+  turn_.reset();
+  turns_.ended.fetch_add(1, std::memory_order_release);
+}
+
+void Compactor::begin_next() {
+  for (size_t looked_at = 0; !to_look_at_.empty(); ++looked_at) {
+    if (looked_at == kLookedAtInATurn) return wait(0);
+    partition_ = to_look_at_.back();
+    Partition* partition = here_.partitions->find(partition_.first, partition_.second);
+    std::optional<storage::CompactionPlan> plan;
+    bool there = partition == nullptr || run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
+      plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), partition->last_stable());
+    });
+    if (!there) return;
+    to_look_at_.pop_back();
+    if (!plan) continue;
+    plan->max_key_bytes = static_cast<size_t>(std::max<int64_t>(here_.config.log_cleaner_dedupe_bytes, 0));
+    round_ = std::make_unique<storage::Compaction>(std::move(*plan));
+    return submit();
+  }
+  end_turn();
+  wait(ns_of_ms(here_.config.log_cleaner_backoff_ms));
+}
+
+void Compactor::on_cold_read(void* self) {
+  auto& compactor = *static_cast<Compactor*>(self);
+  if (!compactor.here_.stopping) compactor.begin_next();
+}
+
+void Compactor::submit() {
+  began_ns_ = here_.shard.loop().now_ns();
+  bytes_before_ = round_->bytes_moved();
+  if (!helpers_.submit(here_.shard, job_, {.client = here_.shard.id()})) wait(kLongestPauseNs);
+}
+
+void Compactor::work(HelperContext&) { step_ = round_->run(); }
+
+void Compactor::worked(Shard&) {
+  if (here_.stopping) return;
+  uint64_t pause = pause_ns();
+  Partition* partition = here_.partitions->find(partition_.first, partition_.second);
+  if (partition == nullptr || !take_step(*partition)) {
+    round_.reset();
+    end_turn();
+  }
+  wait(pause);
+}
+
+bool Compactor::take_step(Partition& partition) {
+  using Step = storage::Compaction::Step;
+  Status placed;
+  switch (step_) {
+    case Step::kMore: return true;
+    case Step::kRewritten:
+      placed = partition.log().put_in_place(round_->rewritten().base_offset, round_->rewritten().size);
+      // Retention has deleted it: those behind it are there.
+      if (!placed && placed.error().code == ENOENT) return !partition.log().failed();
+      if (!placed) log_warn("{} is not compacted: {}", partition.id().directory_name(), to_string(placed.error()));
+      return placed.has_value();
+    case Step::kDone:
+      partition.log().set_clean_end(round_->clean_end());
+      return false;
+    case Step::kFailed:
+      take_failure(partition);
+      return false;
+  }
+  return false;
+}
+
+// What may soon be over is tried again with the next look. Of the rest retention may have deleted the cause in an hour,
+// or newer keys have made it smaller; but not what the disk does not give.
+void Compactor::take_failure(Partition& partition) {
+  SysError error = round_->error();
+  bool unread = round_->read_failed() && storage::says_disk_failed(error);
+  const char* next = "";
+  if (round_->sync_failed() && error.code == EIO) {
+    gave_up_ = true;  // the next one would prove nothing
+    next = "; nothing is, before a restart";
+  } else if (unread) {
+    resting_[partition_] = UINT64_MAX;
+    next = "; it is not, before a restart";
+  } else if (!storage::is_transient(error) && error.code != ENOENT) {
+    resting_[partition_] = here_.shard.loop().now_ns() + kRestNs;
+    next = "; it is tried again in an hour";
+  }
+  log_warn("{} is not compacted: {}{}", partition.id().directory_name(), to_string(error), next);
+  if (unread) partition.on_read_failed(error);
+}
+
+// As long as the step took, so that others get the disk too.
+uint64_t Compactor::pause_ns() {
+  uint64_t took = here_.shard.loop().now_ns() - began_ns_;
+  double bytes = static_cast<double>(round_->bytes_moved() - bytes_before_);
+  double allowed = std::min(bytes / std::max(here_.config.log_cleaner_bytes_per_second, 1.0), 3600.0);
+  uint64_t owed = static_cast<uint64_t>(allowed * 1e9);
+  return std::max(std::min(took, kLongestPauseNs), owed > took ? owed - took : 0);
+}
+
+}  // namespace pelton::broker

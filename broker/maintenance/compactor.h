@@ -1,0 +1,74 @@
+// Compactor: one shard's compaction of topics with cleanup.policy=compact. Looks at its partitions every
+// log.cleaner.backoff.ms; those that have enough to clean are cleaned one after the other
+// (storage/compaction/compaction.h), on the thread that may wait for the disk, with pauses as long as the work, and no
+// faster than log.cleaner.io.max.bytes.per.second.
+//
+// One round runs at a time in the process, and has all of log.cleaner.dedupe.buffer.size: each reads its log from the
+// first segment on, however few keys it has room for.
+//
+// Owner shard: one each. Lifetime: from the start until the helpers have ended; a round that a stop interrupts leaves
+// nothing behind that counts.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/compaction/compaction.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+class Partition;
+
+// Whose turn it is: the shards' in the order in which they asked. Any thread.
+struct CompactionTurns {
+  std::atomic<uint64_t> asked{0};
+  std::atomic<uint64_t> ended{0};
+};
+
+class Compactor {
+ public:
+  Compactor(BrokerShard& here, HelperThreads& helpers, CompactionTurns& turns);
+  void start();
+
+ private:
+  void on_due();
+  bool has_turn();
+  void end_turn();
+  void begin_next();
+  static void on_cold_read(void* self);
+  void submit();
+  void work(HelperContext&);  // on a helper
+  void worked(Shard&);
+  // False: the round is over.
+  bool take_step(Partition& partition);
+  void take_failure(Partition& partition);
+  void wait(uint64_t ns);
+  uint64_t pause_ns();
+
+  BrokerShard& here_;
+  HelperThreads& helpers_;
+  CompactionTurns& turns_;
+  std::optional<uint64_t> turn_;  // its number, from when it was asked for until it has ended
+  Timer due_;
+  HelperJob job_;
+  std::vector<std::pair<Uuid, int32_t>> to_look_at_;  // the next one last
+  std::unique_ptr<storage::ColdRead> cold_;
+  std::pair<Uuid, int32_t> partition_;                // of the round
+  std::unique_ptr<storage::Compaction> round_;
+  storage::Compaction::Step step_ = storage::Compaction::Step::kMore;
+  std::map<std::pair<Uuid, int32_t>, uint64_t> resting_;  // until when those that failed are passed over
+  bool gave_up_ = false;      // a sync has failed
+  uint64_t began_ns_ = 0;     // the step
+  uint64_t bytes_before_ = 0;  // of the round, when it began
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,5 @@
+sources = files(
+  'background.cc',
+  'compactor.cc',
+  'strays.cc',
+)

@@ -1,0 +1,76 @@
+#include "broker/maintenance/strays.h"
+
+#include <vector>
+
+#include "broker/controller/log_dir_failures.h"
+#include "broker/controller/metadata_log.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+namespace {
+
+using Outcome = Result<bool, std::string>;
+
+bool is_stray(storage::LogDir& directory, const storage::FoundPartition& found, const CatalogSnapshot& catalog) {
+  const TopicInfo* topic = catalog.find(found.id.topic);
+  if (topic != nullptr && (topic->id == found.topic_id || found.unreadable)) return false;
+  if (found.id.topic == kMetadataTopic) return false;
+  bool held_records = topic != nullptr && directory.durable_offset(topic->id, found.id.partition) > 0;
+  return topic == nullptr || held_records || !directory.discard_unfinished(found);
+}
+
+// Whether there was any.
+Outcome set_aside(BrokerShard& here, storage::LogDir& directory, const CatalogSnapshot& catalog) {
+  bool any = false;
+  // A copy: what is set aside leaves the list.
+  for (const storage::FoundPartition& found : std::vector(directory.partitions())) {
+    if (!is_stray(directory, found, catalog)) continue;
+    // The catalog that says so may be in the page cache only.
+    if (!any) {
+      if (auto settled = settle_log_dirs(here); !settled) return std::unexpected(settled.error());
+    }
+    bool made_again = catalog.find(found.id.topic) != nullptr;
+    log_warn("{}/{} belongs to no topic of this cluster{}: set aside as a stray", directory.path(),
+             found.id.directory_name(), made_again ? ", though one has its name" : "");
+    Status moved = directory.set_aside(found.id);
+    if (!moved && !storage::is_transient(moved.error()))
+      return std::unexpected("cannot set aside " + found.id.directory_name() + ": " + to_string(moved.error()));
+    // What is on a full disk can be read all the same.
+    if (!moved)
+      log_warn("{}/{} could not be set aside, the next start tries again: {}", directory.path(),
+               found.id.directory_name(), to_string(moved.error()));
+    any = true;
+  }
+  // A crash may have come between the deletion of a topic and that of its lines.
+  std::vector<storage::TopicPartition> lines = directory.in_checkpoints();
+  std::erase_if(lines, [&](const storage::TopicPartition& id) {
+    return id.topic == kMetadataTopic || catalog.find(id.topic) != nullptr;
+  });
+  // On a full disk they stay until the next ones are written; a log that is made under such a name removes its line.
+  if (Status forgotten = directory.forget(lines); !forgotten && !storage::is_transient(forgotten.error()))
+    return std::unexpected("cannot write the checkpoints: " + to_string(forgotten.error()));
+  return any || !lines.empty();
+}
+
+}  // namespace
+
+Result<void, std::string> settle_log_dirs(BrokerShard& here) {
+  for (storage::LogDir* directory : here.log_dirs.online()) {
+    Status settled = directory->settle();
+    if (settled || here.log_dir_failures->report(here, *directory, settled.error())) continue;
+    return std::unexpected("cannot sync " + directory->path() + ": " + to_string(settled.error()));
+  }
+  return {};
+}
+
+Result<void, std::string> set_strays_aside(BrokerShard& here, const CatalogSnapshot& catalog) {
+  bool any = false;
+  for (storage::LogDir* directory : here.log_dirs.online()) {
+    Outcome found = set_aside(here, *directory, catalog);
+    if (!found) return std::unexpected(found.error());
+    any = any || *found;
+  }
+  return any ? settle_log_dirs(here) : Result<void, std::string>();
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,16 @@
+sources = files(
+  'acceptors.cc',
+  'admission.cc',
+  'arrival.cc',
+  'connection.cc',
+  'connection_end.cc',
+  'connection_limits.cc',
+  'connection_rate.cc',
+  'connection_set.cc',
+  'farewell.cc',
+  'frame_reader.cc',
+  'large_answers.cc',
+  'receive_pool.cc',
+  'shedding.cc',
+  'tls_connections.cc',
+)

@@ -1,0 +1,6 @@
+sources = files(
+  'checkpoints.cc',
+  'partition.cc',
+  'partition_set.cc',
+  'watch_turns.cc',
+)

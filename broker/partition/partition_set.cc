@@ -1,0 +1,262 @@
+#include "broker/partition/partition_set.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/controller/log_dir_failures.h"
+#include "broker/group/group_shard.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+namespace {
+
+// A creation is a dozen calls on the page cache, a tenth of a millisecond together.
+constexpr size_t kOpenedInATurn = 8;
+// A full disk, or too many open files, lasts seconds or hours.
+constexpr uint64_t kFirstRetryNs = 1'000'000'000;
+constexpr uint64_t kLastRetryNs = 60'000'000'000;
+
+}  // namespace
+
+PartitionSet::PartitionSet(BrokerShard& here)
+    : here_(here),
+      watch_turns_(here.shard.loop()),
+      unread_(here.shard.loop(), LogLevel::kError, "reads of partitions of this shard failed") {}
+
+Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
+  auto found = partitions_.find(Key{topic_id, index});
+  return found == partitions_.end() ? nullptr : found->second.get();
+}
+
+template <class Visit>
+void PartitionSet::for_each_new(const CatalogSnapshot& next, Visit&& visit) {
+  // All of them when one is missing.
+  for (const TopicInfo* topic : next.changes_since(incomplete_ ? nullptr : applied_.get()).changed) {
+    for (const PartitionInfo& info : topic->partitions) {
+      if (info.shard == here_.shard.id() && find(topic->id, info.index) == nullptr) visit(*topic, info);
+    }
+  }
+}
+
+void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
+  auto found = here_.log_dirs.holders();
+  Result<void, std::string> outcome;
+  for_each_new(*first, [&](const TopicInfo& topic, const PartitionInfo& info) {
+    auto holder = found.find(storage::TopicPartition{topic.name, info.index}.directory_name());
+    bool there = holder != found.end();
+    auto added = add(topic, info, there ? Origin::kFound : Origin::kNotFound,
+                     there ? holder->second.directory : here_.log_dirs.for_missing(info.directory));
+    if (!added && outcome) outcome = added;
+  });
+  applied_ = std::move(first);
+  if (outcome) return;
+  incomplete_ = true;
+  start_retry(kFirstRetryNs);
+  log_error("{}; it is tried again in {} s", outcome.error(), retry_delay_ns_ / 1'000'000'000);
+}
+
+void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, void* owner, Opened done) {
+  CHECK(!opening_, "one catalog after the other");
+  here_.shard.loop().timers().cancel(retry_);
+  tried_in_vain_ = 0;
+  created_.clear();
+  first_failure_.clear();
+  opening_ = Opening{std::move(next), {}, 0, owner, done, {}};
+  for_each_new(*opening_->next, [&](const TopicInfo& topic, const PartitionInfo& info) {
+    opening_->missing.emplace_back(&topic, &info);
+  });
+  here_.shard.send(here_.shard.id(), open_more_);
+}
+
+void PartitionSet::open_some(Shard&) {
+  if (!opening_) return;  // the broker stops
+  const auto& missing = opening_->missing;
+  size_t end = std::min(missing.size(), opening_->at + kOpenedInATurn);
+  for (; opening_->at < end; ++opening_->at) {
+    auto [topic, info] = missing[opening_->at];
+    auto added = add(*topic, *info, Origin::kNew, here_.log_dirs.for_new(info->directory));
+    if (added) continue;
+    opening_->incomplete = true;
+    const TopicInfo* before = applied_->find(topic->id);
+    bool is_new = before == nullptr || before->partition(info->index) == nullptr;
+    if (is_new && opening_->outcome) opening_->outcome = added;
+  }
+  if (end < missing.size()) return here_.shard.send(here_.shard.id(), open_more_);
+  Opening ended = std::move(*opening_);
+  opening_.reset();
+  incomplete_ = ended.incomplete;
+  ended.done(ended.owner, std::move(ended.outcome));
+}
+
+void PartitionSet::start_retry(uint64_t delay_ns) {
+  Loop& loop = here_.shard.loop();
+  retry_delay_ns_ = std::min(delay_ns, kLastRetryNs);
+  loop.timers().start(retry_, loop.now_ns() + retry_delay_ns_);
+}
+
+// Those that the catalog shows and that are not there, a few in a turn. Not between open() and take_over(): open() sees
+// to them.
+void PartitionSet::on_retry() {
+  if (here_.stopping) return;
+  created_.clear();
+  size_t passed = 0, tried = 0, made = 0;
+  bool more = false;
+  for_each_new(*applied_, [&](const TopicInfo& topic, const PartitionInfo& info) {
+    // What one finds in its place, or a disk that is full, does not concern all the others.
+    if (passed++ < tried_in_vain_) return;
+    more = more || tried == kOpenedInATurn;
+    if (more) return;
+    ++tried;
+    auto added = add(topic, info, Origin::kNew, here_.log_dirs.for_new(info.directory));
+    if (added) ++made;
+    if (!added && first_failure_.empty()) first_failure_ = added.error();
+  });
+  tried_in_vain_ += tried - made;
+  if (made > 0) here_.groups->on_catalog_applied(here_);
+  if (more) return here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns());
+  incomplete_ = std::exchange(tried_in_vain_, 0) > 0;
+  if (!incomplete_) return log_info("Every partition is there now");
+  start_retry(2 * retry_delay_ns_);
+  log_error("{}; it is tried again in {} s", std::exchange(first_failure_, {}), retry_delay_ns_ / 1'000'000'000);
+}
+
+void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
+  TopicChanges changes = next->changes_since(applied_.get());
+  for (const TopicInfo* topic : changes.removed) remove(*topic);
+  for (const TopicInfo* topic : changes.changed) {
+    for (const PartitionInfo& info : topic->partitions) {
+      if (Partition* partition = find(topic->id, info.index)) partition->set_config(topic->log_config);
+    }
+  }
+  applied_ = std::move(next);
+  if (incomplete_) start_retry(kFirstRetryNs);
+}
+
+// A few are all made before their answer. Of many, the first finds out for all whether the disk takes them.
+uint64_t PartitionSet::made_at_once() const {
+  uint64_t few = here_.config.logs_made_at_once;
+  return opening_ && opening_->missing.size() > few ? std::min<uint64_t>(few, 1) : few;
+}
+
+Result<void, std::string> PartitionSet::add(const TopicInfo& topic, const PartitionInfo& info, Origin origin,
+                                            storage::LogDir* home) {
+  storage::TopicPartition id{topic.name, info.index};
+  auto partition = std::make_unique<Partition>(here_.notices, watch_turns_, id, topic.id, info.leader_epoch,
+                                               /*always_synced=*/topic.internal);
+  storage::LogConfig config = Partition::effective(topic.log_config, topic.internal);
+  bool now = created_[home] < made_at_once() || topic.internal;
+  auto when = now ? storage::MakeFiles::kNow : storage::MakeFiles::kLater;
+  if (auto attached = attach_log(*partition, config, origin, home, when); !attached) return attached;
+  partition->when_log_fails(this, &PartitionSet::log_failed);
+  partitions_.emplace(Key{topic.id, info.index}, std::move(partition));
+  return {};
+}
+
+Result<void, std::string> PartitionSet::attach_log(Partition& partition, const storage::LogConfig& config,
+                                                   Origin origin, storage::LogDir* home, storage::MakeFiles when) {
+  const storage::TopicPartition& id = partition.id();
+  std::string name = id.directory_name();
+  if (home == nullptr) {
+    here_.notices.lost.tell("{} is offline: the log directory it lies in is not there", name);
+    partition.attach(offline(partition, config, home), config);
+    return {};
+  }
+  if (origin == Origin::kFound) {
+    auto log = home->load_log(here_.storage, partition, id, config);
+    if (!log) log_error("{} is offline: {}", name, log.error());
+    partition.attach(log ? std::move(*log) : offline(partition, config, home), config);
+    return {};
+  }
+  if (int64_t held = held_before(*home, partition, origin); held > 0) {
+    log_error("{} is offline: its directory is not there, although offsets up to {} were on stable storage; restore "
+              "it and start again, or delete the topic",
+              name, held);
+    partition.attach(offline(partition, config, home), config);
+    return {};
+  }
+  auto log = home->create_log(here_.storage, partition, id, partition.topic_id(), config, when);
+  // No fault of the disk's.
+  if (!log && log.error().code == EEXIST)
+    return std::unexpected("cannot create the log of " + name + ": " + home->path() + "/" + name +
+                           " holds something else; move it away");
+  if (log) {
+    ++created_[home];
+    partition.attach(std::move(*log), config);
+    return {};
+  }
+  if (storage::is_transient(log.error()) || !here_.log_dir_failures->report(here_, *home, log.error()))
+    return std::unexpected("cannot create the log of " + name + ": " + to_string(log.error()));
+  partition.attach(offline(partition, config, home), config);
+  return {};
+}
+
+// Where the partition ended on stable storage when this process began: nothing in it creates what was there before.
+// Apache Kafka begins such a partition anew, empty, since it has replicas to fill it from. Here the records would be
+// gone without a word, and consumers, whose offsets are beyond the end, would begin somewhere else.
+int64_t PartitionSet::held_before(const storage::LogDir& home, const Partition& partition, Origin origin) {
+  int64_t marked = home.durable_offset(partition.topic_id(), partition.id().partition);
+  // A line says whose it is by name alone: later it may be of a topic that was deleted.
+  auto line = origin == Origin::kNotFound ? home.checkpoint_of(partition.id()) : std::nullopt;
+  return std::max(marked, line ? line->recovery_point : 0);
+}
+
+std::unique_ptr<storage::Log> PartitionSet::offline(Partition& partition, const storage::LogConfig& config,
+                                                    storage::LogDir* home) {
+  if (home == nullptr)
+    return storage::LogDirs::lost_log(here_.storage, partition, partition.id(), partition.topic_id(), config);
+  return home->offline_log(here_.storage, partition, partition.id(), partition.topic_id(), config);
+}
+
+void PartitionSet::log_failed(void* self, Partition& partition, SysError error) {
+  auto& set = *static_cast<PartitionSet*>(self);
+  storage::LogDir* home = partition.log().home();
+  if (home == nullptr || set.here_.log_dir_failures->report(set.here_, *home, error)) return;
+  // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
+  if (partition.log().failed()) return;
+  set.unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
+}
+
+void PartitionSet::fail_in(const storage::LogDir& directory, SysError error) {
+  for (auto& [key, partition] : partitions_) {
+    if (!partition->retired() && partition->log().home() == &directory) partition->log().fail(error);
+  }
+}
+
+void PartitionSet::remove(const TopicInfo& topic) {
+  for (const PartitionInfo& info : topic.partitions) {
+    auto found = partitions_.find(Key{topic.id, info.index});
+    if (found == partitions_.end()) continue;
+    std::unique_ptr<Partition> partition = std::move(found->second);
+    partitions_.erase(found);
+    partition->retire(proto::ErrorCode::kUnknownTopicOrPartition);
+    std::unique_ptr<storage::Log> log = partition->release_log();
+    if (storage::LogDir* home = log->home()) home->delete_log(here_.storage, std::move(log), partition->id());
+  }
+}
+
+void PartitionSet::request_syncs() {
+  std::vector<storage::Log*> unsynced;
+  for (auto& [key, partition] : partitions_) {
+    storage::Log& log = partition->log();
+    if (log.synced_end().offset < log.written_end().offset) unsynced.push_back(&log);
+  }
+  storage::Log::request_syncs(unsynced);
+}
+
+std::vector<std::string> PartitionSet::close_all() {
+  opening_.reset();
+  here_.shard.loop().timers().cancel(retry_);
+  std::vector<std::string> failures;
+  for (auto& [key, partition] : partitions_) {
+    // Closed first: it writes what is queued, and the bytes are there until their waiter is told.
+    storage::LogDir* home = partition->log().home();
+    auto closed = partition->log().close();
+    if (!closed && home != nullptr && !home->offline())
+      failures.push_back(partition->id().directory_name() + ": " + to_string(closed.error()));
+    partition->retire(proto::ErrorCode::kNotLeaderOrFollower);
+  }
+  return failures;
+}
+
+}  // namespace pelton::broker

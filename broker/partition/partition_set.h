@@ -1,0 +1,126 @@
+// PartitionSet: the partitions one shard owns, found by topic id and index.
+//
+// Owner shard: one. Follows the catalog in two steps: open() makes ready what a new snapshot adds, a few
+// logs a turn; take_over() retires what it has not, when every shard is ready.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "broker/common/notices.h"
+#include "broker/metadata/snapshot.h"
+#include "broker/partition/partition.h"
+#include "reactor/core/timer_wheel.h"
+
+namespace pelton::broker {
+
+struct BrokerShard;
+
+class PartitionSet {
+ public:
+  explicit PartitionSet(BrokerShard& here);
+  PartitionSet(const PartitionSet&) = delete;
+  PartitionSet& operator=(const PartitionSet&) = delete;
+
+  // nullptr when this shard does not own it (or it is gone).
+  Partition* find(Uuid topic_id, int32_t index);
+
+  // The first snapshot: opens every log that belongs here, those found on disk and those that are not there
+  // yet. What cannot be created is told, and tried again as after open(). Blocking, start-up only.
+  void load(std::shared_ptr<const CatalogSnapshot> first);
+
+  // Creates the logs of partitions that `next` adds here, in several turns, then tells `done` (in a later
+  // turn): they are usable, though the catalog does not show them yet. The error is the first one; the
+  // others were created all the same, and what is missing is tried again: by the next open(), whose error it is not,
+  // and by itself. One at a time. Of very many only the first have their files by then (storage/log/log_creation.h).
+  using Opened = void (*)(void* owner, Result<void, std::string> outcome);
+  void open(std::shared_ptr<const CatalogSnapshot> next, void* owner, Opened done);
+  // After open(next): retires the partitions that are not in `next`, hands on changed configs.
+  void take_over(std::shared_ptr<const CatalogSnapshot> next);
+
+  template <class Visit>
+  void for_each(Visit&& visit) {
+    for (auto& [key, partition] : partitions_) visit(*partition);
+  }
+  size_t size() const { return partitions_.size(); }
+  WatchTurns& watch_turns() { return watch_turns_; }
+
+  // The directory is offline: so are the logs in it.
+  void fail_in(const storage::LogDir& directory, SysError error);
+
+  // Shutdown: asks for syncs of what was written and is not on stable storage.
+  void request_syncs();
+  // Shutdown: ends every wait and closes every log; returns one sentence for each that failed.
+  std::vector<std::string> close_all();
+
+ private:
+  struct Key {
+    Uuid topic_id;
+    int32_t index;
+    friend bool operator==(const Key&, const Key&) = default;
+  };
+  struct KeyHash {
+    size_t operator()(const Key& key) const noexcept {
+      return std::hash<Uuid>{}(key.topic_id) * 31 + static_cast<size_t>(key.index);
+    }
+  };
+
+  // An open() under way: partitions of `next` that are to be created, and how far that is.
+  struct Opening {
+    std::shared_ptr<const CatalogSnapshot> next;
+    std::vector<std::pair<const TopicInfo*, const PartitionInfo*>> missing;
+    size_t at;
+    void* owner;
+    Opened done;
+    Result<void, std::string> outcome;
+    bool incomplete = false;
+  };
+
+  void open_some(Shard&);
+  enum class Origin : uint8_t {
+    kFound,     // by the start
+    kNotFound,  // it is in the first catalog all the same
+    kNew,
+  };
+  // home: the directory that it was found in, or that the catalog names; null: one that is not there.
+  Result<void, std::string> add(const TopicInfo& topic, const PartitionInfo& info, Origin origin,
+                                storage::LogDir* home);
+  Result<void, std::string> attach_log(Partition& partition, const storage::LogConfig& config, Origin origin,
+                                       storage::LogDir* home, storage::MakeFiles when);
+  static int64_t held_before(const storage::LogDir& home, const Partition& partition, Origin origin);
+  // A log that stands for one that cannot be opened.
+  std::unique_ptr<storage::Log> offline(Partition& partition, const storage::LogConfig& config, storage::LogDir* home);
+  static void log_failed(void* self, Partition& partition, SysError error);
+  void remove(const TopicInfo& topic);
+  void start_retry(uint64_t delay_ns);
+  void on_retry();
+  uint64_t made_at_once() const;  // logs of each disk
+  // Calls visit(topic, partition) for those of `next` that belong here and are not open.
+  template <class Visit>
+  void for_each_new(const CatalogSnapshot& next, Visit&& visit);
+
+  BrokerShard& here_;
+  WatchTurns watch_turns_;
+  RepeatedNotice unread_;  // logs of which the disk did not give something, and which stay online
+  std::shared_ptr<const CatalogSnapshot> applied_;
+  boost::unordered_flat_map<Key, std::unique_ptr<Partition>, KeyHash> partitions_;
+  std::optional<Opening> opening_;
+  // Logs by their directory, since load(), open() or a retry began.
+  boost::unordered_flat_map<const storage::LogDir*, uint64_t> created_;
+  bool incomplete_ = false;  // a partition is missing: the next open() looks at every topic
+  uint64_t retry_delay_ns_ = 0;
+  // Of the missing ones, since the last wait: so many at their head, and why the first of them failed.
+  size_t tried_in_vain_ = 0;
+  std::string first_failure_;
+  Timer retry_ = Timer::bind<&PartitionSet::on_retry>(this);
+  Message open_more_ = Message::bind<&PartitionSet::open_some>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,30 @@
+#include "broker/partition/watch_turns.h"
+
+namespace pelton::broker {
+
+void WatchTurns::tell(PartitionWatches& watches) {
+  line_.splice(line_.end(), watches);
+  tell_some();
+}
+
+void WatchTurns::tell(PartitionWatch& watch) {
+  watch.unlink();
+  line_.push_back(watch);
+  tell_some();
+}
+
+void WatchTurns::tell_some() {
+  if (uint64_t turn = loop_.counters().turns; turn != turn_) {
+    turn_ = turn;
+    left_ = kInATurn;
+  }
+  while (left_ > 0 && !line_.empty()) {
+    --left_;
+    PartitionWatch& first = line_.front();
+    line_.pop_front();
+    first.moved(first.owner);
+  }
+  if (!line_.empty() && !next_turn_.pending()) loop_.post(next_turn_);
+}
+
+}  // namespace pelton::broker

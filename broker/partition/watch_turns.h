@@ -1,0 +1,52 @@
+// WatchTurns: who watches the partitions of a shard is told that they moved, so many in a turn of the loop. Tens of
+// thousands may wait for one record, and each of them is an answer.
+//
+// Who cannot be told in this turn stands in line and is told in the next ones, in order. A watch is told once and has
+// to be linked again for more; one that stands in line looks at its partition when it is told, so that it misses
+// nothing that comes meanwhile, nor that the partition is gone.
+//
+// Owner shard: one for each shard. Lifetime: its PartitionSet's. A watch may be unlinked or destroyed at any time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/loop.h"
+
+namespace pelton::broker {
+
+struct WatchTag;
+struct PartitionWatch : ListHook<WatchTag> {
+  void* owner = nullptr;
+  void (*moved)(void* owner) = nullptr;
+};
+using PartitionWatches = IntrusiveList<PartitionWatch, WatchTag>;
+
+class WatchTurns {
+ public:
+  // Some milliseconds when each is answered.
+  static constexpr size_t kInATurn = 256;
+
+  explicit WatchTurns(Loop& loop) : loop_(loop), next_turn_(Completion::bind<&WatchTurns::on_next_turn>(this)) {}
+  ~WatchTurns() { loop_.take_back(next_turn_); }
+  WatchTurns(const WatchTurns&) = delete;
+  WatchTurns& operator=(const WatchTurns&) = delete;
+
+  // Takes all of them.
+  void tell(PartitionWatches& watches);
+  // One that is linked, wherever.
+  void tell(PartitionWatch& watch);
+
+ private:
+  void tell_some();
+  void on_next_turn(int32_t) { tell_some(); }
+
+  Loop& loop_;
+  PartitionWatches line_;
+  uint64_t turn_ = 0;  // of the loop
+  size_t left_ = kInATurn;
+  Completion next_turn_;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,6 @@
+sources = files(
+  'reply.cc',
+  'request.cc',
+  'request_log.cc',
+  'request_memory.cc',
+)

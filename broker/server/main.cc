@@ -1,0 +1,178 @@
+// pelton: starts the broker. See --help.
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <fmt/format.h>
+#include <pthread.h>
+#include <unistd.h>
+
+#include "broker/common/descriptors.h"
+#include "broker/config/direct_listeners.h"
+#include "broker/config/load_config.h"
+#include "broker/listener/tls_watch.h"
+#include "broker/server/server.h"
+#include "broker/service/command_line.h"
+#include "broker/service/liveness.h"
+#include "broker/service/own_addresses.h"
+#include "broker/service/start_signals.h"
+#include "broker/service/supervision.h"
+#include "broker/service/systemd_notify.h"
+#include "reactor/base/log.h"
+#include "reactor/base/printable.h"
+#include "reactor/core/cores.h"
+#include "reactor/uring/uring_io.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr auto kStopDeadline = std::chrono::milliseconds(4'800);
+
+LogLevel level_of(const std::string& name) {
+  if (name == "trace") return LogLevel::kTrace;
+  if (name == "debug") return LogLevel::kDebug;
+  if (name == "warn") return LogLevel::kWarn;
+  if (name == "error") return LogLevel::kError;
+  return LogLevel::kInfo;
+}
+
+// Cores this process may use, not those of the machine.
+int usable_cores() { return std::max(static_cast<int>(allowed_cores().size()), 1); }
+
+Result<std::vector<std::unique_ptr<UringIo>>, std::string> make_ios(const BrokerConfig& config) {
+  std::vector<std::unique_ptr<UringIo>> ios;
+  for (int i = 0; i < config.shards; ++i) {
+    auto io = UringIo::create({.force_cache_probe = config.cache_probe == "mincore"});
+    if (!io) return std::unexpected(io.error());
+    ios.push_back(std::move(*io));
+  }
+  return ios;
+}
+
+// Starts the stop; the deadline ends the process.
+void stop(Server& server, const SystemdNotify& manager) {
+  manager.stopping();
+  server.request_stop();
+  std::thread([] {
+    std::this_thread::sleep_for(kStopDeadline);
+    std::fputs("pelton: the stop takes too long; leaving, the next start recovers\n", stderr);
+    _exit(kExitUnclean);
+  }).detach();
+}
+
+// As if somebody had: the thread that waits for signals gets it.
+void ask_to_stop() { kill(getpid(), SIGTERM); }
+
+void log_start_up(const Server& server, const UringIo& io, int64_t started_ms) {
+  log_info("pelton {} node.id={} cluster.id={} data={} shards={} ready in {} ms", PELTON_VERSION,
+           server.config().node_id, server.log_dirs().cluster_id(), fmt::join(server.config().log_dirs, ","),
+           server.config().shards, started_ms);
+  log_info("io_uring: {}", io.features());
+}
+
+// What the host is told of before it is asked for much.
+void check_shards(BrokerConfig& config) {
+  int cores = usable_cores();
+  if (config.shards <= 0) config.shards = cores;
+  if (config.shards > cores)
+    log_warn("pelton.shards={}: this process may use {} cores, on which so many shards take turns", config.shards,
+             cores);
+}
+
+// Every thread inherits the mask: only the one that waits takes signals.
+sigset_t block_signals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  // The terminal is gone. nohup leaves it ignored, and a blocked signal would come all the same.
+  struct sigaction hangup{};
+  if (sigaction(SIGHUP, nullptr, &hangup) == 0 && hangup.sa_handler != SIG_IGN) sigaddset(&signals, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  return signals;
+}
+
+int serve(BrokerConfig config, const std::vector<std::string>& notices) {
+  auto started = std::chrono::steady_clock::now();
+  sigset_t signals = block_signals();
+  std::optional<StartSignals> start_signals(std::in_place, signals);
+  SystemdNotify manager = SystemdNotify::from_environment();
+  log_start(level_of(config.log_level));
+  for (const std::string& notice : notices) log_warn("{}", notice);
+
+  check_shards(config);
+  if (auto enough = raise_descriptor_limit(static_cast<size_t>(config.shards)); !enough) {
+    fmt::print(stderr, "pelton: {}\n", enough.error());
+    return kExitStart;
+  }
+  if (auto sound = check_direct_listeners(config); !sound) {
+    fmt::print(stderr, "pelton: {}\n", sound.error());
+    return kExitConfig;
+  }
+  auto tls = load_tls_at_start(config);
+  if (!tls) {
+    fmt::print(stderr, "pelton: {}\n", printable(tls.error()));
+    return kExitConfig;
+  }
+  auto fail = [](const std::string& why) {
+    log_error("{}", why);
+    log_stop();
+    return kExitStart;
+  };
+  if (auto prepared = prepare_addresses(config); !prepared) return fail(prepared.error());
+  auto ios = make_ios(config);
+  if (!ios) return fail(ios.error());
+  std::vector<Io*> io_pointers;
+  for (auto& io : *ios) io_pointers.push_back(io.get());
+  auto server = Server::open(config, io_pointers, {.give_up = &ask_to_stop});
+  if (!server) return fail(server.error());
+  (*server)->use_tls(std::move(*tls));
+  // Accepts are pending from here on, which the shards alone could take back: no destructors.
+  auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };
+  if (auto listening = (*server)->listen(); !listening) give_up(listening.error());
+  if (auto listening = (*server)->listen_metrics(PELTON_VERSION); !listening) give_up(listening.error());
+  start_signals.reset();  // who has had an answer may ask for an orderly stop
+  std::unique_ptr<ShardThreads> threads;
+  if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)
+    give_up("cannot start the shards' threads: " + to_string(running.error()));
+  auto took = std::chrono::steady_clock::now() - started;
+  log_start_up(**server, *ios->front(),
+               std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
+  manager.ready(fmt::format("Ready; cluster {}, {} shards", (*server)->log_dirs().cluster_id(),
+                            config.shards));
+  // Until the process ends: a shard may answer as long as its thread runs.
+  Liveness liveness((*server)->shards());
+  supervise(signals, manager, liveness);
+  stop(**server, manager);
+  threads->join();
+  bool clean = (*server)->stopped_clean();
+  log_info("Stopped{}", clean ? "" : "; the next start recovers");
+  log_stop();
+  // Shards are gone and everything is written: nothing is left that a destructor must do.
+  _exit(clean ? 0 : kExitUnclean);
+}
+
+int run(int argc, char** argv) {
+  auto sources = read_command_line(argc, argv, PELTON_VERSION);
+  if (!sources) return sources.error();
+  std::vector<std::string> notices;
+  auto config = load_config(*sources, notices);
+  if (!config) {
+    for (const std::string& error : config.error()) fmt::print(stderr, "pelton: {}\n", printable(error));
+    return kExitConfig;
+  }
+  return serve(std::move(*config), notices);
+}
+
+}  // namespace
+}  // namespace pelton::broker
+
+int main(int argc, char** argv) { return pelton::broker::run(argc, argv); }

@@ -1,0 +1,4 @@
+sources = files(
+  'server.cc',
+  'server_stop.cc',
+)

@@ -1,0 +1,89 @@
+// Server: the broker as a whole: builds the shards over their Ios, brings the catalog and the partitions
+// up, opens the listeners, and takes everything down again in order.
+//
+// Owner: main (or a test, or the simulator); turned by whoever runs the shards' loops. Lifetime: outlives
+// the loops; the Ios outlive it. open() and listen() run before the loops, on one thread (loading
+// partitions takes one thread a shard when the options allow it).
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/config/broker_config.h"
+#include "broker/server/server_stop.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/core/mailbox.h"
+#include "reactor/core/shard.h"
+#include "storage/dir/log_dirs.h"
+
+namespace pelton::broker {
+
+class Background;    // background.h
+class Compactor;     // compactor.h
+struct CompactionTurns;
+class HttpListener;  // metrics/http_listener.h
+class Listening;     // listener/listening.h
+class TlsWatch;      // listener/tls_watch.h
+struct ListenerTlsAtStart;
+class LogDirFailures;  // log_dir_failures.h
+
+class Server {
+ public:
+  struct Options {
+    bool has_threads = true;      // simulation has one thread only, and no helpers
+    bool shuffle = false;         // debug order of completions
+    // Starts the process's stop when the metadata log fails or no log directory is left; from any thread.
+    void (*give_up)() = nullptr;
+  };
+
+  // One Io for each shard. The error is one sentence for the user.
+  static Result<std::unique_ptr<Server>, std::string> open(const BrokerConfig& config,
+                                                           const std::vector<Io*>& ios,
+                                                           const Options& options);
+  ~Server();
+
+  // The TLS of listeners, as load_tls_at_start() gave it; before listen().
+  void use_tls(std::vector<ListenerTlsAtStart> loaded);
+  // Opens every listener on every shard and accepts from then on.
+  Result<void, std::string> listen();
+  // Opens the metrics listener, where one is configured.
+  Result<void, std::string> listen_metrics(const std::string& version);
+  std::vector<Shard*> shards();
+  BrokerShard& shard(ShardId id) { return *broker_shards_[id]; }
+  const BrokerConfig& config() const { return config_; }
+  const storage::LogDirs& log_dirs() const { return *log_dirs_; }
+
+  // Starts the orderly stop, from any thread; the loops end by themselves when it is done.
+  void request_stop();
+  // After the loops have ended: everything was written and the clean-shutdown marker too.
+  bool stopped_clean() const { return stop_.clean(); }
+
+ private:
+  Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
+  Result<void, std::string> start_up(const Options& options);
+  Result<void, std::string> load_partitions(const Options& options);
+
+  BrokerConfig config_;
+  std::unique_ptr<storage::LogDirs> log_dirs_;
+  Mailboxes mailboxes_;
+  std::vector<std::unique_ptr<Shard>> shards_;
+  std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
+  std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
+  std::unique_ptr<Listening> listening_;  // likewise
+  std::unique_ptr<CompactionTurns> compaction_turns_;
+  std::vector<std::unique_ptr<Compactor>> compactors_;
+  std::vector<std::unique_ptr<Background>> background_;
+  std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
+  std::unique_ptr<HelperThreads> helpers_;
+  std::unique_ptr<HelperThreads> disk_thread_;  // compaction and checkpoints, which would hold up other jobs
+  std::unique_ptr<LogDirFailures> log_dir_failures_;
+  std::unique_ptr<storage::LogStarts> log_starts_;
+  std::unique_ptr<CatalogWriter> catalog_writer_;
+  std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
+  std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
+  ServerStop stop_;
+  friend class ServerStop;
+};
+
+}  // namespace pelton::broker

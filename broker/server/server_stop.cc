@@ -1,0 +1,153 @@
+#include "broker/server/server_stop.h"
+
+#include "broker/controller/log_dir_failures.h"
+#include "broker/controller/writer.h"
+#include "broker/group/group_shard.h"
+#include "broker/metrics/http_listener.h"
+#include "broker/net/connection_limits.h"
+#include "broker/net/connection_set.h"
+#include "broker/partition/checkpoints.h"
+#include "broker/partition/partition_set.h"
+#include "broker/server/server.h"
+#include "reactor/base/log.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/dir/log_starts.h"
+#include "storage/log/sync_queue.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kPollNs = 2'000'000;
+constexpr uint64_t kNoLimit = uint64_t{1} << 62;  // but that of the process
+
+}  // namespace
+
+ServerStop::OneShard::OneShard(ServerStop& stop, BrokerShard& its_shard)
+    : all(stop),
+      here(its_shard),
+      poll_timer(Timer::bind<&OneShard::poll>(this)),
+      to_shard(Message::bind<&OneShard::enter>(this)),
+      to_catalog(Message::bind<&OneShard::back>(this)) {}
+
+ServerStop::ServerStop(Server& server)
+    : server_(server), requested_(Message::bind<&ServerStop::begin>(this)) {}
+
+ServerStop::~ServerStop() = default;
+
+void ServerStop::request() {
+  if (asked_.exchange(true)) return;
+  server_.shards_[kCatalogShard]->send_from_outside(requested_);
+}
+
+void ServerStop::begin(Shard&) {
+  log_info("Stopping");
+  for (auto& here : server_.broker_shards_)
+    shards_.push_back(std::make_unique<OneShard>(*this, *here));
+  enter_all(Phase::kDrain);
+}
+
+void ServerStop::enter_all(Phase phase) {
+  phase_ = phase;
+  pending_ = shards_.size();
+  for (auto& one : shards_) {
+    one->phase = phase;
+    server_.shards_[kCatalogShard]->send(one->here.shard.id(), one->to_shard);
+  }
+}
+
+void ServerStop::OneShard::enter(Shard& shard) {
+  switch (phase) {
+    case Phase::kDrain:
+      here.stopping = true;
+      if (here.connection_limits != nullptr) here.connection_limits->stop();
+      here.helpers->stop();
+      here.connections->stop_accepting();
+      here.groups->stop();
+      here.partitions->for_each([](Partition& partition) { partition.end_waits(); });
+      here.connections->drain();
+      return wait(kDrainNs);
+    case Phase::kSync:
+      here.partitions->request_syncs();
+      return wait(kNoLimit);
+    case Phase::kClose:
+      return close();
+    case Phase::kEnd:
+      if (here.shard.id() == kCatalogShard && all.server_.metrics_) all.server_.metrics_->stop();
+      return wait(kEndNs);
+    case Phase::kLeave:
+      return shard.loop().stop();
+    case Phase::kNone:
+      return;
+  }
+}
+
+void ServerStop::OneShard::wait(uint64_t at_most_ns) {
+  wait_until_ns = here.shard.loop().now_ns() + at_most_ns;
+  poll();
+}
+
+bool ServerStop::OneShard::busy() const {
+  if (phase == Phase::kSync) return !here.storage.syncs->idle();
+  return !here.connections->is_drained() || metrics_busy();
+}
+
+// While it scrapes no log may be closed.
+bool ServerStop::OneShard::metrics_busy() const {
+  const HttpListener* metrics = all.server_.metrics_.get();
+  if (here.shard.id() != kCatalogShard || metrics == nullptr) return false;
+  return phase == Phase::kDrain ? metrics->scraping() : !metrics->idle();
+}
+
+void ServerStop::OneShard::poll() {
+  Loop& loop = here.shard.loop();
+  if (busy() && loop.now_ns() < wait_until_ns)
+    return loop.timers().start(poll_timer, loop.now_ns() + kPollNs);
+  here.shard.send(kCatalogShard, to_catalog);
+}
+
+void ServerStop::OneShard::close() {
+  for (const std::string& failure : here.partitions->close_all()) {
+    log_error("Closing a log failed: {}", failure);
+    failed = true;
+  }
+  checkpoints = checkpoints_of(*here.partitions);
+  here.connections->close_all();
+  here.shard.send(kCatalogShard, to_catalog);
+}
+
+void ServerStop::OneShard::back(Shard&) { all.one_done(); }
+
+void ServerStop::one_done() {
+  if (--pending_ > 0) return;
+  if (phase_ == Phase::kDrain) return enter_all(Phase::kSync);
+  if (phase_ == Phase::kSync) return enter_all(Phase::kClose);
+  if (phase_ == Phase::kClose) return finish();
+  if (phase_ == Phase::kEnd) return enter_all(Phase::kLeave);
+}
+
+void ServerStop::finish() {
+  CatalogWriter& writer = *server_.catalog_writer_;
+  writer.stop();
+  server_.log_starts_->stop({ECANCELED});
+  bool failed = server_.log_dir_failures_->gave_up();
+  std::vector<storage::PartitionCheckpoint> all{checkpoint_of(writer.metadata_log())};
+  for (auto& one : shards_) {
+    failed = failed || one->failed;
+    all.insert(all.end(), one->checkpoints.begin(), one->checkpoints.end());
+  }
+  if (Status closed = writer.close(); !closed) {
+    log_error("Closing the metadata log failed: {}", to_string(closed.error()));
+    failed = true;
+  }
+  Status written;
+  if (!failed) {
+    server_.log_dirs_->note_checkpoints(all);
+    written = server_.log_dirs_->save_checkpoints();
+    if (written) written = server_.log_dirs_->mark_clean_shutdown();
+  }
+  if (!written) log_error("Writing the checkpoints failed: {}", to_string(written.error()));
+  clean_.store(written.has_value() && !failed, std::memory_order_release);
+  enter_all(Phase::kEnd);
+}
+
+}  // namespace pelton::broker

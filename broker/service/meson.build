@@ -1,0 +1,7 @@
+sources = files(
+  'liveness.cc',
+  'own_addresses.cc',
+  'start_signals.cc',
+  'supervision.cc',
+  'systemd_notify.cc',
+)

@@ -1,0 +1,3 @@
+sources = files(
+  'broker_shard.cc',
+)

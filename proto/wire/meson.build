@@ -1,0 +1,5 @@
+sources = files(
+  'arena.cc',
+  'json_dump.cc',
+  'wire.cc',
+)

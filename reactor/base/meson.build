@@ -1,0 +1,7 @@
+sources = files(
+  'check.cc',
+  'log.cc',
+  'printable.cc',
+  'result.cc',
+  'uuid.cc',
+)

@@ -1,0 +1,54 @@
+// SendTurns: how much of files the sockets of a shard are handed in one turn of its loop, all together, and whose turn
+// it is when they want more.
+//
+// The more stand in line, the less each gets, so that who comes last waits for a few turns only. Little is sent at
+// once, whatever others want: consumers at the end of a log do not wait for those that catch up. A byte that has to be
+// encrypted counts as several.
+//
+// Owner shard: one for each shard, on its thread. Lifetime: outlives the queues that use it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "reactor/core/turn_line.h"
+#include "reactor/net/unsent_limit.h"
+
+namespace pelton {
+
+// How many times as long a byte takes as one that is handed over as it is. Less than bench/guest says, which counts
+// instructions: a byte that is copied has fewer of them than its share of the time.
+enum class SendCost : uint8_t { kPlain = 1, kKernelEncrypts = 2, kWeEncrypt = 4 };
+
+class SendTurns {
+ public:
+  // Some milliseconds of sendfile to clients of this machine, which are the fastest.
+  static constexpr size_t kTurnBytes = size_t{8} << 20;
+  // Smaller shares would cost more calls than they spread.
+  static constexpr size_t kLeastShare = size_t{128} << 10;
+  static constexpr size_t kLittle = size_t{32} << 10;
+
+  // Small sends of a turn that are a system call each: the answers to a producer and to the consumer that waited.
+  static constexpr size_t kSendsAtOnce = 2;
+
+  explicit SendTurns(Loop& loop, size_t turn_bytes = kTurnBytes)
+      : line_(loop, turn_bytes), at_once_(loop, kSendsAtOnce) {}
+
+  // What a socket that has `queued` bytes to send may be handed of files now, `most` at most; 0: it has to wait for its
+  // turn. `most` is for plain bytes.
+  size_t share(size_t most, uint64_t queued, SendCost cost);
+  void take(size_t bytes, SendCost cost) { line_.take(bytes * static_cast<size_t>(cost)); }
+  void wait(TurnPlace& place) { line_.wait(place); }
+  void leave(TurnPlace& place) { line_.leave(place); }
+  // Counts a small send. False: it is one of a crowd, which the next poll hands to the kernel with one call.
+  bool sends_at_once();
+  // The other thing that its sockets share.
+  UnlimitedPlaces& unlimited_places() { return unlimited_places_; }
+
+ private:
+  TurnLine line_;     // of plain bytes
+  TurnLine at_once_;  // of sends; nobody stands in it
+  UnlimitedPlaces unlimited_places_;
+};
+
+}  // namespace pelton

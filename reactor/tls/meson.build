@@ -1,0 +1,8 @@
+sources = files(
+  'handshake_line.cc',
+  'make_stream.cc',
+  'tls_context.cc',
+  'tls_sender.cc',
+  'tls_session.cc',
+  'tls_stream.cc',
+)

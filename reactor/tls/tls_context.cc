@@ -1,0 +1,103 @@
+#include "reactor/tls/tls_context.h"
+
+#include <string_view>
+#include <utility>
+
+#include <openssl/err.h>
+
+namespace pelton {
+namespace {
+
+constexpr const char* kCiphers =
+    "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:"
+    "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";
+constexpr const char* kCiphersuites =
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
+// Resumed sessions are good for contexts with this name, and only when the context's own ticket keys open them.
+constexpr std::string_view kSessionName = "pelton";
+
+// Bytes; OpenSSL takes memory for what a client announces.
+constexpr long kLongestClientChain = 64 * 1024;
+
+using Failure = std::unexpected<std::string>;
+
+// With OpenSSL's own reason, which names what a user has to change; its queue of errors is empty afterwards.
+Failure failure(std::string_view what) {
+  const char* reason = ERR_reason_error_string(ERR_peek_last_error());
+  std::string text(what);
+  if (reason != nullptr) text.append(" (").append(reason).append(")");
+  ERR_clear_error();
+  return Failure(std::move(text));
+}
+
+void set_options(SSL_CTX* context, const TlsSettings& settings) {
+  // A client that renegotiates makes the broker work for nothing; compression gives secrets away.
+  uint64_t options = SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE;
+  if (settings.kernel_offload) options |= SSL_OP_ENABLE_KTLS;
+  SSL_CTX_set_options(context, options);
+  // An idle connection keeps no buffers. What is sent is the chain that was given, as with Apache Kafka: OpenSSL would
+  // look for more among the trusted certificates, and check their signatures, in each handshake.
+  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+  // Sessions are resumed from what clients keep (tickets), not from memory of ours.
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_session_id_context(context, reinterpret_cast<const uint8_t*>(kSessionName.data()), kSessionName.size());
+  SSL_CTX_set_num_tickets(context, 1);
+  SSL_CTX_set_max_cert_list(context, kLongestClientChain);
+}
+
+Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& settings) {
+  if (!settings.certificate || !settings.key) return Failure("there is no certificate with its key");
+  if (SSL_CTX_use_certificate(context, settings.certificate.get()) != 1)
+    return failure("the certificate cannot be used");
+  if (X509_check_private_key(settings.certificate.get(), settings.key.get()) != 1) {
+    ERR_clear_error();
+    return Failure("the key does not belong to the certificate");
+  }
+  if (SSL_CTX_use_PrivateKey(context, settings.key.get()) != 1) return failure("the key cannot be used");
+  for (const Certificate& each : settings.chain)
+    if (SSL_CTX_add1_chain_cert(context, each.get()) != 1) return failure("a certificate of the chain cannot be used");
+  return {};
+}
+
+Result<void, std::string> set_trust(SSL_CTX* context, const TlsSettings& settings) {
+  if (settings.client_auth == TlsClientAuth::kNone) return {};
+  if (settings.trusted.empty())
+    return Failure("clients are to show certificates, and there is none to check them against");
+  X509_STORE* store = SSL_CTX_get_cert_store(context);
+  // As with Java each of them is trusted by itself, also one that another has signed, and one that signs nothing.
+  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  for (const Certificate& each : settings.trusted) {
+    if (X509_STORE_add_cert(store, each.get()) != 1 || SSL_CTX_add_client_CA(context, each.get()) != 1)
+      return failure("a trusted certificate cannot be used");
+  }
+  int mode = SSL_VERIFY_PEER;
+  if (settings.client_auth == TlsClientAuth::kRequired) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+  SSL_CTX_set_verify(context, mode, nullptr);
+  return {};
+}
+
+Result<void, std::string> set_protocol(SSL_CTX* context, const TlsSettings& settings) {
+  if (settings.min_version > settings.max_version ||
+      SSL_CTX_set_min_proto_version(context, settings.min_version) != 1 ||
+      SSL_CTX_set_max_proto_version(context, settings.max_version) != 1)
+    return failure("these TLS versions cannot be used");
+  const char* ciphers = settings.ciphers.empty() ? kCiphers : settings.ciphers.c_str();
+  if (SSL_CTX_set_cipher_list(context, ciphers) != 1) return failure("no cipher of TLS 1.2 in the list is known");
+  const char* suites = settings.ciphersuites.empty() ? kCiphersuites : settings.ciphersuites.c_str();
+  if (SSL_CTX_set_ciphersuites(context, suites) != 1) return failure("the cipher suites of TLS 1.3 are not known");
+  return {};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSettings settings) {
+  ERR_clear_error();
+  Context context(SSL_CTX_new(TLS_server_method()));
+  if (!context) return failure("OpenSSL cannot begin");
+  set_options(context.get(), settings);
+  for (auto* set : {set_protocol, set_identity, set_trust})
+    if (auto done = set(context.get(), settings); !done) return std::unexpected(done.error());
+  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context)));
+}
+
+}  // namespace pelton

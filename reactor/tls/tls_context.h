@@ -1,0 +1,59 @@
+// TlsContext: what the TLS connections of a listener have in common: certificate, key, whom to trust, versions and
+// ciphers, complete and checked.
+//
+// Owner: whoever holds the shared pointer; immutable, so any shard may use it (OpenSSL counts references atomically).
+// Lifetime: a connection keeps the context it began with, also when a newer one has taken its place.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "reactor/base/result.h"
+#include "reactor/tls/tls_objects.h"
+
+namespace pelton {
+
+enum class TlsClientAuth : uint8_t {
+  kNone,
+  kRequested,  // a client may show a certificate; one that nobody trusts ends the handshake
+  kRequired,
+};
+
+// What a listener's TLS is made of, already parsed. Nothing here knows files, formats or Kafka.
+struct TlsSettings {
+  Certificate certificate;
+  EvpKey key;
+  std::vector<Certificate> chain;    // from the certificate's issuer upwards, without the certificate itself
+  std::vector<Certificate> trusted;  // whom certificates of clients are checked against
+  TlsClientAuth client_auth = TlsClientAuth::kNone;
+  int min_version = TLS1_2_VERSION;
+  int max_version = TLS1_3_VERSION;
+  // OpenSSL's lists, the first one that the client has wins. Empty: AES-GCM, then ChaCha20-Poly1305, all of which the
+  // kernel can take over; AES-128 first, which costs a tenth less than AES-256.
+  std::string ciphers;       // of TLS 1.2
+  std::string ciphersuites;  // of TLS 1.3
+  bool kernel_offload = true;  // let the kernel encrypt where it can
+};
+
+class TlsContext {
+ public:
+  // The error is the end of a sentence: "the key does not belong to the certificate".
+  static Result<std::shared_ptr<const TlsContext>, std::string> make(TlsSettings settings);
+
+  // For SSL_new, which takes it without const and changes only the count of references.
+  SSL_CTX* get() const { return context_.get(); }
+  // The leaf: for its expiry and for metrics.
+  const X509* certificate() const { return SSL_CTX_get0_certificate(context_.get()); }
+  bool kernel_offload() const { return (SSL_CTX_get_options(context_.get()) & SSL_OP_ENABLE_KTLS) != 0; }
+
+ private:
+  using Context = std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>>;
+  explicit TlsContext(Context context) : context_(std::move(context)) {}
+
+  Context context_;
+};
+
+}  // namespace pelton

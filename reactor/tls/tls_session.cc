@@ -1,0 +1,245 @@
+#include "reactor/tls/tls_session.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include <openssl/bio.h>
+#include <openssl/err.h>
+
+#include "reactor/base/check.h"
+#include "reactor/linux/posix_sockets.h"
+
+namespace pelton {
+namespace {
+
+// memcpy takes `rep movsb` for a record, which on AMD's Zen 3 is many times slower when the copy lies a few bytes
+// further into its page than the original. OpenSSL's buffers and ours often lie just so.
+void copy_record(void* to, const void* from, size_t size) {
+  constexpr size_t kStep = 128;  // is copied through registers
+  auto* out = static_cast<uint8_t*>(to);
+  auto* in = static_cast<const uint8_t*>(from);
+  for (; size >= kStep; size -= kStep, out += kStep, in += kStep) std::memcpy(out, in, kStep);
+  std::memcpy(out, in, size);
+}
+
+}  // namespace
+
+TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, SocketFd socket, bool may_offload,
+                       uint64_t records_per_key)
+    : context_(std::move(context)),
+      ssl_(SSL_new(context_->get())),
+      socket_(socket),
+      records_per_key_(records_per_key) {
+  CHECK(ssl_ != nullptr, "no memory for a TLS session");
+  may_offload = may_offload && context_->kernel_offload();
+  SSL_set0_rbio(ssl_.get(), make_memory_bio());
+  SSL_set0_wbio(ssl_.get(), may_offload ? BIO_new_socket(socket, BIO_NOCLOSE) : make_memory_bio());
+  SSL_set_msg_callback(ssl_.get(), &on_message);
+  SSL_set_msg_callback_arg(ssl_.get(), this);
+  SSL_set_accept_state(ssl_.get());
+}
+
+TlsSession::~TlsSession() = default;
+
+std::optional<DirectSocket> TlsSession::direct_socket() const {
+  if (!offloaded_) return std::nullopt;
+  return DirectSocket(socket_, /*encrypts=*/true);
+}
+
+// ---------------------------------------------------------------- handshake
+
+TlsSession::Step TlsSession::handshake() {
+  ERR_clear_error();
+  int result = SSL_do_handshake(ssl_.get());
+  if (result == 1) {
+    finish_handshake();
+    return Step::kDone;
+  }
+  int error = SSL_get_error(ssl_.get(), result);
+  if (error == SSL_ERROR_WANT_READ && !refused_) return Step::kReceive;
+  if (error == SSL_ERROR_WANT_WRITE) return Step::kSend;
+  note_failure();
+  return Step::kFailed;
+}
+
+void TlsSession::finish_handshake() {
+  offloaded_ = BIO_get_ktls_send(SSL_get_wbio(ssl_.get())) != 0;
+  // From now on nothing but output() goes to the socket.
+  if (!offloaded_ && BIO_method_type(SSL_get_wbio(ssl_.get())) == BIO_TYPE_SOCKET)
+    SSL_set0_wbio(ssl_.get(), make_memory_bio());
+}
+
+bool TlsSession::signs_slowly() const {
+  // In TLS 1.3 nothing is left to sign when the client's part is waited for, which is this state's name in OpenSSL.
+  if (SSL_version(ssl_.get()) == TLS1_3_VERSION && SSL_get_state(ssl_.get()) == TLS_ST_EARLY_DATA) return false;
+  const EVP_PKEY* key = SSL_get_privatekey(ssl_.get());
+  constexpr int kP256Bits = 256;
+  int kind = EVP_PKEY_get_base_id(key);
+  return kind != EVP_PKEY_ED25519 && (kind != EVP_PKEY_EC || EVP_PKEY_get_bits(key) != kP256Bits);
+}
+
+void TlsSession::note_failure() {
+  failure_reason_ = ERR_GET_REASON(ERR_peek_error());
+  const char* reason = ERR_reason_error_string(ERR_peek_error());
+  failure_ = reason != nullptr ? reason : refused_ ? "too long a first message, or too many new keys" : "";
+  ERR_clear_error();
+}
+
+// ---------------------------------------------------------------- receiving
+
+int64_t TlsSession::read(MutableBytes into) {
+  ERR_clear_error();
+  size_t total = 0;
+  while (!end_ && total < into.size()) {
+    size_t got = 0;
+    int result = SSL_read_ex(ssl_.get(), into.data() + total, into.size() - total, &got);
+    total += got;
+    if (result == 1) continue;
+    int error = SSL_get_error(ssl_.get(), result);
+    if (!refused_ && (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)) break;
+    note_end(error);
+  }
+  if (total > 0) {
+    key_updates_ = 0;
+    return static_cast<int64_t>(total);
+  }
+  return end_.value_or(-EAGAIN);
+}
+
+// Records are longer than their plain bytes; but of one whose body has begun, all but a byte may be here already.
+uint32_t TlsSession::least_input_for(uint32_t plain_bytes) const {
+  bool between_records = std::string_view(SSL_rstate_string(ssl_.get())) == "RH";
+  return between_records ? plain_bytes : plain_bytes - std::min<uint32_t>(plain_bytes, SSL3_RT_MAX_PLAIN_LENGTH);
+}
+
+void TlsSession::note_end(int error) {
+  input_ = {};
+  end_ = error == SSL_ERROR_ZERO_RETURN ? 0 : -EPROTO;
+  if (*end_ != 0) note_failure();
+}
+
+// ---------------------------------------------------------------- sending
+
+std::optional<CipherText> TlsSession::encrypt(Bytes plain, MutableBytes into) {
+  CHECK(!offloaded_ && !has_output(), "encrypted by the kernel, or out of order");
+  ERR_clear_error();
+  into_ = into;
+  key_updates_ = 0;
+  count_records(plain.size());
+  size_t written = 0;
+  int result = SSL_write_ex(ssl_.get(), plain.data(), plain.size(), &written);
+  into_ = {};
+  size_t used = std::exchange(into_used_, 0);
+  if (result != 1 || has_output()) {
+    note_failure();
+    return std::nullopt;
+  }
+  return CipherText(Bytes(into.first(used)));
+}
+
+// New keys go out before the record that would be too many. TLS 1.2 has no such thing.
+void TlsSession::count_records(size_t plain_bytes) {
+  uint64_t more = (plain_bytes + kRecordBytes - 1) / kRecordBytes;
+  records_ += more;
+  if (records_ <= records_per_key_ || SSL_version(ssl_.get()) != TLS1_3_VERSION) return;
+  records_ = more;
+  SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
+}
+
+void TlsSession::output_sent(size_t bytes) {
+  output_sent_ += bytes;
+  if (has_output()) return;
+  output_ = {};  // an idle connection keeps no memory
+  output_sent_ = 0;
+}
+
+bool TlsSession::close() {
+  if (told_end_ || !SSL_is_init_finished(ssl_.get()) || end_.value_or(0) != 0) return true;
+  // The kernel may still hold a record that it reported as sent, for want of room in the socket. When there is room it
+  // sends that with the alert; after a shutdown it would not.
+  if (offloaded_ && !posix::is_writable(socket_)) return false;
+  ERR_clear_error();
+  int result = SSL_shutdown(ssl_.get());
+  told_end_ = result >= 0 || SSL_get_error(ssl_.get(), result) != SSL_ERROR_WANT_WRITE;
+  ERR_clear_error();
+  return told_end_;
+}
+
+// ---------------------------------------------------------------- what OpenSSL calls
+
+void TlsSession::on_message(int written, int, int type, const void* data, size_t size, SSL*, void* self) {
+  if (written != 0 || type != SSL3_RT_HANDSHAKE || size < 5) return;
+  auto* message = static_cast<const uint8_t*>(data);
+  if (message[0] != SSL3_MT_KEY_UPDATE) return;
+  auto& session = *static_cast<TlsSession*>(self);
+  if (++session.key_updates_ > kMostKeyUpdates) session.refused_ = true;
+  if (message[4] == SSL_KEY_UPDATE_REQUESTED) session.asked_for_keys_ = true;
+}
+
+BIO* TlsSession::make_memory_bio() {
+  BIO* bio = BIO_new(memory_method());
+  CHECK(bio != nullptr, "no memory for a TLS session");
+  BIO_set_data(bio, this);
+  BIO_set_init(bio, 1);
+  return bio;
+}
+
+// Both ends of a session in memory: what was fed, and the output. Made once; OpenSSL only reads it.
+const BIO_METHOD* TlsSession::memory_method() {
+  static const BIO_METHOD* const method = [] {
+    BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "session memory");
+    CHECK(made != nullptr, "no memory for a BIO method");
+    BIO_meth_set_read_ex(made, &on_bio_read);
+    BIO_meth_set_write_ex(made, &on_bio_write);
+    BIO_meth_set_ctrl(made, &on_bio_control);
+    return made;
+  }();
+  return method;
+}
+
+void TlsSession::look_at_hello(Bytes received) {
+  size_t size = std::min(received.size(), kHelloHead - hello_size_);
+  std::copy_n(received.begin(), size, hello_.begin() + static_cast<ptrdiff_t>(hello_size_));
+  hello_size_ += size;
+  if (hello_size_ == kHelloHead && (load_be<uint32_t>(&hello_[5]) & 0xffffff) > kLongestHello) refused_ = true;
+}
+
+int TlsSession::on_bio_read(BIO* bio, char* into, size_t size, size_t* got) {
+  auto& session = *static_cast<TlsSession*>(BIO_get_data(bio));
+  BIO_clear_retry_flags(bio);
+  *got = std::min(size, session.input_.size());
+  if (session.hello_size_ < kHelloHead) session.look_at_hello(session.input_.first(*got));
+  // Another message behind a demand for new keys would make OpenSSL send some, which the kernel does not get.
+  if (session.refused_ || (session.offloaded_ && session.asked_for_keys_) || *got == 0) {
+    *got = 0;
+    BIO_set_retry_read(bio);
+    return 0;
+  }
+  copy_record(into, session.input_.data(), *got);
+  session.input_ = session.input_.subspan(*got);
+  return 1;
+}
+
+int TlsSession::on_bio_write(BIO* bio, const char* data, size_t size, size_t* written) {
+  auto& session = *static_cast<TlsSession*>(BIO_get_data(bio));
+  BIO_clear_retry_flags(bio);
+  *written = size;
+  if (size <= session.into_.size() - session.into_used_) {
+    copy_record(session.into_.data() + session.into_used_, data, size);
+    session.into_used_ += size;
+    return 1;
+  }
+  // Outside encrypt(): messages of the protocol. A peer that provokes them and reads none gets no more.
+  if (session.output_.size() + size > kMostOutput) return 0;
+  auto* bytes = reinterpret_cast<const uint8_t*>(data);
+  session.output_.insert(session.output_.end(), bytes, bytes + size);
+  return 1;
+}
+
+long TlsSession::on_bio_control(BIO*, int command, long, void*) {
+  return command == BIO_CTRL_FLUSH ? 1 : 0;
+}
+
+}  // namespace pelton

@@ -1,0 +1,131 @@
+// UringIo: Io on io_uring; this and the other uring_* files are the only users of liburing.
+//
+// Owner shard: created anywhere, then used by one thread alone: the one that polls first (operations
+// may be started before, but fewer than fit the submission queue). wake() from any thread.
+// Lifetime: destroyed after that thread ended or by it, when no operation is pending but those that
+// the destructor cancels (its own).
+// Invariants: nothing runs inside the drain of the ring: what ended goes to a list that poll() hands
+// out. Everything started in a turn is submitted by one system call, the one that waits.
+// The process ignores SIGPIPE from the first UringIo on, since sendfile cannot suppress it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "reactor/core/io.h"
+#include "reactor/linux/file_system_syncer.h"
+#include "reactor/linux/held_receives.h"
+#include "reactor/linux/page_cache.h"
+#include "reactor/linux/pipe_pool.h"
+#include "reactor/linux/posix_files.h"
+#include "reactor/uring/uring_acceptors.h"
+#include "reactor/uring/uring_buffers.h"
+#include "reactor/uring/uring_reads.h"
+#include "reactor/uring/uring_ring.h"
+
+namespace pelton {
+
+struct UringOptions {
+  uint32_t sq_entries = 256;
+  uint32_t cq_entries = 4096;
+  uint32_t receive_buffers = 128;  // a power of two
+  // A request with one batch of 128 KiB fits, however its records are laid out.
+  uint32_t receive_buffer_size = 136 * 1024;
+  // Kernel worker threads: for files (sync, cold reads, unlink), and for everything else.
+  uint32_t max_file_workers = 12;
+  // Of those, what cold reads may take (uring_reads.h).
+  uint32_t max_cold_reads = 8;
+  uint32_t max_other_workers = 2;
+  // Ask the page cache by mincore even where cachestat exists.
+  bool force_cache_probe = false;
+};
+
+class UringIo final : public Io {
+ public:
+  // The error is one line for the operator: what forbids io_uring, and how to allow it.
+  static Result<std::unique_ptr<UringIo>, std::string> create(const UringOptions& options = {});
+  ~UringIo() override;
+
+  // One line for the start-up log.
+  std::string features() const;
+
+  uint64_t now_ns() override;
+  int64_t wall_ms() override;
+  uint64_t random() override;
+  FileSystem& files() override { return files_; }
+
+  void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override;
+  void wake() override;
+
+  Result<SocketFd> listen(const SocketAddress& address, int backlog) override;
+  Result<SocketFd> listen_too(const SocketAddress& address, int backlog) override;
+  Result<SocketAddress> local_address(SocketFd socket) override;
+  Result<SocketAddress> peer_address(SocketFd socket) override;
+  void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) override;
+  void cork(SocketFd socket, bool on) override;
+  void limit_unsent(SocketFd socket, uint32_t bytes) override;
+  void accept(SocketFd listener, AcceptOp& op) override;
+  void stop_accept(AcceptOp& op) override;
+  void recv(SocketFd socket, RecvOp& op) override;
+  uint32_t lease_bytes() const override { return buffers_.buffer_size(); }
+  std::optional<Lease> lease() override { return buffers_.take(); }
+  bool encrypts_tls() override;
+  bool leases_are_scarce() const override { return buffers_.scarce(); }
+  void release(const Lease& lease) override;
+  void send(SocketFd socket, SendOp& op) override;
+  int64_t try_send(SocketFd socket, const iovec* pieces, int count, bool more) override;
+  int64_t try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) override;
+  std::optional<Pipe> borrow_pipe() override { return pipes_.borrow(); }
+  void give_back(const Pipe& pipe, bool empty) override { pipes_.give_back(pipe, empty); }
+  void fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) override;
+  int64_t try_drain(SocketFd socket, const Pipe& pipe, size_t length, bool more) override;
+  void poll_writable(SocketFd socket, Op& op) override;
+  void finish_sending(SocketFd socket) override;
+  void shutdown(SocketFd socket) override;
+  void close(SocketFd socket) override;
+
+  int64_t try_open(const std::string& path, OpenMode mode) override { return PosixFiles::try_open(path, mode); }
+  void look_up(const char* path, Op& op) override { reads_.look_up(path, op); }
+  int64_t try_read(FileFd file, MutableBytes into, uint64_t position) override;
+  void read(FileFd file, uint64_t position, ReadOp& op) override;
+  void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
+  void read_with(FileRange around, uint64_t position, ReadOp& op) override;
+  bool write_back(FileRange range) override;
+  void sync(FileFd file, Op& op) override;
+  void sync_file_system(FileFd directory, Op& op) override;
+  void unlink(const char* path, Op& op) override;
+  void remove_directory(const char* path, Op& op) override;
+  bool cached(FileFd file, uint64_t position, size_t length) override;
+
+ private:
+  explicit UringIo(const UringOptions& options);
+  Result<void, std::string> set_up();
+  void arm_wake();
+  std::optional<uint64_t> earliest(std::optional<uint64_t> deadline_ns) const;
+  void on_entry(const io_uring_cqe& entry);
+  void on_received(RecvOp& op, const io_uring_cqe& entry);
+  void end(Completion& completion, int32_t result);
+
+  UringOptions options_;
+  std::string kernel_release_;
+  PosixFiles files_;
+  PageCache page_cache_;
+  PipePool pipes_;
+  UringBuffers buffers_;
+  ReadyList ended_;
+  UringRing ring_;
+  UringAcceptors acceptors_;
+  UringReads reads_;
+  HeldReceives held_;
+
+  int wake_fd_ = -1;
+  uint64_t wake_count_ = 0;
+  bool wake_armed_ = false;
+  bool writes_back_ = false;
+  uint64_t random_state_;
+  std::optional<FileSystemSyncer> syncer_;  // goes before wake_fd_
+};
+
+}  // namespace pelton

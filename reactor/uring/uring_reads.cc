@@ -1,0 +1,63 @@
+#include "reactor/uring/uring_reads.h"
+
+#include <fcntl.h>
+
+#include "reactor/uring/uring_entry.h"
+
+namespace pelton {
+
+void UringReads::read(FileRange around, uint64_t position, ReadOp& op) {
+  op.done.mark_started();
+  add({.range = around, .position = position, .into = op.into, .done = &op.done});
+}
+
+void UringReads::read_ahead(FileFd file, uint64_t position, uint64_t length) {
+  if (waiting_.size() < kMostWaiting) add({.range = {file, position, length}});
+}
+
+void UringReads::look_up(const char* path, Op& op) {
+  op.done.mark_started();
+  add({.path = path, .done = &op.done});
+}
+
+void UringReads::add(const Read& read) {
+  if (full()) return waiting_.push_back(read);
+  start(read);
+}
+
+void UringReads::start_waiting() {
+  while (running_ < most_ && !waiting_.empty()) {
+    start(waiting_.front());
+    waiting_.pop_front();
+  }
+}
+
+// A worker thread does it: the kernel may have to wait for a place in the device's queue.
+io_uring_sqe& UringReads::ask_for(const FileRange& range) {
+  io_uring_sqe& sqe = ring_.next();
+  io_uring_prep_fadvise(&sqe, range.file, range.position, static_cast<off_t>(range.length), POSIX_FADV_WILLNEED);
+  return sqe;
+}
+
+void UringReads::start(const Read& read) {
+  ++running_;
+  uint64_t data = uring_data(read.done, UringKind::kRead);
+  if (read.done == nullptr) return io_uring_sqe_set_data64(&ask_for(read.range), data);
+  if (read.range.length > 0) {
+    // The read begins when that has ended, however it has. A link holds within one submission.
+    if (io_uring_sq_space_left(&ring_.raw()) < 2) io_uring_submit(&ring_.raw());
+    io_uring_sqe& asked = ask_for(read.range);
+    io_uring_sqe_set_flags(&asked, IOSQE_IO_HARDLINK);
+    io_uring_sqe_set_data64(&asked, static_cast<uint64_t>(UringKind::kIgnored));
+  }
+  io_uring_sqe& sqe = ring_.next();
+  if (read.path != nullptr) {
+    io_uring_prep_statx(&sqe, AT_FDCWD, read.path, 0, STATX_BASIC_STATS, &unread_);
+  } else {
+    auto size = static_cast<unsigned>(read.into.size());
+    io_uring_prep_read(&sqe, read.range.file, read.into.data(), size, read.position);
+  }
+  io_uring_sqe_set_data64(&sqe, data);
+}
+
+}  // namespace pelton

@@ -1,0 +1,5 @@
+sources = files(
+  'helper_limits.cc',
+  'helper_threads.cc',
+  'helper_turns.cc',
+)

@@ -1,0 +1,343 @@
+#include "storage/dir/log_dir.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/dir/log_dir_names.h"
+#include "storage/dir/log_dir_state.h"
+#include "storage/file/open_file.h"
+#include "storage/format/checkpoint.h"
+#include "storage/log/log_creation.h"
+#include "storage/log/log_deletion.h"
+#include "storage/log/log_parts.h"
+#include "storage/log/recovery.h"
+
+namespace pelton::storage {
+namespace {
+
+constexpr int64_t kNoBrokerEpoch = -1;
+constexpr uint64_t kSteadySyncsNs = 10'000'000'000;
+
+using Failure = std::unexpected<std::string>;
+
+// The same bytes in the same place: whatever a power loss leaves of that is not worse than before.
+Status write_again(FileSystem& files, const std::string& path) {
+  Result<std::string> text = read_file(files, path, kMaxSmallFileBytes);
+  if (!text) return std::unexpected(text.error());
+  Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kReadWrite);
+  if (!file) return std::unexpected(file.error());
+  iovec piece{text->data(), text->size()};
+  return files.pwritev(file->fd(), &piece, 1, 0);
+}
+
+bool is_of_empty_log(const PartitionCheckpoint& line) {
+  return line.recovery_point == 0 && line.log_start_offset == 0 && line.high_watermark == 0 && line.clean_end == 0;
+}
+
+}  // namespace
+
+LogDir::LogDir(std::unique_ptr<State> state) : state_(std::move(state)) {}
+LogDir::~LogDir() = default;
+
+Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOptions& options) {
+  auto state = std::make_unique<State>(io, options);
+  if (auto opened = state->open(); !opened) {
+    return std::unexpected(LogDirFault{std::move(opened.error()), /*of_disk=*/!state->refused});
+  }
+  return std::unique_ptr<LogDir>(new LogDir(std::move(state)));
+}
+
+const std::string& LogDir::path() const { return state_->options.path; }
+const std::string& LogDir::cluster_id() const { return state_->properties.cluster_id; }
+int32_t LogDir::node_id() const { return state_->properties.node_id; }
+Uuid LogDir::directory_id() const { return state_->properties.directory_id; }
+bool LogDir::clean_start() const { return state_->clean; }
+bool LogDir::offline() const { return state_->offline.load(std::memory_order_acquire); }
+bool LogDir::take_offline() { return !state_->offline.exchange(true); }
+
+void LogDir::note_steady_syncs(uint64_t now_ns) {
+  // Shards that tell it all the time do not take the line from each other.
+  uint64_t until = now_ns + kSteadySyncsNs;
+  if (until - state_->steady_syncs_until_ns.load(std::memory_order_relaxed) < kSteadySyncsNs / 2) return;
+  state_->steady_syncs_until_ns.store(until, std::memory_order_relaxed);
+}
+
+bool LogDir::has_steady_syncs(uint64_t now_ns) const {
+  return now_ns < state_->steady_syncs_until_ns.load(std::memory_order_relaxed);
+}
+
+const std::vector<FoundPartition>& LogDir::partitions() const { return state_->partitions; }
+std::vector<std::string> LogDir::take_leftovers() { return std::exchange(state_->leftovers, {}); }
+
+// An earlier partition that nobody has forgotten, or not in every file: a new log that the old recovery point speaks of
+// would look damaged. What is said of a log that was always empty is true of the new one.
+Status LogDir::State::forget_earlier(const std::string& name) {
+  std::unique_lock guard(checkpoints_mutex);
+  if (auto line = checkpoints.extract(name); line && !is_of_empty_log(line.mapped())) note_gone(name, line.mapped());
+  if (!stale_lines.contains(name) && !leaving_lines.contains(name) && !stale_starts.contains(name)) return {};
+  guard.unlock();
+  std::lock_guard saving(saving_mutex);
+  guard.lock();
+  Status gone = save_log_starts();
+  if (gone) gone = save_checkpoints(guard);
+  if (gone) gone = files.sync_file_system(directory);
+  if (!gone) stale_lines.insert(name);  // saved, maybe, but not synced
+  return gone;
+}
+
+Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserver& observer,
+                                                const TopicPartition& id, Uuid topic_id,
+                                                const LogConfig& config, MakeFiles when) {
+  std::string name = id.directory_name();
+  if (Status gone = state_->forget_earlier(name); !gone) return std::unexpected(gone.error());
+  Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path);
+  if (!sync) return std::unexpected(sync.error());
+  state_->open_marks(**sync);
+  auto parts = std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
+  parts->home = this;
+  parts->directory_sync = *sync;
+  parts->directory_durable = false;
+  parts->unmade = id;
+  parts->begin_empty(0);
+  parts->draw_roll_jitter();
+  if (when == MakeFiles::kLater && !parts->files.exists(*parts->directory)) {
+    storage.creations->make_later(*parts);
+  } else if (Status made = parts->make_files(); !made) {
+    return std::unexpected(made.error());
+  }
+  return std::make_unique<Log>(std::move(parts));
+}
+
+Status LogDir::make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) {
+  FileSystem& files = storage.descriptors->files();
+  std::string directory = state_->path(id.directory_name());
+  // An earlier partition of that name, or what a creation left that never ended.
+  Status cleared = storage.deletions->make_way(directory);
+  if (cleared && files.exists(directory)) cleared = state_->clear_unfinished(directory);
+  if (!cleared && cleared.error().code == EEXIST)
+    cleared = state_->set_earlier_aside(id, topic_id, random_uuid(storage.loop.io()));
+  return cleared ? files.make_directory(directory) : cleared;
+}
+
+Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage,
+                                                           LogObserver& observer,
+                                                           const TopicPartition& id,
+                                                           const LogConfig& config) {
+  std::string name = id.directory_name();
+  if (auto unknown = state_->unreadable.find(name); unknown != state_->unreadable.end())
+    return Failure(sentence(state_->path(name) + "/" + kPartitionMetadata, unknown->second));
+  auto found = state_->topic_ids.find(name);
+  Uuid topic_id = found == state_->topic_ids.end() ? Uuid{} : found->second;
+  auto parts =
+      std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
+  parts->home = this;
+  Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path);
+  if (!sync) return Failure(sentence(state_->options.path, sync.error()));
+  state_->open_marks(**sync);
+  parts->directory_sync = *sync;
+  PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
+  int64_t durable = std::max(checkpoint.recovery_point, durable_offset(topic_id, id.partition));
+  bool clean = state_->clean && !state_->left_offline.contains(name);
+  LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, durable,
+                   state_->sync_failed};
+  if (!clean) state_->unsettled = true;
+  // Whose partition it is has to be on disk too: without that its records are a stray's.
+  if (state_->sync_failed && !topic_id.is_zero()) {
+    std::string metadata = state_->path(name) + "/" + kPartitionMetadata;
+    Status wrote = write_again(state_->files, metadata);
+    if (!wrote) return Failure(sentence(metadata, wrote.error()));
+  }
+  if (auto loaded = load_log_parts(*parts, load); !loaded) return Failure(loaded.error());
+  // After any other stop new segments may be the old ones again.
+  if (clean) parts->clean_end = std::min(checkpoint.clean_end, parts->next_offset);
+  // After any other stop than a clean one the end may be in the page cache only; a sync will tell.
+  parts->add_mark(id.partition, clean ? parts->synced_end.offset : durable);
+  return std::make_unique<Log>(std::move(parts));
+}
+
+std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& observer,
+                                         const TopicPartition& id, Uuid topic_id,
+                                         const LogConfig& config) {
+  auto parts = std::make_unique<Log::Parts>(storage, observer, state_->options.path, id.directory_name(),
+                                            topic_id, config);
+  parts->home = this;
+  {
+    std::lock_guard guard(state_->checkpoints_mutex);
+    state_->offline_logs.insert(id.directory_name());
+  }
+  PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
+  int64_t end = std::max(checkpoint.recovery_point, durable_offset(topic_id, id.partition));
+  parts->begin_offline(checkpoint.log_start_offset, end);
+  // The next start has to know as much as this one.
+  if (Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path)) {
+    state_->open_marks(**sync);
+    parts->directory_sync = *sync;
+    parts->add_mark(id.partition, end);
+    if (state_->sync_failed && parts->directory_sync->marks) parts->directory_sync->marks->note_failed_sync();
+  }
+  parts->synced_end.offset = checkpoint.recovery_point;
+  return std::make_unique<Log>(std::move(parts));
+}
+
+int64_t LogDir::durable_offset(Uuid topic_id, int32_t partition) const {
+  auto found = state_->durable_offsets.find(mark_name(topic_id, partition));
+  return found == state_->durable_offsets.end() ? 0 : found->second;
+}
+
+void LogDir::all_loaded() {
+  for (const std::string& file : state_->old_marks) (void)state_->files.unlink(file);
+  state_->old_marks.clear();
+}
+
+void LogDir::delete_log(ShardStorage& storage, std::unique_ptr<Log> log, const TopicPartition& id) {
+  if (!log->has_files()) return;
+  std::string from = log->directory();
+  std::string to = state_->path(deleted_directory_name(id, random_uuid(storage.loop.io())));
+  int64_t delay_ms = log->file_delete_delay_ms();
+  Status renamed = storage.descriptors->files().rename(from, to);
+  log.reset();
+  {
+    std::lock_guard guard(state_->checkpoints_mutex);
+    state_->offline_logs.erase(id.directory_name());
+  }
+  if (renamed) return storage.deletions->delete_directory(std::move(to), delay_ms);
+  // A log that was offline may have had no directory. What a failed disk keeps is a stray at the next start.
+  if (renamed.error().code == ENOENT || offline()) return;
+  storage.deletions->rename_later({std::move(from), std::move(to), delay_ms}, renamed.error());
+}
+
+Status LogDir::set_aside(const TopicPartition& id) {
+  std::string name = id.directory_name();
+  std::string to = state_->path(stray_directory_name(id, random_uuid(state_->io)));
+  Status renamed = state_->files.rename(state_->path(name), to);
+  // Gone from what was found, whatever its name is now: a topic of that name and another id gets a new directory.
+  state_->take_out(id);
+  state_->unsettled = true;
+  Status forgotten = forget({id});
+  if (!forgotten) {
+    // create_log() has to know that there is a line; that topic has nothing to do with where the old one ended.
+    std::lock_guard guard(state_->checkpoints_mutex);
+    state_->checkpoints[name].recovery_point = 0;
+  }
+  return renamed ? forgotten : renamed;
+}
+
+bool LogDir::discard_unfinished(const FoundPartition& found) {
+  std::string name = found.id.directory_name();
+  if (!found.topic_id.is_zero() || !state_->clear_unfinished(state_->path(name))) return false;
+  state_->take_out(found.id);
+  return true;
+}
+
+Status LogDir::settle() {
+  if (!state_->unsettled.exchange(false)) return {};
+  {
+    std::lock_guard guard(state_->checkpoints_mutex);
+    if (Status saved = state_->save_log_starts(); !saved) return saved;
+  }
+  Status synced = state_->files.sync_file_system(state_->directory);
+  if (!synced) state_->note_failed_sync();
+  return synced;
+}
+
+std::optional<PartitionCheckpoint> LogDir::checkpoint_of(const TopicPartition& id) const {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  auto found = state_->checkpoints.find(id.directory_name());
+  if (found == state_->checkpoints.end()) return std::nullopt;
+  return found->second;
+}
+
+void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  auto before = std::exchange(state_->checkpoints, {});
+  for (const PartitionCheckpoint& checkpoint : all) {
+    std::string name = checkpoint.id.directory_name();
+    PartitionCheckpoint& line = state_->checkpoints[name] = checkpoint;
+    // The line was made before a client was told of a later start.
+    auto old = before.extract(name);
+    bool same = old && old.mapped().topic_id == line.topic_id;
+    if (same) line.log_start_offset = std::max(line.log_start_offset, old.mapped().log_start_offset);
+  }
+  // Of a partition that was made after the lines: a client knows this start, and the next lines have it.
+  for (const std::string& name : std::exchange(state_->noted, {})) {
+    if (auto line = before.extract(name)) state_->checkpoints.insert(std::move(line));
+  }
+  for (const auto& [name, line] : before) state_->note_gone(name, line);
+  state_->find_log_starts();
+  state_->lines_unsaved = true;
+}
+
+Status LogDir::save_checkpoints() {
+  std::lock_guard saving(state_->saving_mutex);
+  std::unique_lock guard(state_->checkpoints_mutex);
+  return state_->lines_unsaved ? state_->save_checkpoints(guard) : Status();
+}
+
+void LogDir::note_log_start(const PartitionCheckpoint& line) {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  std::string name = line.id.directory_name();
+  auto [found, added] = state_->checkpoints.try_emplace(name, line);
+  state_->noted.insert(std::move(name));
+  PartitionCheckpoint& known = found->second;
+  if (!added && known.topic_id != line.topic_id) known = line;
+  known.log_start_offset = std::max(known.log_start_offset, line.log_start_offset);
+  state_->find_log_starts();
+}
+
+LogDir::LogStarts LogDir::log_starts() const {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  return state_->starts;
+}
+
+Result<bool> LogDir::place_log_starts(const std::string& file, uint64_t version) {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  if (state_->starts.version != version) return false;
+  Status renamed = state_->files.rename(file, state_->path(kLogStartOffsetCheckpoint));
+  if (!renamed) return std::unexpected(renamed.error());
+  state_->starts_in_file = version;
+  state_->stale_starts.clear();
+  return true;
+}
+
+std::vector<TopicPartition> LogDir::in_checkpoints() const {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  std::vector<TopicPartition> ids;
+  for (const auto& [name, checkpoint] : state_->checkpoints) ids.push_back(checkpoint.id);
+  return ids;
+}
+
+Status LogDir::forget(const std::vector<TopicPartition>& deleted) {
+  std::lock_guard saving(state_->saving_mutex);
+  std::unique_lock guard(state_->checkpoints_mutex);
+  std::vector<decltype(state_->checkpoints)::node_type> lines;
+  for (const TopicPartition& id : deleted) {
+    auto line = state_->checkpoints.extract(id.directory_name());
+    if (!line) continue;
+    state_->note_gone(line.key(), line.mapped());
+    lines.push_back(std::move(line));
+  }
+  // Their lines may have gone with those that were noted last, and still be in the files.
+  if (lines.empty() && !state_->lines_unsaved) return {};
+  state_->unsettled = true;
+  Status saved = state_->save_checkpoints(guard);
+  // They are on disk as before: whoever makes such a partition again has to know.
+  if (!saved) {
+    for (auto& line : lines) state_->checkpoints.insert(std::move(line));
+  }
+  state_->find_log_starts();
+  return saved;
+}
+
+Status LogDir::mark_clean_shutdown() {
+  std::string text;
+  {
+    std::lock_guard guard(state_->checkpoints_mutex);
+    text = format_clean_shutdown(kNoBrokerEpoch, state_->offline_logs);
+    if (Status saved = state_->save_log_starts(); !saved) return saved;
+  }
+  // One sync for the indexes, snapshots and checkpoints of all partitions; the marker vouches for them.
+  if (Status synced = state_->files.sync_file_system(state_->directory); !synced) return synced;
+  return write_file_atomically(state_->files, state_->path(kCleanShutdownMarker), text);
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,109 @@
+// LogDir::State: what an open data directory holds. For storage/ only; see log_dir.h for owners.
+#pragma once
+
+#include <atomic>
+#include <mutex>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "storage/dir/log_dir.h"
+#include "storage/format/meta_properties.h"
+#include "storage/log/sync_queue.h"
+
+namespace pelton::storage {
+
+// Of a partition, in the table of durable offsets.
+std::string mark_name(Uuid topic_id, int32_t partition);
+
+struct LogDir::State {
+  State(Io& io_, const LogDirOptions& options_) : io(io_), files(io_.files()), options(options_) {}
+  ~State() {
+    if (directory >= 0) files.close(directory);
+    if (lock >= 0) files.close(lock);
+  }
+
+  std::string path(std::string_view name) const { return options.path + "/" + std::string(name); }
+
+  Result<void, std::string> open();
+  // The directory is sound, but not for this broker.
+  Result<void, std::string> refuse(std::string why) {
+    refused = true;
+    return std::unexpected(std::move(why));
+  }
+  Result<void, std::string> open_directory();
+  Result<void, std::string> take_lock();
+  Result<void, std::string> scan();
+  Result<void, std::string> load_properties();
+  Result<void, std::string> format();
+  Status write_first_properties(const std::string& path);
+  Result<void, std::string> take_marker();
+  Result<void, std::string> read_checkpoints();
+  Result<void, std::string> read_marks();
+  // Its file, when this shard has none yet.
+  void open_marks(DirectorySync& sync);
+  // For the next start, when no shard has marks yet.
+  void note_failed_sync();
+  template <class Set>
+  Result<void, std::string> read_checkpoint(const char* name, Set set);
+  // With both mutexes held; that of `lines` is given up while the files are written.
+  Status save_checkpoints(std::unique_lock<std::mutex>& lines);
+  // The line has left `checkpoints`.
+  void note_gone(const std::string& name, const PartitionCheckpoint& line) {
+    stale_lines.insert(name);
+    if (line.log_start_offset > 0) stale_starts.insert(name);
+  }
+  // Before a partition of that name is made.
+  Status forget_earlier(const std::string& name);
+  void find_log_starts();
+  Status save_log_starts();
+  void take_out(const TopicPartition& id);
+  Status clear_unfinished(const std::string& partition);
+  Status set_earlier_aside(const TopicPartition& id, Uuid topic_id, Uuid unique);
+
+  Io& io;
+  FileSystem& files;
+  LogDirOptions options;
+  MetaProperties properties;
+  FileFd lock = -1;
+  FileFd directory = -1;  // for syncs: the kernel reports write-back errors since it was opened
+  std::vector<std::string> extended;  // directories in which open() made one
+  bool clean = false;
+  std::set<std::string> left_offline;  // partitions that the last clean stop did not vouch for, by directory name
+  bool refused = false;
+  std::atomic<bool> offline{false};
+  std::atomic<uint64_t> steady_syncs_until_ns{0};
+  // Something was changed, or read that may be in the page cache only: LogDir::settle() has work.
+  std::atomic<bool> unsettled{false};
+  std::vector<FoundPartition> partitions;
+  std::vector<std::string> leftovers;  // paths of directories whose deletion had begun
+  std::unordered_map<std::string, Uuid> topic_ids;  // of `partitions`, by directory name
+  std::unordered_map<std::string, SysError> unreadable;  // those of which the disk does not tell the id
+
+  // What earlier runs noted: the directory's files, and the offsets by "<topic id>-<partition>".
+  std::vector<std::string> old_marks;
+  std::unordered_map<std::string, int64_t> durable_offsets;
+  std::atomic<int32_t> next_marks{0};
+  bool sync_failed = false;  // in an earlier run
+
+  // Taken first, by who calls save_checkpoints(). It may be held for seconds, which those that only tell or ask of a
+  // line must not wait for.
+  std::mutex saving_mutex;
+  // Over all that follows. Shards load their logs at the same time; the checkpoints are read and written rarely.
+  std::mutex checkpoints_mutex;
+  std::unordered_map<std::string, PartitionCheckpoint> checkpoints;  // by directory name
+  bool lines_unsaved = false;          // they were noted since the files were written
+  std::set<std::string> offline_logs;  // of this run: the next clean stop does not vouch for them
+  std::unordered_set<std::string> noted;  // whose log start was, since the checkpoints were written
+  // Whose lines have left `checkpoints`, but maybe not yet the files that save_checkpoints() writes, and that of log
+  // starts.
+  std::unordered_set<std::string> stale_lines, stale_starts;
+  std::unordered_set<std::string> leaving_lines;  // stale ones of the save that is under way
+  LogDir::LogStarts starts;      // of them; version 0: what the file held at open
+  uint64_t starts_in_file = 0;  // the version that is in the file
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,207 @@
+#include "storage/dir/log_dirs.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "reactor/base/log.h"
+#include "storage/dir/log_dir_names.h"
+#include "storage/format/meta_properties.h"
+#include "storage/log/log_parts.h"
+
+namespace pelton::storage {
+namespace {
+
+using Failure = std::unexpected<std::string>;
+
+// Apache Kafka's ids below 100 say that a directory is not known.
+bool reserved(Uuid id) {
+  constexpr size_t kLast = sizeof id.bytes - 1;
+  return std::all_of(id.bytes.begin(), id.bytes.begin() + kLast, [](uint8_t byte) { return byte == 0; }) &&
+         id.bytes[kLast] < 100;
+}
+
+// A new metadata log beside data of an older one would make strays of all partitions. (A formatted directory without
+// one is what a crash left of the first start.)
+Result<void, std::string> check_metadata_place(FileSystem& files, const std::vector<LogDirs::Place>& places,
+                                               const std::string& metadata) {
+  if (files.exists(metadata + "/" + kMetadataLog)) return {};
+  bool formatted = files.exists(metadata + "/" + kMetaPropertiesFile);
+  for (const LogDirs::Place& place : places) {
+    if (place.path == metadata) continue;
+    if (files.exists(place.path + "/" + kMetadataLog))
+      return Failure(fmt::format("{}: the metadata log is not there but in {}; set metadata.log.dir={}", metadata,
+                                 place.path, place.path));
+    if (!formatted && files.exists(place.path + "/" + kMetaPropertiesFile))
+      return Failure(fmt::format("{}: there is no metadata log, though {} is in use; restore the directory, or name "
+                                 "the one that has {} as metadata.log.dir",
+                                 metadata, place.path, kMetadataLog));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<LogDirs>, std::string> LogDirs::open(Io& io, const LogDirsOptions& options) {
+  std::unique_ptr<LogDirs> all(new LogDirs());
+  for (const std::string& path : options.paths) all->places_.push_back({.path = path, .directory = nullptr});
+  if (auto opened = all->open_metadata(io, options); !opened) return Failure(opened.error());
+  if (auto opened = all->open_others(io, options); !opened) return Failure(opened.error());
+  if (auto found = all->check_partitions(); !found) return Failure(found.error());
+  return all;
+}
+
+Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& options) {
+  const std::string& path = options.metadata_path.empty() ? options.paths.front() : options.metadata_path;
+  auto place = std::ranges::find(places_, path, &Place::path);
+  if (place == places_.end()) {
+    places_.push_back({.path = path, .directory = nullptr, .for_partitions = false});
+    place = std::prev(places_.end());
+  }
+  if (auto right = check_metadata_place(io.files(), places_, path); !right) return right;
+  auto opened = LogDir::open(io, {path, options.node_id, options.cluster_id});
+  if (!opened) return Failure(opened.error().text);
+  place->directory = std::move(*opened);
+  metadata_ = place->directory.get();
+  return {};
+}
+
+Result<void, std::string> LogDirs::open_others(Io& io, const LogDirsOptions& options) {
+  for (Place& place : places_) {
+    if (place.directory != nullptr) continue;
+    auto opened = LogDir::open(io, {place.path, options.node_id, cluster_id()});
+    if (!opened && !opened.error().of_disk) return Failure(opened.error().text);
+    if (!opened) {
+      log_error("The log directory {} is offline, and the partitions in it: {}", place.path, opened.error().text);
+      continue;
+    }
+    for (const Place& other : places_) {
+      if (other.directory == nullptr || other.directory->directory_id() != (*opened)->directory_id()) continue;
+      return Failure(fmt::format("{} and {} have the same directory.id: one is a copy of the other; leave it out of "
+                                 "log.dirs",
+                                 other.path, place.path));
+    }
+    place.directory = std::move(*opened);
+  }
+  if (ids().empty()) return Failure("none of log.dirs can be used");
+  return {};
+}
+
+// A topic that was deleted and made again while a directory was away is in two of them. Its ids tell which is the old
+// one: that is a stray, and no conflict.
+Result<void, std::string> LogDirs::check_partitions() const {
+  if (!several()) return {};
+  std::unordered_multimap<std::string, Holder> holders;
+  for (LogDir* directory : online()) {
+    for (const FoundPartition& found : directory->partitions()) {
+      std::string name = found.id.directory_name();
+      auto [first, last] = holders.equal_range(name);
+      auto other = std::find_if(first, last, [&](const auto& entry) {
+        Uuid topic_id = entry.second.topic_id;
+        return topic_id == found.topic_id || topic_id.is_zero() || found.topic_id.is_zero();
+      });
+      if (other != last)
+        return Failure(fmt::format("{} is in {} and in {}: remove the one that is out of date", name,
+                                   other->second.directory->path(), directory->path()));
+      holders.emplace(std::move(name), Holder{directory, found.topic_id});
+    }
+  }
+  return {};
+}
+
+std::vector<LogDir*> LogDirs::online() const {
+  std::vector<LogDir*> all{metadata_};
+  for (const Place& place : places_) {
+    if (place.online() && place.directory.get() != metadata_) all.push_back(place.directory.get());
+  }
+  return all;
+}
+
+std::vector<Uuid> LogDirs::ids() const {
+  std::vector<Uuid> all;
+  for (const Place& place : places_) {
+    if (place.serves_partitions()) all.push_back(place.directory->directory_id());
+  }
+  return all;
+}
+
+std::unordered_map<std::string, LogDirs::Holder> LogDirs::holders() const {
+  std::unordered_map<std::string, Holder> all;
+  for (LogDir* directory : online()) {
+    for (const FoundPartition& found : directory->partitions())
+      all.emplace(found.id.directory_name(), Holder{directory, found.topic_id});
+  }
+  return all;
+}
+
+LogDir* LogDirs::assigned(Uuid directory) const {
+  bool first = reserved(directory);
+  for (const Place& place : places_) {
+    if (!place.for_partitions) continue;
+    // Not another in its place: the log would be made there anew, empty.
+    if (first) return place.online() ? place.directory.get() : nullptr;
+    if (place.online() && place.directory->directory_id() == directory) return place.directory.get();
+  }
+  return nullptr;
+}
+
+LogDir* LogDirs::for_new(Uuid directory) const {
+  LogDir* home = assigned(directory);
+  if (home != nullptr || !reserved(directory)) return home;
+  auto other = std::ranges::find_if(places_, &Place::serves_partitions);
+  return other == places_.end() ? nullptr : other->directory.get();
+}
+
+LogDir* LogDirs::for_missing(Uuid directory) const {
+  auto away = [](const Place& place) { return place.for_partitions && !place.online(); };
+  return reserved(directory) && std::ranges::any_of(places_, away) ? nullptr : assigned(directory);
+}
+
+std::unique_ptr<Log> LogDirs::lost_log(ShardStorage& storage, LogObserver& observer, const TopicPartition& id,
+                                       Uuid topic_id, const LogConfig& config) {
+  // A path that leads nowhere: nothing in it is ever opened.
+  auto parts = std::make_unique<Log::Parts>(storage, observer, "/dev/null", id.directory_name(), topic_id, config);
+  parts->begin_offline(0, 0);
+  return std::make_unique<Log>(std::move(parts));
+}
+
+void LogDirs::note_checkpoints(const std::vector<PartitionCheckpoint>& all) const {
+  for (LogDir* directory : online()) {
+    std::vector<PartitionCheckpoint> lines;
+    std::ranges::copy_if(all, std::back_inserter(lines),
+                         [&](const PartitionCheckpoint& line) { return line.home == directory; });
+    directory->note_checkpoints(lines);
+  }
+}
+
+Status LogDirs::save_checkpoints() const {
+  Status outcome;
+  for (LogDir* directory : online()) {
+    Status saved = directory->save_checkpoints();
+    if (outcome) outcome = saved;
+  }
+  return outcome;
+}
+
+Status LogDirs::forget(const std::vector<TopicPartition>& deleted) const {
+  Status outcome;
+  for (LogDir* directory : online()) {
+    Status forgotten = directory->forget(deleted);
+    if (outcome) outcome = forgotten;
+  }
+  return outcome;
+}
+
+Status LogDirs::mark_clean_shutdown() const {
+  Status outcome;
+  for (LogDir* directory : online()) {
+    Status marked = directory->mark_clean_shutdown();
+    if (outcome) outcome = marked;
+  }
+  bool lost = std::ranges::any_of(places_, [](const Place& place) { return place.directory && !place.online(); });
+  return outcome && lost ? Status(sys_error(EIO)) : outcome;
+}
+
+}  // namespace pelton::storage

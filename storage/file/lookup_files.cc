@@ -1,0 +1,88 @@
+#include "storage/file/lookup_files.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "reactor/base/check.h"
+
+namespace pelton::storage {
+
+const MissingPiece* LookupFiles::known(const MissingPiece& piece) const {
+  if (scope_->known_ == nullptr) return nullptr;
+  auto found = std::ranges::find_if(*scope_->known_, [&](const MissingPiece& it) { return it.same_place(piece); });
+  return found == scope_->known_->end() ? nullptr : &*found;
+}
+
+size_t LookupFiles::name_of(FileFd file) const {
+  auto last = std::find_if(opened_.rbegin(), opened_.rend(), [&](const Opened& it) { return it.file == file; });
+  return last == opened_.rend() ? 0 : last->name;
+}
+
+Result<FileFd> LookupFiles::open(const std::string& path, OpenMode mode) {
+  if (scope_ == nullptr) return files_.open(path, mode);
+  if (scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
+  Result<FileFd> file = open_at_once(path, mode);
+  if (file) opened_.push_back({*file, std::hash<std::string>{}(path)});
+  return file;
+}
+
+Result<FileFd> LookupFiles::open_at_once(const std::string& path, OpenMode mode) {
+  int64_t file = io_.try_open(path, mode);
+  if (file >= 0) return static_cast<FileFd>(file);
+  if (file != -EAGAIN) return sys_error(static_cast<int>(-file));
+  MissingPiece inode{.path = path};
+  if (known(inode)) return files_.open(path, mode);
+  scope_->missing_ = std::move(inode);
+  return sys_error(EAGAIN);
+}
+
+// What can be opened has its inode in memory.
+bool LookupFiles::in_memory(const std::string& path) {
+  if (scope_ == nullptr) return true;
+  if (Result<FileFd> file = open(path, OpenMode::kRead)) close(*file);
+  return !scope_->missing_;
+}
+
+Result<int64_t> LookupFiles::modified_ms(const std::string& path) {
+  return in_memory(path) ? files_.modified_ms(path) : sys_error(EAGAIN);
+}
+
+bool LookupFiles::exists(const std::string& path) { return in_memory(path) && files_.exists(path); }
+
+Result<size_t> LookupFiles::pread(FileFd fd, MutableBytes into, uint64_t position) {
+  if (scope_ == nullptr) return files_.pread(fd, into, position);
+  if (scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
+  int64_t got = io_.try_read(fd, into, position);
+  if (got >= 0) return static_cast<size_t>(got);
+  // EOPNOTSUPP: the file system cannot say whether it would wait, and the kernel does not vouch for the range either.
+  MissingPiece piece{.file = fd,
+                     .name = name_of(fd),
+                     .file_size = files_.size(fd).value_or(0),
+                     .position = position,
+                     .length = into.size(),
+                     .untold = got == -EOPNOTSUPP};
+  if (const MissingPiece* brought = known(piece))
+    return brought->error != 0 ? sys_error(brought->error) : files_.pread(fd, into, position);
+  scope_->missing_ = piece;
+  auto lent = std::ranges::find(lent_, fd, &Lent::file);
+  if (lent == lent_.end()) lent = lent_.insert(lent, {fd, 0, false});
+  ++lent->readers;
+  return sys_error(EAGAIN);
+}
+
+void LookupFiles::close(FileFd fd) {
+  auto lent = std::ranges::find(lent_, fd, &Lent::file);
+  if (lent == lent_.end()) return files_.close(fd);
+  lent->closed = true;
+}
+
+void LookupFiles::give_back(FileFd fd) {
+  auto lent = std::ranges::find(lent_, fd, &Lent::file);
+  CHECK(lent != lent_.end(), "only what was lent is given back");
+  if (--lent->readers > 0) return;
+  if (lent->closed) files_.close(fd);
+  lent_.erase(lent);
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,117 @@
+// LookupFiles: the file system as the logs of one shard see it. Lookups (offset to bytes, time to offset) open indexes
+// and segments, and read small pieces of them, where they are called; that is quick as long as inodes and pages are in
+// memory. Inside a ReadsAtOnce what would wait for the disk fails with EAGAIN instead, and is remembered, so that the
+// lookup can be given up, the piece be brought in off the shard's path (cold_read.h), and the lookup run again.
+//
+// Owner shard: one; a helper thread uses the Io's own file system. Lifetime: outlives the logs.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "reactor/core/io.h"
+
+namespace pelton::storage {
+
+// What a lookup needs and is not in memory: a piece of a file, or the inode of one that is to be opened.
+struct MissingPiece {
+  std::string path;  // of that one; else empty
+  FileFd file = -1;
+  size_t name = 0;   // hash of its path, if the lookup has opened it: an index is opened anew each time. Else 0
+  uint64_t file_size = 0;
+  uint64_t position = 0;
+  size_t length = 0;
+  bool untold = false;  // the file system does not say what is in memory: it may be
+  int error = 0;     // the disk failed when it was to be brought in: it is not asked for again
+  bool same_place(const MissingPiece& other) const {
+    return path == other.path && name == other.name && (name != 0 || file == other.file) &&
+           file_size == other.file_size && position == other.position && length == other.length;
+  }
+  // A lookup that missed `last` reads on through the same file, whose descriptor may be open since.
+  bool goes_on_from(const MissingPiece& last) const {
+    bool same_file = file >= 0 && file == last.file && (name == last.name || name == 0 || last.name == 0);
+    return same_file && position > last.position;
+  }
+};
+
+class LookupFiles final : public FileSystem {
+ public:
+  explicit LookupFiles(Io& io) : io_(io), files_(io.files()) {}
+
+  Result<FileFd> open(const std::string& path, OpenMode mode) override;
+  Result<int64_t> modified_ms(const std::string& path) override;
+  bool exists(const std::string& path) override;
+  Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  // Later, while a piece of it is being read.
+  void close(FileFd fd) override;
+  void give_back(FileFd fd);
+
+  Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override {
+    return files_.pwritev(fd, pieces, count, position);
+  }
+  Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
+  Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
+  Status sync(FileFd fd) override { return files_.sync(fd); }
+  void start_writeback(FileFd fd, uint64_t position, uint64_t length) override {
+    files_.start_writeback(fd, position, length);
+  }
+  Status rename(const std::string& from, const std::string& to) override { return files_.rename(from, to); }
+  Status unlink(const std::string& path) override { return files_.unlink(path); }
+  Status make_directory(const std::string& path) override { return files_.make_directory(path); }
+  Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
+  Status sync_directory(const std::string& path) override { return files_.sync_directory(path); }
+  Status sync_file_system(FileFd directory) override { return files_.sync_file_system(directory); }
+  Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
+  Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
+  Result<FileFd> lock(const std::string& path) override { return files_.lock(path); }
+
+ private:
+  friend class ReadsAtOnce;
+  struct Lent {
+    FileFd file;
+    int readers;
+    bool closed;  // by its owner
+  };
+  Result<FileFd> open_at_once(const std::string& path, OpenMode mode);
+  // Whether the file may be asked for now; if not, it is what the lookup misses.
+  bool in_memory(const std::string& path);
+  // Null unless it was brought in for this lookup already.
+  const MissingPiece* known(const MissingPiece& piece) const;
+  size_t name_of(FileFd file) const;
+
+  Io& io_;
+  FileSystem& files_;
+  class ReadsAtOnce* scope_ = nullptr;
+  struct Opened {
+    FileFd file;
+    size_t name;
+  };
+  std::vector<Opened> opened_;  // by the lookup that runs; a number may be there again
+  std::vector<Lent> lent_;      // files of which a piece is being read: few, and rarely any
+};
+
+// While it lives, reads that would wait fail. `known`: pieces that were read for this lookup already; they are read
+// like any other, wherever they are now.
+class ReadsAtOnce {
+ public:
+  ReadsAtOnce(LookupFiles& files, const std::vector<MissingPiece>* known) : files_(files), known_(known) {
+    files_.scope_ = this;
+    files_.opened_.clear();
+  }
+  ~ReadsAtOnce() { files_.scope_ = nullptr; }
+  ReadsAtOnce(const ReadsAtOnce&) = delete;
+  ReadsAtOnce& operator=(const ReadsAtOnce&) = delete;
+
+  // The first; the file that a piece is of is lent until LookupFiles::give_back().
+  const std::optional<MissingPiece>& missing() const { return missing_; }
+
+ private:
+  friend class LookupFiles;
+  LookupFiles& files_;
+  const std::vector<MissingPiece>* known_;
+  std::optional<MissingPiece> missing_;
+};
+
+}  // namespace pelton::storage

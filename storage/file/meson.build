@@ -1,0 +1,4 @@
+sources = files(
+  'batch_reader.cc',
+  'lookup_files.cc',
+)

@@ -1,0 +1,10 @@
+sources = files(
+  'checkpoint.cc',
+  'durable_marks.cc',
+  'index_file.cc',
+  'leader_epochs.cc',
+  'meta_properties.cc',
+  'offset_index.cc',
+  'time_index.cc',
+  'transaction_index.cc',
+)

@@ -1,0 +1,104 @@
+// Log::Parts, the owner's part of compaction: what is due, and new segments in place of old ones.
+#include <algorithm>
+
+#include "storage/compaction/compaction.h"
+#include "storage/log/log_deletion.h"
+#include "storage/log/log_parts.h"
+
+namespace pelton::storage {
+namespace {
+
+// Its newest record, or its file, is younger than min.compaction.lag.ms.
+bool too_young(Segment& segment, int64_t now_ms, int64_t lag_ms) {
+  if (lag_ms == 0) return false;
+  Result<TimeIndexEntry> largest = segment.largest_timestamp();
+  int64_t newest = largest ? largest->timestamp : now_ms;
+  if (newest < 0) newest = segment.modified_ms().value_or(now_ms);
+  return newest > now_ms - std::min(lag_ms, now_ms);
+}
+
+}  // namespace
+
+std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const LogPosition& stable) {
+  if (failed || closed || !config.compact_policy || segments.size() < 2) return std::nullopt;
+  CompactionPlan plan;
+  uint64_t clean = 0, dirty = 0;
+  bool late = false;
+  // What a crash has recovery look at is not touched: transaction indexes are not on stable storage before.
+  int64_t limit = std::min(stable.offset, recovery_point());
+  for (size_t i = 0; i + 1 < segments.size(); ++i) {
+    Segment& segment = *segments[i];
+    int64_t end = segments[i + 1]->base_offset();
+    if (end > limit || !segments[i + 1]->name_durable()) break;
+    bool is_dirty = end > clean_end;
+    if (is_dirty && too_young(segment, now_ms, config.min_compaction_lag_ms)) break;
+    if (is_dirty && dirty == 0 && config.max_compaction_lag_ms < now_ms) {
+      Result<int64_t> first = segment.first_batch_timestamp();
+      late = first && *first >= 0 && *first < now_ms - config.max_compaction_lag_ms;
+    }
+    (is_dirty ? dirty : clean) += segment.size();
+    if (segment.size() > 0) plan.segments.push_back({segment.base_offset(), segment.size()});
+    plan.end = end;
+  }
+  double ratio = dirty == 0 ? 0 : static_cast<double>(dirty) / static_cast<double>(clean + dirty);
+  if (dirty == 0 || (!late && ratio <= config.min_cleanable_dirty_ratio)) return std::nullopt;
+  // Not the shard's own way to files, which knows of the shard's lookups: a helper thread uses these.
+  plan.files = &storage.loop.io().files();
+  plan.directory = directory;
+  plan.dirty_from = std::max(clean_end, segments.front()->base_offset());
+  producers->for_each([&](int64_t id, const ProducerEntry& entry) {
+    if (!entry.empty()) plan.newest_batches[id] = entry.last().last_offset;
+  });
+  plan.snapshots = snapshots;
+  if (!find_aborted_behind(plan.end, plan.aborted)) return std::nullopt;
+  plan.now_ms = now_ms;
+  plan.delete_retention_ms = config.delete_retention_ms;
+  plan.index_interval_bytes = config.index_interval_bytes;
+  for (uint64_t& word : plan.secret) word = storage.loop.io().random();
+  return plan;
+}
+
+// Transactions that begin before `end` and were aborted behind it.
+Status Log::Parts::find_aborted_behind(int64_t end, std::vector<AbortedTransaction>& aborted) {
+  for (size_t i = segment_index(end); i < segments.size(); ++i) {
+    std::string name = segments[i]->path(kTransactionIndexSuffix);
+    Result<bool> complete = segments[i]->transaction_index().collect(name, end, end, aborted);
+    if (!complete) return std::unexpected(complete.error());
+    if (*complete) break;
+  }
+  return {};
+}
+
+// The .log file first: an index that is still the old one then misleads nobody for long, a missing one neither.
+Status Log::Parts::put_in_place(int64_t base_offset, uint64_t size) {
+  size_t at = segment_index(base_offset);
+  bool there = !failed && !closed && at + 1 < segments.size() && segments[at]->base_offset() == base_offset;
+  if (!there) {
+    std::vector<std::string> unused;
+    for (const char* suffix : kCleanedFiles) {
+      unused.push_back(path(segment_file_name(base_offset, suffix)) + kCleanedSuffix);
+    }
+    storage.deletions->delete_files(std::move(unused), 0);
+    return sys_error(ENOENT);
+  }
+  std::string log = segments[at]->path(kLogSuffix);
+  if (Status renamed = files.rename(log + kCleanedSuffix, log); !renamed) return renamed;
+  for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix}) {
+    std::string name = segments[at]->path(suffix);
+    if (!files.rename(name + kCleanedSuffix, name)) (void)files.unlink(name);
+  }
+  // The old one tells of the same transactions, or of more: it does too, when the new one cannot be had.
+  std::string aborted = segments[at]->path(kTransactionIndexSuffix);
+  Status replaced = files.rename(aborted + kCleanedSuffix, aborted);
+  if (!replaced && replaced.error().code == ENOENT) (void)files.unlink(aborted);
+  auto segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, base_offset);
+  segment->set_size(size);
+  segment->set_name_durable();  // the old file's will do
+  storage.descriptors->bury(std::exchange(segments[at], std::move(segment)));
+  for (Recent& entry : recent) {
+    if (entry.segment_base == base_offset) entry.segment_base = -1;
+  }
+  return {};
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,34 @@
+// LogCreation: makes the files of new logs that began without them, a few at a time.
+//
+// A directory and two files cost the file system ten times what a log costs the broker. An empty log is read without
+// them, and its first append makes them if their turn has not come. What a stop or a crash leaves unmade the next
+// start makes, since the catalog names it.
+//
+// Owner shard: one. Lifetime: outlives the logs; one that is destroyed leaves the line by itself.
+#pragma once
+
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/loop.h"
+#include "storage/log/log.h"
+
+namespace pelton::storage {
+
+struct UnmadeTag;
+
+class LogCreation {
+ public:
+  explicit LogCreation(Loop& loop);
+  ~LogCreation();
+
+  // An error is told as that of a write is; after one that passes the log goes to the end of the line.
+  void make_later(Log::Parts& log);
+
+ private:
+  void make_some();
+
+  Loop& loop_;
+  IntrusiveList<Log::Parts, UnmadeTag> unmade_;
+  Timer next_;
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,185 @@
+// Log::Parts, lookups by time: which bytes of which segment are to be searched.
+#include <algorithm>
+
+#include "storage/log/log_parts.h"
+#include "storage/segment/timestamp_search.h"
+
+namespace pelton::storage {
+
+using proto::ErrorCode;
+
+namespace {
+
+// Largest timestamp among the batches of a segment below `end`, and its batch's last offset. The time index
+// says it up to the last entry of the offset index before `end`; only what follows is read.
+Result<TimeIndexEntry> largest_below(FileSystem& files, Segment& segment, uint64_t end) {
+  if (end == segment.size()) return segment.largest_timestamp();
+  Result<std::optional<OffsetIndexEntry>> indexed =
+      segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), end);
+  if (!indexed) return std::unexpected(indexed.error());
+  TimeIndexEntry largest{-1, segment.base_offset()};
+  if (*indexed) {
+    Result<TimeIndexEntry> entry =
+        segment.time_index().last_up_to(segment.path(kTimeIndexSuffix), (*indexed)->offset);
+    if (!entry) return entry;
+    largest = *entry;
+  }
+  Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  HeaderReader headers(files, *file, *indexed ? (*indexed)->position : 0, end);
+  ReadStep step = headers.next();
+  for (; step == ReadStep::kBatch; step = headers.next()) {
+    proto::BatchView header = headers.header();
+    if (header.max_timestamp() > largest.timestamp) {
+      largest = {header.max_timestamp(), header.last_offset()};
+    }
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  return largest;
+}
+
+// The same of what is left behind a log start, a bounded number of batches.
+Result<TimeIndexEntry> largest_from(FileSystem& files, Segment& segment, int64_t log_start, uint64_t end) {
+  constexpr int kMostBatches = 4096;
+  Result<OffsetIndexEntry> from =
+      segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), log_start);
+  if (!from) return std::unexpected(from.error());
+  Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  TimeIndexEntry largest{-1, segment.base_offset()};
+  HeaderReader headers(files, *file, from->position, end);
+  ReadStep step = headers.next();
+  for (int seen = 0; step == ReadStep::kBatch && seen < kMostBatches; step = headers.next(), ++seen) {
+    proto::BatchView header = headers.header();
+    if (header.last_offset() >= log_start && header.max_timestamp() > largest.timestamp) {
+      largest = {header.max_timestamp(), header.last_offset()};
+    }
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  return largest;
+}
+
+// Compaction leaves headers without records, which keep their time.
+Result<bool> has_records(FileSystem& files, Segment& segment, const BatchPlace& place) {
+  Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  HeaderReader headers(files, *file, place.position, place.position + place.size);
+  ReadStep step = headers.next();
+  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  return step != ReadStep::kBatch || headers.header().count() > 0;
+}
+
+// The largest timestamp below `end` that is a record's. Goes back from one entry of the offset index to the one before,
+// as long as there may be a larger one, a bounded number of times.
+Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, int64_t log_start, uint64_t end) {
+  constexpr int kMostEntries = 64;
+  TimeIndexEntry largest{-1, segment.base_offset()};
+  for (int seen = 0; end > 0 && seen < kMostEntries; ++seen) {
+    Result<std::optional<OffsetIndexEntry>> indexed =
+        segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), end);
+    if (!indexed) return std::unexpected(indexed.error());
+    Result<FileFd> file = segment.file();
+    if (!file) return std::unexpected(file.error());
+    uint64_t begin = *indexed ? (*indexed)->position : 0;
+    HeaderReader headers(files, *file, begin, end);
+    ReadStep step = headers.next();
+    for (; step == ReadStep::kBatch; step = headers.next()) {
+      proto::BatchView header = headers.header();
+      bool counts = header.count() > 0 && header.last_offset() >= log_start;
+      if (counts && header.max_timestamp() > largest.timestamp) {
+        largest = {header.max_timestamp(), header.last_offset()};
+      }
+    }
+    if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+    if (!*indexed || (*indexed)->offset < log_start) break;
+    Result<TimeIndexEntry> before =
+        segment.time_index().last_up_to(segment.path(kTimeIndexSuffix), (*indexed)->offset);
+    if (!before) return before;
+    if (before->timestamp <= largest.timestamp) break;
+    end = begin;
+  }
+  return largest;
+}
+
+}  // namespace
+
+Result<TimestampSearch, ErrorCode> Log::Parts::make_search(Segment& segment, uint64_t position,
+                                                           uint64_t end, int64_t timestamp) {
+  Result<FileFd> file = segment.file();
+  if (!file) return unreadable(file.error());
+  TimestampSearch search;
+  search.files = &files;
+  search.file = *file;
+  search.pin = SegmentPin(&segment);
+  search.segment_base = segment.base_offset();
+  search.position = position;
+  search.end = end;
+  search.timestamp = timestamp;
+  search.from_offset = log_start_offset;
+  return search;
+}
+
+Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_timestamp(int64_t timestamp,
+                                                                               const LogPosition& upper,
+                                                                               int64_t after_segment) {
+  for (size_t i = segment_index(log_start_offset); i < segments.size(); ++i) {
+    Segment& segment = *segments[i];
+    uint64_t end = readable_end(segment, upper);
+    if (end == 0 || segment.base_offset() <= after_segment) continue;
+    Result<TimeIndexEntry> largest = segment.largest_timestamp();
+    if (!largest) return unreadable(largest.error());
+    if (largest->timestamp < timestamp) continue;
+    Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
+    Result<OffsetIndexEntry> start =
+        segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), log_start_offset);
+    if (!by_time) return unreadable(by_time.error());
+    if (!start) return unreadable(start.error());
+    auto search = make_search(segment, std::max(*by_time, start->position), end, timestamp);
+    if (!search) return std::unexpected(search.error());
+    return std::move(*search);
+  }
+  return std::nullopt;
+}
+
+Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_max_timestamp(
+    const LogPosition& upper) {
+  struct Candidate {
+    Segment* segment;
+    uint64_t end;
+    TimeIndexEntry largest;
+    bool of_records;  // it is known to be a record's
+  };
+  std::vector<Candidate> candidates;
+  for (size_t i = segment_index(log_start_offset); i < segments.size(); ++i) {
+    uint64_t end = readable_end(*segments[i], upper);
+    if (end == 0) continue;
+    Result<TimeIndexEntry> entry = largest_below(files, *segments[i], end);
+    bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_start_offset;
+    if (deleted) entry = largest_from(files, *segments[i], log_start_offset, end);
+    if (!entry) return unreadable(entry.error());
+    candidates.push_back({segments[i].get(), end, *entry, false});
+  }
+  while (true) {
+    auto holder = std::ranges::max_element(candidates, {}, [](const Candidate& it) { return it.largest.timestamp; });
+    if (holder == candidates.end() || holder->largest.timestamp < 0) return std::nullopt;
+    Segment& segment = *holder->segment;
+    Result<std::optional<BatchPlace>> place = segment.locate(holder->largest.offset, holder->end);
+    if (!place) return unreadable(place.error());
+    if (!*place) return std::nullopt;
+    Result<bool> any = has_records(files, segment, **place);
+    if (!any) return unreadable(any.error());
+    if (!*any && !holder->of_records) {
+      Result<TimeIndexEntry> entry = largest_of_records(files, segment, log_start_offset, holder->end);
+      if (!entry) return unreadable(entry.error());
+      holder->largest = *entry;
+      holder->of_records = true;
+      continue;
+    }
+    auto search =
+        make_search(segment, (*place)->position, (*place)->position + (*place)->size, holder->largest.timestamp);
+    if (!search) return std::unexpected(search.error());
+    return std::move(*search);
+  }
+}
+
+}  // namespace pelton::storage

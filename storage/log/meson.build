@@ -1,0 +1,18 @@
+sources = files(
+  'append_queue.cc',
+  'cold_read.cc',
+  'log.cc',
+  'log_append.cc',
+  'log_compaction.cc',
+  'log_creation.cc',
+  'log_deletion.cc',
+  'log_producers.cc',
+  'log_read.cc',
+  'log_timestamps.cc',
+  'partition_files.cc',
+  'recovery.cc',
+  'retention.cc',
+  'segment_scan.cc',
+  'shard_storage.cc',
+  'sync_queue.cc',
+)

@@ -1,0 +1,33 @@
+#include "storage/log/shard_storage.h"
+
+#include "storage/file/lookup_files.h"
+#include "storage/format/index_file.h"
+#include "storage/log/append_queue.h"
+#include "storage/log/log_creation.h"
+#include "storage/log/log_deletion.h"
+#include "storage/log/sync_queue.h"
+#include "storage/segment/descriptor_cache.h"
+#include "storage/segment/read_windows.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+
+ShardStorage::ShardStorage(Shard& shard, size_t max_open_files)
+    : ShardStorage(shard.loop(), max_open_files) {}
+
+ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
+    : loop(loop_),
+      files(std::make_unique<LookupFiles>(loop.io())),
+      index_blocks(std::make_unique<IndexBlockCache>()),
+      windows(std::make_unique<ReadWindows>(loop.io())),
+      descriptors(std::make_unique<DescriptorCache>(loop, *files, max_open_files)),
+      syncs(std::make_unique<SyncQueue>(loop.io(), counters)),
+      creations(std::make_unique<LogCreation>(loop)),
+      deletions(std::make_unique<LogDeletion>(loop, *syncs)),
+      appends(std::make_unique<AppendQueue>(loop, *syncs, counters)) {}
+
+ShardStorage::~ShardStorage() = default;
+
+const StorageCounters& counters(const ShardStorage& storage) { return storage.counters; }
+
+}  // namespace pelton::storage

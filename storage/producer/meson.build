@@ -1,0 +1,4 @@
+sources = files(
+  'producer_snapshot.cc',
+  'producer_state.cc',
+)

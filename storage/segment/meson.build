@@ -1,0 +1,7 @@
+sources = files(
+  'descriptor_cache.cc',
+  'read_windows.cc',
+  'segment.cc',
+  'segment_rewrite.cc',
+  'timestamp_search.cc',
+)
