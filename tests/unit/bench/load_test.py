@@ -205,7 +205,7 @@ class Published(unittest.TestCase):
     """The script as it runs, with a runner that measures nothing."""
 
     def published(self, end):
-        script = pathlib.Path(sections.__file__).with_name("run")
+        script = pathlib.Path(sections.__file__).parents[1] / "run"
         loader = importlib.machinery.SourceFileLoader("bench_run", str(script))
         run = importlib.util.module_from_spec(importlib.util.spec_from_loader("bench_run", loader))
         loader.exec_module(run)
