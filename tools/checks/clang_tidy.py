@@ -1,0 +1,100 @@
+"""Runs clang-tidy without a C++ build, on one translation unit per folder, and caches the units that pass.
+
+Most of clang-tidy's time goes into the headers that a file includes. A unit that includes all new sources and headers
+of a folder pays for those headers once. A unit is checked again only when the content of a file that it read, the
+flags, the configuration or the version of clang-tidy has changed.
+"""
+
+import hashlib
+import json
+import os
+import re
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from proto.gen import main as generator
+
+_CLANG_TIDY = "clang-tidy-19"
+_UNITS = "build/check/clang-tidy"
+_GENERATED = "build/check/generated"
+_FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", f"-I{_GENERATED}"]
+_COMPILER_ERROR = "[clang-diagnostic-error]"
+
+
+def check(root: Path, files: list[str]) -> str:
+    _generate_headers(root)
+    (root / _UNITS).mkdir(parents=True, exist_ok=True)
+    checker = _Checker(root)
+    folders: dict[str, list[str]] = {}
+    for name in files:
+        folders.setdefault(os.path.dirname(name), []).append(name)
+    largest_first = sorted(folders.values(), key=len, reverse=True)
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        return "".join(pool.map(checker.check_folder, largest_first))
+
+
+def _generate_headers(root: Path) -> None:
+    folder = root / _GENERATED / "proto/messages"
+    folder.mkdir(parents=True, exist_ok=True)
+    outputs = generator.generate(generator.ROOT / "proto/schema")
+    generator.write_changed(folder, {name: text for name, text in outputs.items() if name.endswith(".h")})
+
+
+class _Checker:
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._started = time.time()
+        version = subprocess.run([_CLANG_TIDY, "--version"], check=True, capture_output=True, text=True).stdout
+        self._settings = [version, (root / ".clang-tidy").read_text(), *_FLAGS]
+        self._digests: dict[str, str] = {}
+
+    def check_folder(self, files: list[str]) -> str:
+        """Files that do not compile together, such as two programs, are checked one by one."""
+        if len(files) == 1:
+            return self._check_unit(files)
+        if not all(self._passed_before([name]) for name in files):
+            findings = self._check_unit(files)
+            if _COMPILER_ERROR not in findings:
+                return findings
+        return "".join(self._check_unit([name]) for name in files)
+
+    def _check_unit(self, files: list[str]) -> str:
+        if self._passed_before(files):
+            return ""
+        source = self._path(files, ".cc")
+        dependency_file = self._path(files, ".d")
+        source.write_text("".join(f'#include "{name}"\n' for name in files))
+        # The filter limits findings to the files of this unit, which excludes exempt headers.
+        own_files = "|".join(re.escape(name) for name in files)
+        options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=^(\\./)?({own_files})$"]
+        command = [_CLANG_TIDY, *options, str(source), "--", *_FLAGS, f"-Wp,-MD,{dependency_file}"]
+        done = subprocess.run(command, cwd=self._root, capture_output=True, text=True)
+        if done.returncode != 0:
+            return done.stdout or f"{_CLANG_TIDY} exited with {done.returncode} on {files}:\n{done.stderr}"
+        self._record_pass(files, dependency_file.read_text())
+        return ""
+
+    def _passed_before(self, files: list[str]) -> bool:
+        try:
+            inputs: dict[str, str] = json.loads(self._path(files, ".passed").read_text())
+            return all(self._digest(name) == digest for name, digest in inputs.items())
+        except (FileNotFoundError, json.JSONDecodeError):
+            return False
+
+    def _record_pass(self, files: list[str], make_rule: str) -> None:
+        words = re.findall(r"(?:\\ |[^\s\\])+", make_rule.partition(": ")[2])
+        inputs = [word.replace("\\ ", " ") for word in words[1:]]  # The first prerequisite is the unit itself.
+        # If a file was edited during the run, clang-tidy may have read other content than the digest would describe.
+        if all((self._root / name).stat().st_mtime <= self._started for name in inputs):
+            self._path(files, ".passed").write_text(json.dumps({name: self._digest(name) for name in inputs}))
+
+    def _path(self, files: list[str], suffix: str) -> Path:
+        key = hashlib.sha256(json.dumps([self._settings, files]).encode()).hexdigest()[:24]
+        return self._root / _UNITS / (key + suffix)
+
+    def _digest(self, name: str) -> str:
+        if name not in self._digests:
+            self._digests[name] = hashlib.sha256((self._root / name).read_bytes()).hexdigest()
+        return self._digests[name]
