@@ -33,7 +33,7 @@ add_project_arguments('-std=c++23', '-D_GNU_SOURCE', language : 'cpp')
 root_include = include_directories('.')
 sanitized = get_option('b_sanitize') != 'none'
 # For targets of many files; its path is told from their folders.
-precompiled = 'reactor/base/precompiled/common.h'
+precompiled = 'tests/support/precompiled/common.h'
 
 subdir('reactor')
 subdir('proto')

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "broker/net/connection.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -27,7 +26,7 @@ bool authorize(const Request&, Operation, ResourceType, std::string_view) { retu
 bool authorize_broker(const Request& request) {
   const ConnectionInfo& from = request.connection();
   bool known = from.tls != nullptr && from.principal != ConnectionInfo{}.principal;
-  return known && is_named(request.its_connection().broker_shard().config.super_users, from.principal);
+  return known && is_named(request.origin().broker_shard().config.super_users, from.principal);
 }
 
 }  // namespace pelton::broker

@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "broker/request/request.h"
+#include "broker/common/connection_info.h"
 #include "reactor/workers/helper_turns.h"
 
 namespace pelton::broker {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/common/request_logging.h"
 #include "broker/config/config_resource.h"
-#include "broker/request/request_log.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {

@@ -51,10 +51,6 @@ void create_on_catalog_shard(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-bool is_internal_topic(std::string_view name) {
-  return name == kOffsetsTopic || name == kTransactionsTopic || name == kShareStateTopic;
-}
-
 NewTopic internal_topic(std::string_view name, const BrokerConfig& config) {
   NewTopic topic;
   topic.name = name;

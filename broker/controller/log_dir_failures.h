@@ -12,12 +12,13 @@
 #include <vector>
 
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/log_dirs.h"
 
 namespace pelton::broker {
 
-class LogDirFailures {
+class LogDirFailures final : public DiskFailureListener {
  public:
   // give_up: starts the process's stop, from any thread; may be null (a simulation looks on).
   using GiveUp = void (*)();
@@ -25,9 +26,8 @@ class LogDirFailures {
                  GiveUp give_up);
   ~LogDirFailures();
 
-  // The directory's disk gave this error. False: it has the metadata log, and stays.
-  bool report(BrokerShard& here, storage::LogDir& directory, SysError error);
-  void metadata_log_failed();
+  bool report(BrokerShard& here, storage::LogDir& directory, SysError error) override;
+  void metadata_log_failed() override;
   // The broker stops because of a failure: nobody has asked for it.
   bool gave_up() const { return gave_up_; }
 

@@ -9,13 +9,12 @@
 
 #include "broker/metadata/metadata_record.h"
 #include "broker/metadata/replay.h"
+#include "broker/metadata/well_known.h"
 #include "broker/partition/partition.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
-
-inline constexpr std::string_view kMetadataTopic = "__cluster_metadata";
 
 struct MetadataLog {
   std::unique_ptr<Partition> partition;

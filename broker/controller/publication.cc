@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "broker/group/group_shard.h"
 #include "broker/partition/partition_set.h"
 
 namespace pelton::broker {
@@ -42,7 +41,7 @@ void Publication::Part::on_opened(Shard&) {
 void Publication::Part::on_show(Shard& there) {
   broker->use_catalog(std::move(snapshot));
   broker->partitions->take_over(broker->catalog);
-  broker->groups->on_catalog_applied(*broker);
+  broker->notify_catalog_applied();
   there.send(kCatalogShard, shown);
 }
 

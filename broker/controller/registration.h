@@ -6,14 +6,10 @@
 
 #include "broker/metadata/metadata_record.h"
 #include "broker/metadata/replay.h"
+#include "broker/metadata/well_known.h"
 #include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
-
-inline constexpr std::string_view kMetadataVersionFeature = "metadata.version";
-// Apache Kafka 4.4's levels.
-inline constexpr int16_t kMinMetadataVersion = 7;
-inline constexpr int16_t kMetadataVersion = 33;
 
 // Adds a registration when the last one is not this node's as it is now. `epoch` = the record's offset
 // if it is appended next.

@@ -1,6 +1,6 @@
 #include "broker/controller/removed_topics.h"
 
-#include "broker/controller/log_dir_failures.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "storage/dir/log_starts.h"
 
 namespace pelton::broker {

@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "broker/controller/leaders.h"
-#include "broker/controller/log_dir_failures.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/metadata_snapshots.h"
 #include "broker/controller/registration.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "proto/messages/metadata_records.h"
 #include "reactor/base/log.h"
 

@@ -23,6 +23,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
+#include "broker/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
 
@@ -92,7 +93,7 @@ class FetchSession {
 size_t session_partition_bytes(std::string_view topic);
 bool has_topic_length(std::string_view topic);
 
-class FetchSessions {
+class FetchSessions final : public MigratingSessions {
  public:
   struct Bounds {
     size_t sessions;
@@ -115,10 +116,8 @@ class FetchSessions {
   bool contains(int32_t id) const { return sessions_.contains(id); }
   // False: it is not here.
   bool close(int32_t id);
-  // Hands a session over to another shard's set, to the connection that uses it. take: nullptr when it
-  // is not here or a request is at work on it. put: dropped when there is no room in all or the id is taken.
-  std::shared_ptr<FetchSession> take(int32_t id);
-  void put(std::shared_ptr<FetchSession> session, uint64_t now_ns);
+  std::shared_ptr<FetchSession> take(int32_t id) override;
+  void put(std::shared_ptr<FetchSession> session, uint64_t now_ns) override;
 
   size_t size() const { return sessions_.size(); }
   size_t partitions() const { return partitions_; }

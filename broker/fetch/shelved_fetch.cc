@@ -16,7 +16,7 @@ namespace pelton::broker {
 ShelvedFetch::ShelvedFetch(BrokerShard& here, Request& request, const Wait& wait,
                            std::shared_ptr<FetchSession> session, bool incremental, Resume resume)
     : here_(here),
-      connection_(request.its_connection()),
+      connection_(Connection::of(request)),
       resume_(resume),
       session_(std::move(session)),
       wait_(wait.what),

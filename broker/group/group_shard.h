@@ -15,6 +15,7 @@
 #include "broker/group/group_config.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/metadata/snapshot.h"
+#include "broker/shard/metadata_listener.h"
 #include "reactor/base/log.h"
 #include "reactor/core/loop.h"
 #include "reactor/core/shard.h"
@@ -25,7 +26,8 @@ struct BrokerShard;
 
 namespace pelton::broker::group {
 
-class GroupShard final : public coordinator::CoordinatorHost,
+class GroupShard final : public MetadataListener,
+                         public coordinator::CoordinatorHost,
                          public coordinator::StateMachineFactory,
                          public MemoryGauge::Relief,
                          public TopicDirectory {
@@ -34,7 +36,7 @@ class GroupShard final : public coordinator::CoordinatorHost,
   ~GroupShard();
 
   // After the shard's partitions have followed here.catalog.
-  void on_catalog_applied(BrokerShard& here);
+  void on_catalog_applied(BrokerShard& here) override;
   // Answers everything that waits; from now on every group is elsewhere.
   void stop();
 

@@ -8,24 +8,9 @@
 #include <cstdint>
 #include <span>
 
-#include "broker/auth/authorize.h"
-#include "proto/messages/api.h"
+#include "broker/net/api_handler.h"
 
 namespace pelton::broker {
-
-struct BrokerShard;
-class Request;
-
-struct ApiHandler {
-  proto::ApiKey key;
-  int16_t min_version;   // lowest version that is answered
-  int16_t max_version;
-  int16_t advertised_min;  // Produce: 0, because old librdkafka probes it (KAFKA-18659)
-  Operation operation;
-  ResourceType resource;
-  void (*handle)(BrokerShard& here, Request& request);
-  bool on_controller = false;  // answered on the controller's listeners too
-};
 
 // Sorted by key; only what works.
 std::span<const ApiHandler> api_handlers();

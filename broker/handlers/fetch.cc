@@ -418,7 +418,7 @@ void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
   limits.max_bytes = std::min(asked->max_bytes, here.config.fetch_max_bytes);
   limits.min_bytes = std::min(asked->min_bytes, limits.max_bytes);
   limits.reads_to = fetch.reads_to;
-  limits.behind_others = !request.its_connection().is_next(request);
+  limits.behind_others = !Connection::of(request).is_next(request);
   fetch.delayed = &request.make_state<DelayedFetch>(here, request, limits, &respond);
   fetch.delayed->start(slots);
 }
@@ -471,7 +471,7 @@ void handle_fetch(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   begin(here, request, *asked);
   // Who ends its session goes: a fetch of its own that still waits in front of this would only keep it.
-  if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) request.its_connection().end_waits();
+  if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) Connection::of(request).end_waits();
   bool elsewhere = asked->session_id != kNoSession && !here.sessions->contains(asked->session_id);
   if (elsewhere && here.shard.count() > 1) return request.hop(next_of(here), &look_for_session);
   read(here, request);

@@ -92,7 +92,7 @@ void Listening::note_open(const Errand& done) {
 
 // ---------------------------------------------------------------- while the broker runs
 
-void Listening::use_config() {
+void Listening::on_config_changed() {
   std::erase_if(told_, [&](const auto& each) {
     return std::ranges::count(here_.config.listeners, each.first, &ListenerConfig::name) == 0;
   });

@@ -18,11 +18,12 @@
 #include "broker/net/acceptors.h"
 #include "broker/security/listener_tls.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/metadata_listener.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 
-class Listening {
+class Listening final : public MetadataListener {
  public:
   explicit Listening(BrokerShard& here);
 
@@ -30,7 +31,7 @@ class Listening {
   // error is one sentence for the user.
   Result<void, std::string> start(const BrokerConfig& of_files, std::vector<std::unique_ptr<BrokerShard>>& shards);
   // The configuration has changed.
-  void use_config();
+  void on_config_changed() override;
   bool is_wanted(const ListenerConfig& listener) const;
   // Whether a listener of this broker has the port, or is about to.
   bool holds(const SocketAddress& address) const;

@@ -2,8 +2,8 @@
 
 #include <vector>
 
-#include "broker/controller/log_dir_failures.h"
-#include "broker/controller/metadata_log.h"
+#include "broker/metadata/well_known.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {

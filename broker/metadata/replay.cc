@@ -7,9 +7,9 @@
 
 #include "broker/config/dynamic_config.h"
 #include "broker/config/topic_keys.h"
-#include "broker/controller/internal_topics.h"
 #include "broker/metadata/placement.h"
 #include "broker/metadata/replay_records.h"
+#include "broker/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/records/batch_builder.h"
 #include "reactor/base/log.h"

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "broker/controller/registration.h"
 #include "broker/metadata/partition_state.h"
 #include "broker/metadata/replay.h"
+#include "broker/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/wire/wire.h"
 

@@ -6,7 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/request/request.h"
+#include "broker/common/connection_info.h"
+#include "proto/wire/arena.h"
 
 namespace pelton::broker {
 namespace {

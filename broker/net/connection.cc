@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/controller/log_dir_failures.h"
-#include "broker/handlers/dispatch.h"
 #include "broker/net/connection_set.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "proto/messages/frame.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -67,7 +66,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame.size();
   auto head = proto::read_request_head(frame);
   if (!head) return end_at_bad_request("not a request of a Kafka client");
-  const ApiHandler* handler = find_handler(head->api_key, info_.controller);
+  const ApiHandler* handler = set_.find_handler(head->api_key, info_.controller);
   bool api_versions = head->api_key == static_cast<int16_t>(proto::ApiKey::kApiVersions);
   if (handler == nullptr) return end_at_bad_request("a request that this broker does not know");
   // An unknown version of ApiVersions is answered (in version 0): it is how clients find out.

@@ -34,12 +34,15 @@ struct ConnectionTag;
 // How often a client asks: 32 times in a second, or less.
 enum class Pace : uint8_t { kBusy, kSeldom };
 
-class Connection final : public FrameSink, public ListHook<ConnectionTag> {
+class Connection final : public FrameSink, public RequestOrigin, public ListHook<ConnectionTag> {
  public:
   // stream: of `socket`. is_new: not moved here from another shard.
   Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
              ConnectionInfo info, Admission& admission, bool is_new);
   ~Connection() override;
+
+  // Returns the connection that received the request. Connection is the only kind of RequestOrigin.
+  static Connection& of(const Request& request) { return static_cast<Connection&>(request.origin()); }
 
   // begun: what the shard that it moved from had received, and not made requests of.
   void start(Bytes begun);
@@ -50,8 +53,8 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   // The same for one whose listener is closed: what waits is answered with what there is.
   void end_with_listener();
 
-  const ConnectionInfo& info() const { return info_; }
-  BrokerShard& broker_shard() { return here_; }
+  const ConnectionInfo& info() const override { return info_; }
+  BrokerShard& broker_shard() override { return here_; }
   Admission& admission() { return admission_; }
   uint64_t last_active_ns() const { return last_active_ns_; }
   bool ends() const { return ending_; }
@@ -66,11 +69,11 @@ class Connection final : public FrameSink, public ListHook<ConnectionTag> {
   bool peer_has_finished() const;
 
   // For Request: see works_on and uses_session.
-  void note_target(ShardId shard, Request::Work work);
-  void note_session(int32_t session_id) { session_id_ = session_id; }
+  void note_target(ShardId shard, Request::Work work) override;
+  void note_session(int32_t session_id) override { session_id_ = session_id; }
   // For Request: the answer is ready (or there is none), and it has left (or will not).
-  void on_answered(Request& request);
-  void on_sent(Request& request, SendEnd end);
+  void on_answered(Request& request) override;
+  void on_sent(Request& request, SendEnd end) override;
   // What waits for more is answered with what there is.
   void end_waits();
   // For LargeAnswer: no other request is begun until this one, the last that was, is answered.

@@ -31,7 +31,7 @@ ConnectionLimits::ConnectionLimits(BrokerShard& here, size_t shards, size_t most
       controllers_{.rate = rate_of(here.config)},
       shedding_(here, shards, this,
                 [](void* self, size_t closed) { static_cast<ConnectionLimits*>(self)->on_shed(closed); }) {
-  use_config();
+  on_config_changed();
 }
 
 ConnectionLimits::~ConnectionLimits() = default;
@@ -57,7 +57,7 @@ void ConnectionLimits::forget_closed() {
   std::erase_if(listeners_, [](const auto& listener) { return listener->closed && listener->count == 0; });
 }
 
-void ConnectionLimits::use_config() {
+void ConnectionLimits::on_config_changed() {
   use_listeners();
   const ConnectionLimitsConfig& limits = here_.config.connection_limits;
   for (Group* group : {&clients_, &controllers_}) {

@@ -22,11 +22,12 @@
 #include "broker/net/connection_rate.h"
 #include "broker/net/shedding.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/metadata_listener.h"
 #include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
 
-class ConnectionLimits {
+class ConnectionLimits final : public MetadataListener {
  public:
   // most: connections that the process's descriptors allow.
   ConnectionLimits(BrokerShard& here, size_t shards, size_t most, size_t most_waiting);
@@ -35,7 +36,7 @@ class ConnectionLimits {
   void ask(Admission& admission);
   void leave(Admission& admission);
   // The configuration has changed.
-  void use_config();
+  void on_config_changed() override;
   // Nobody gets in any more; who waits is refused.
   void stop();
 

@@ -6,9 +6,9 @@
 
 #include <unistd.h>
 
-#include "broker/fetch/fetch_session.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
+#include "reactor/tls/make_stream.h"
 #include "reactor/tls/tls_session.h"
 
 namespace pelton::broker {
@@ -50,8 +50,10 @@ size_t read_buffer_limit(size_t frame_bytes) { return std::max<size_t>(frame_byt
 
 }  // namespace
 
-ConnectionSet::ConnectionSet(BrokerShard& here)
+ConnectionSet::ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingSessions& sessions)
     : here_(here),
+      find_handler_(handlers),
+      sessions_(sessions),
       buffers_(here.shard.loop(), buffer_limit(here.config, here.shard.count()), kKeptBuffers),
       read_buffers_(here.shard.loop(), read_buffer_limit(buffers_.limit_bytes()), kKeptBuffers),
       send_turns_(here.shard.loop()),
@@ -231,7 +233,7 @@ struct ConnectionSet::HandOver {
   }
   void go_on(BrokerShard& broker) {
     ConnectionSet& set = *broker.connections;
-    broker.sessions->put(std::move(session), broker.shard.loop().now_ns());
+    set.sessions_.put(std::move(session), broker.shard.loop().now_ns());
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, false);
     if (broker.stopping) return connection.drain();
@@ -253,7 +255,7 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work, Pace pace) co
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
                               const ConnectionInfo& info, int32_t session_id, Admission& admission) {
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
-                                  info, here_.sessions->take(session_id), admission};
+                                  info, sessions_.take(session_id), admission};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }
@@ -306,7 +308,7 @@ void ConnectionSet::remove(Connection& connection) {
 // ---------------------------------------------------------------- requests
 
 Request& ConnectionSet::take_request() {
-  if (free_requests_.empty()) return *new Request(here_.shard.id());
+  if (free_requests_.empty()) return *new Request(here_.shard.id(), memory_);
   Request* request = free_requests_.back().release();
   free_requests_.pop_back();
   return *request;

@@ -15,9 +15,11 @@
 #include "broker/config/broker_config.h"
 #include "broker/net/acceptors.h"
 #include "broker/net/admission.h"
+#include "broker/net/api_handler.h"
 #include "broker/net/arrival.h"
 #include "broker/net/connection.h"
 #include "broker/net/large_answers.h"
+#include "broker/net/migrating_sessions.h"
 #include "broker/net/receive_pool.h"
 #include "broker/net/tls_connections.h"
 #include "broker/net/turn_time.h"
@@ -30,7 +32,7 @@ struct BrokerShard;
 
 class ConnectionSet {
  public:
-  explicit ConnectionSet(BrokerShard& here);
+  ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingSessions& sessions);
   ~ConnectionSet();
 
   // Opens the shard's socket for one listener; see Acceptors::open.
@@ -68,6 +70,7 @@ class ConnectionSet {
   const RequestMemory& memory() const { return memory_; }
 
   // --- for Connection and Arrival ---
+  const ApiHandler* find_handler(int16_t key, bool controller) const { return find_handler_(key, controller); }
   Request& take_request();
   void give_back(Request& request);
   void remove(Connection& connection);  // destroys it
@@ -102,6 +105,8 @@ class ConnectionSet {
   ConnectionInfo describe(const ListenerConfig& listener, const SocketAddress& client, const SocketAddress& local);
 
   BrokerShard& here_;
+  FindHandler find_handler_;
+  MigratingSessions& sessions_;
   BufferPool buffers_;           // frames beyond a receive buffer
   BufferPool read_buffers_;      // file ranges read to be sent, which frames must not keep from being sent
   SendTurns send_turns_;

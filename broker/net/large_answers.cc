@@ -16,18 +16,18 @@ constexpr uint64_t kPatienceNs = 5'000'000'000;
 constexpr uint64_t kLeastRead = uint64_t{1} << 20;
 
 LargeAnswers& line_of(const Request& request) {
-  return request.its_connection().broker_shard().connections->large_answers();
+  return Connection::of(request).broker_shard().connections->large_answers();
 }
 
 bool is_short_of_memory(const Request& request) {
-  return request.its_connection().broker_shard().connections->memory().is_short();
+  return Connection::of(request).broker_shard().connections->memory().is_short();
 }
 
 }  // namespace
 
 LargeAnswer::LargeAnswer(Request& request)
     : request_(request), small_bytes_(is_short_of_memory(request) ? kSmallInNeed : kSmallAnswer) {
-  request.its_connection().wait_for(request);
+  Connection::of(request).wait_for(request);
 }
 
 LargeAnswer::~LargeAnswer() {
@@ -45,7 +45,7 @@ void LargeAnswer::begin(Request::Continue next) {
 void LargeAnswer::stand_in_line(BrokerShard&, Request& request) {
   auto& answer = *static_cast<LargeAnswer*>(request.state);
   request.state = answer.handlers_state_;
-  if (request.its_connection().closed()) return request.respond_nothing();
+  if (Connection::of(request).closed()) return request.respond_nothing();
   request.charge();
   request.set_on_end_wait(&answer, &on_end_wait);
   line_of(request).wait(answer);
@@ -53,7 +53,7 @@ void LargeAnswer::stand_in_line(BrokerShard&, Request& request) {
 
 void LargeAnswer::on_end_wait(void* self) {
   auto& answer = *static_cast<LargeAnswer*>(self);
-  if (answer.begun_ || !answer.is_linked() || !answer.request_.its_connection().closed()) return;
+  if (answer.begun_ || !answer.is_linked() || !Connection::of(answer.request_).closed()) return;
   answer.unlink();
   answer.request_.respond_nothing();
 }
@@ -86,7 +86,7 @@ void LargeAnswers::look() {
     LargeAnswer& next = waiting_.front();
     waiting_.pop_front();
     // One that closed its half alone gets its answer, unless that is at the cost of others.
-    if (!waiting_.empty() && next.request_.its_connection().peer_has_finished()) {
+    if (!waiting_.empty() && Connection::of(next.request_).peer_has_finished()) {
       next.request_.close_connection("it has gone, and others wait for large answers", CloseReason::kClient);
       continue;
     }
@@ -101,19 +101,19 @@ void LargeAnswers::look() {
 void LargeAnswers::on_patience_end() {
   if (!waiting_.empty() && !has_memory()) {
     while (LargeAnswer* unread = find_unread()) {
-      Connection& connection = unread->request_.its_connection();
+      Connection& connection = Connection::of(unread->request_);
       connection.close(CloseReason::kIdle, "it does not read an answer whose memory others need");
     }
   }
   for (LargeAnswer& each : begun_) {
-    if (each.request_.answered()) each.sent_bytes_ = each.request_.its_connection().sent_bytes();
+    if (each.request_.answered()) each.sent_bytes_ = Connection::of(each.request_).sent_bytes();
   }
   if (!waiting_.empty()) loop_.timers().start(patience_, loop_.now_ns() + kPatienceNs);
 }
 
 LargeAnswer* LargeAnswers::find_unread() {
   for (LargeAnswer& each : begun_) {
-    const Connection& connection = each.request_.its_connection();
+    const Connection& connection = Connection::of(each.request_);
     if (!connection.closed() && each.sent_bytes_ && connection.sent_bytes() - *each.sent_bytes_ < kLeastRead)
       return &each;
   }

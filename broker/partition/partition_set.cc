@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/controller/log_dir_failures.h"
-#include "broker/group/group_shard.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/disk_failure_listener.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
@@ -113,7 +112,7 @@ void PartitionSet::on_retry() {
     if (!added && first_failure_.empty()) first_failure_ = added.error();
   });
   tried_in_vain_ += tried - made;
-  if (made > 0) here_.groups->on_catalog_applied(here_);
+  if (made > 0) here_.notify_catalog_applied();
   if (more) return here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns());
   incomplete_ = std::exchange(tried_in_vain_, 0) > 0;
   if (!incomplete_) return log_info("Every partition is there now");

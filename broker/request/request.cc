@@ -1,7 +1,6 @@
 #include "broker/request/request.h"
 
-#include "broker/net/connection.h"
-#include "broker/net/connection_set.h"
+#include "broker/request/request_memory.h"
 #include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
@@ -13,15 +12,16 @@ constexpr size_t kFirstArenaLimit = 64 * 1024;
 
 }  // namespace
 
-Request::Request(ShardId home)
+Request::Request(ShardId home, RequestMemory& memory)
     : home_(home),
+      memory_(memory),
       arena_(kFirstArenaLimit),
       message_(Message::bind<&Request::arrived>(this)),
       sending_(SendReply::bind<&Request::on_sent>(this)) {}
 
 Request::~Request() { CHECK(phase_ == Phase::kFree); }
 
-void Request::begin(Connection& connection, FrameHold hold, MutableBytes frame,
+void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes frame,
                     const proto::RequestHead& head) {
   CHECK(phase_ == Phase::kFree);
   phase_ = Phase::kRunning;
@@ -38,7 +38,7 @@ void Request::begin(Connection& connection, FrameHold hold, MutableBytes frame,
   shelve_ = nullptr;
   state = nullptr;
   size_t decode_limit = std::min(proto::Arena::limit_for(frame.size()), kMostDecoded);
-  size_t left = here_->connections->memory().left();
+  size_t left = memory_.left();
   little_memory_ = left < decode_limit;
   arena_.reset(std::min(left, decode_limit) + 2 * kCopiedFrame);
   arena_.set_element_limit(kMostElements);
@@ -67,7 +67,7 @@ void Request::end() {
   state_ends_ = nullptr;
   arena_.reset(kFirstArenaLimit);  // now: it may be long until the request is used again, and nobody counts it
   hold_.reset();
-  here_->connections->memory().charge(charged_, 0);
+  memory_.charge(charged_, 0);
   connection_ = nullptr;
   phase_ = Phase::kFree;
 }
@@ -114,7 +114,7 @@ void Request::count_error(int16_t error) { here_->request_metrics.count_error(ap
 void Request::charge() {
   if (away_) return;
   size_t bytes = sizeof(Request) + arena_.reserved() + (home_with_answer_ ? reply_.bytes().size() : 0);
-  here_->connections->memory().charge(charged_, bytes);
+  memory_.charge(charged_, bytes);
 }
 
 void Request::works_on(ShardId shard, Work work) { connection_->note_target(shard, work); }

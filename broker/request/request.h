@@ -18,11 +18,14 @@
 #include <utility>
 
 #include "broker/common/close_reason.h"
+#include "broker/common/connection_info.h"
 #include "broker/common/frame_hold.h"
+#include "broker/common/request_logging.h"
 #include "broker/common/request_metrics.h"
 #include "broker/common/response_errors.h"
 #include "broker/request/reply.h"
 #include "broker/request/request_log.h"
+#include "broker/request/request_origin.h"
 #include "proto/messages/api.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/frame.h"
@@ -35,24 +38,9 @@
 namespace pelton::broker {
 
 struct BrokerShard;
-class Connection;
-struct TlsFacts;  // common/tls_facts.h
+class RequestMemory;
 
 inline constexpr ShardId kNoShard = UINT16_MAX;
-
-// What a request's connection is: constant for the connection's life, readable on any shard.
-struct ConnectionInfo {
-  std::string listener;        // name of the listener, "PLAINTEXT"
-  bool controller = false;     // the listener is for what admin tools ask a controller
-  int32_t first_broker_id = -1;  // >= 0: the listener is direct; ListenerConfig
-  SocketAddress client;        // the peer
-  SocketAddress dialled;       // the local address the client reached: advertised by default
-  std::string principal = "User:ANONYMOUS";
-  std::shared_ptr<const TlsFacts> tls;  // null: not encrypted
-  uint64_t id = 0;
-
-  bool direct() const { return first_broker_id >= 0; }
-};
 
 struct InFlightTag;
 
@@ -164,7 +152,7 @@ class Request : public InFlight {
   // literal, logged at a limited rate.
   void close_connection(const char* why, CloseReason reason = CloseReason::kBadRequest);
 
-  enum class Work : uint8_t { kPartitions, kCoordinator };
+  using Work = RequestWork;
   // The request's work lies on one shard (kNoShard: on several), so a connection whose requests all go to
   // one other shard can move there. Call on the home shard.
   void works_on(ShardId shard, Work work = Work::kPartitions);
@@ -185,9 +173,9 @@ class Request : public InFlight {
   Reply& reply() { return reply_; }
 
   // --- for ConnectionSet and Connection, on the home shard ---
-  explicit Request(ShardId home);
+  Request(ShardId home, RequestMemory& memory);
   ~Request();
-  void begin(Connection& connection, FrameHold hold, MutableBytes frame, const proto::RequestHead& head);
+  void begin(RequestOrigin& connection, FrameHold hold, MutableBytes frame, const proto::RequestHead& head);
   // Forgets the request: destroys handler state, releases the frame.
   void end();
   // Something else has its place: there is no answer to come.
@@ -195,7 +183,7 @@ class Request : public InFlight {
   void shelve() {
     if (shelve_ != nullptr) shelve_(*here_, *this);
   }
-  Connection& its_connection() const { return *connection_; }
+  RequestOrigin& origin() const { return *connection_; }
   int32_t correlation_id() const { return correlation_id_; }
   const char* close_reason() const { return close_reason_; }
   CloseReason close_category() const { return close_category_; }
@@ -234,7 +222,8 @@ class Request : public InFlight {
   void on_sent(SendEnd end);
 
   ShardId home_;
-  Connection* connection_ = nullptr;
+  RequestMemory& memory_;  // The budget of the home shard.
+  RequestOrigin* connection_ = nullptr;
   FrameHold hold_;
   const ConnectionInfo* info_ = nullptr;
   proto::ApiKey api_key_{};

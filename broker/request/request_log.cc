@@ -1,7 +1,6 @@
 #include "broker/request/request_log.h"
 
 #include <algorithm>
-#include <atomic>
 #include <string_view>
 #include <utility>
 
@@ -13,8 +12,6 @@
 
 namespace pelton::broker {
 namespace {
-
-std::atomic<bool> on{false};
 
 double ms(uint64_t from_ns, uint64_t to_ns) {
   return to_ns > from_ns ? static_cast<double>((to_ns - from_ns) / 1'000) / 1'000 : 0.0;
@@ -67,9 +64,6 @@ void write_connection(proto::JsonDump& json, const ConnectionInfo& from) {
 }
 
 }  // namespace
-
-bool logs_requests() { return on.load(std::memory_order_relaxed); }
-void set_logs_requests(bool wanted) { on.store(wanted, std::memory_order_relaxed); }
 
 bool may_be_logged(proto::ApiKey api, size_t bytes) {
   return bytes <= kMostLogged && api != proto::ApiKey::kProduce && api != proto::ApiKey::kAlterConfigs &&

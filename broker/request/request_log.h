@@ -23,8 +23,6 @@ struct LoggedRequest {
 // Longer requests and answers are logged as null: their text would be many times as long, and made on the shard.
 constexpr size_t kMostLogged = 4 * 1024;
 
-bool logs_requests();
-void set_logs_requests(bool on);
 // Whether what a request of `bytes` says may stand in a log: not records, nor changes of configuration, in which there
 // may be passwords.
 bool may_be_logged(proto::ApiKey api, size_t bytes);

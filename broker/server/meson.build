@@ -1,4 +1,5 @@
 sources = files(
   'server.cc',
+  'server_shard.cc',
   'server_stop.cc',
 )

@@ -9,8 +9,6 @@
 #include "broker/controller/log_dir_failures.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/writer.h"
-#include "broker/fetch/fetch_session.h"
-#include "broker/group/group_shard.h"
 #include "broker/listener/listening.h"
 #include "broker/listener/tls_watch.h"
 #include "broker/maintenance/background.h"
@@ -20,6 +18,7 @@
 #include "broker/net/connection_limits.h"
 #include "broker/net/connection_set.h"
 #include "broker/partition/partition_set.h"
+#include "broker/server/server_shard.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
 #include "storage/log/log_deletion.h"
@@ -60,7 +59,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   log_dirs_ = std::move(*log_dirs);
   config_.cluster_id = log_dirs_->cluster_id();
   for (auto& shard : shards_)
-    broker_shards_.push_back(std::make_unique<BrokerShard>(*shard, config_, *log_dirs_, broker_shards_));
+    broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, broker_shards_));
   helpers_ = std::make_unique<HelperThreads>(shards_.size(), HelperThreads::Options{.threads = helper_count(options)},
                                              &BrokerHelperContext::make);
   log_dir_failures_ = std::make_unique<LogDirFailures>(broker_shards_, *log_dirs_, options.give_up);
@@ -91,6 +90,8 @@ Result<void, std::string> Server::start_up(const Options& options) {
   broker_shards_[kCatalogShard]->tls_watch = tls_watch_.get();
   listening_ = std::make_unique<Listening>(*broker_shards_[kCatalogShard]);
   broker_shards_[kCatalogShard]->listening = listening_.get();
+  broker_shards_[kCatalogShard]->metadata_listeners.push_back(connection_limits_.get());
+  broker_shards_[kCatalogShard]->metadata_listeners.push_back(listening_.get());
 
   for (auto& here : broker_shards_)
     background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_thread_));
@@ -136,7 +137,7 @@ Result<void, std::string> Server::load_partitions(const Options& options) {
     log_info("The last stop was not clean: {} partitions were looked through in {} ms", looked_through,
              (shards_[0]->io().now_ns() - began_ns) / 1'000'000);
   for (storage::LogDir* directory : log_dirs_->online()) directory->all_loaded();
-  for (auto& here : broker_shards_) here->groups->on_catalog_applied(*here);
+  for (auto& here : broker_shards_) here->notify_catalog_applied();
   return {};
 }
 

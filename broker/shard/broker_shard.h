@@ -18,6 +18,8 @@
 #include "broker/metadata/kept_metadata.h"
 #include "broker/metadata/snapshot.h"
 #include "broker/security/tls_contexts.h"
+#include "broker/shard/disk_failure_listener.h"
+#include "broker/shard/metadata_listener.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/log/shard_storage.h"
@@ -32,15 +34,15 @@ class LogStarts;           // log_starts.h
 
 namespace pelton::broker {
 
-class CatalogWriter;     // catalog/writer.h
-class FetchSessions;     // fetch_session.h
-class LogDirFailures;    // log_dir_failures.h
-class PartitionSet;      // partition_set.h
+// Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
+class CatalogWriter;     // controller/writer.h
+class FetchSessions;     // fetch/fetch_session.h
+class PartitionSet;      // partition/partition_set.h
 class ProduceShard;      // produce/produce_shard.h
 class ConnectionLimits;  // net/connection_limits.h
 class ConnectionSet;     // net/connection_set.h
-class Listening;         // net/listening.h
-class TlsWatch;          // security/tls_watch.h
+class Listening;         // listener/listening.h
+class TlsWatch;          // listener/tls_watch.h
 namespace group {
 class GroupShard;        // group/group_shard.h
 }
@@ -68,19 +70,20 @@ struct BrokerShard {
   // The newest snapshot this shard has applied; never null after start-up.
   std::shared_ptr<const CatalogSnapshot> catalog;
   KeptMetadata kept_metadata;  // of that one
-  std::unique_ptr<PartitionSet> partitions;
-  std::unique_ptr<FetchSessions> sessions;
-  std::unique_ptr<ProduceShard> produce;
-  std::unique_ptr<group::GroupShard> groups;
+  PartitionSet* partitions = nullptr;
+  FetchSessions* sessions = nullptr;
+  ProduceShard* produce = nullptr;
+  group::GroupShard* groups = nullptr;
   TlsContexts tls_contexts;
-  std::unique_ptr<ConnectionSet> connections;
+  ConnectionSet* connections = nullptr;
   CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only
   storage::LogStarts* log_starts = nullptr;           // on kCatalogShard only
   ConnectionLimits* connection_limits = nullptr;      // on kCatalogShard only
   TlsWatch* tls_watch = nullptr;                      // on kCatalogShard only
   Listening* listening = nullptr;                     // on kCatalogShard only
   HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
-  LogDirFailures* log_dir_failures = nullptr;  // likewise
+  DiskFailureListener* log_dir_failures = nullptr;  // likewise
+  std::vector<MetadataListener*> metadata_listeners;
   ShardCounters counters;
   RequestMetrics request_metrics;
   uint64_t requests_in_flight = 0;          // of its connections: begun, and their answers have not left
@@ -99,11 +102,13 @@ struct BrokerShard {
   // peers: those of all shards by id, this one included; complete before the loops run.
   BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
               const std::vector<std::unique_ptr<BrokerShard>>& peers);
-  ~BrokerShard();
+  virtual ~BrokerShard();
 
   const BrokerShard& peer(ShardId id) const { return *peers_[id]; }
   // Shows handlers of this shard what `newest` says, its configuration of the broker too.
   void use_catalog(std::shared_ptr<const CatalogSnapshot> newest);
+  // Calls MetadataListener::on_catalog_applied on every listener.
+  void notify_catalog_applied();
 
  private:
   BrokerConfig config_;

@@ -46,8 +46,4 @@ class SocketSource final : public ByteSource {
   SocketFd socket_;
 };
 
-// tls: what another shard gave up with the socket; null: nothing is encrypted on it.
-std::unique_ptr<ByteStream> make_stream(Loop& loop, SocketFd socket, std::unique_ptr<TlsSession> tls,
-                                        const SendOptions& options);
-
 }  // namespace pelton

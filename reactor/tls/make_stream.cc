@@ -1,4 +1,4 @@
-#include "reactor/net/byte_stream.h"
+#include "reactor/tls/make_stream.h"
 
 #include "reactor/net/direct_sender.h"
 #include "reactor/tls/tls_stream.h"

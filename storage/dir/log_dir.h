@@ -27,15 +27,9 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/io.h"
 #include "storage/log/log.h"
+#include "storage/log/log_home.h"
 
 namespace pelton::storage {
-
-struct TopicPartition {
-  std::string topic;
-  int32_t partition = 0;
-  friend bool operator==(const TopicPartition&, const TopicPartition&) = default;
-  std::string directory_name() const { return topic + "-" + std::to_string(partition); }
-};
 
 class LogDir;
 
@@ -75,7 +69,7 @@ enum class MakeFiles : uint8_t {
   kLater,  // log_creation.h; now all the same when something lies in their place
 };
 
-class LogDir {
+class LogDir final : public LogHome {
  public:
   // Takes the lock, formats an empty directory, checks meta.properties against the options.
   static Result<std::unique_ptr<LogDir>, LogDirFault> open(Io& io, const LogDirOptions& options);
@@ -91,10 +85,9 @@ class LogDir {
   // that says it first.
   bool offline() const;
   bool take_offline();
-  // Whether somebody produces steadily to a log in it that is synced after each batch, and was a few seconds ago. Told
-  // and asked on any shard.
-  void note_steady_syncs(uint64_t now_ns);
-  bool has_steady_syncs(uint64_t now_ns) const;
+  void note_steady_syncs(uint64_t now_ns) override;
+  bool has_steady_syncs(uint64_t now_ns) const override;
+  LogDir& log_dir() override { return *this; }
   // Partition directories found (not -delete, -stray, -future).
   const std::vector<FoundPartition>& partitions() const;
   // Paths of the -delete directories found, for LogDeletion::delete_leftovers(); once.
@@ -106,8 +99,7 @@ class LogDir {
   Result<std::unique_ptr<Log>> create_log(ShardStorage& storage, LogObserver& observer,
                                           const TopicPartition& id, Uuid topic_id,
                                           const LogConfig& config, MakeFiles when = MakeFiles::kNow);
-  // For such a log: its directory, empty. Errors as above.
-  Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id);
+  Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) override;
   // Opens an existing log. After an unclean stop: scans from the recovery point, truncates a torn tail,
   // rebuilds what is missing (indexes, producer state, leader epochs). The error is one sentence.
   Result<std::unique_ptr<Log>, std::string> load_log(ShardStorage& storage, LogObserver& observer,

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "storage/log/log.h"
-
 namespace pelton::storage {
 
 void LeaderEpochs::load(const std::vector<LeaderEpochEntry>& entries) {

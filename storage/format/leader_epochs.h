@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <vector>
 
-namespace pelton::storage {
+#include "storage/file/log_types.h"
 
-struct EpochEnd;
+namespace pelton::storage {
 
 struct LeaderEpochEntry {
   int32_t epoch = 0;

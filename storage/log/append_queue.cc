@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "reactor/base/duration.h"
-#include "storage/dir/log_dir.h"
 #include "storage/log/log_parts.h"
 #include "storage/segment/read_windows.h"
 

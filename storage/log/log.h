@@ -21,6 +21,7 @@
 #include "reactor/base/uuid.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/log_config.h"
+#include "storage/file/log_types.h"
 
 namespace pelton::storage {
 
@@ -29,13 +30,6 @@ struct AbortedTransaction;  // transaction_index.h
 struct CompactionPlan;      // compaction_plan.h
 struct ShardStorage;        // the shard's append queue, descriptor cache and io (shard_storage.h)
 struct TimestampSearch;     // timestamp_search.h
-
-// A place in the log: an offset and where its batch begins (or would begin).
-struct LogPosition {
-  int64_t offset = 0;
-  int64_t segment_base = 0;
-  uint64_t position = 0;  // bytes from the segment's start
-};
 
 // Told by the append queue at the end of a turn and by sync completions; the partition implements it.
 class LogObserver {
@@ -52,8 +46,6 @@ class LogObserver {
   virtual void on_read_failed(SysError) {}
 };
 
-enum class AppendOrigin { kClient, kCoordinator };
-
 // An error that may soon be over (a full disk, no descriptors left); any other says that the disk has failed.
 bool is_transient(SysError error);
 // Whether a read's error says that the disk has failed; not that a file is damaged or gone, or that something is short.
@@ -65,12 +57,6 @@ struct AppendResult {
   int64_t base_offset = -1;
   int64_t last_offset = -1;
   int64_t log_append_time = -1;   // -1 unless the topic stamps append time
-};
-
-struct TimestampOffset {
-  int64_t timestamp = -1;
-  int64_t offset = -1;
-  int32_t leader_epoch = -1;
 };
 
 // What the log knows of a producer.
@@ -88,11 +74,6 @@ enum class TransactionStanding {
   kOngoing,     // yes: a transaction of this epoch is ongoing here
   kStaleEpoch,  // never: a later epoch was seen
   kUnknown,     // the coordinator has to know of the partition
-};
-
-struct EpochEnd {
-  int32_t leader_epoch = -1;
-  int64_t end_offset = -1;
 };
 
 class Log {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "storage/dir/log_dir.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_parts.h"
 

@@ -11,11 +11,11 @@
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
-#include "storage/dir/log_dir.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
 #include "storage/log/append_queue.h"
 #include "storage/log/log.h"
+#include "storage/log/log_home.h"
 #include "storage/log/shard_storage.h"
 #include "storage/log/sync_queue.h"
 #include "storage/producer/producer_state.h"
@@ -137,7 +137,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   void on_flush_due();
 
   ShardStorage& storage;
-  LogDir* home = nullptr;  // null: its directory is not there
+  LogHome* home = nullptr;  // null: its directory is not there
   FileSystem& files;
   LogObserver& observer;
   std::shared_ptr<const std::string> directory;

@@ -12,11 +12,12 @@
 #include <map>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "proto/messages/error_code.h"
 #include "proto/records/batch.h"
-#include "storage/log/log.h"
+#include "storage/file/log_types.h"
 
 namespace pelton::storage {
 

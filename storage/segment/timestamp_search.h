@@ -11,7 +11,7 @@
 #include "proto/compression/compression.h"
 #include "reactor/base/result.h"
 #include "storage/file/file_slice.h"
-#include "storage/log/log.h"
+#include "storage/file/log_types.h"
 
 namespace pelton::storage {
 

@@ -2,4 +2,4 @@
 // includes what it uses, and tools/check_includes holds it to that.
 #include <gtest/gtest.h>
 
-#include "reactor/base/precompiled/common.h"
+#include "tests/support/precompiled/common.h"

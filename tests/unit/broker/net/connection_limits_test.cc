@@ -82,7 +82,7 @@ TEST_F(ConnectionLimitsTest, TheCountFollowsTheLimitDown) {
   auto& its_config = const_cast<BrokerConfig&>(server->shard(kCatalogShard).config);
   for (int most : {21, 11}) {
     its_config.connection_limits.all.max_connections = most;
-    limits().use_config();
+    limits().on_config_changed();
     turn_until([&] {
       // One shard is ahead: what it closed is gone before the other has told of its own.
       for (int turn = 0; turn < 20; ++turn) server->shard(0).shard.loop().run_turn(false);

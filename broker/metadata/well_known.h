@@ -1,0 +1,24 @@
+// Topic names and feature levels that have a fixed meaning in Apache Kafka's metadata.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace pelton::broker {
+
+inline constexpr std::string_view kMetadataTopic = "__cluster_metadata";
+inline constexpr std::string_view kOffsetsTopic = "__consumer_offsets";
+inline constexpr std::string_view kTransactionsTopic = "__transaction_state";
+inline constexpr std::string_view kShareStateTopic = "__share_group_state";
+
+// Returns whether Metadata responses mark the topic as internal.
+constexpr bool is_internal_topic(std::string_view name) {
+  return name == kOffsetsTopic || name == kTransactionsTopic || name == kShareStateTopic;
+}
+
+inline constexpr std::string_view kMetadataVersionFeature = "metadata.version";
+// These are the lowest and the highest level that Apache Kafka 4.4 supports.
+inline constexpr int16_t kMinMetadataVersion = 7;
+inline constexpr int16_t kMetadataVersion = 33;
+
+}  // namespace pelton::broker

@@ -1,0 +1,28 @@
+// One row of the dispatch table (handlers/dispatch.h), as a connection uses it to start a request.
+#pragma once
+
+#include <cstdint>
+
+#include "broker/auth/authorize.h"
+#include "proto/messages/api.h"
+
+namespace pelton::broker {
+
+struct BrokerShard;
+class Request;
+
+struct ApiHandler {
+  proto::ApiKey key;
+  int16_t min_version;  // The lowest version that is served.
+  int16_t max_version;
+  int16_t advertised_min;  // Produce advertises 0, because old librdkafka versions probe for it (KAFKA-18659).
+  Operation operation;
+  ResourceType resource;
+  void (*handle)(BrokerShard& here, Request& request);
+  bool on_controller = false;  // The API is also served on controller listeners.
+};
+
+// Returns the row of an API, or null if the API is not served on that kind of listener.
+using FindHandler = const ApiHandler* (*)(int16_t key, bool controller);
+
+}  // namespace pelton::broker

@@ -1,0 +1,28 @@
+// A BrokerShard together with the subsystems that every shard runs. It creates them, connects them and owns them.
+//
+// The server owns it, and it is used only on its shard's thread.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "broker/shard/broker_shard.h"
+
+namespace pelton::broker {
+
+class ServerShard final : public BrokerShard {
+ public:
+  ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
+              const std::vector<std::unique_ptr<BrokerShard>>& peers);
+  ~ServerShard() override;
+
+ private:
+  // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
+  std::unique_ptr<PartitionSet> partitions_;
+  std::unique_ptr<FetchSessions> sessions_;
+  std::unique_ptr<ProduceShard> produce_;
+  std::unique_ptr<group::GroupShard> groups_;
+  std::unique_ptr<ConnectionSet> connections_;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,35 @@
+// The interface through which a log uses the log directory that holds it. LogDir implements it.
+//
+// Every method may be called from any shard. The directory outlives its logs.
+#pragma once
+
+#include <cstdint>
+
+#include "reactor/base/result.h"
+#include "reactor/base/uuid.h"
+#include "storage/file/log_types.h"
+
+namespace pelton::storage {
+
+class LogDir;
+struct ShardStorage;
+
+class LogHome {
+ public:
+  // Creates the empty directory of a log whose files were deferred (log_creation.h). Returns EEXIST if something that
+  // is not known to belong to an earlier topic has its name. That error does not indicate a disk failure.
+  virtual Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) = 0;
+
+  // Records that a log in this directory is synced after every batch and receives batches steadily.
+  virtual void note_steady_syncs(uint64_t now_ns) = 0;
+  // Returns whether such a log was recorded within the last few seconds.
+  virtual bool has_steady_syncs(uint64_t now_ns) const = 0;
+
+  // Returns the directory as the layers above know it. A log only passes it on.
+  virtual LogDir& log_dir() = 0;
+
+ protected:
+  ~LogHome() = default;
+};
+
+}  // namespace pelton::storage
