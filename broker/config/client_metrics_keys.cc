@@ -10,7 +10,7 @@ namespace {
 using namespace key_words;
 using proto::ErrorCode;
 
-constexpr ConfigKey kKeys[] = {
+constexpr ConfigKey kClientMetricsKeys[] = {
     {"interval.ms", any(kInt), "300000", kMedium, kMetrics, false, {}},
     {"match", any(kList), "", kMedium, kMetrics, false, {}},
     {"metrics", any(kList), "", kMedium, kMetrics, false, {}},
@@ -81,11 +81,11 @@ ConfigFault check_one(const ConfigKey& key, const ConfigValue& value) {
 
 }  // namespace
 
-std::span<const ConfigKey> client_metrics_keys() { return kKeys; }
+std::span<const ConfigKey> client_metrics_keys() { return kClientMetricsKeys; }
 
 const ConfigKey* find_client_metrics_key(std::string_view name) {
-  auto found = std::ranges::find(kKeys, name, &ConfigKey::name);
-  return found == std::end(kKeys) ? nullptr : found;
+  auto found = std::ranges::find(kClientMetricsKeys, name, &ConfigKey::name);
+  return found == std::end(kClientMetricsKeys) ? nullptr : found;
 }
 
 ConfigFault check_client_metrics(const ConfigTexts& config) {

@@ -10,18 +10,12 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
+
 namespace pelton::broker {
 namespace {
 
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.front()))) text.remove_prefix(1);
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back()))) text.remove_suffix(1);
-  return text;
-}
-
 using Outcome = Result<void, std::string>;
-
-Outcome fail(std::string why) { return std::unexpected(std::move(why)); }
 
 bool equals_ignoring_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, [](unsigned char x, unsigned char y) {
@@ -133,6 +127,12 @@ std::string real_text(double number) {
 }
 
 }  // namespace
+
+std::string_view trimmed(std::string_view text) {
+  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.front()))) text.remove_prefix(1);
+  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back()))) text.remove_suffix(1);
+  return text;
+}
 
 Result<ConfigValue, std::string> parse_value(const ValueRule& rule, std::string_view text) {
   ConfigValue value;

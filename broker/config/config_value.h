@@ -47,4 +47,7 @@ std::string normal_text(ConfigType type, const ConfigValue& value);
 // Elements of a comma separated list, without blanks around them; none for blank text.
 std::vector<std::string> split_list(std::string_view text);
 
+// Returns the text without leading and trailing white space.
+std::string_view trimmed(std::string_view text);
+
 }  // namespace pelton::broker

@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
 #include "broker/config/config_value.h"
 #include "broker/config/keys.h"
 
@@ -17,8 +18,6 @@ namespace {
 
 constexpr std::string_view kMaxConnections = "max.connections";
 constexpr std::string_view kCreationRate = "max.connection.creation.rate";
-
-std::unexpected<std::string> fail(std::string why) { return std::unexpected(std::move(why)); }
 
 bool is_host(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](unsigned char c) {

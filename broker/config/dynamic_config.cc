@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/broker_values.h"
+#include "broker/config/config_fault.h"
 #include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
 
@@ -12,8 +13,6 @@ namespace pelton::broker {
 namespace {
 
 using Outcome = Result<void, std::string>;
-
-Outcome fail(std::string why) { return std::unexpected(std::move(why)); }
 
 std::string shown(const BrokerKey& key, std::string_view name, std::string_view text) {
   return fmt::format("{}={}", name, key.sensitive() ? kHidden : text);

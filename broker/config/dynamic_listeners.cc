@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
 #include "broker/config/config_value.h"
 #include "broker/config/direct_listeners.h"
 
@@ -17,8 +18,6 @@ constexpr size_t kMostListeners = 64;
 constexpr size_t kLongestName = 64;
 
 using Outcome = Result<void, std::string>;
-
-std::unexpected<std::string> fail(std::string why) { return std::unexpected(std::move(why)); }
 
 // written: the files' listeners with their hosts as they stand there. started: the same, looked up.
 Outcome use_address(ListenerConfig& listener, const std::vector<ListenerConfig>& written,

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
 #include "broker/config/keys.h"
 
 namespace pelton::broker {
@@ -29,7 +30,7 @@ constexpr GroupKey low(GroupKey one) {
   return one;
 }
 
-constexpr GroupKey kKeys[] = {
+constexpr GroupKey kGroupKeys[] = {
     key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000",
         "group.consumer.assignment.interval.ms"),
     internal(key("consumer.assignor.offload.enable", any(kBoolean), "true",
@@ -116,11 +117,9 @@ ConfigValue broker_value(const BrokerConfig& broker, std::string_view name) {
   return value ? std::move(*value) : ConfigValue{};
 }
 
-Outcome fail(std::string why) { return std::unexpected(std::move(why)); }
-
-class Checker {
+class GroupChecker {
  public:
-  Checker(const BrokerConfig& broker, const ConfigTexts& config) : broker_(broker), config_(config) {}
+  GroupChecker(const BrokerConfig& broker, const ConfigTexts& config) : broker_(broker), config_(config) {}
 
   Outcome check() {
     for (const auto& [name, text] : config_) {
@@ -193,15 +192,15 @@ class Checker {
 
 }  // namespace
 
-std::span<const GroupKey> group_keys() { return kKeys; }
+std::span<const GroupKey> group_keys() { return kGroupKeys; }
 
 const GroupKey* find_group_key(std::string_view name) {
-  auto found = std::ranges::lower_bound(kKeys, name, {}, &GroupKey::name);
-  return found != std::end(kKeys) && found->name == name ? found : nullptr;
+  auto found = std::ranges::lower_bound(kGroupKeys, name, {}, &GroupKey::name);
+  return found != std::end(kGroupKeys) && found->name == name ? found : nullptr;
 }
 
 Result<void, std::string> check_group_config(const BrokerConfig& broker, const ConfigTexts& config) {
-  return Checker(broker, config).check();
+  return GroupChecker(broker, config).check();
 }
 
 }  // namespace pelton::broker

@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kGroupTable[] = {
     idle(kOther, "group.coordinator.append.linger.ms", at_least(kInt, -1), "-1", kMedium, kReadOnly),
     idle(kThreads, "group.coordinator.background.threads", at_least(kInt, 1), "2", kHigh, kReadOnly),
     idle(kOther, "group.coordinator.cached.buffer.max.bytes", at_least(kInt, 524'288), "1048588", kMedium,
@@ -54,6 +54,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> group_key_table() { return kKeys; }
+std::span<const BrokerKey> group_key_table() { return kGroupTable; }
 
 }  // namespace pelton::broker

@@ -26,7 +26,7 @@ void cleanable_ratio(BrokerConfig& config, const ConfigValue& value) {
   config.log_defaults.min_cleanable_dirty_ratio = value.real;
 }
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kLogTable[] = {
     acts("auto.create.topics.enable", any(kBoolean), "true", kHigh, kReadOnly,
          "A topic that a client asks for by name is created.",
          flag<&B::auto_create_topics>),
@@ -156,6 +156,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> log_key_table() { return kKeys; }
+std::span<const BrokerKey> log_key_table() { return kLogTable; }
 
 }  // namespace pelton::broker

@@ -18,7 +18,7 @@ void upper_text(BrokerConfig& config, const ConfigValue& value) {
   for (char& c : config.*Member) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
 }
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kNetworkTable[] = {
     acts("advertised.listeners", not_empty(kList), kNull, kHigh, kReadOnly,
          "Where clients are told to connect. Not set: the address that the client dialled."),
     idle(kThreads, "background.threads", at_least(kInt, 1), "10", kHigh, kClusterWide),
@@ -86,6 +86,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> network_key_table() { return kKeys; }
+std::span<const BrokerKey> network_key_table() { return kNetworkTable; }
 
 }  // namespace pelton::broker

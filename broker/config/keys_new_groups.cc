@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kNewGroupTable[] = {
     idle(kNewGroups, "errors.deadletterqueue.auto.create.topics.enable", any(kBoolean), "false", kMedium,
          kClusterWide),
     idle(kNewGroups, "errors.deadletterqueue.topic.name.prefix", any(kString), "dlq.", kMedium,
@@ -133,6 +133,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> new_group_key_table() { return kKeys; }
+std::span<const BrokerKey> new_group_key_table() { return kNewGroupTable; }
 
 }  // namespace pelton::broker

@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.cluster.id", any(kString), kNull, kLow, kReadOnly,
          "Cluster id of a directory that is formatted.",
          text<&B::cluster_id>),
@@ -62,6 +62,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> pelton_key_table() { return kKeys; }
+std::span<const BrokerKey> pelton_key_table() { return kPeltonTable; }
 
 }  // namespace pelton::broker

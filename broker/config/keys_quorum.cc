@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kQuorumTable[] = {
     idle(kQuorum, "broker.heartbeat.interval.ms", any(kInt), "2000", kMedium, kReadOnly),
     acts("broker.id", any(kInt), "-1", kHigh, kReadOnly, "Older spelling of node.id."),
     acts("broker.rack", any(kString), kNull, kMedium, kReadOnly, "Rack of the broker, told to clients.",
@@ -76,6 +76,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> quorum_key_table() { return kKeys; }
+std::span<const BrokerKey> quorum_key_table() { return kQuorumTable; }
 
 }  // namespace pelton::broker

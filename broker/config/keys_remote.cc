@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kRemoteTable[] = {
     idle(kRemote, "follower.fetch.last.tiered.offset.enable", any(kBoolean), "false", kMedium, kClusterWide),
     idle(kRemote, "log.local.retention.bytes", at_least(kLong, -2), "-2", kMedium, kClusterWide),
     idle(kRemote, "log.local.retention.ms", at_least(kLong, -2), "-2", kMedium, kClusterWide),
@@ -64,6 +64,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> remote_key_table() { return kKeys; }
+std::span<const BrokerKey> remote_key_table() { return kRemoteTable; }
 
 }  // namespace pelton::broker

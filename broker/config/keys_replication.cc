@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kReplicationTable[] = {
     idle(kReplication, "alter.log.dirs.replication.quota.window.num", at_least(kInt, 1), "11", kLow,
          kReadOnly),
     idle(kReplication, "alter.log.dirs.replication.quota.window.size.seconds", at_least(kInt, 1), "1", kLow,
@@ -42,6 +42,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> replication_key_table() { return kKeys; }
+std::span<const BrokerKey> replication_key_table() { return kReplicationTable; }
 
 }  // namespace pelton::broker

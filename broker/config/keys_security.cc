@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kSecurityTable[] = {
     internal(idle(kSecurity, "allow.everyone.if.no.acl.found", any(kString), kNull, kLow, kReadOnly)),
     idle(kSecurity, "authorizer.class.name", any(kString), "", kLow, kReadOnly),
     idle(kSecurity, "connection.failed.authentication.delay.ms", at_least(kInt, 0), "100", kLow, kReadOnly),
@@ -134,6 +134,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> security_key_table() { return kKeys; }
+std::span<const BrokerKey> security_key_table() { return kSecurityTable; }
 
 }  // namespace pelton::broker

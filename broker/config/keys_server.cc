@@ -6,7 +6,7 @@ namespace {
 
 using namespace key_words;
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kServerTable[] = {
     idle(kPlugins, "alter.config.policy.class.name", any(kClass), kNull, kLow, kReadOnly),
     idle(kQuotas, "client.quota.callback.class", any(kClass), kNull, kLow, kReadOnly),
     idle(kPlugins, "config.providers", any(kList), "", kLow, kClusterWide),
@@ -29,6 +29,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> server_key_table() { return kKeys; }
+std::span<const BrokerKey> server_key_table() { return kServerTable; }
 
 }  // namespace pelton::broker

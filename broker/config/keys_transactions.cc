@@ -11,7 +11,7 @@ void producer_id_expiration(BrokerConfig& config, const ConfigValue& value) {
   config.log_defaults.producer_id_expiration_ms = value.number;
 }
 
-constexpr BrokerKey kKeys[] = {
+constexpr BrokerKey kTransactionTable[] = {
     idle(kTransactions, "add.partitions.to.txn.retry.backoff.max.ms", at_least(kInt, 0), "100", kHigh,
          kReadOnly),
     idle(kTransactions, "add.partitions.to.txn.retry.backoff.ms", at_least(kInt, 1), "20", kHigh, kReadOnly),
@@ -41,6 +41,6 @@ constexpr BrokerKey kKeys[] = {
 
 }  // namespace
 
-std::span<const BrokerKey> transaction_key_table() { return kKeys; }
+std::span<const BrokerKey> transaction_key_table() { return kTransactionTable; }
 
 }  // namespace pelton::broker

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
 #include "broker/config/config_value.h"
 #include "broker/config/keys.h"
 
@@ -19,8 +20,6 @@ std::string upper(std::string_view text) {
   for (char& c : result) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return result;
 }
-
-std::unexpected<std::string> fail(std::string why) { return std::unexpected(std::move(why)); }
 
 bool is_address(const std::string& host) {
   unsigned char address[sizeof(in6_addr)];

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/config_value.h"
+
 namespace pelton::broker {
 namespace {
 
@@ -138,12 +140,6 @@ std::string_view value_after(std::string_view line, size_t end) {
   if (!line.empty() && (line.front() == '=' || line.front() == ':')) line.remove_prefix(1);
   skip_blanks();
   return line;
-}
-
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.front()))) text.remove_prefix(1);
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back()))) text.remove_suffix(1);
-  return text;
 }
 
 // Variables of Kafka's start scripts and images, and what container platforms add: no settings.

@@ -13,9 +13,9 @@ namespace {
 
 constexpr int32_t kNobody = -1;
 
-class Planner {
+class LeaderPlanner {
  public:
-  Planner(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records)
+  LeaderPlanner(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records)
       : dirs_(here.log_dirs),
         self_(here.config.node_id),
         when_(when),
@@ -86,7 +86,7 @@ class Planner {
 }  // namespace
 
 void plan_leaders(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records) {
-  Planner planner(state, here, when, records);
+  LeaderPlanner planner(state, here, when, records);
   for (const auto& [name, topic] : state.topics()) {
     for (const PartitionInfo& partition : topic->partitions) {
       if (partition.replicas.size() == 1 && partition.replicas.front() == here.config.node_id)

@@ -8,7 +8,7 @@
 namespace pelton::broker {
 namespace {
 
-constexpr uint64_t kRetryNs = 1'000'000'000;
+constexpr uint64_t kResubmitNs = 1'000'000'000;
 
 }  // namespace
 
@@ -53,7 +53,7 @@ void LogDirFailures::tell_catalog() {
     return stop_broker();
   }
   auto refused = here.catalog_writer->submit(std::make_unique<LostLogDirChange>(here));
-  if (refused != nullptr) here.shard.loop().timers().start(again_, here.shard.loop().now_ns() + kRetryNs);
+  if (refused != nullptr) here.shard.loop().timers().start(again_, here.shard.loop().now_ns() + kResubmitNs);
 }
 
 void LogDirFailures::metadata_log_failed() {

@@ -6,9 +6,9 @@
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
 
-namespace pelton::broker {
+namespace pelton::broker::alter_configs_api {
 
-void handle_alter_configs(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<proto::AlterConfigsRequest>();
   if (asked == nullptr) return;
   ConfigRequest& state = request.make_state<ConfigRequest>();
@@ -26,4 +26,4 @@ void handle_alter_configs(BrokerShard& here, Request& request) {
   change_configs(here, request, state);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::alter_configs_api

@@ -10,7 +10,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::alter_partition_reassignments_api {
 namespace {
 
 using proto::AlterPartitionReassignmentsRequest;
@@ -43,7 +43,7 @@ Outcome reassign(const BrokerShard& here, const Request& request, const TopicInf
 
 }  // namespace
 
-void handle_alter_partition_reassignments(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<AlterPartitionReassignmentsRequest>();
   if (asked == nullptr) return;
   AlterPartitionReassignmentsResponse response;
@@ -72,4 +72,4 @@ void handle_alter_partition_reassignments(BrokerShard& here, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::alter_partition_reassignments_api

@@ -13,7 +13,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::api_versions_api {
 namespace {
 
 using proto::ApiVersionsRequest;
@@ -84,7 +84,7 @@ struct Features {
 
 }  // namespace
 
-void handle_api_versions(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   if (request.version() < ApiVersionsRequest::kMinVersion ||
       request.version() > ApiVersionsRequest::kMaxVersion) {
     return refuse_version(request);
@@ -106,4 +106,4 @@ void handle_api_versions(BrokerShard& here, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::api_versions_api

@@ -13,7 +13,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::create_partitions_api {
 namespace {
 
 using proto::CreatePartitionsRequest;
@@ -63,10 +63,10 @@ class CreatePartitions final : public TopicsChange<Asked> {
 
 }  // namespace
 
-void handle_create_partitions(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<CreatePartitionsRequest>();
   if (asked == nullptr) return;
   start_change<CreatePartitions>(here, request, *asked);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::create_partitions_api

@@ -19,7 +19,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::create_topics_api {
 namespace {
 
 using proto::CreateTopicsRequest;
@@ -145,7 +145,7 @@ class CreateTopics final : public TopicsChange<Asked> {
 
 }  // namespace
 
-void handle_create_topics(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<CreateTopicsRequest>();
   if (asked == nullptr) return;
   if (asked->topics.size() <= kTopicsPerTurn) return start_change<CreateTopics>(here, request, *asked);
@@ -155,4 +155,4 @@ void handle_create_topics(BrokerShard& here, Request& request) {
   });
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::create_topics_api

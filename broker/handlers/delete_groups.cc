@@ -13,7 +13,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::delete_groups_api {
 namespace {
 
 using proto::DeleteGroupsRequest;
@@ -57,7 +57,7 @@ std::vector<std::string_view> distinct(std::span<const std::string_view> names) 
 
 }  // namespace
 
-void handle_delete_groups(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DeleteGroupsRequest>();
   if (asked == nullptr) return;
   std::vector<std::string_view> names = distinct(asked->groups_names);
@@ -78,4 +78,4 @@ void handle_delete_groups(BrokerShard& here, Request& request) {
   deleting.start(here);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::delete_groups_api

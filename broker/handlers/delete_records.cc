@@ -18,7 +18,7 @@
 #include "broker/shard/broker_shard.h"
 #include "storage/dir/log_starts.h"
 
-namespace pelton::broker {
+namespace pelton::broker::delete_records_api {
 namespace {
 
 using proto::DeleteRecordsRequest;
@@ -140,7 +140,7 @@ void locate(BrokerShard& here, Request& request, RecordsSlot& slot) {
 
 }  // namespace
 
-void handle_delete_records(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DeleteRecordsRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -168,4 +168,4 @@ void handle_delete_records(BrokerShard& here, Request& request) {
   request.make_state<FanOut<RecordsSlot>>(here, request, &raise_slot, &raised).start(state.slots);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::delete_records_api

@@ -17,7 +17,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::delete_topics_api {
 namespace {
 
 using proto::DeleteTopicsRequest;
@@ -149,7 +149,7 @@ void refuse_all(Request& request, const State& state) {
 
 }  // namespace
 
-void handle_delete_topics(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DeleteTopicsRequest>();
   if (asked == nullptr) return;
   State& state = request.make_state<State>();
@@ -166,4 +166,4 @@ void handle_delete_topics(BrokerShard& here, Request& request) {
   request.hop(kCatalogShard, remove);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::delete_topics_api

@@ -8,7 +8,7 @@
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_client_quotas_api {
 namespace {
 
 using proto::DescribeClientQuotasRequest;
@@ -55,7 +55,7 @@ Fault check(std::span<const Component> components) {
 
 }  // namespace
 
-void handle_describe_client_quotas(BrokerShard&, Request& request) {
+void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<DescribeClientQuotasRequest>();
   if (asked == nullptr) return;
   bool allowed = authorize(request, Operation::kDescribeConfigs, ResourceType::kCluster, kClusterResource);
@@ -72,4 +72,4 @@ void handle_describe_client_quotas(BrokerShard&, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_client_quotas_api

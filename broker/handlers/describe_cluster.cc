@@ -8,7 +8,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_cluster_api {
 namespace {
 
 using proto::DescribeClusterRequest;
@@ -36,7 +36,7 @@ void refuse(Request& request, const DescribeClusterRequest& asked) {
 
 }  // namespace
 
-void handle_describe_cluster(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DescribeClusterRequest>();
   if (asked == nullptr) return;
   int8_t here_are = request.connection().controller ? kControllers : kBrokers;
@@ -61,4 +61,4 @@ void handle_describe_cluster(BrokerShard& here, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_cluster_api

@@ -23,7 +23,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_configs_api {
 namespace {
 
 using proto::DescribeConfigsRequest;
@@ -290,10 +290,10 @@ class Describing {
 
 }  // namespace
 
-void handle_describe_configs(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DescribeConfigsRequest>();
   if (asked == nullptr) return;
   request.make_state<Describing>(here, request, *asked).start(here);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_configs_api

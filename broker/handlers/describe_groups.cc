@@ -13,7 +13,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_groups_api {
 namespace {
 
 using proto::DescribeGroupsRequest;
@@ -124,7 +124,7 @@ class Describing final : public group::GroupWalk {
 
 }  // namespace
 
-void handle_describe_groups(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DescribeGroupsRequest>();
   if (asked == nullptr) return;
   if (!answer_has_room(request.arena(), asked->groups.size() * sizeof(DescribedGroup)))
@@ -144,4 +144,4 @@ void handle_describe_groups(BrokerShard& here, Request& request) {
   describing.start(here);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_groups_api

@@ -18,7 +18,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_log_dirs_api {
 namespace {
 
 using proto::DescribeLogDirsRequest;
@@ -138,7 +138,7 @@ std::span<SizeSlot> asked_partitions(Request& request, const CatalogSnapshot& ca
 
 }  // namespace
 
-void handle_describe_log_dirs(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DescribeLogDirsRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource)) {
@@ -157,4 +157,4 @@ void handle_describe_log_dirs(BrokerShard& here, Request& request) {
   request.make_state<FanOut<SizeSlot>>(here, request, &look_up, &respond).start(state.slots);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_log_dirs_api

@@ -16,7 +16,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_producers_api {
 namespace {
 
 using proto::DescribeProducersRequest;
@@ -149,7 +149,7 @@ void look_up_all(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_describe_producers(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DescribeProducersRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -169,4 +169,4 @@ void handle_describe_producers(BrokerShard& here, Request& request) {
   look_up_all(here, request);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_producers_api

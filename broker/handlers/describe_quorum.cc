@@ -13,7 +13,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_quorum_api {
 namespace {
 
 using proto::DescribeQuorumRequest;
@@ -95,7 +95,7 @@ void respond(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_describe_quorum(BrokerShard&, Request& request) {
+void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<DescribeQuorumRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource)) {
@@ -105,4 +105,4 @@ void handle_describe_quorum(BrokerShard&, Request& request) {
   request.hop(kCatalogShard, respond);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_quorum_api

@@ -14,7 +14,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_topic_partitions_api {
 namespace {
 
 using proto::DescribeTopicPartitionsRequest;
@@ -158,11 +158,11 @@ void refuse(Request& request, const DescribeTopicPartitionsRequest& asked) {
 
 }  // namespace
 
-void handle_describe_topic_partitions(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DescribeTopicPartitionsRequest>();
   if (asked == nullptr) return;
   if (!valid_cursor(*asked)) return refuse(request, *asked);
   Page(here, request, *asked).respond();
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_topic_partitions_api

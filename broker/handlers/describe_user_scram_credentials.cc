@@ -9,7 +9,7 @@
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_user_scram_credentials_api {
 namespace {
 
 using proto::DescribeUserScramCredentialsRequest;
@@ -40,7 +40,7 @@ std::span<Result> results_of(proto::Arena& arena, std::vector<std::string_view>&
 
 }  // namespace
 
-void handle_describe_user_scram_credentials(BrokerShard&, Request& request) {
+void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<DescribeUserScramCredentialsRequest>();
   if (asked == nullptr) return;
   DescribeUserScramCredentialsResponse response;
@@ -59,4 +59,4 @@ void handle_describe_user_scram_credentials(BrokerShard&, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_user_scram_credentials_api

@@ -11,7 +11,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::elect_leaders_api {
 namespace {
 
 using proto::ElectLeadersRequest;
@@ -84,7 +84,7 @@ void elect_all(const CatalogSnapshot& catalog, Request& request, int8_t type) {
 
 }  // namespace
 
-void handle_elect_leaders(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<ElectLeadersRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
@@ -107,4 +107,4 @@ void handle_elect_leaders(BrokerShard& here, Request& request) {
   respond(request, ErrorCode::kNone, topics);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::elect_leaders_api

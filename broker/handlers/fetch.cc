@@ -18,7 +18,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::fetch_api {
 namespace {
 
 using proto::ErrorCode;
@@ -466,7 +466,7 @@ void look_for_session(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_fetch(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<FetchRequest>();
   if (asked == nullptr) return;
   begin(here, request, *asked);
@@ -477,4 +477,4 @@ void handle_fetch(BrokerShard& here, Request& request) {
   read(here, request);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::fetch_api

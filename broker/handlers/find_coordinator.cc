@@ -12,7 +12,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::find_coordinator_api {
 namespace {
 
 using proto::ErrorCode;
@@ -120,7 +120,7 @@ bool check(const Request& request, KeyType type, std::span<Coordinator> answers)
 
 }  // namespace
 
-void handle_find_coordinator(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<FindCoordinatorRequest>();
   if (asked == nullptr) return;
   std::span<Coordinator> answers;
@@ -141,4 +141,4 @@ void handle_find_coordinator(BrokerShard& here, Request& request) {
   ensure_internal_topic(here, request, kOffsetsTopic, &find);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::find_coordinator_api

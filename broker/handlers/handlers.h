@@ -1,4 +1,6 @@
 // Every handler; one declaration a line, sorted. dispatch.cc names them in its table.
+//
+// Each handler has its own namespace. The folder is compiled as one unit, and handlers reuse names such as `respond`.
 #pragma once
 
 namespace pelton::broker {
@@ -6,43 +8,45 @@ namespace pelton::broker {
 struct BrokerShard;
 class Request;
 
-void handle_alter_configs(BrokerShard& here, Request& request);
-void handle_alter_partition_reassignments(BrokerShard& here, Request& request);
-void handle_api_versions(BrokerShard& here, Request& request);
-void handle_create_partitions(BrokerShard& here, Request& request);
-void handle_create_topics(BrokerShard& here, Request& request);
-void handle_delete_groups(BrokerShard& here, Request& request);
-void handle_delete_records(BrokerShard& here, Request& request);
-void handle_delete_topics(BrokerShard& here, Request& request);
-void handle_describe_client_quotas(BrokerShard& here, Request& request);
-void handle_describe_cluster(BrokerShard& here, Request& request);
-void handle_describe_configs(BrokerShard& here, Request& request);
-void handle_describe_groups(BrokerShard& here, Request& request);
-void handle_describe_log_dirs(BrokerShard& here, Request& request);
-void handle_describe_producers(BrokerShard& here, Request& request);
-void handle_describe_quorum(BrokerShard& here, Request& request);
-void handle_describe_topic_partitions(BrokerShard& here, Request& request);
-void handle_describe_user_scram_credentials(BrokerShard& here, Request& request);
-void handle_elect_leaders(BrokerShard& here, Request& request);
-void handle_fetch(BrokerShard& here, Request& request);
-void handle_find_coordinator(BrokerShard& here, Request& request);
-void handle_heartbeat(BrokerShard& here, Request& request);
-void handle_incremental_alter_configs(BrokerShard& here, Request& request);
-void handle_init_producer_id(BrokerShard& here, Request& request);
-void handle_join_group(BrokerShard& here, Request& request);
-void handle_leave_group(BrokerShard& here, Request& request);
-void handle_list_config_resources(BrokerShard& here, Request& request);
-void handle_list_groups(BrokerShard& here, Request& request);
-void handle_list_offsets(BrokerShard& here, Request& request);
-void handle_list_partition_reassignments(BrokerShard& here, Request& request);
-void handle_metadata(BrokerShard& here, Request& request);
-void handle_offset_commit(BrokerShard& here, Request& request);
-void handle_offset_delete(BrokerShard& here, Request& request);
-void handle_offset_fetch(BrokerShard& here, Request& request);
-void handle_offset_for_leader_epoch(BrokerShard& here, Request& request);
-void handle_produce(BrokerShard& here, Request& request);
-void handle_sync_group(BrokerShard& here, Request& request);
-void handle_update_features(BrokerShard& here, Request& request);
-void handle_write_txn_markers(BrokerShard& here, Request& request);
+using Handler = void(BrokerShard& here, Request& request);
+
+namespace alter_configs_api { Handler handle; }
+namespace alter_partition_reassignments_api { Handler handle; }
+namespace api_versions_api { Handler handle; }
+namespace create_partitions_api { Handler handle; }
+namespace create_topics_api { Handler handle; }
+namespace delete_groups_api { Handler handle; }
+namespace delete_records_api { Handler handle; }
+namespace delete_topics_api { Handler handle; }
+namespace describe_client_quotas_api { Handler handle; }
+namespace describe_cluster_api { Handler handle; }
+namespace describe_configs_api { Handler handle; }
+namespace describe_groups_api { Handler handle; }
+namespace describe_log_dirs_api { Handler handle; }
+namespace describe_producers_api { Handler handle; }
+namespace describe_quorum_api { Handler handle; }
+namespace describe_topic_partitions_api { Handler handle; }
+namespace describe_user_scram_credentials_api { Handler handle; }
+namespace elect_leaders_api { Handler handle; }
+namespace fetch_api { Handler handle; }
+namespace find_coordinator_api { Handler handle; }
+namespace heartbeat_api { Handler handle; }
+namespace incremental_alter_configs_api { Handler handle; }
+namespace init_producer_id_api { Handler handle; }
+namespace join_group_api { Handler handle; }
+namespace leave_group_api { Handler handle; }
+namespace list_config_resources_api { Handler handle; }
+namespace list_groups_api { Handler handle; }
+namespace list_offsets_api { Handler handle; }
+namespace list_partition_reassignments_api { Handler handle; }
+namespace metadata_api { Handler handle; }
+namespace offset_commit_api { Handler handle; }
+namespace offset_delete_api { Handler handle; }
+namespace offset_fetch_api { Handler handle; }
+namespace offset_for_leader_epoch_api { Handler handle; }
+namespace produce_api { Handler handle; }
+namespace sync_group_api { Handler handle; }
+namespace update_features_api { Handler handle; }
+namespace write_txn_markers_api { Handler handle; }
 
 }  // namespace pelton::broker

@@ -9,7 +9,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::heartbeat_api {
 namespace {
 
 using proto::ErrorCode;
@@ -34,7 +34,7 @@ void beat(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_heartbeat(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<HeartbeatRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kRead, ResourceType::kGroup, asked->group_id))
@@ -45,4 +45,4 @@ void handle_heartbeat(BrokerShard& here, Request& request) {
     respond(request, ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::heartbeat_api

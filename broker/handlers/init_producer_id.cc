@@ -8,7 +8,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::init_producer_id_api {
 namespace {
 
 using proto::ErrorCode;
@@ -39,7 +39,7 @@ void ask_for_id(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_init_producer_id(BrokerShard&, Request& request) {
+void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<InitProducerIdRequest>();
   if (asked == nullptr) return;
   constexpr int64_t kNone = -1;
@@ -61,4 +61,4 @@ void handle_init_producer_id(BrokerShard&, Request& request) {
   request.hop(kCatalogShard, ask_for_id);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::init_producer_id_api

@@ -10,7 +10,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::join_group_api {
 namespace {
 
 using proto::ErrorCode;
@@ -46,7 +46,7 @@ void join(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_join_group(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<JoinGroupRequest>();
   if (asked == nullptr) return;
   // Version 0 has one timeout for both.
@@ -61,4 +61,4 @@ void handle_join_group(BrokerShard& here, Request& request) {
     respond_error(request, ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::join_group_api

@@ -10,7 +10,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::leave_group_api {
 namespace {
 
 using proto::ErrorCode;
@@ -55,7 +55,7 @@ void leave(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_leave_group(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<LeaveGroupRequest>();
   if (asked == nullptr) return;
   if (request.version() < kSeveralMembersFrom) {
@@ -73,4 +73,4 @@ void handle_leave_group(BrokerShard& here, Request& request) {
     respond_error(request, ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::leave_group_api

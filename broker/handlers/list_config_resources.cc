@@ -12,7 +12,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::list_config_resources_api {
 namespace {
 
 using proto::ErrorCode;
@@ -87,10 +87,10 @@ class Answer {
 
 }  // namespace
 
-void handle_list_config_resources(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<ListConfigResourcesRequest>();
   if (asked == nullptr) return;
   Answer(here, request, *asked).respond();
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::list_config_resources_api

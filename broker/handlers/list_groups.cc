@@ -16,7 +16,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::list_groups_api {
 namespace {
 
 using proto::ErrorCode;
@@ -123,7 +123,7 @@ void go_on(BrokerShard&, Request& request) {
 
 }  // namespace
 
-void handle_list_groups(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<ListGroupsRequest>();
   if (asked == nullptr) return;
   auto& listing = request.make_state<Listing>(request, *asked);
@@ -136,4 +136,4 @@ void handle_list_groups(BrokerShard& here, Request& request) {
   request.hop(0, &list_here);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::list_groups_api

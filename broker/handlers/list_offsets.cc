@@ -14,7 +14,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::list_offsets_api {
 namespace {
 
 using proto::ErrorCode;
@@ -183,7 +183,7 @@ void refuse_repeated(const ListOffsetsRequest& asked, std::span<OffsetSlot> slot
 
 }  // namespace
 
-void handle_list_offsets(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<ListOffsetsRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -206,4 +206,4 @@ void handle_list_offsets(BrokerShard& here, Request& request) {
   request.make_state<FanOut<OffsetSlot>>(here, request, &look_up, &respond).start(slots);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::list_offsets_api

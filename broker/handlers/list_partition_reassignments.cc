@@ -7,9 +7,9 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::list_partition_reassignments_api {
 
-void handle_list_partition_reassignments(BrokerShard&, Request& request) {
+void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<proto::ListPartitionReassignmentsRequest>();
   if (asked == nullptr) return;
   proto::ListPartitionReassignmentsResponse response;
@@ -21,4 +21,4 @@ void handle_list_partition_reassignments(BrokerShard&, Request& request) {
   request.respond(response);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::list_partition_reassignments_api

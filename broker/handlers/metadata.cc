@@ -19,7 +19,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::metadata_api {
 namespace {
 
 using proto::ErrorCode;
@@ -266,7 +266,7 @@ void refuse_all(Request& request, const MetadataRequest& asked) {
 
 }  // namespace
 
-void handle_metadata(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const MetadataRequest* asked = request.decode<MetadataRequest>();
   if (asked == nullptr) return;
   if (!valid(*asked, request.version())) return refuse_all(request, *asked);
@@ -277,4 +277,4 @@ void handle_metadata(BrokerShard& here, Request& request) {
   answer(here, request);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::metadata_api

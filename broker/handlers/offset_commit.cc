@@ -9,7 +9,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::offset_commit_api {
 namespace {
 
 using proto::ErrorCode;
@@ -122,7 +122,7 @@ void respond_error(Committing& committing, ErrorCode error) {
 
 }  // namespace
 
-void handle_offset_commit(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetCommitRequest>();
   if (asked == nullptr) return;
   auto& committing = request.make_state<Committing>(request, *asked);
@@ -135,4 +135,4 @@ void handle_offset_commit(BrokerShard& here, Request& request) {
     committing.done(ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::offset_commit_api

@@ -10,7 +10,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::offset_delete_api {
 namespace {
 
 using proto::ErrorCode;
@@ -93,7 +93,7 @@ void sort_out(BrokerShard& here, Deleting& deleting, size_t count) {
 
 }  // namespace
 
-void handle_offset_delete(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetDeleteRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kDelete, ResourceType::kGroup, asked->group_id))
@@ -111,4 +111,4 @@ void handle_offset_delete(BrokerShard& here, Request& request) {
     respond_error(request, ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::offset_delete_api

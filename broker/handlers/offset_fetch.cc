@@ -12,7 +12,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::offset_fetch_api {
 namespace {
 
 using proto::ErrorCode;
@@ -275,7 +275,7 @@ void make_group(Request& request, OffsetFetchRequest& asked) {
 
 }  // namespace
 
-void handle_offset_fetch(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetFetchRequest>();
   if (asked == nullptr) return;
   if (request.version() < kSeveralGroupsFrom) make_group(request, *asked);
@@ -301,4 +301,4 @@ void handle_offset_fetch(BrokerShard& here, Request& request) {
   fetching.start(here);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::offset_fetch_api

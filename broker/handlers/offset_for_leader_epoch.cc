@@ -10,7 +10,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::offset_for_leader_epoch_api {
 namespace {
 
 using proto::ErrorCode;
@@ -83,7 +83,7 @@ void locate(BrokerShard& here, Request& request, std::string_view topic, EpochSl
 
 }  // namespace
 
-void handle_offset_for_leader_epoch(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetForLeaderEpochRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -103,4 +103,4 @@ void handle_offset_for_leader_epoch(BrokerShard& here, Request& request) {
   request.make_state<FanOut<EpochSlot>>(here, request, &look_up, &respond).start(slots);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::offset_for_leader_epoch_api

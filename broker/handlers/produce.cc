@@ -12,7 +12,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::produce_api {
 namespace {
 
 using proto::BatchView;
@@ -135,7 +135,7 @@ void append_all(ProduceOrder::Place& place) {
 
 }  // namespace
 
-void handle_produce(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<ProduceRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -157,4 +157,4 @@ void handle_produce(BrokerShard& here, Request& request) {
   if (state.pending_jobs == 0) order.ready(state);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::produce_api

@@ -9,7 +9,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::sync_group_api {
 namespace {
 
 using proto::ErrorCode;
@@ -44,7 +44,7 @@ void sync(BrokerShard& here, Request& request) {
 
 }  // namespace
 
-void handle_sync_group(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<SyncGroupRequest>();
   if (asked == nullptr) return;
   bool names_protocol = asked->protocol_type && asked->protocol_name;
@@ -58,4 +58,4 @@ void handle_sync_group(BrokerShard& here, Request& request) {
     respond_error(request, ErrorCode::kNotCoordinator);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::sync_group_api

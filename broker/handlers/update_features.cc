@@ -12,7 +12,7 @@
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
-namespace pelton::broker {
+namespace pelton::broker::update_features_api {
 namespace {
 
 using proto::ErrorCode;
@@ -71,7 +71,7 @@ class UpdateFeatures final : public RequestChange {
 
 }  // namespace
 
-void handle_update_features(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<UpdateFeaturesRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
@@ -80,4 +80,4 @@ void handle_update_features(BrokerShard& here, Request& request) {
   start_change<UpdateFeatures>(here, request, *asked);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::update_features_api

@@ -13,7 +13,7 @@
 #include "broker/shard/broker_shard.h"
 #include "proto/records/batch_builder.h"
 
-namespace pelton::broker {
+namespace pelton::broker::write_txn_markers_api {
 namespace {
 
 using proto::ErrorCode;
@@ -117,7 +117,7 @@ void locate(BrokerShard& here, std::string_view topic, MarkerSlot& slot) {
 
 }  // namespace
 
-void handle_write_txn_markers(BrokerShard& here, Request& request) {
+void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<WriteTxnMarkersRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
@@ -146,4 +146,4 @@ void handle_write_txn_markers(BrokerShard& here, Request& request) {
   request.make_state<FanOut<MarkerSlot>>(here, request, &append, &respond).start(slots);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton::broker::write_txn_markers_api

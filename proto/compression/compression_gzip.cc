@@ -15,7 +15,7 @@ constexpr size_t kSmallestMember = 18;    // header 10, trailer 8
 constexpr size_t kFlagsAt = 3;            // RFC 1952
 constexpr uint8_t kHasHeaderCrc = 2;
 
-CompressionError error_of(int code) {
+CompressionError zlib_error(int code) {
   return code == Z_MEM_ERROR ? CompressionError::kOutOfMemory : CompressionError::kCorrupt;
 }
 
@@ -38,7 +38,7 @@ class GzipDecoder final : public Decoder {
   }
 
   ReadResult read(MutableBytes into) override {
-    if (ready_ != Z_OK) return std::unexpected(error_of(ready_));
+    if (ready_ != Z_OK) return std::unexpected(zlib_error(ready_));
     while (!ended_) {
       size_t produced = 0;
       int code = step(into, produced);
@@ -48,7 +48,7 @@ class GzipDecoder final : public Decoder {
       else if (code == Z_BUF_ERROR)  // no progress: there is room for output, so input is missing
         return std::unexpected(CompressionError::kTruncated);
       else if (code != Z_OK)
-        return std::unexpected(error_of(code));
+        return std::unexpected(zlib_error(code));
       if (produced > 0) return produced;
     }
     return 0;
@@ -110,7 +110,7 @@ class GzipEncoder final : public Encoder {
   }
 
   WriteResult reset(const CompressionLevels& levels, size_t, Output&) override {
-    if (ready_ != Z_OK) return std::unexpected(error_of(ready_));
+    if (ready_ != Z_OK) return std::unexpected(zlib_error(ready_));
     deflateReset(&stream_);
     // Between two streams nothing is pending that a change of level would have to write out.
     if (levels.gzip != level_ && deflateParams(&stream_, levels.gzip, Z_DEFAULT_STRATEGY) == Z_OK)
@@ -141,7 +141,7 @@ class GzipEncoder final : public Encoder {
       stream_.avail_out = room;
       int code = deflate(&stream_, flush);
       if (code != Z_OK && code != Z_STREAM_END && code != Z_BUF_ERROR)
-        return std::unexpected(error_of(code));
+        return std::unexpected(zlib_error(code));
       if (auto taken = out.take(room - stream_.avail_out); !taken) return taken;
       if (flush == Z_FINISH ? code == Z_STREAM_END : stream_.avail_out > 0) return {};
     }

@@ -6,10 +6,10 @@
 namespace pelton::proto {
 namespace {
 
-using Failure = std::optional<RecordError>;
+using RecordFailure = std::optional<RecordError>;
 
 // A varint length and that many bytes; a negative length is null.
-Failure take_nullable(Bytes& from, std::optional<Bytes>& value) {
+RecordFailure take_nullable(Bytes& from, std::optional<Bytes>& value) {
   int32_t length;
   if (!take_varint(from, length)) return RecordError::kBadVarint;
   if (length < 0) {
@@ -22,35 +22,35 @@ Failure take_nullable(Bytes& from, std::optional<Bytes>& value) {
   return std::nullopt;
 }
 
-Failure take_header(Bytes& from, RecordHeader& header) {
+RecordFailure take_header(Bytes& from, RecordHeader& header) {
   std::optional<Bytes> key;
-  if (Failure failure = take_nullable(from, key)) return failure;
+  if (RecordFailure failure = take_nullable(from, key)) return failure;
   if (!key) return RecordError::kBadLength;
   header.key = *key;
   return take_nullable(from, header.value);
 }
 
-Failure take_headers(Bytes& body, RecordView& record) {
+RecordFailure take_headers(Bytes& body, RecordView& record) {
   if (!take_varint(body, record.header_count)) return RecordError::kBadVarint;
   if (record.header_count < 0 || static_cast<size_t>(record.header_count) > body.size())
     return RecordError::kBadHeaderCount;
   Bytes start = body;
   RecordHeader header;
   for (int32_t i = 0; i < record.header_count; ++i)
-    if (Failure failure = take_header(body, header)) return failure;
+    if (RecordFailure failure = take_header(body, header)) return failure;
   record.header_bytes = start.first(start.size() - body.size());
   return std::nullopt;
 }
 
-Failure take_body(Bytes body, RecordView& record) {
+RecordFailure take_body(Bytes body, RecordView& record) {
   if (body.empty()) return RecordError::kBadLength;
   record.attributes = static_cast<int8_t>(body[0]);
   body = body.subspan(1);
   if (!take_varint(body, record.timestamp_delta)) return RecordError::kBadVarint;
   if (!take_varint(body, record.offset_delta)) return RecordError::kBadVarint;
-  if (Failure failure = take_nullable(body, record.key)) return failure;
-  if (Failure failure = take_nullable(body, record.value)) return failure;
-  if (Failure failure = take_headers(body, record)) return failure;
+  if (RecordFailure failure = take_nullable(body, record.key)) return failure;
+  if (RecordFailure failure = take_nullable(body, record.value)) return failure;
+  if (RecordFailure failure = take_headers(body, record)) return failure;
   if (!body.empty()) return RecordError::kSizeMismatch;
   return std::nullopt;
 }
@@ -111,7 +111,7 @@ bool RecordIterator::next(RecordView& record) {
   int32_t length;
   if (!take_varint(left_, length)) return fail(RecordError::kBadVarint);
   if (length < 0 || static_cast<size_t>(length) > left_.size()) return fail(RecordError::kBadLength);
-  if (Failure failure = take_body(left_.first(static_cast<size_t>(length)), record))
+  if (RecordFailure failure = take_body(left_.first(static_cast<size_t>(length)), record))
     return fail(*failure);
   left_ = left_.subspan(static_cast<size_t>(length));
   --count_;
