@@ -6,7 +6,7 @@ from bench.load.suite.results import KINDS, NAMES, short, value
 
 
 def markdown(document):
-    """The whole page: for the terminal, and for bench/results."""
+    """The whole page: for the terminal, and for build/bench/results.md."""
     machine, settings = document["machine"], document["settings"]
     lines = [f"# Pelton beside Apache Kafka, {machine['date']}", "", _setting(settings), "",
              "| machine | |", "|---|---|",
@@ -21,7 +21,7 @@ def markdown(document):
                       "| case | metric | " + " | ".join(NAMES[kind] for kind in KINDS) + " | Pelton to Kafka |",
                       "|---|---|" + "---|" * len(KINDS) + "---|",
                       *("| " + " | ".join(cells) + " |" for cells in rows)]
-    lines += _guest(document.get("guest")) + _goals(document) + _failures(document["failures"])
+    lines += guest_table(document.get("guest")) + _goals(document) + _failures(document["failures"])
     return "\n".join(lines) + "\n"
 
 
@@ -79,14 +79,14 @@ def spread(summary):
     return " / ".join(short(summary[name]) for name in ("min", "median", "max"))
 
 
-def _guest(counted):
+def guest_table(counted):
     if not counted:
         return []
     sizes = [f"{size >> 10} KiB" for size in counted["sizes"]]
-    return ["", "## Kernel TLS, counted in a guest", "",
-            f"Instructions of the server for each byte of a reply; Linux {counted['kernel']}, TLS 1.3, "
+    return ["", "## Kernel TLS, counted in a virtual machine", "",
+            f"Server instructions per response byte; Linux {counted['kernel']}, TLS 1.3, "
             f"{counted['cipher']}.", "",
-            "| | " + " | ".join(sizes) + " |", "|---|" + "---|" * len(sizes),
+            "| Server | " + " | ".join(sizes) + " |", "|---|" + "---|" * len(sizes),
             *(f"| {name} | " + " | ".join(short(count) for count in counts) + " |"
               for name, counts in counted["instructions_per_byte"].items())]
 

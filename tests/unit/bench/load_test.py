@@ -1,14 +1,10 @@
 """Tests of the load suite's parsers and verdicts: python3 -m unittest tests/unit/bench/load_test.py"""
 
 import contextlib
-import importlib.machinery
-import importlib.util
 import io
 import pathlib
 import sys
-import tempfile
 import unittest
-import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
@@ -199,45 +195,6 @@ class Order(unittest.TestCase):
             row.sample = lambda _, kind, name=row.name: taken.append(name) or {"mb_per_s": 1.0}
         self.run_rows(*rows)
         self.assertEqual(taken, (["start-empty"] * 3 + ["waiting-10000"] * 3) * 2 + ["extra"] * 6)
-
-
-class Published(unittest.TestCase):
-    """The script as it runs, with a runner that measures nothing."""
-
-    def published(self, end):
-        script = pathlib.Path(sections.__file__).parents[1] / "run"
-        loader = importlib.machinery.SourceFileLoader("bench_run", str(script))
-        run = importlib.util.module_from_spec(importlib.util.spec_from_loader("bench_run", loader))
-        loader.exec_module(run)
-
-        class Nothing:
-            samples, failures, guest, progress = {}, [], None, progress.Progress([], {})
-
-            def __init__(self, *_):
-                pass
-
-            def run(self):
-                end()
-
-        with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()):
-            run.OUTPUT, run.PUBLISHED = pathlib.Path(folder, "output"), pathlib.Path(folder, "results")
-            facts = dict.fromkeys(("kernel_tls", "processor", "cores", "kernel", "file_system", "apache_kafka"), "yes")
-            run.machine.facts = lambda _: facts | {"date": "2026-01-02 03:04", "memory_gib": 1}
-            run.Runner, run.check_programs, run.only_one = Nothing, lambda _: None, lambda: None
-            arguments = unittest.mock.patch.object(sys, "argv", ["run", "--publish", "start"])
-            with arguments, contextlib.suppress(SystemExit, KeyboardInterrupt):
-                run.main()
-            self.assertTrue((run.OUTPUT / "results.md").exists())
-            return sorted(path.name for path in run.PUBLISHED.glob("*"))
-
-    def test_under_its_date_and_time(self):
-        self.assertEqual(self.published(lambda: None), ["2026-01-02-0304.json", "2026-01-02-0304.md"])
-
-    def test_not_when_it_was_interrupted(self):
-        def interrupted():
-            raise KeyboardInterrupt
-        self.assertEqual(self.published(interrupted), [])
-        self.assertEqual(self.published(lambda: sys.exit("ended by SIGTERM")), [])
 
 
 class TimeLeft(unittest.TestCase):

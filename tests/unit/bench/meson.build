@@ -1,6 +1,11 @@
 test(
   'bench_load',
   python,
-  args : ['-m', 'unittest', 'tests/unit/bench/load_test.py', 'tests/unit/bench/page_test.py'],
+  args : [
+    '-m', 'unittest',
+    'tests/unit/bench/load_test.py',
+    'tests/unit/bench/page_test.py',
+    'tests/unit/bench/publish_test.py',
+  ],
   workdir : meson.project_source_root(),
 )

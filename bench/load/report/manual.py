@@ -1,0 +1,142 @@
+"""Renders a result set as the Markdown that the README and docs/performance.md contain."""
+
+import statistics
+import textwrap
+from typing import Any
+
+from bench.load.report import tables
+from bench.load.report.metrics import METRICS, ratio_text
+from bench.load.suite import sections
+from bench.load.suite.results import KINDS, short, value
+
+# A result file, as results.write() creates it.
+Document = dict[str, Any]
+
+# The README's figures: row, metric and label.
+HEADLINES = [
+    ("produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (Kafka's perf tool, page cache)"),
+    ("produce-synced", "mb_per_s", "Synced produce throughput (Kafka's perf tool, 1 producer)"),
+    ("flat-fetch-1m", "mb_per_s", "Fetch throughput (1 MiB responses, page cache)"),
+    ("latency", "consumed_p99_us", "p99 latency from producer to consumer (page cache)"),
+    ("idle", "rss_mib", "Resident memory when idle (Kafka with a 1 GiB heap)"),
+]
+
+# These metrics explain or repeat others. The HTML report shows them.
+_DETAILS = {"fetch_mb_per_s", "mb_per_s_sum", "average_ms", "ack_p50_us", "ack_p99_us", "cold_gb", "beside_dd_p99.9_us"}
+
+
+def missing_headlines(document: Document) -> list[str]:
+    """Returns the rows of the headline figures that were not measured on both brokers."""
+    return [
+        row
+        for row, metric, _ in HEADLINES
+        if any(value(document["summary"], row, kind, metric) is None for kind in ("pelton", "kafka"))
+    ]
+
+
+def headlines(document: Document) -> str:
+    machine = document["machine"]
+    lines = [
+        _paragraph(
+            f"One run against Apache Kafka {machine['apache_kafka']}, with clients and broker sharing "
+            f"{machine['cores']} cores ({machine['processor']}) and the loopback device. Both brokers use the same "
+            "durability setting in each row."
+        ),
+        "",
+        "| Measurement | Pelton | Apache Kafka | Pelton to Kafka |",
+        "|---|---|---|---|",
+    ]
+    for row, metric, label in HEADLINES:
+        ours, theirs = (short(value(document["summary"], row, kind, metric)) for kind in ("pelton", "kafka"))
+        unit = _unit(metric)
+        lines.append(f"| {label} | {ours} {unit} | {theirs} {unit} | {_ratio(document, row, metric)} |")
+    return "\n".join(lines) + "\n"
+
+
+def all_figures(document: Document) -> str:
+    lines = _setup(document)
+    for section in sections.SECTIONS:
+        if rows := [line for label, row in section.cases for line in _rows(document, label, row.name)]:
+            lines += ["", f"## {section.title}", "", _paragraph(section.text), ""]
+            lines += ["| Case | Metric | Apache Kafka | Pelton | Raw | Pelton to Kafka |", "|---|---|---|---|---|---|"]
+            lines += rows
+    return "\n".join(lines + tables.guest_table(document.get("guest")) + _gaps(document)) + "\n"
+
+
+def _setup(document: Document) -> list[str]:
+    machine, settings = document["machine"], document["settings"]
+    virtual = ", virtual machine" if machine["virtual"] == "yes" else ""
+    rounds = statistics.mode(len(kinds["pelton"]) for kinds in document["samples"].values() if kinds.get("pelton"))
+    return [
+        "## Setup",
+        "",
+        "```sh",
+        " \\\n  ".join(textwrap.wrap(settings["command"], 116, break_on_hyphens=False)),
+        "```",
+        "",
+        "| Item | Value |",
+        "|---|---|",
+        f"| Hardware | {machine['cores']} cores of {machine['processor']}, {machine['memory_gib']:g} GiB{virtual} |",
+        f"| System | {machine['system']}, Linux {machine['kernel']}, {machine['file_system']} |",
+        f"| TLS | OpenSSL {machine['openssl']}; kernel TLS available: {machine['kernel_tls']} |",
+        f"| Pelton | {machine['pelton']} |",
+        f"| Apache Kafka | {machine['apache_kafka']} on Java {machine['java']} |",
+        f"| Load | {settings['scale']:g} times the full size, after {settings['warm_up_gb']:g} GB of warm-up each |",
+        f"| Rounds | {settings['rounds']} planned; most cases have {rounds} |",
+    ]
+
+
+def _rows(document: Document, label: str, row: str) -> list[str]:
+    """Returns one table row for each metric of a case. Only the first names the case."""
+    lines: list[str] = []
+    for metric, about in METRICS.items():
+        if metric in _DETAILS or value(document["summary"], row, "pelton", metric) is None:
+            continue
+        case = "" if lines else f"{tables.case_label(document, row, label)} (`{row}`)"
+        title = f"{about.title}, {_unit(metric)}" if about.unit else about.title
+        cells = [case, title, *(_cell(document, row, kind, metric) for kind in KINDS), _ratio(document, row, metric)]
+        lines.append(f"| {' | '.join(cells)} |")
+    return lines
+
+
+def _unit(metric: str) -> str:
+    """The labels already say that a figure is CPU time."""
+    return str(METRICS[metric].unit).removeprefix("CPU ")
+
+
+def _cell(document: Document, row: str, kind: str, metric: str) -> str:
+    compared = value(document["summary"], row, kind, metric)
+    if compared is None:
+        return ""
+    rounds = document["summary"][row][kind][metric]
+    spread = f"{short(rounds['min'])}–{short(rounds['max'])}" if len(rounds["values"]) > 1 else "1 round"
+    return f"{short(compared)} ({spread})"
+
+
+def _ratio(document: Document, row: str, metric: str) -> str:
+    compared = ratio_text(metric, *(value(document["summary"], row, kind, metric) for kind in ("pelton", "kafka")))
+    if compared is None:
+        return ""
+    text, is_better = compared
+    if text.startswith("1.0×"):
+        return "equal"
+    return str(text) if is_better else f"**{text} (worse)**"
+
+
+def _gaps(document: Document) -> list[str]:
+    """Reports what the tables do not show: missed targets, lost samples and cases without results."""
+    goals, failures = document["goals"], document["failures"]
+    missed = sum(not goal["reached"] for goal in goals)
+    text = f"This run misses {missed} of the {len(goals)} performance targets that the suite checked."
+    if failures:
+        text += f" It lacks {len(failures)} planned samples, which failed, ran out of time or were withdrawn."
+    text += " The [HTML report](benchmarking.md#publish-results) of the result set has the details."
+    lines = ["", "## Gaps in this run", "", _paragraph(text)]
+    absent = [f"`{row.name}`" for row in sections.choose([]) if not document["summary"].get(row.name)]
+    if absent:
+        lines += ["", _paragraph(f"These cases of the default suite have no results: {', '.join(absent)}.")]
+    return lines
+
+
+def _paragraph(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False)

@@ -1,0 +1,119 @@
+"""Tests publishing a run: python3 -m unittest tests/unit/bench/publish_test.py"""
+
+import contextlib
+import importlib.machinery
+import importlib.util
+import io
+import pathlib
+import sys
+import tempfile
+import unittest
+import unittest.mock
+import xml.etree.ElementTree
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT))
+
+from bench.load.report import manual, published  # noqa: E402
+from bench.load.suite import progress, results  # noqa: E402
+
+ROWS = [row for row, _, _ in manual.HEADLINES]
+TEXT_FACTS = ["date", "processor", "virtual", "kernel", "system", "file_system", "pelton", "apache_kafka", "java"]
+MACHINE = dict.fromkeys([*TEXT_FACTS, "openssl", "kernel_tls"], "yes") | {"cores": 2, "memory_gib": 8}
+PAGE = f"Before.\n{published.BEGIN}Old figures.\n{published.END}After.\n"
+
+
+def load_script():
+    loader = importlib.machinery.SourceFileLoader("bench_run", str(ROOT / "bench" / "load" / "run"))
+    script = importlib.util.module_from_spec(importlib.util.spec_from_loader("bench_run", loader))
+    loader.exec_module(script)
+    return script
+
+
+class Publish(unittest.TestCase):
+    """Runs bench/load/run in a temporary checkout, with a runner that makes its samples up."""
+
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.readme, self.page = self.root / "README.md", self.root / "docs" / "performance.md"
+        self.plot, self.result_set = self.page.with_suffix(".svg"), self.root / published.RESULT_SET
+        for path, text in ((self.readme, PAGE), (self.page, PAGE), (self.result_set, "old")):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+        self.samples = {
+            row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
+            for row, metric, _ in manual.HEADLINES
+        }
+        self.runner = unittest.mock.Mock(samples=self.samples, failures=[], guest=None)
+        self.runner.progress = progress.Progress([], {})
+
+    def run_script(self, *arguments):
+        script = load_script()
+        script.OUTPUT, script.CHECKOUT = self.root / "build", self.root
+        script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda _: None, lambda: None
+        with (
+            unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE),
+            unittest.mock.patch.object(sys, "argv", ["run", *arguments]),
+            contextlib.redirect_stdout(io.StringIO()),
+        ):
+            script.main()
+
+    def assert_nothing_published(self):
+        self.assertEqual([path.read_text() for path in (self.readme, self.page, self.result_set)], [PAGE, PAGE, "old"])
+        self.assertFalse(self.plot.exists())
+
+    def test_replaces_the_result_set_and_only_the_generated_text(self):
+        self.run_script("--publish", *ROWS)
+        self.assertEqual(list(self.result_set.parent.iterdir()), [self.result_set])
+        self.assertEqual(results.read(self.result_set)["samples"], self.samples)
+        for path in (self.readme, self.page):
+            self.assertRegex(path.read_text(), r"(?s)\ABefore\.\n.*111.*\nAfter\.\n\Z")
+            self.assertNotIn("Old figures", path.read_text())
+        self.assertIn(f"bench/load/run --publish {' '.join(ROWS)}", self.page.read_text())
+        self.assertLessEqual({"111", "444"}, set(xml.etree.ElementTree.parse(self.plot).getroot().itertext()))
+
+    def test_marks_the_figures_in_which_pelton_is_worse(self):
+        self.run_script("--publish", *ROWS)
+        self.assertIn("| 111 MB/s | 444 MB/s | **4.0× less (worse)** |", self.readme.read_text())
+        self.assertIn("| 111 s/GB | 444 s/GB | 4.0× less |", self.readme.read_text())
+
+    def test_names_the_cases_without_results(self):
+        self.run_script("--publish", *ROWS)
+        absent = self.page.read_text().partition("have no results:")[2]
+        self.assertIn("`overload`", absent)
+        self.assertNotIn("`produce`", absent)
+
+    def test_finds_every_edited_file(self):
+        self.run_script("--publish", *ROWS)
+        self.assertEqual(published.stale_files(self.root), [])
+        for path in (self.readme, self.page, self.plot):
+            path.write_text(path.read_text().replace("111", "99"))
+        self.assertEqual(published.stale_files(self.root), [self.readme, self.page, self.plot])
+
+    def test_publishes_only_on_request(self):
+        self.run_script(*ROWS)
+        self.assert_nothing_published()
+
+    def test_an_interrupted_run_keeps_its_results_but_does_not_publish(self):
+        for interruption in (KeyboardInterrupt, SystemExit):
+            self.runner.run.side_effect = interruption
+            with self.assertRaises(interruption):
+                self.run_script("--publish", *ROWS)
+            self.assertTrue((self.root / "build" / "results.md").exists())
+            self.assert_nothing_published()
+
+    def test_refuses_an_unfit_run_before_measuring(self):
+        for arguments in (ROWS[1:], ["--quick", *ROWS], ["--only", "pelton", *ROWS]):
+            with self.assertRaisesRegex(SystemExit, "--publish needs"):
+                self.run_script("--publish", *arguments)
+        self.runner.run.assert_not_called()
+
+    def test_refuses_a_run_that_lost_a_headline_figure(self):
+        self.samples["latency"]["kafka"] = []
+        with self.assertRaisesRegex(SystemExit, "not published: .* latency"):
+            self.run_script("--publish", *ROWS)
+        self.assert_nothing_published()
+
+
+if __name__ == "__main__":
+    unittest.main()
