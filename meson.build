@@ -32,8 +32,11 @@ add_project_arguments('-std=c++23', '-D_GNU_SOURCE', language : 'cpp')
 
 root_include = include_directories('.')
 sanitized = get_option('b_sanitize') != 'none'
-# For targets of many files; its path is told from their folders.
-precompiled = 'tests/support/precompiled/common.h'
+
+# Reading headers and instantiating their templates takes longer than compiling our own code, so the sources of a folder
+# are compiled as one unit. These are the arguments of a custom_target that writes such a unit.
+folder_units = get_option('folder_units')
+unit_of = {'command' : [find_program('tools/unity_source'), '@INPUT@'], 'capture' : true}
 
 subdir('reactor')
 subdir('proto')

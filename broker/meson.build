@@ -24,7 +24,8 @@ re2_dep = dependency('re2')
 broker_libs = []
 foreach folder : broker_folders
   subdir(folder)
-  broker_libs += static_library('broker_' + folder, sources, dependencies : [storage_dep, re2_dep])
+  unit = folder_units ? custom_target(input : sources, output : 'broker_' + folder + '.cc', kwargs : unit_of) : sources
+  broker_libs += static_library('broker_' + folder, unit, dependencies : [storage_dep, re2_dep])
 endforeach
 broker_dep = declare_dependency(link_with : broker_libs, dependencies : storage_dep)
 

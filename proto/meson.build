@@ -1,9 +1,11 @@
 # Messages: everything generated from schema/, and the codec it stands on. Gives messages_dep.
 subdir('wire')
-wire_lib = static_library('wire', sources, dependencies : base_dep)
+unit = folder_units ? custom_target(input : sources, output : 'wire.cc', kwargs : unit_of) : sources
+wire_lib = static_library('wire', unit, dependencies : base_dep)
 subdir('messages')
+unit = folder_units ? custom_target(input : sources, output : 'messages.cc', kwargs : unit_of) : sources
 generated_lib = static_library('generated_messages', generated_sources, generated_headers, dependencies : base_dep)
-messages_lib = static_library('messages', sources, generated_headers, dependencies : base_dep)
+messages_lib = static_library('messages', unit, generated_headers, dependencies : base_dep)
 messages_dep = declare_dependency(
   link_with : [messages_lib, generated_lib, wire_lib],
   sources : generated_headers,
@@ -18,7 +20,9 @@ codec_deps = [
   dependency('zlib'),
 ]
 subdir('compression')
-compression_lib = static_library('compression', sources, dependencies : [base_dep, codec_deps])
+unit = folder_units ? custom_target(input : sources, output : 'compression.cc', kwargs : unit_of) : sources
+compression_lib = static_library('compression', unit, dependencies : [base_dep, codec_deps])
 subdir('records')
-records_lib = static_library('records', sources, dependencies : [base_dep, dependency('libisal')])
+unit = folder_units ? custom_target(input : sources, output : 'records.cc', kwargs : unit_of) : sources
+records_lib = static_library('records', unit, dependencies : [base_dep, dependency('libisal')])
 batch_dep = declare_dependency(link_with : [records_lib, compression_lib], dependencies : base_dep)

@@ -1,8 +1,9 @@
 fmt_dep = dependency('fmt')
 subdir('base')
+unit = folder_units ? custom_target(input : sources, output : 'base.cc', kwargs : unit_of) : sources
 base_lib = static_library(
   'base',
-  sources,
+  unit,
   include_directories : root_include,
   dependencies : [dependency('spdlog'), fmt_dep],
 )
@@ -13,6 +14,7 @@ reactor_uses = [base_dep, dependency('liburing'), dependency('openssl', version 
 reactor_libs = []
 foreach folder : ['core', 'linux', 'uring', 'workers', 'net', 'tls']
   subdir(folder)
-  reactor_libs += static_library('reactor_' + folder, sources, dependencies : reactor_uses)
+  unit = folder_units ? custom_target(input : sources, output : 'reactor_' + folder + '.cc', kwargs : unit_of) : sources
+  reactor_libs += static_library('reactor_' + folder, unit, dependencies : reactor_uses)
 endforeach
 reactor_dep = declare_dependency(link_with : reactor_libs, dependencies : reactor_uses)

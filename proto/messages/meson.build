@@ -153,26 +153,26 @@ generated_messages = custom_target(
 )
 
 generated_headers = []
+generated_files = []
 foreach output : generated_messages.to_list()
   if output.full_path().endswith('.h')
     generated_headers += output
+  else
+    generated_files += output
   endif
 endforeach
 
-# meson's own unity build would write absolute paths, which no compiler cache shares between folders.
-files_together = 8
+# The generated sources are always compiled in a few units, because nobody edits them one at a time.
+files_per_unit = 28
 generated_sources = []
-includes = []
-foreach output : message_outputs + ['']
-  if output.endswith('.cc')
-    includes += '#include "proto/messages/@0@"'.format(output)
-  endif
-  if includes.length() == files_together or (output == '' and includes.length() > 0)
-    generated_sources += configure_file(
-      input : 'compiled_together.cc.in',
-      output : 'compiled_together_@0@.cc'.format(generated_sources.length()),
-      configuration : {'includes' : '\n'.join(includes)},
-    )
-    includes = []
+group = []
+left = generated_files.length()
+foreach file : generated_files
+  group += file
+  left += -1
+  if group.length() == files_per_unit or left == 0
+    name = 'generated_@0@.cc'.format(generated_sources.length())
+    generated_sources += custom_target(input : group, output : name, kwargs : unit_of)
+    group = []
   endif
 endforeach

@@ -25,7 +25,7 @@ waiting_fetches_test = executable(
   'waiting_fetches_test',
   files('broker_process.cc', 'client/client_tls.cc', 'client/link.cc', 'waiting_fetches_test.cc'),
   dependencies : [gtest_dep, sim_world_dep, broker_dep],
-  cpp_pch : '../../' + precompiled,
+  cpp_pch : '../support/precompiled/common.h',
 )
 if not sanitized
   test('waiting fetches', waiting_fetches_test, suite : 'sim', timeout : 300)
@@ -57,7 +57,7 @@ sim_test = executable(
     'simulation.cc',
   ),
   dependencies : [sim_world_dep, broker_dep],
-  cpp_pch : '../../' + precompiled,
+  cpp_pch : '../support/precompiled/common.h',
 )
 # A minute of one core; half of the seeds where the sanitizers make it several.
 test(
