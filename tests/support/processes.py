@@ -2,6 +2,8 @@
 
 import atexit
 import ctypes
+import fcntl
+import functools
 import os
 import pathlib
 import random
@@ -21,7 +23,7 @@ _children = []
 _handed_out = set()
 
 
-def _die_with_parent():
+def die_with_parent():
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
@@ -29,7 +31,7 @@ def spawn(command, **options):
     """Starts a child that the kernel kills when this process ends. Call from the main thread: the
     kernel watches the thread that forked."""
     child = subprocess.Popen(
-        [str(part) for part in command], preexec_fn=_die_with_parent, **options)
+        [str(part) for part in command], preexec_fn=die_with_parent, **options)
     _children.append(child)
     return child
 
@@ -73,7 +75,7 @@ def describe(command):
 
 
 def free_port():
-    """A port that nothing listens on now and that this process has not handed out before."""
+    """A port that nothing listens on now and that no running test process has handed out before."""
     return free_ports(1)
 
 
@@ -91,10 +93,18 @@ def free_ports(count):
             for port in ports:
                 with socket.socket() as probe:
                     probe.bind((LOOPBACK, port))
+            fcntl.lockf(_port_reservations(), fcntl.LOCK_EX | fcntl.LOCK_NB, count, first)
         except OSError:
             continue
         _handed_out.update(ports)
         return first
+
+
+@functools.cache
+def _port_reservations():
+    """Opens the file in which a lock on byte N reserves port N until the locking process exits. A port is unbound
+    before its broker starts and during restarts, so bind(2) alone cannot keep other lanes and runners away from it."""
+    return os.open(f"/tmp/pelton-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 
 
 @atexit.register
