@@ -1,6 +1,7 @@
 """Frames on a raw socket: the few bytes of the Kafka protocol that probes and hostile tests need,
 without any codec."""
 
+import pathlib
 import socket
 import struct
 import time
@@ -48,6 +49,22 @@ def closed_by_peer(connection, seconds=10.0):
         return True
     except TimeoutError:
         return False
+
+
+def wait_until_peer_has_read(connection, seconds=60):
+    """Waits until the local process at the other end has read everything that was sent on the connection."""
+    near, far = (f":{address[1]:04X}" for address in (connection.getsockname(), connection.getpeername()))
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        # The JVM accepts IPv4 connections on IPv6 sockets.
+        rows = [line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
+                for line in table.read_text().splitlines() if near in line and far in line]
+        queues = {(row[1][-5:], row[2][-5:]): [int(size, 16) for size in row[4].split(":")] for row in rows}
+        unacknowledged, unread = queues.get((near, far), (1, 1))[0], queues.get((far, near), (1, 1))[1]
+        if unacknowledged == unread == 0:
+            return
+        time.sleep(0.01)
+    raise AssertionError(f"the peer did not read the request within {seconds} s")
 
 
 def metadata_brokers(connection):

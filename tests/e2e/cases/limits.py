@@ -323,7 +323,7 @@ def no_first_request(context):
 def byte_by_byte(context):
     """pelton.request.receive.timeout.ms: a request that comes byte by byte is cut off, however alive it looks; a
     large one that comes slowly, but comes, is taken."""
-    broker = context.measured({"pelton.request.receive.timeout.ms": 1500})
+    broker = context.measured({"pelton.request.receive.timeout.ms": 4000})
     with Connection(broker.port) as good, _connections() as opened:
         topic_id = good.create_topic(context.topic("slow"), configs={"max.message.bytes": 8 * _MIB})
         opened.append(_connect(broker.port))
@@ -333,11 +333,10 @@ def byte_by_byte(context):
         with contextlib.suppress(OSError):
             for position in range(len(frame)):
                 opened[0].sendall(frame[position:position + 1])
-                time.sleep(0.05)
-                if time.monotonic() - started > 20:
+                if wire.closed_by_peer(opened[0], 0.05) or time.monotonic() - started > 20:
                     break
         expect(wire.closed_by_peer(opened[0], 0.1), "a request of one byte at a time is not cut off")
-        expect(time.monotonic() - started >= 1.5, "cut off before its time")
+        expect(time.monotonic() - started >= 4, "cut off before its time")
         await_equal(lambda: metrics.closed(broker, "receive_timeout"), 1, "closed at the deadline")
         _large_and_slow(broker, topic_id)
 
@@ -350,9 +349,9 @@ def _large_and_slow(broker, topic_id):
         _served(connection)  # a first request has the deadline of the setup instead
         started = time.monotonic()
         for position in range(0, len(frame), _MIB // 4):
-            # 2 MiB a second, by the clock: what a busy machine has held up is made up for at once.
-            time.sleep(max(0, started + position / (2 * _MIB) - time.monotonic()))
+            # The broker requires 1 MiB per 4 s. At 1 MiB per second, this client can stall for 3 s and catch up.
+            time.sleep(max(0, started + position / _MIB - time.monotonic()))
             connection.sendall(frame[position:position + _MIB // 4])
         _, answer = kafka_codec.decode_response("Produce", 13, wire.receive(connection))
         expect_equal(answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"], 0, "a slow Produce")
-        expect(time.monotonic() - started > 2.5, "it came faster than the deadline")
+        expect(time.monotonic() - started > 5.5, "it came faster than the deadline")

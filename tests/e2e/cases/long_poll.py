@@ -41,7 +41,7 @@ class _Bench:
         """A consumer that is about to poll."""
         consumer = processes.spawn(java_clients.reference_command(
             "LongPoll.java", self.bootstrap, self.topic, offset, min_bytes, max_wait, limit),
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         expect_equal(processes.read_line(consumer, 30).strip(), "ready", "the consumer's first line")
         return consumer
 
@@ -137,6 +137,8 @@ def waiting(context):
         await_that(lambda: len(bench.fetches()) == 1, "no fetch came")
         if context.kind == "pelton":
             _expect_no_thread_waits(bench)
+        await_that(lambda: len(bench.fetches()) >= 2, "no second fetch came")
+        print(file=consumer.stdin, flush=True)  # The consumer may give up from now on.
         count, seconds = bench.end(consumer)
         expect_equal(count, 0, "records")
         expect(seconds >= 5, f"gave up after {seconds} s")

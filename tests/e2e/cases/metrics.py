@@ -1,5 +1,6 @@
 """The metrics listener: what a scraper, a probe and somebody with bad manners get from it."""
 
+import contextlib
 import itertools
 import os
 import signal
@@ -9,6 +10,8 @@ import time
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
 from tests.support import brokers, kafka_codec, metrics, processes, wire
 from tests.support.connection import Connection
+
+_DRAIN_SECONDS = 2  # ServerStop::kDrainNs
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -93,13 +96,8 @@ def the_default_port_is_taken(context):
     not got the port says so in one line that names the key. An empty value asks for none and says nothing."""
     taken = socket.socket()
     taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as the broker: ended connections do not hold it
-    try:
-        taken.bind(("127.0.0.1", 9404))
-        taken.listen()
-    except OSError:
-        pass  # it is taken already
     with taken:
-        broker = context.own()
+        broker = _start_while_default_port_is_taken(context, taken)
         with Connection(broker.port) as connection:
             connection.create_topic("beside")
         await_log(broker, "ready in")
@@ -112,10 +110,33 @@ def the_default_port_is_taken(context):
         expect("etrics" not in silent.log_file.read_text(), silent.log_file.read_text())
 
 
+def _start_while_default_port_is_taken(context, listener):
+    """If another test's broker holds the port, it can release it at any moment, and the new broker then gets it."""
+    for _ in range(20):
+        try:
+            listener.bind(("127.0.0.1", 9404))
+        except OSError:
+            broker = context.own()
+            await_log(broker, "ready in")
+            if "Metrics are not served" in broker.log_file.read_text():
+                return broker
+            broker.close()
+        else:
+            with contextlib.suppress(OSError):  # Another process can start to listen between bind(2) and listen(2).
+                listener.listen()
+            return context.own()
+    raise AssertionError("port 9404 was taken 20 times, and no broker logged that it does not serve metrics")
+
+
 @case(brokers=("pelton",))
 def drain(context):
     """While a broker that stops still has answers to send, its listener for metrics says so: a load balancer sends
     nobody there any more."""
+    expect(any(_probe_while_draining(context) for _ in range(5)), "5 brokers stopped before the probes were complete")
+
+
+def _probe_while_draining(context):
+    """Returns False if this process stalled for the broker's whole drain period, so that the listener was gone."""
     broker = context.measured()
     with Connection(broker.port) as connection:
         topic_id, record = connection.create_topic("drained"), kafka_codec.batch([(None, bytes(900_000))])
@@ -126,13 +147,20 @@ def drain(context):
             {"TopicId": topic_id, "Partitions": [{"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1 << 25}]}]})
         connection.socket.recv(1)
         expect_equal(metrics.get(broker, "/ready"), (200, "ok\n"), "before")
+        signalled, complete = time.monotonic(), True
         os.kill(broker.pid, signal.SIGTERM)
-        while (answer := metrics.get(broker, "/ready")) == (200, "ok\n"):
-            pass
-        expect_equal(answer, (503, "stopping\n"), "/ready while it stops")
-        expect_equal(metrics.get(broker, "/health"), (200, "ok\n"), "/health while it stops")
-        expect_equal(metrics.get(broker, "/metrics")[0], 503, "/metrics while it stops")
+        try:
+            while (answer := metrics.get(broker, "/ready")) == (200, "ok\n"):
+                pass
+            expect_equal(answer, (503, "stopping\n"), "/ready while it stops")
+            expect_equal(metrics.get(broker, "/health"), (200, "ok\n"), "/health while it stops")
+            expect_equal(metrics.get(broker, "/metrics")[0], 503, "/metrics while it stops")
+        except OSError as error:
+            expect(time.monotonic() - signalled >= _DRAIN_SECONDS, f"a probe failed during the drain period: {error}")
+            context.note(f"repeated because the drain period ended before the probes: {error}")
+            complete = False
     expect_equal(broker.wait(), 0, "exit code")
+    return complete
 
 
 @case(brokers=("pelton",))

@@ -188,12 +188,12 @@ def large_frames(context):
 def waits_for_memory_for_ever(context):
     """A client that goes on slowly has the memory that others wait for with half a request: they are closed, and
     it is answered."""
-    broker = context.measured(_LARGE | {"pelton.request.receive.timeout.ms": 1000,
-                                        "pelton.connection.setup.timeout.ms": 1000})
+    broker = context.measured(_LARGE | {"pelton.request.receive.timeout.ms": 3000,
+                                        "pelton.connection.setup.timeout.ms": 3000})
     with Connection(broker.port) as good:
         topic_id = good.create_topic(context.topic("large"))
         ended = []
-        for each in _sending_large(broker, _large_frame(topic_id), 4, 40 * _MIB, lambda: time.sleep(0.25), ended):
+        for each in _sending_large(broker, _large_frame(topic_id), 4, 40 * _MIB, lambda: time.sleep(0.75), ended):
             each.join()
         expect("answered" in ended and "closed" in ended, f"the large requests: {ended}")
         await_equal(lambda: metrics.closed(broker, "memory"), ended.count("closed"), "closed because of memory")

@@ -100,7 +100,7 @@ def _expect_group(connection, group, topic_id):
 
 def _settled(ask):
     """The error code once it is none of: coordinator loading, not available, elsewhere."""
-    for _ in range(200):
+    for _ in range(3000):
         error = ask()
         if error not in (14, 15, 16):
             break

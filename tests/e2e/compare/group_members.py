@@ -4,6 +4,8 @@ wait while others act."""
 import struct
 import time
 
+from tests.support import wire
+
 _RETRIED = {14, 15, 16}
 
 
@@ -83,6 +85,14 @@ class Member:
         self.connection.send("SyncGroup", 3, body)
         return self
 
+    def wait_until_parked(self):
+        """Waits until the coordinator holds the request that was just sent. No API shows a waiting SyncGroup, so this
+        waits until the broker has read it and has then served another request for the group. The pause covers Apache
+        Kafka's handler threads, which can overtake each other."""
+        wire.wait_until_peer_has_read(self.connection.socket)
+        self.s.main.call("DescribeGroups", 5, {"Groups": [self.group]})
+        time.sleep(0.2)
+
     def synced(self, label="synced"):
         answer = self.connection.receive()
         self.s.record(f"{self.name} {label}", "SyncGroup", 3, answer)
@@ -122,6 +132,15 @@ class Member:
     def abandon(self):
         """Its connection goes, without a word."""
         self.connection.close()
+
+
+def wait_for_members(s, group, count, seconds=20):
+    """Waits until the coordinator has processed the joins of `count` members. This records no step."""
+    end = time.monotonic() + seconds
+    while len(s.main.call("DescribeGroups", 5, {"Groups": [group]})["Groups"][0]["Members"]) < count:
+        if time.monotonic() > end:
+            raise AssertionError(f"group {group} has fewer than {count} members after {seconds} s")
+        time.sleep(0.02)
 
 
 def stable_pair(s, group, protocols=(("range", b"meta"),), **more):

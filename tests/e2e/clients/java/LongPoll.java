@@ -1,8 +1,10 @@
 // A consumer without a group, for tests of what its Fetch requests wait for: prints "ready" when it is about to poll,
-// then how many records came first and after how many milliseconds, and closes.
+// then how many records came first and after how many milliseconds, and closes. Without records, it polls until
+// limit_ms has passed and a byte is available on standard input.
 //
 // arguments: bootstrap topic offset fetch.min.bytes fetch.max.wait.ms limit_ms
 
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
@@ -12,7 +14,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 public class LongPoll {
-    public static void main(String[] args) {
+    public static void main(String[] args) throws IOException {
         Properties settings = new Properties();
         settings.put(ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
         settings.put(ConsumerConfig.CLIENT_ID_CONFIG, "long-poll");
@@ -30,7 +32,7 @@ public class LongPoll {
             long start = System.nanoTime();
             long end = start + Long.parseLong(args[5]) * 1_000_000;
             int got = 0;
-            while (got == 0 && System.nanoTime() < end) {
+            while (got == 0 && (System.nanoTime() < end || System.in.available() == 0)) {
                 got = consumer.poll(Duration.ofMillis(200)).count();
             }
             System.out.println(got + " " + (System.nanoTime() - start) / 1_000_000);

@@ -3,7 +3,7 @@ rebalance timeout."""
 
 import time
 
-from tests.e2e.compare.group_members import Member
+from tests.e2e.compare.group_members import Member, wait_for_members
 
 OVERRIDES = {"group.initial.rebalance.delay.ms": 3000}
 
@@ -32,10 +32,10 @@ def run(s):
 
 
 def _prolonged(s):
-    started = time.monotonic()
     one, two = (Member(s, "delayed-two", name).take_id() for name in ("one", "two"))
+    started = time.monotonic()
     one.send_join()
-    time.sleep(1)
+    wait_for_members(s, one.group, 1)
     two.send_join()
     one.joined("waited for two")
     two.joined("was waited for")
@@ -44,13 +44,13 @@ def _prolonged(s):
 
 def _bounded(s):
     """Not longer than the rebalance timeout."""
+    one, two, three = (Member(s, "delayed-three", name, rebalance=5500).take_id() for name in ("one", "two", "three"))
     started = time.monotonic()
-    one, two, three = (Member(s, "delayed-three", name, rebalance=4500).take_id() for name in ("one", "two", "three"))
     one.send_join()
-    time.sleep(1.5)
+    wait_for_members(s, one.group, 1)
     two.send_join()
-    time.sleep(1.8)
+    time.sleep(3.3)  # The third member joins during the extension that the second one caused.
     three.send_join()
     for member in (one, two, three):
         member.joined("at the end")
-    s.waited("the whole delay", started, 3.9, 6.6)
+    s.waited("the whole delay", started, 4.9, 7.6)

@@ -6,6 +6,9 @@ import time
 from tests.e2e.compare.group_members import Member, rejoin_both, stable_pair
 
 BOTH = [("range", b"r"), ("sticky", b"s")]
+# Members that are meant to stay must act within the rebalance timeout, even on a busy machine. The accepted range of
+# seconds ends below the session timeout of 10 s, which would remove a member too.
+_REBALANCE_MS, _TIMED_OUT = 4000, (3.7, 9)
 
 
 def run(s):
@@ -127,16 +130,14 @@ def _while_completing(s):
     follower.heartbeat("heartbeat while completing")
     follower.send_join().joined("joins again while completing")
     leader.send_join().joined("leader joins again while completing")
-    follower.send_sync()
-    time.sleep(0.2)
+    follower.send_sync().wait_until_parked()
     leader.protocols = [("range", b"changed")]
     leader.send_join()
     follower.synced("waited for the leader, who changed its metadata")
     follower.send_join()
     leader.joined("joined with changed metadata")
     follower.joined("joined after that")
-    follower.send_sync()
-    time.sleep(0.2)
+    follower.send_sync().wait_until_parked()
     three = Member(s, group, "three").take_id()
     three.send_join()
     follower.synced("waited, and somebody joined")
@@ -149,7 +150,7 @@ def _while_completing(s):
 
 def _leader_absent(s):
     """The leader never syncs: it is removed after the rebalance timeout."""
-    one, two = stable_pair(s, "rebalance-leaderless", rebalance=1500)
+    one, two = stable_pair(s, "rebalance-leaderless", rebalance=_REBALANCE_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     leader.send_join()
     follower.wait_for(27)
@@ -158,7 +159,7 @@ def _leader_absent(s):
     leader.joined()
     follower.joined()
     follower.send_sync().synced("waited for a leader that does not come")
-    s.waited("until it was told", started, 1.2, 4)
+    s.waited("until it was told", started, *_TIMED_OUT)
     leader.heartbeat("the absent leader")
     follower.send_join().joined("joined without it")
     s.note("leads now", follower.leads)
@@ -166,7 +167,7 @@ def _leader_absent(s):
 
 def _follower_silent(s):
     """A follower that does not sync is removed, though the group is stable."""
-    one, two = stable_pair(s, "rebalance-silent", rebalance=1500)
+    one, two = stable_pair(s, "rebalance-silent", rebalance=_REBALANCE_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     leader.send_join()
     follower.wait_for(27)
@@ -176,16 +177,16 @@ def _follower_silent(s):
     follower.joined()
     leader.sync([(one, b"1"), (two, b"2")])
     leader.wait_for(27, "is told that another rebalance began")
-    s.waited("until it was told of the silent one", started, 1.0, 4)
+    s.waited("until it was told of the silent one", started, *_TIMED_OUT)
     follower.heartbeat("the silent one")
 
 
 def _does_not_rejoin(s):
-    one, two = stable_pair(s, "rebalance-missing", rebalance=1500)
+    one, two = stable_pair(s, "rebalance-missing", rebalance=_REBALANCE_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     started = time.monotonic()
     leader.send_join().joined("joined alone: the other one did not")
-    s.waited("until it joined alone", started, 1.2, 4)
+    s.waited("until it joined alone", started, *_TIMED_OUT)
     follower.heartbeat("the one that did not join")
     leader.sync([(leader, b"all")])
     leader.commit("commits", "rebalanced", 9)
@@ -193,8 +194,9 @@ def _does_not_rejoin(s):
 
 def _dead_sessions(s):
     one, two = stable_pair(s, "rebalance-dead", session=6000)
-    two.abandon()
     started = time.monotonic()
+    two.heartbeat("restarts its session timer")
+    two.abandon()
     one.wait_for(27, "is told of the death", seconds=15)
     s.waited("until the death was noticed", started, 5, 9)
     one.send_join().joined("joined after the death")

@@ -119,8 +119,7 @@ def _while_completing(s):
     follower.send_join()
     leader.joined()
     follower.joined()
-    follower.send_sync()
-    time.sleep(0.2)
+    follower.send_sync().wait_until_parked()
     back = _again(follower)
     back.send_join()
     leader.wait_for(27, "is told: a static member was replaced")
@@ -131,10 +130,10 @@ def _while_completing(s):
 
 def _stays_away(s):
     """A static member that does not rejoin keeps its place until its session ends."""
-    leader, follower = _pair(s, "static-away", rebalance=1500, session=8000)
+    leader, follower = _pair(s, "static-away", rebalance=4000, session=20000)
     started = time.monotonic()
     leader.send_join().joined("joined: the other one is away")
-    s.waited("until it went on without the other one", started, 1.2, 4)
+    s.waited("until it went on without the other one", started, 3.7, 9)
     leader.sync([(leader, b"mine"), (follower, b"kept")])
     follower.sync((), "what was kept")
     follower.heartbeat("is back")
