@@ -41,6 +41,9 @@ class CodecTest(unittest.TestCase):
     def test_crc32c(self):
         self.assertEqual(codec.crc32c(b"123456789"), 0xE3069283)
 
+    def test_crc32c_of_a_large_input(self):
+        self.assertEqual(codec.crc32c(b"123456789" * 1000), 0xD601351D)
+
     def test_varints(self):
         self.assertEqual([codec.signed_varint(n).hex() for n in (0, -1, 1, -2, 300)],
                          ["00", "01", "02", "03", "d804"])

@@ -8,6 +8,7 @@ A dictionary needs only the fields that differ from their defaults; a field that
 have is refused, so that a script does not believe it sent it. decode_* refuses left-over bytes.
 UUIDs are bytes of 16, records and bytes are bytes, unknown tagged fields land under "unknown tags"."""
 
+import ctypes
 import functools
 import struct
 
@@ -337,8 +338,19 @@ def _crc32c_table():
 _CRC32C = _crc32c_table()
 
 
+@functools.cache
+def _isal_crc32c():
+    function = ctypes.CDLL("libisal.so.2").crc32_iscsi
+    function.argtypes, function.restype = (ctypes.c_char_p, ctypes.c_int, ctypes.c_uint), ctypes.c_uint
+    return function
+
+
 def crc32c(data):
+    """Large inputs go to ISA-L, because the loop below is slow. The broker uses ISA-L too, so small inputs keep the
+    loop as an independent implementation."""
     crc = 0xFFFFFFFF
+    if len(data) > 4096:
+        return _isal_crc32c()(bytes(data), len(data), crc) ^ 0xFFFFFFFF
     for byte in data:
         crc = crc >> 8 ^ _CRC32C[(crc ^ byte) & 0xFF]
     return crc ^ 0xFFFFFFFF
