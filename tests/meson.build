@@ -1,13 +1,13 @@
-gtest_dep = dependency('gtest_main')
+gtest_dep = dependency('gtest')
 gmock_dep = dependency('gmock')
 python = import('python').find_installation('python3')
+# Test code is large and runs once, so optimizing it costs more time than it saves.
+unoptimized = ['optimization=0']
 
 subdir('support')
-# A build folder for fuzzing holds the fuzzers alone.
+subdir('unit')
+subdir('golden')
+subdir('sim')
 if get_option('fuzz')
   subdir('fuzz')
-else
-  subdir('unit')
-  subdir('golden')
-  subdir('sim')
 endif

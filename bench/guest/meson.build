@@ -1,6 +1,3 @@
-executable(
-  'reply_cost',
-  files('raw_server.cc', 'reply_cost.cc', 'tls_end.cc'),
-  dependencies : [load_sockets_dep, dependency('openssl', version : '>=3.0')],
-  include_directories : root_include,
-)
+sources = files('raw_server.cc', 'reply_cost.cc', 'tls_end.cc')
+unit = folder_units ? custom_target(input : sources, output : 'reply_cost_unit.cc', kwargs : unit_of) : sources
+executable('reply_cost', unit, dependencies : load_sockets_dep, build_by_default : not sanitized)

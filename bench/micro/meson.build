@@ -2,11 +2,18 @@ benchmark_dep = dependency('benchmark', required : false)
 
 # Figures of the machine part: build/release/bench/micro/micro_bench
 if benchmark_dep.found()
+  sources = files(
+    'echo_bench.cc',
+    'idle_bench.cc',
+    'mailbox_bench.cc',
+    'main.cc',
+    'produce_bench.cc',
+    'record_bench.cc',
+    'wheel_bench.cc',
+  )
   micro_bench = executable(
     'micro_bench',
-    files('echo_bench.cc', 'idle_bench.cc', 'mailbox_bench.cc', 'main.cc', 'produce_bench.cc',
-      'record_bench.cc',
-      'wheel_bench.cc'),
+    folder_units ? custom_target(input : sources, output : 'micro_unit.cc', kwargs : unit_of) : sources,
     dependencies : [benchmark_dep, broker_dep],
     build_by_default : false,
   )

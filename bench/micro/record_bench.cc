@@ -15,7 +15,7 @@ namespace pelton::proto {
 namespace {
 
 // `count` records of value_size bytes, with a key of eight bytes and one header where asked.
-std::vector<uint8_t> make_batch(int32_t count, size_t value_size, bool rich) {
+std::vector<uint8_t> make_record_batch(int32_t count, size_t value_size, bool rich) {
   BatchBuilder builder;
   std::string value(value_size, 'v');
   RecordHeader header{as_bytes("trace"), as_bytes("0123456789abcdef")};
@@ -37,7 +37,7 @@ void report(benchmark::State& state, size_t batch_size) {
 }
 
 void batch_crc(benchmark::State& state) {
-  auto bytes = make_batch(static_cast<int32_t>(state.range(0)), static_cast<size_t>(state.range(1)),
+  auto bytes = make_record_batch(static_cast<int32_t>(state.range(0)), static_cast<size_t>(state.range(1)),
                           state.range(2) != 0);
   BatchView batch(bytes);
   for (auto _ : state) benchmark::DoNotOptimize(batch.computed_crc());
@@ -45,7 +45,7 @@ void batch_crc(benchmark::State& state) {
 }
 
 void record_walk(benchmark::State& state) {
-  auto bytes = make_batch(static_cast<int32_t>(state.range(0)), static_cast<size_t>(state.range(1)),
+  auto bytes = make_record_batch(static_cast<int32_t>(state.range(0)), static_cast<size_t>(state.range(1)),
                           state.range(2) != 0);
   BatchView batch(bytes);
   for (auto _ : state) {

@@ -1,6 +1,6 @@
-# Much to compile, and nothing that a sanitizer would see: the codec has unit tests and fuzzers.
+# The sanitizers would see nothing here that the unit tests and the fuzzers do not show them.
 if not sanitized
   subdir('codec')
+  subdir('config')
+  subdir('principals')
 endif
-subdir('config')
-subdir('principals')

@@ -1,6 +1,5 @@
-sim_world_lib = static_library(
-  'sim_world',
-  files(
+sim_sources = {
+  'world' : files(
     'world/sim_connection.cc',
     'world/sim_disk.cc',
     'world/sim_file.cc',
@@ -8,32 +7,7 @@ sim_world_lib = static_library(
     'world/sim_network.cc',
     'world/world.cc',
   ),
-  include_directories : root_include,
-  dependencies : reactor_dep,
-)
-sim_world_dep = declare_dependency(link_with : sim_world_lib, dependencies : reactor_dep)
-
-sim_world_test = executable(
-  'sim_world_test',
-  files('disk_test.cc', 'io_test.cc'),
-  dependencies : [gtest_dep, sim_world_dep],
-)
-test('simulated machine', sim_world_test, suite : 'sim')
-
-# By itself: it measures the heap, which is another one with sanitizers.
-waiting_fetches_test = executable(
-  'waiting_fetches_test',
-  files('broker_process.cc', 'client/client_tls.cc', 'client/link.cc', 'waiting_fetches_test.cc'),
-  dependencies : [gtest_dep, sim_world_dep, broker_dep],
-  cpp_pch : '../support/precompiled/common.h',
-)
-if not sanitized
-  test('waiting fetches', waiting_fetches_test, suite : 'sim', timeout : 300)
-endif
-
-sim_test = executable(
-  'sim_test',
-  files(
+  'model' : files(
     'broker_process.cc',
     'client/admin.cc',
     'client/client.cc',
@@ -46,19 +20,43 @@ sim_test = executable(
     'client/plain_producer.cc',
     'client/produce_request.cc',
     'client/producer.cc',
-    'client/recreator.cc',
     'client/records.cc',
     'client/recreated_log.cc',
+    'client/recreator.cc',
     'client/verifier.cc',
     'disk_trouble.cc',
     'group_model.cc',
-    'main.cc',
     'model.cc',
     'simulation.cc',
   ),
-  dependencies : [sim_world_dep, broker_dep],
-  cpp_pch : '../support/precompiled/common.h',
+}
+sim_libs = []
+foreach name, sources : sim_sources
+  unit = folder_units ? custom_target(input : sources, output : 'sim_' + name + '.cc', kwargs : unit_of) : sources
+  sim_libs += static_library('sim_' + name, unit, dependencies : broker_dep)
+endforeach
+sim_dep = declare_dependency(link_with : sim_libs, dependencies : broker_dep)
+
+sim_world_test = executable(
+  'sim_world_test',
+  files('disk_test.cc', 'io_test.cc'),
+  dependencies : [unit_main_dep, sim_dep],
+  override_options : unoptimized,
 )
+test('simulated machine', sim_world_test, suite : 'sim')
+
+# By itself: it measures the heap, which is another one with sanitizers.
+if not sanitized
+  waiting_fetches_test = executable(
+    'waiting_fetches_test',
+    'waiting_fetches_test.cc',
+    dependencies : [unit_main_dep, sim_dep],
+    override_options : unoptimized,
+  )
+  test('waiting fetches', waiting_fetches_test, suite : 'sim', timeout : 300)
+endif
+
+sim_test = executable('sim_test', 'main.cc', dependencies : sim_dep, override_options : unoptimized)
 # A minute of one core; half of the seeds where the sanitizers make it several.
 test(
   'simulation',

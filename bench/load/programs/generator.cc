@@ -12,7 +12,7 @@ namespace pelton::bench {
 namespace {
 
 constexpr double kWholeCore = 0.9;
-constexpr uint64_t kSecond = 1'000'000'000;
+constexpr uint64_t kSecondNs = 1'000'000'000;
 
 std::unique_ptr<UringIo> make_io() {
   auto io = UringIo::create();
@@ -26,7 +26,7 @@ std::unique_ptr<UringIo> make_io() {
 Generator::Generator() : io_(make_io()) {}
 
 void Generator::run(const std::function<bool()>& done, const std::function<uint64_t()>& next_due, int64_t limit_s) {
-  const uint64_t until = io_->now_ns() + static_cast<uint64_t>(limit_s) * kSecond;
+  const uint64_t until = io_->now_ns() + static_cast<uint64_t>(limit_s) * kSecondNs;
   ReadyList ready;
   while (!done()) {
     uint64_t due = next_due();

@@ -3,14 +3,7 @@
 random_messages = custom_target(
   'random_messages',
   input : 'gen_random.py',
-  output : [
-    'random_messages_0.cc',
-    'random_messages_1.cc',
-    'random_messages_2.cc',
-    'random_messages_3.cc',
-    'random_messages_4.cc',
-    'random_messages_5.cc',
-  ],
+  output : ['random_messages_0.cc', 'random_messages_1.cc'],
   depend_files : message_inputs + generator_modules,
   command : [python, '@INPUT@', meson.project_source_root() / 'proto/schema', '@OUTPUT@'],
 )
@@ -22,8 +15,7 @@ codec_tool = executable(
   random_messages,
   include_directories : root_include,
   dependencies : [messages_dep, fmt_dep],
-  # Much to compile, for one use.
-  override_options : ['optimization=0'],
+  override_options : unoptimized,
 )
 
 test(

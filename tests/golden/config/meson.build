@@ -3,6 +3,7 @@ config_table_tool = executable(
   'config_table_tool',
   'table_tool.cc',
   dependencies : [broker_dep],
+  override_options : unoptimized,
 )
 test(
   'config_agreement',

@@ -3,6 +3,7 @@ principal_mapping_tool = executable(
   'principal_mapping_tool',
   'mapping_tool.cc',
   dependencies : [broker_dep],
+  override_options : unoptimized,
 )
 test(
   'principal_agreement',

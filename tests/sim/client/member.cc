@@ -18,7 +18,7 @@ using proto::ErrorCode;
 
 namespace {
 
-constexpr int16_t kFindVersion = 2;
+constexpr int16_t kMemberFindVersion = 2;
 constexpr int16_t kInstancesFrom = 5;  // JoinGroup
 constexpr std::string_view kType = "simulated";
 constexpr std::string_view kProtocol = "round";
@@ -44,9 +44,9 @@ void Member::work() {
 void Member::find_coordinator() {
   proto::FindCoordinatorRequest request;
   request.key = group_;
-  link_.call(request, kFindVersion, [this](proto::WireReader& in) {
+  link_.call(request, kMemberFindVersion, [this](proto::WireReader& in) {
     proto::FindCoordinatorResponse response;
-    if (link_.decode(in, kFindVersion, response) && well(response.error_code, "FindCoordinator")) join();
+    if (link_.decode(in, kMemberFindVersion, response) && well(response.error_code, "FindCoordinator")) join();
   });
 }
 

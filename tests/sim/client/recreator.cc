@@ -19,8 +19,8 @@ using proto::ErrorCode;
 
 namespace {
 
-constexpr int16_t kCreateVersion = 7;
-constexpr int16_t kMetadataVersion = 12;
+constexpr int16_t kRecreateVersion = 7;
+constexpr int16_t kLookupVersion = 12;
 constexpr int16_t kDeleteVersion = 5;  // by name
 // With names, and the first with ids.
 constexpr int16_t kProduceVersion = 9;
@@ -79,9 +79,9 @@ void Recreator::create() {
   topic.configs = {&config, 1};
   proto::CreateTopicsRequest request;
   request.topics = {&topic, 1};
-  link_.call(request, kCreateVersion, [this](proto::WireReader& in) {
+  link_.call(request, kRecreateVersion, [this](proto::WireReader& in) {
     proto::CreateTopicsResponse response;
-    if (!link_.decode(in, kCreateVersion, response)) return;
+    if (!link_.decode(in, kRecreateVersion, response)) return;
     if (response.topics.size() != 1) return bug("a CreateTopics answer of other topics");
     auto error = static_cast<ErrorCode>(response.topics[0].error_code);
     // An earlier attempt, whose answer was lost.
@@ -96,9 +96,9 @@ void Recreator::describe() {
   proto::MetadataRequest request;
   request.topics = {&topic, 1};
   request.allow_auto_topic_creation = false;
-  link_.call(request, kMetadataVersion, [this](proto::WireReader& in) {
+  link_.call(request, kLookupVersion, [this](proto::WireReader& in) {
     proto::MetadataResponse response;
-    if (link_.decode(in, kMetadataVersion, response)) on_described(response);
+    if (link_.decode(in, kLookupVersion, response)) on_described(response);
   });
 }
 

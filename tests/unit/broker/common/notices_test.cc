@@ -6,7 +6,7 @@
 
 #include "tests/support/poll_io.h"
 
-namespace pelton::broker {
+namespace pelton::broker::notices_test {
 namespace {
 
 TEST(Notices, AnEventThatMeetsManyIsTwoLines) {
@@ -49,4 +49,4 @@ TEST(Notices, WhatIsBelowTheLevelIsNotCounted) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::notices_test

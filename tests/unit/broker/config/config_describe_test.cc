@@ -9,7 +9,7 @@
 #include "broker/config/keys.h"
 #include "broker/config/load_config.h"
 
-namespace pelton::broker {
+namespace pelton::broker::config_describe_test {
 namespace {
 
 BrokerConfig loaded(std::string text) {
@@ -171,4 +171,4 @@ TEST(Describe, OnlyWantedKeysAreDescribed) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::config_describe_test

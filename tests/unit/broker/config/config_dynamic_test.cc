@@ -8,7 +8,7 @@
 #include "broker/config/group_keys.h"
 #include "broker/config/load_config.h"
 
-namespace pelton::broker {
+namespace pelton::broker::config_dynamic_test {
 namespace {
 
 BrokerConfig loaded(std::string text = {}) {
@@ -271,4 +271,4 @@ TEST(ClientMetrics, SubscriptionsAreChecked) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::config_dynamic_test

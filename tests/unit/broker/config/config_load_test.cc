@@ -15,7 +15,7 @@
 #include "broker/config/ssl_texts.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton::broker {
+namespace pelton::broker::config_load_test {
 namespace {
 
 using Sentences = std::vector<std::string>;
@@ -483,4 +483,4 @@ TEST(Keys, SuggestsOnlyNearNames) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::config_load_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::config_properties_test {
 namespace {
 
 std::vector<Setting> parsed(std::string_view text) {
@@ -85,4 +85,4 @@ TEST(Override, NeedsAKey) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::config_properties_test

@@ -6,7 +6,7 @@
 
 #include "broker/config/keys.h"
 
-namespace pelton::broker {
+namespace pelton::broker::config_topic_test {
 namespace {
 
 std::string error_of(const TopicOverrides& overrides) {
@@ -74,4 +74,4 @@ TEST(TopicKeys, OverridesGoOverTheBrokersDefaults) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::config_topic_test

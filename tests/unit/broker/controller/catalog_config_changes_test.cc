@@ -5,7 +5,7 @@
 
 #include "proto/messages/metadata_records.h"
 
-namespace pelton::broker {
+namespace pelton::broker::catalog_config_changes_test {
 namespace {
 
 using proto::ErrorCode;
@@ -282,4 +282,4 @@ TEST_F(ConfigChangesTest, ChangesOfOneRequestCountTogether) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::catalog_config_changes_test

@@ -11,7 +11,7 @@
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"
 
-namespace pelton::broker {
+namespace pelton::broker::catalog_snapshot_test {
 namespace {
 
 using Values = std::vector<std::vector<uint8_t>>;
@@ -299,4 +299,4 @@ TEST(SnapshotFile, KeepsTheVoters) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::catalog_snapshot_test

@@ -5,7 +5,7 @@
 #include "broker/controller/internal_topics.h"
 #include "proto/messages/metadata_records.h"
 
-namespace pelton::broker {
+namespace pelton::broker::catalog_topic_changes_test {
 namespace {
 
 using proto::ErrorCode;
@@ -220,4 +220,4 @@ TEST_F(TopicChangesTest, Deletes) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::catalog_topic_changes_test

@@ -19,7 +19,7 @@
 #include "tests/support/poll_io.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton::broker {
+namespace pelton::broker::catalog_writer_test {
 namespace {
 
 using proto::ErrorCode;
@@ -521,4 +521,4 @@ TEST_F(CatalogWriterTest, RefusesALeaderEpochThatNobodyVotedFor) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::catalog_writer_test

@@ -5,7 +5,7 @@
 #include "broker/controller/registration.h"
 #include "proto/messages/metadata_records.h"
 
-namespace pelton::broker {
+namespace pelton::broker::feature_change_test {
 namespace {
 
 using enum UpgradeType;
@@ -80,4 +80,4 @@ TEST_F(OldLevelTest, GoesDownToLevelsWithTheSameRecords) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::feature_change_test

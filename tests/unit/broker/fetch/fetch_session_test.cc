@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::fetch_session_test {
 namespace {
 
 constexpr uint64_t kSecond = 1'000'000'000;
@@ -191,4 +191,4 @@ TEST(FetchSession, OrderFollowsWhatWasGiven) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::fetch_session_test

@@ -12,7 +12,7 @@
 #include "proto/records/batch_builder.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::waiting_fetches_test {
 namespace {
 
 constexpr int32_t kFetches = 1'000;
@@ -174,4 +174,4 @@ TEST_P(WaitingFetchesTest, NobodyIsForgottenWhenTheBrokerStops) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::waiting_fetches_test

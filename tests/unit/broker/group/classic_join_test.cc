@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::classic_join_test {
 namespace {
 
 proto::JoinGroupRequest request_with(std::string_view group, int32_t session_ms) {
@@ -233,4 +233,4 @@ TEST_F(GroupTest, MemberIdsFitIntoAString) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::classic_join_test

@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::classic_sync_test {
 namespace {
 
 TEST_F(GroupTest, AssignmentIsStoredBeforeAnybodyGetsIt) {
@@ -191,4 +191,4 @@ TEST_F(GroupTest, AnAssignmentThatIsBeingStoredStands) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::classic_sync_test

@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::group_deletion_test {
 namespace {
 
 class DeletionTest : public GroupTest {
@@ -202,4 +202,4 @@ TEST_F(DeletionTest, ASweepTakesSomeGroupsInATurn) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::group_deletion_test

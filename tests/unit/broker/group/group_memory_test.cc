@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::group_memory_test {
 namespace {
 
 // A limit of 64 KiB, which ends the tests' groups soon.
@@ -123,4 +123,4 @@ TEST_F(MemoryTest, ACommitThatNoBatchHoldsIsRefusedBeforeItIsBuilt) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::group_memory_test

@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::group_offsets_test {
 namespace {
 
 class OffsetsTest : public GroupTest {
@@ -474,4 +474,4 @@ TEST_F(OffsetsTest, ManyTombstonesAreSpreadOverBatches) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::group_offsets_test

@@ -5,7 +5,7 @@
 #include "proto/messages/offset_records.h"
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::group_records_test {
 namespace {
 
 std::string hex(Bytes bytes) {
@@ -232,4 +232,4 @@ TEST_F(ForeignLogTest, GroupsOfOldVersionsHaveOneTimeout) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::group_records_test

@@ -1,6 +1,6 @@
 #include "tests/unit/broker/group/group_fixture.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker::group::static_member_test {
 namespace {
 
 TEST_F(GroupTest, StaticMemberJoinsAtOnce) {
@@ -155,4 +155,4 @@ TEST_F(GroupTest, AdministratorRemovesAStaticMemberByItsInstance) {
 }
 
 }  // namespace
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker::group::static_member_test

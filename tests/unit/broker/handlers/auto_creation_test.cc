@@ -6,7 +6,7 @@
 #include "proto/messages/metadata.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::auto_creation_test {
 namespace {
 
 using proto::ErrorCode;
@@ -37,4 +37,4 @@ TEST(AutoCreation, TheMetadataLogIsNoTopic) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::auto_creation_test

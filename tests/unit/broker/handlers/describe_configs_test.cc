@@ -7,7 +7,7 @@
 #include "proto/messages/incremental_alter_configs.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::describe_configs_test {
 namespace {
 
 using proto::DescribeConfigsRequest;
@@ -150,4 +150,4 @@ TEST_F(DescribeConfigsTest, TheBytesThatARequestLooksAtAreBounded) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::describe_configs_test

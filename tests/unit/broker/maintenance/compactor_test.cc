@@ -7,7 +7,7 @@
 #include "proto/records/batch_builder.h"
 #include "tests/unit/broker/faulty_disk_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::compactor_test {
 namespace {
 
 class CompactorTest : public ::testing::Test {
@@ -76,4 +76,4 @@ TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::compactor_test

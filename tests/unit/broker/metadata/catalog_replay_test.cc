@@ -12,7 +12,7 @@
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"
 
-namespace pelton::broker {
+namespace pelton::broker::catalog_replay_test {
 namespace {
 
 Uuid id_of(uint8_t n) {
@@ -388,4 +388,4 @@ TEST(Placement, NeverChanges) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::catalog_replay_test

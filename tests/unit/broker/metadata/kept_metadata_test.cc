@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::kept_metadata_test {
 namespace {
 
 KeptMetadata::Asker in_version(size_t version) { return {static_cast<int16_t>(version), "A", "host:1"}; }
@@ -26,4 +26,4 @@ TEST(KeptMetadata, BytesAreBounded) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::kept_metadata_test

@@ -6,7 +6,7 @@
 #include "broker/request/request.h"
 #include "proto/messages/metadata_records.h"
 
-namespace pelton::broker {
+namespace pelton::broker::topology_test {
 namespace {
 
 class TopologyTest : public ::testing::Test {
@@ -147,4 +147,4 @@ TEST_F(DirectTopologyTest, WhatClientsCallAShardIsPersistedAsThisBroker) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::topology_test

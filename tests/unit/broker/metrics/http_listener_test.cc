@@ -11,7 +11,7 @@
 #include "tests/unit/broker/served_broker.h"
 #include "tests/unit/reactor/backends.h"
 
-namespace pelton::broker {
+namespace pelton::broker::http_listener_test {
 namespace {
 
 // Accepts as io_uring does: the operation is pending again as soon as its completion has run. The clock can be put
@@ -79,4 +79,4 @@ TEST(HttpListenerTest, GoesOnAfterAnAcceptThatFailed) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::http_listener_test

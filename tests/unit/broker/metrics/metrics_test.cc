@@ -12,7 +12,7 @@
 #include "proto/messages/fetch.h"
 #include "reactor/base/latency.h"
 
-namespace pelton::broker {
+namespace pelton::broker::metrics_test {
 namespace {
 
 TEST(LatencyHistogramTest, ATimeGoesBelowTheFirstBoundThatIsNotBelowIt) {
@@ -167,4 +167,4 @@ TEST(MetricsPageTest, LagIsFromTheCommittedOffsetToTheHighWatermarkOfAnyShard) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::metrics_test

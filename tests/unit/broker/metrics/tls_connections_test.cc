@@ -4,7 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-namespace pelton::broker {
+namespace pelton::broker::tls_connections_test {
 namespace {
 
 TEST(TlsConnectionsTest, OnlyAnAlertIsTheClientsRefusal) {
@@ -28,4 +28,4 @@ TEST(TlsConnectionsTest, CountsWhatIsOpenByItsKind) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::tls_connections_test

@@ -8,7 +8,7 @@
 #include "broker/request/request_memory.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::connection_limits_test {
 namespace {
 
 // Its clock can be put forward.
@@ -194,4 +194,4 @@ TEST(RequestMemory, TellsWhoWaitsWhenThereIsRoomAgain) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::connection_limits_test

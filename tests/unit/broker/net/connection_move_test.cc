@@ -7,7 +7,7 @@
 #include "proto/messages/list_offsets.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::connection_move_test {
 namespace {
 
 constexpr int kUntilItMoves = 33;  // requests in a row
@@ -234,4 +234,4 @@ TEST(ConnectionMove, MembersKeepNobodyFromAPartitionsShard) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::connection_move_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::connection_rate_test {
 namespace {
 
 constexpr uint64_t kSecond = 1'000'000'000;
@@ -43,4 +43,4 @@ TEST(ConnectionRate, FarTooLargeWindowsAreNoTrouble) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::connection_rate_test

@@ -14,7 +14,7 @@
 #include "reactor/core/loop.h"
 #include "tests/support/poll_io.h"
 
-namespace pelton::broker {
+namespace pelton::broker::frame_reader_test {
 namespace {
 
 constexpr uint32_t kMaxFrame = 3 * 1024 * 1024;
@@ -425,4 +425,4 @@ TEST_F(FrameReaderTest, TellsTheEndOfThePeer) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::frame_reader_test

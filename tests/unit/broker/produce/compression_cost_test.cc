@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::compression_cost_test {
 namespace {
 
 using proto::Codec;
@@ -27,4 +27,4 @@ TEST(CompressionCost, LowLevelsStayAsTheyAre) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::compression_cost_test

@@ -9,7 +9,7 @@
 #include "proto/records/batch_builder.h"
 #include "proto/records/record_scan.h"
 
-namespace pelton::broker {
+namespace pelton::broker::prepare_test {
 namespace {
 
 using proto::BatchView;
@@ -232,4 +232,4 @@ TEST(Prepare, BombsAreRefused) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::prepare_test

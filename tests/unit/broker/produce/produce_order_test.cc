@@ -6,7 +6,7 @@
 #include <random>
 #include <vector>
 
-namespace pelton::broker {
+namespace pelton::broker::produce_order_test {
 namespace {
 
 struct Asked : ProduceOrder::Place {
@@ -75,4 +75,4 @@ TEST(ProduceOrder, AnyOrderOfReadinessKeepsEachConnectionsOrder) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::produce_order_test

@@ -10,7 +10,7 @@
 
 #include "proto/records/batch_builder.h"
 
-namespace pelton::broker {
+namespace pelton::broker::record_check_test {
 namespace {
 
 using proto::BatchView;
@@ -252,4 +252,4 @@ TEST(RecordCheck, EveryFaultHasItsSentence) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::record_check_test

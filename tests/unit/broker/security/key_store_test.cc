@@ -9,7 +9,7 @@
 
 #include "tests/unit/broker/security/stores.h"
 
-namespace pelton::broker {
+namespace pelton::broker::key_store_test {
 namespace {
 
 using pelton::test::make_identity;
@@ -116,4 +116,4 @@ TEST(KeyStore, RefusesWhatIsNoStore) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::key_store_test

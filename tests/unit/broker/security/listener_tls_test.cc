@@ -11,7 +11,7 @@
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton::broker {
+namespace pelton::broker::listener_tls_test {
 namespace {
 
 using pelton::test::make_identity;
@@ -131,4 +131,4 @@ TEST_F(ListenerTlsTest, AnExpiredCertificateIsToldOf) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::listener_tls_test

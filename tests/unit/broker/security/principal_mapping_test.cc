@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace pelton::broker {
+namespace pelton::broker::principal_mapping_test {
 namespace {
 
 constexpr std::string_view kSubject = "CN=kafka1.example,OU=Service Users,O=Org,C=DE";
@@ -42,4 +42,4 @@ TEST(PrincipalMapping, SaysWhatIsWrongWithARule) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::principal_mapping_test

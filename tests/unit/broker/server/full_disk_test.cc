@@ -18,7 +18,7 @@
 #include "proto/messages/offset_fetch.h"
 #include "tests/unit/broker/faulty_disk_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::full_disk_test {
 namespace {
 
 using proto::ErrorCode;
@@ -439,4 +439,4 @@ TEST_F(FullDiskTest, APartitionThatMayLieInAMissingDirectoryIsNotBegunAnew) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::full_disk_test

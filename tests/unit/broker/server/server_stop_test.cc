@@ -3,7 +3,7 @@
 #include "proto/records/batch_builder.h"
 #include "tests/unit/broker/faulty_disk_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::server_stop_test {
 namespace {
 
 constexpr int32_t kPartitions = 40;
@@ -39,4 +39,4 @@ TEST(ServerStop, LogsThatAreNotSyncedAreSyncedTogether) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::server_stop_test

@@ -6,7 +6,7 @@
 #include "proto/messages/offset_for_leader_epoch.h"
 #include "tests/unit/broker/served_broker.h"
 
-namespace pelton::broker {
+namespace pelton::broker::unclean_start_test {
 namespace {
 
 class UncleanStart : public ::testing::Test {
@@ -63,4 +63,4 @@ TEST_F(UncleanStart, WhatIsWrittenBehindACutHasAnEpochOfItsOwn) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::unclean_start_test

@@ -5,7 +5,7 @@
 #include "reactor/core/mailbox.h"
 #include "tests/support/poll_io.h"
 
-namespace pelton::broker {
+namespace pelton::broker::liveness_test {
 namespace {
 
 TEST(LivenessTest, AShardThatDoesNotTurnIsNamed) {
@@ -28,4 +28,4 @@ TEST(LivenessTest, AShardThatDoesNotTurnIsNamed) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::liveness_test

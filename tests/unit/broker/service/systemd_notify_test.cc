@@ -13,7 +13,7 @@
 #include "reactor/base/check.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton::broker {
+namespace pelton::broker::systemd_notify_test {
 namespace {
 
 // The service manager's end.
@@ -92,4 +92,4 @@ TEST(SystemdNotifyTest, AnAddressThatCannotBeIsIgnored) {
 }
 
 }  // namespace
-}  // namespace pelton::broker
+}  // namespace pelton::broker::systemd_notify_test

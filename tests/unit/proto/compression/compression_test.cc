@@ -10,7 +10,7 @@
 #include <random>
 #include <vector>
 
-namespace pelton::proto {
+namespace pelton::proto::compression_test {
 namespace {
 
 using Buffer = std::vector<uint8_t>;
@@ -462,4 +462,4 @@ TEST(Zstd, HighestLevelIsRead) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::compression_test

@@ -5,7 +5,7 @@
 #include "proto/messages/any_message.h"
 #include "proto/messages/error_code.h"
 
-namespace pelton::proto {
+namespace pelton::proto::api_test {
 namespace {
 
 TEST(Api, CountsPerListener) {
@@ -117,4 +117,4 @@ TEST(ErrorCode, Retriable) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::api_test

@@ -7,7 +7,7 @@
 
 #include "proto/messages/any_message.h"
 
-namespace pelton::proto {
+namespace pelton::proto::frame_test {
 namespace {
 
 using State = NextFrame::State;
@@ -136,4 +136,4 @@ TEST(Frame, ResponseHeaders) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::frame_test

@@ -18,7 +18,7 @@
 #include "proto/messages/produce.h"
 #include "proto/wire/wire.h"
 
-namespace pelton::proto {
+namespace pelton::proto::messages_test {
 namespace {
 
 using std::string_view_literals::operator""sv;
@@ -349,4 +349,4 @@ TEST(Messages, RandomBytesOfEveryTypeAndVersion) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::messages_test

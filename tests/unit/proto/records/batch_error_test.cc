@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton::proto {
+namespace pelton::proto::batch_error_test {
 namespace {
 
 TEST(BatchError, ClientsGetKafkasCodes) {
@@ -25,4 +25,4 @@ TEST(BatchError, NoneIsForgotten) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::batch_error_test

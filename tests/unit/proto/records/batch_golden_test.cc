@@ -12,7 +12,7 @@
 #include "proto/records/batch_builder.h"
 #include "proto/records/record_scan.h"
 
-namespace pelton::proto {
+namespace pelton::proto::batch_golden_test {
 namespace {
 
 using Buffer = std::vector<uint8_t>;
@@ -192,4 +192,4 @@ TEST(BatchGolden, ScanAgrees) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::batch_golden_test

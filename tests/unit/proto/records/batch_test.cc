@@ -11,7 +11,7 @@
 #include "proto/records/crc32c.h"
 #include "proto/records/record_scan.h"
 
-namespace pelton::proto {
+namespace pelton::proto::batch_test {
 namespace {
 
 using Buffer = std::vector<uint8_t>;
@@ -384,4 +384,4 @@ TEST(BatchBuilder, ControlKeys) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::batch_test

@@ -5,7 +5,7 @@
 #include <numeric>
 #include <vector>
 
-namespace pelton::proto {
+namespace pelton::proto::crc32c_test {
 namespace {
 
 // The vectors of RFC 3720, appendix B.4, and the usual check value.
@@ -40,4 +40,4 @@ TEST(Crc32c, EveryByteCounts) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::crc32c_test

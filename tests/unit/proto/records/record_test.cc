@@ -13,7 +13,7 @@
 #include "proto/records/record_walk.h"
 #include "proto/wire/varint.h"
 
-namespace pelton::proto {
+namespace pelton::proto::record_test {
 namespace {
 
 using Buffer = std::vector<uint8_t>;
@@ -332,4 +332,4 @@ TEST(Record, FlippedBytesNeverEscape) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::record_test

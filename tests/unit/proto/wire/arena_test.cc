@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-namespace pelton::proto {
+namespace pelton::proto::arena_test {
 namespace {
 
 struct Item {
@@ -101,4 +101,4 @@ TEST(Arena, LimitForFrames) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::arena_test

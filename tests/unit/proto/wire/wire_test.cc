@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace pelton::proto {
+namespace pelton::proto::wire_test {
 namespace {
 
 using std::string_view_literals::operator""sv;
@@ -315,4 +315,4 @@ TEST(Wire, RandomBytesStayInsideTheFrame) {
 }
 
 }  // namespace
-}  // namespace pelton::proto
+}  // namespace pelton::proto::wire_test

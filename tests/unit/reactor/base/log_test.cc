@@ -14,7 +14,7 @@
 
 #include "reactor/base/printable.h"
 
-namespace pelton {
+namespace pelton::log_test {
 namespace {
 
 TEST(Printable, ControlBytesAreEscaped) {
@@ -105,4 +105,4 @@ TEST(Log, LinesThatAreLostAreCounted) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::log_test

@@ -7,7 +7,7 @@
 
 #include "tests/unit/reactor/backends.h"
 
-namespace pelton {
+namespace pelton::buffer_pool_test {
 namespace {
 
 constexpr size_t kKiB = 1024;
@@ -91,4 +91,4 @@ TEST_F(BufferPoolTest, MovesKeepOneOwner) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::buffer_pool_test

@@ -16,7 +16,7 @@
 #include "tests/unit/reactor/backends.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton {
+namespace pelton::io_test {
 namespace {
 
 using test::Client;
@@ -648,4 +648,4 @@ TEST_P(IoTest, CachedAfterAWrite) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::io_test

@@ -12,7 +12,7 @@
 
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::loop_test {
 namespace {
 
 using testing::ElementsAre;
@@ -222,4 +222,4 @@ TEST(CompletionDeathTest, DiesWhenDestroyedWhilePending) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::loop_test

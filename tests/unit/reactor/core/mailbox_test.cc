@@ -8,7 +8,7 @@
 
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::mailbox_test {
 namespace {
 
 struct Item {
@@ -125,4 +125,4 @@ TEST(Mailboxes, NoWakeIsLost) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::mailbox_test

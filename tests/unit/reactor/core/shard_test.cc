@@ -17,7 +17,7 @@
 #include "reactor/uring/uring_io.h"
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::shard_test {
 namespace {
 
 struct Note {
@@ -218,4 +218,4 @@ TEST(ShardThreads, AreNamedAndPinned) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::shard_test

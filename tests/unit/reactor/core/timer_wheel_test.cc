@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton {
+namespace pelton::timer_wheel_test {
 namespace {
 
 constexpr uint64_t kMs = TimerWheel::kTickNs;
@@ -223,4 +223,4 @@ TEST(TimerWheel, AgreesWithANaiveModel) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::timer_wheel_test

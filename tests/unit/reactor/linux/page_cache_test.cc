@@ -11,7 +11,7 @@
 
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton {
+namespace pelton::page_cache_test {
 namespace {
 
 constexpr size_t kSize = 3 << 20;
@@ -99,4 +99,4 @@ INSTANTIATE_TEST_SUITE_P(BothWays, PageCacheTest, testing::Values(false, true), 
 TEST(PageCache, CachestatCanBeAvoided) { EXPECT_FALSE(PageCache(true).uses_cachestat()); }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::page_cache_test

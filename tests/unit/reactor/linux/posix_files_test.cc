@@ -11,7 +11,7 @@
 
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton {
+namespace pelton::posix_files_test {
 namespace {
 
 struct PosixFilesTest : testing::Test {
@@ -167,4 +167,4 @@ TEST_F(PosixFilesTest, WholeFiles) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::posix_files_test

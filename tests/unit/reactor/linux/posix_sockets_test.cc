@@ -9,7 +9,7 @@
 
 #include "tests/unit/reactor/backends.h"
 
-namespace pelton {
+namespace pelton::posix_sockets_test {
 namespace {
 
 using std::chrono::milliseconds;
@@ -94,4 +94,4 @@ TEST(WaitFree, APortOfAKilledRing) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::posix_sockets_test

@@ -7,7 +7,7 @@
 
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::read_ahead_test {
 namespace {
 
 constexpr uint64_t kMiB = 1 << 20;
@@ -90,4 +90,4 @@ TEST_F(ReadAheadTest, NothingIsAskedForBeforeAnythingWasMissing) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::read_ahead_test

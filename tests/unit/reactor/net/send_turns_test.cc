@@ -8,7 +8,7 @@
 
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::send_turns_test {
 namespace {
 
 constexpr size_t kMiB = 1 << 20;
@@ -93,4 +93,4 @@ TEST_F(SendTurnsTest, WhoLeavesTheLineGetsNothing) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::send_turns_test

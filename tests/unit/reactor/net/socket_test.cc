@@ -14,7 +14,7 @@
 #include "tests/unit/reactor/backends.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton {
+namespace pelton::socket_test {
 namespace {
 
 using test::Client;
@@ -770,4 +770,4 @@ TEST_F(ScriptedSocketTest, SmallRepliesShareASend) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::socket_test

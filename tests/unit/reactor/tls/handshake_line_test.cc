@@ -12,7 +12,7 @@
 #include "reactor/core/shard.h"
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::handshake_line_test {
 namespace {
 
 struct Context final : HelperContext {};
@@ -124,4 +124,4 @@ TEST(HandshakeLine, ACrowdGetsItsShareOfEachTurn) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::handshake_line_test

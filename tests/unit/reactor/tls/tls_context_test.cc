@@ -7,7 +7,7 @@
 
 #include "tests/unit/reactor/tls/tls_identity.h"
 
-namespace pelton {
+namespace pelton::tls_context_test {
 namespace {
 
 using test::make_identity;
@@ -125,4 +125,4 @@ TEST(TlsContext, TrustsEachCertificateByItself) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::tls_context_test

@@ -9,7 +9,7 @@
 
 #include "tests/unit/reactor/tls/tls_identity.h"
 
-namespace pelton {
+namespace pelton::tls_session_test {
 namespace {
 
 
@@ -55,4 +55,4 @@ TEST_F(SlowKeyTest, BothAreWithTls12) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::tls_session_test

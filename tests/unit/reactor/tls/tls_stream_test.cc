@@ -16,7 +16,7 @@
 #include "tests/unit/reactor/temp_dir.h"
 #include "tests/unit/reactor/tls/tls_identity.h"
 
-namespace pelton {
+namespace pelton::tls_stream_test {
 namespace {
 
 using testing::HasSubstr;
@@ -432,4 +432,4 @@ TEST_P(TlsHandshakeTest, BytesArriveOneByOne) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::tls_stream_test

@@ -15,7 +15,7 @@
 #include "tests/unit/reactor/backends.h"
 #include "tests/unit/reactor/temp_dir.h"
 
-namespace pelton {
+namespace pelton::uring_reads_test {
 namespace {
 
 constexpr uint64_t kSecond = 1'000'000'000;
@@ -112,4 +112,4 @@ TEST_F(UringReadsTest, WhatIsNotCachedWaitsForItsTurn) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::uring_reads_test

@@ -11,7 +11,7 @@
 #include "reactor/uring/uring_buffers.h"
 #include "reactor/uring/uring_io.h"
 
-namespace pelton {
+namespace pelton::uring_ring_test {
 namespace {
 
 class UringRingTest : public testing::Test {
@@ -150,4 +150,4 @@ TEST_F(UringBuffersTest, ABufferIsLentOnce) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::uring_ring_test

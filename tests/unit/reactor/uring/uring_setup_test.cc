@@ -8,7 +8,7 @@
 
 #include "reactor/uring/uring_io.h"
 
-namespace pelton {
+namespace pelton::uring_setup_test {
 namespace {
 
 using testing::HasSubstr;
@@ -70,4 +70,4 @@ TEST(UringSetup, FeaturesNameKernelAndPageCacheWay) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::uring_setup_test

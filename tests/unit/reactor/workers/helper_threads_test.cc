@@ -12,7 +12,7 @@
 #include "reactor/core/mailbox.h"
 #include "tests/support/poll_io.h"
 
-namespace pelton {
+namespace pelton::helper_threads_test {
 namespace {
 
 struct Context final : HelperContext {
@@ -292,4 +292,4 @@ TEST_F(Helpers, WithoutThreadsTheLoopWorks) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::helper_threads_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace pelton {
+namespace pelton::helper_turns_test {
 namespace {
 
 constexpr uint64_t kDear = 600'000'000, kCheap = 1'000'000;
@@ -69,4 +69,4 @@ TEST_F(HelperTurnsTest, JobsOfOneClientKeepTheirOrder) {
 }
 
 }  // namespace
-}  // namespace pelton
+}  // namespace pelton::helper_turns_test

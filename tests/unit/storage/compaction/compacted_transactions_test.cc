@@ -9,7 +9,7 @@
 
 #include "tests/unit/storage/compaction/compaction_round.h"
 
-namespace pelton::storage {
+namespace pelton::storage::compacted_transactions_test {
 namespace {
 
 using test::Harness;
@@ -206,4 +206,4 @@ TEST_P(CompactedTransactions, ReadersGetTheNewestCommittedValues) {
 INSTANTIATE_TEST_SUITE_P(Seeds, CompactedTransactions, testing::Range(0, 8));
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::compacted_transactions_test

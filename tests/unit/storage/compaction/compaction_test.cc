@@ -7,7 +7,7 @@
 #include "storage/compaction/key_offsets.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 
-namespace pelton::storage {
+namespace pelton::storage::compaction_test {
 namespace {
 
 using test::Harness;
@@ -492,4 +492,4 @@ TEST(KeyOffsets, AnswersOfTheReference) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::compaction_test

@@ -8,7 +8,7 @@
 #include "storage/log/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_dir_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -484,4 +484,4 @@ TEST(LogDir, Checkpoints) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_dir_test

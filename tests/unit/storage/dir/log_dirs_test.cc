@@ -6,7 +6,7 @@
 #include "storage/dir/log_starts.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_dirs_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -158,4 +158,4 @@ TEST_F(LogDirsTest, ALogStartIsDurableWhenItIsInItsDirectory) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_dirs_test

@@ -5,7 +5,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_start_checkpoint_test {
 namespace {
 
 using test::Harness;
@@ -164,4 +164,4 @@ TEST_F(LogStartCheckpointTest, OlderLinesDoNotTakeItBack) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_start_checkpoint_test

@@ -8,7 +8,7 @@
 #include "storage/format/transaction_index.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::formats_test {
 namespace {
 
 using test::read_all;
@@ -239,4 +239,4 @@ TEST_F(IndexTest, ADamagedTransactionEntryIsNotBelieved) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::formats_test

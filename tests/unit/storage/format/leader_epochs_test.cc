@@ -4,7 +4,7 @@
 
 #include "storage/log/log.h"
 
-namespace pelton::storage {
+namespace pelton::storage::leader_epochs_test {
 namespace {
 
 using Entries = std::vector<LeaderEpochEntry>;
@@ -67,4 +67,4 @@ TEST(LeaderEpochs, Truncation) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::leader_epochs_test

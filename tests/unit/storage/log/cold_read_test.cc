@@ -5,7 +5,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::cold_read_test {
 namespace {
 
 using test::Harness;
@@ -107,4 +107,4 @@ TEST_F(ColdReadTest, AnErrorThatPassesIsNotRemembered) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::cold_read_test

@@ -9,7 +9,7 @@
 #include "storage/format/durable_marks.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::damage_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -500,4 +500,4 @@ TEST(Damage, AnIndexThatGotShorterWhileTheLogIsOpen) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::damage_test

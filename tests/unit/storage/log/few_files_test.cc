@@ -5,7 +5,7 @@
 #include "storage/segment/descriptor_cache.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::few_files_test {
 namespace {
 
 using proto::ErrorCode;
@@ -109,4 +109,4 @@ TEST(FewFiles, ASyncThatFindsNoneIsOneOfTheFileSystem) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::few_files_test

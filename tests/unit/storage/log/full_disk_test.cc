@@ -8,7 +8,7 @@
 #include "storage/format/transaction_index.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::full_disk_test {
 namespace {
 
 using proto::ErrorCode;
@@ -306,4 +306,4 @@ TEST(FullDisk, AtEveryCallThatNeedsRoom) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::full_disk_test

@@ -3,7 +3,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_creation_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -122,4 +122,4 @@ TEST_F(LogCreationTest, AStopLeavesThemToAStartThatNeedsNoSyncForIt) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_creation_test

@@ -5,7 +5,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_model_test {
 namespace {
 
 using test::Harness;
@@ -208,4 +208,4 @@ TEST_P(LogModel, BehavesLikeAList) { Model(static_cast<uint64_t>(GetParam())).ru
 INSTANTIATE_TEST_SUITE_P(Seeds, LogModel, testing::Range(1, 41));
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_model_test

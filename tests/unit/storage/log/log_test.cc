@@ -3,7 +3,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::log_test {
 namespace {
 
 using proto::ErrorCode;
@@ -346,4 +346,4 @@ TEST(Log, IdleDescriptorsAreClosedAndPinnedOnesStay) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::log_test

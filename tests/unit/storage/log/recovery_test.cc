@@ -7,7 +7,7 @@
 #include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::recovery_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -490,4 +490,4 @@ TEST(Recovery, LeftoversOfInterruptedWork) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::recovery_test

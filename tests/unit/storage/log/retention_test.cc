@@ -6,7 +6,7 @@
 #include "storage/log/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::retention_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -206,4 +206,4 @@ TEST(Retention, APinnedSegmentIsReadToTheEnd) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::retention_test

@@ -5,7 +5,7 @@
 #include "storage/log/sync_queue.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::sync_test {
 namespace {
 
 using test::Harness;
@@ -409,4 +409,4 @@ TEST(Sync, TheRecoveryPointWaitsForARolledTransactionIndex) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::sync_test

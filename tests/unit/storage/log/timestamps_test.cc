@@ -5,7 +5,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::timestamps_test {
 namespace {
 
 using test::Harness;
@@ -156,4 +156,4 @@ TEST(Timestamps, ABatchThatDoesNotParseIsNamed) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::timestamps_test

@@ -9,7 +9,7 @@
 #include "storage/format/transaction_index.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::transactions_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -290,4 +290,4 @@ TEST_P(TransactionModelTest, ReadersGetTheCommittedRecords) {
 INSTANTIATE_TEST_SUITE_P(Seeds, TransactionModelTest, testing::Range(0, 12));
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::transactions_test

@@ -8,7 +8,7 @@
 #include "storage/producer/producer_snapshot.h"
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage {
+namespace pelton::storage::producer_state_test {
 namespace {
 
 using proto::ErrorCode;
@@ -234,4 +234,4 @@ TEST_F(ProducerStateTest, EveryDamagedSnapshotIsRefused) {
 }
 
 }  // namespace
-}  // namespace pelton::storage
+}  // namespace pelton::storage::producer_state_test

@@ -5,7 +5,7 @@
 
 #include "tests/unit/storage/harness.h"
 
-namespace pelton::storage::test {
+namespace pelton::storage::test::read_windows_test {
 namespace {
 
 class Windows : public testing::Test, protected Harness {
@@ -92,4 +92,4 @@ TEST_F(Windows, HeldSlicesKeepTheirBytesThroughAppendsRollsAndOtherReaders) {
 }
 
 }  // namespace
-}  // namespace pelton::storage::test
+}  // namespace pelton::storage::test::read_windows_test
