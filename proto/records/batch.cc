@@ -43,7 +43,7 @@ Failure check_producer(const BatchView& batch, BatchOrigin origin) {
 
 std::string_view to_string(BatchError error) {
   switch (error) {
-    case BatchError::kTooShort: return "no whole record batch";
+    case BatchError::kTooShort: return "incomplete record batch";
     case BatchError::kBadLength: return "batch length below the minimum";
     case BatchError::kLengthMismatch: return "batch length does not match the bytes given";
     case BatchError::kOldMagic: return "message format older than v2";

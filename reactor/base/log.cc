@@ -30,7 +30,7 @@ class StderrSink final : public spdlog::sinks::stderr_sink_mt {
   // `lost`: since the start. On the pool's thread, or after its end.
   void tell(size_t lost) {
     if (lost == told_) return;
-    std::string text = fmt::format("{} lines of the log were lost: too many at a time", lost - told_);
+    std::string text = fmt::format("{} log messages were dropped because the log queue was full", lost - told_);
     Sink::log(spdlog::details::log_msg("pelton", spdlog::level::warn, text));
     told_ = lost;
   }

@@ -160,7 +160,7 @@ Result<std::string, std::string> look_up(const std::string& host) {
     if (one->ai_family == AF_INET) break;
   }
   freeaddrinfo(found);
-  if (address.empty()) return std::unexpected(std::string("it has no address"));
+  if (address.empty()) return std::unexpected(std::string("the host has no IP address"));
   return address;
 }
 

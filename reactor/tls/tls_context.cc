@@ -46,12 +46,12 @@ void set_options(SSL_CTX* context, const TlsSettings& settings) {
 }
 
 Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& settings) {
-  if (!settings.certificate || !settings.key) return Failure("there is no certificate with its key");
+  if (!settings.certificate || !settings.key) return Failure("no certificate with a private key is configured");
   if (SSL_CTX_use_certificate(context, settings.certificate.get()) != 1)
     return failure("the certificate cannot be used");
   if (X509_check_private_key(settings.certificate.get(), settings.key.get()) != 1) {
     ERR_clear_error();
-    return Failure("the key does not belong to the certificate");
+    return Failure("the key does not match the certificate");
   }
   if (SSL_CTX_use_PrivateKey(context, settings.key.get()) != 1) return failure("the key cannot be used");
   for (const Certificate& each : settings.chain)
@@ -62,7 +62,7 @@ Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& sett
 Result<void, std::string> set_trust(SSL_CTX* context, const TlsSettings& settings) {
   if (settings.client_auth == TlsClientAuth::kNone) return {};
   if (settings.trusted.empty())
-    return Failure("clients are to show certificates, and there is none to check them against");
+    return Failure("client authentication is enabled, but no trusted CA certificate is configured");
   X509_STORE* store = SSL_CTX_get_cert_store(context);
   // As with Java each of them is trusted by itself, also one that another has signed, and one that signs nothing.
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
@@ -82,9 +82,10 @@ Result<void, std::string> set_protocol(SSL_CTX* context, const TlsSettings& sett
       SSL_CTX_set_max_proto_version(context, settings.max_version) != 1)
     return failure("these TLS versions cannot be used");
   const char* ciphers = settings.ciphers.empty() ? kCiphers : settings.ciphers.c_str();
-  if (SSL_CTX_set_cipher_list(context, ciphers) != 1) return failure("no cipher of TLS 1.2 in the list is known");
+  if (SSL_CTX_set_cipher_list(context, ciphers) != 1) return failure("none of the listed TLS 1.2 ciphers is supported");
   const char* suites = settings.ciphersuites.empty() ? kCiphersuites : settings.ciphersuites.c_str();
-  if (SSL_CTX_set_ciphersuites(context, suites) != 1) return failure("the cipher suites of TLS 1.3 are not known");
+  if (SSL_CTX_set_ciphersuites(context, suites) != 1)
+    return failure("the listed TLS 1.3 cipher suites are not supported");
   return {};
 }
 
@@ -93,7 +94,7 @@ Result<void, std::string> set_protocol(SSL_CTX* context, const TlsSettings& sett
 Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSettings settings) {
   ERR_clear_error();
   Context context(SSL_CTX_new(TLS_server_method()));
-  if (!context) return failure("OpenSSL cannot begin");
+  if (!context) return failure("cannot create the OpenSSL context");
   set_options(context.get(), settings);
   for (auto* set : {set_protocol, set_identity, set_trust})
     if (auto done = set(context.get(), settings); !done) return std::unexpected(done.error());

@@ -83,7 +83,7 @@ bool TlsSession::signs_slowly() const {
 void TlsSession::note_failure() {
   failure_reason_ = ERR_GET_REASON(ERR_peek_error());
   const char* reason = ERR_reason_error_string(ERR_peek_error());
-  failure_ = reason != nullptr ? reason : refused_ ? "too long a first message, or too many new keys" : "";
+  failure_ = reason != nullptr ? reason : refused_ ? "ClientHello too long, or too many key updates" : "";
   ERR_clear_error();
 }
 

@@ -45,7 +45,7 @@ Result<void, std::string> UringIo::set_up() {
   wake_fd_ = ::eventfd(0, EFD_CLOEXEC);
   if (wake_fd_ < 0) return std::unexpected("eventfd: " + to_string(SysError{errno}));
   if (Status started = syncer_.emplace(*this).start(); !started)
-    return std::unexpected("cannot start the thread for syncs: " + to_string(started.error()));
+    return std::unexpected("cannot start the sync thread: " + to_string(started.error()));
   return {};
 }
 
@@ -56,8 +56,8 @@ UringIo::~UringIo() {
 
 std::string UringIo::features() const {
   return fmt::format(
-      "Linux {}, io_uring: single issuer, deferred task run, multishot accept, {} receive buffers of "
-      "{} KiB, queues {}/{}, at most {}+{} kernel workers; page cache asked by {}",
+      "Linux {}, io_uring: single issuer, deferred task run, multishot accept, {} receive buffers of {} KiB, queues "
+      "{}/{}, at most {}+{} kernel workers; page cache probe: {}",
       kernel_release_, options_.receive_buffers, options_.receive_buffer_size / 1024,
       options_.sq_entries, options_.cq_entries, options_.max_file_workers, options_.max_other_workers,
       page_cache_.uses_cachestat() ? "cachestat" : "mincore");

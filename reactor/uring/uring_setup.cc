@@ -55,13 +55,13 @@ std::string explain_forbidden(const HostFacts& facts) {
       "io_uring is forbidden (EPERM) although kernel.io_uring_disabled is {}: a seccomp filter, most "
       "likely the container runtime's, denies it; allow the system calls io_uring_setup, "
       "io_uring_enter and io_uring_register in its profile",
-      facts.io_uring_disabled ? std::to_string(*facts.io_uring_disabled) : "not there");
+      facts.io_uring_disabled ? std::to_string(*facts.io_uring_disabled) : "absent");
 }
 
 Result<void, std::string> check_operations(io_uring& ring, const HostFacts& facts) {
   std::unique_ptr<io_uring_probe, void (*)(io_uring_probe*)> probe(io_uring_get_probe_ring(&ring),
                                                                    io_uring_free_probe);
-  if (!probe) return std::unexpected("io_uring does not tell which operations it has");
+  if (!probe) return std::unexpected("cannot probe the operations that io_uring supports");
   for (const NeededOperation& needed : kNeededOperations)
     if (!io_uring_opcode_supported(probe.get(), needed.code))
       return std::unexpected(fmt::format("io_uring of Linux {} lacks the operation {}",
@@ -97,14 +97,13 @@ std::string explain_ring_error(int error, const HostFacts& facts) {
       return explain_forbidden(facts);
     case ENOSYS:
       return fmt::format(
-          "io_uring is not there: Linux {} was built without it, or a seccomp filter answers "
-          "ENOSYS; use a kernel with CONFIG_IO_URING, or allow io_uring_setup, io_uring_enter and "
-          "io_uring_register in the filter",
+          "io_uring is not available: Linux {} was built without it, or a seccomp filter returns ENOSYS; use a kernel "
+          "with CONFIG_IO_URING, or allow io_uring_setup, io_uring_enter and io_uring_register in the filter",
           facts.kernel_release);
     case ENOMEM:
       return fmt::format(
-          "no memory for io_uring: the limit of locked memory is {}; raise it (ulimit -l, systemd "
-          "LimitMEMLOCK=, docker --ulimit memlock=), or free memory",
+          "not enough memory for io_uring: the locked memory limit is {}; raise it (ulimit -l, systemd LimitMEMLOCK=, "
+          "docker --ulimit memlock=), or free memory",
           facts.memlock_bytes == UINT64_MAX ? "not set"
                                             : fmt::format("{} KiB", facts.memlock_bytes / 1024));
     default:

@@ -14,7 +14,7 @@ def linux_6_1(machine):
     guest = machine.boot(machine.disk())
     guest.shell("mount -t ext4 /dev/vda /disk")
     broker = GuestBroker(guest).start()
-    told = ("io_uring: Linux 6.1.", "page cache asked by mincore")  # maybe after the first answer
+    told = ("io_uring: Linux 6.1.", "page cache probe: mincore")  # maybe after the first answer
     await_that(lambda: all(text in guest.console.read_text(errors="replace") for text in told), "another kernel")
     with Connection(broker.port) as connection:
         log = known_log.KnownLog(connection, connection.create_topic("known"), _LOG_BATCHES)

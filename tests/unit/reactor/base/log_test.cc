@@ -91,7 +91,7 @@ TEST(Log, LinesThatAreLostAreCounted) {
   reader.join();
   size_t told = 0, written = 0;
   for (const std::string& line : lines) {
-    size_t place = line.find(" lines of the log were lost");
+    size_t place = line.find(" log messages were dropped");
     if (place == std::string::npos) {
       ++written;
       continue;

@@ -33,7 +33,7 @@ TEST(TlsContext, SaysWhatIsWrong) {
 
   TlsSettings other_key = settings_of(broker);
   other_key.key = test::make_ec_key();
-  EXPECT_EQ(error_of(std::move(other_key)), "the key does not belong to the certificate");
+  EXPECT_EQ(error_of(std::move(other_key)), "the key does not match the certificate");
 
   TlsSettings ciphers = settings_of(broker);
   ciphers.ciphers = "TLS_MADE_UP";
@@ -50,7 +50,7 @@ TEST(TlsContext, SaysWhatIsWrong) {
 
   TlsSettings nobody_trusted = settings_of(broker);
   nobody_trusted.client_auth = TlsClientAuth::kRequired;
-  EXPECT_THAT(error_of(std::move(nobody_trusted)), HasSubstr("none to check them against"));
+  EXPECT_THAT(error_of(std::move(nobody_trusted)), HasSubstr("no trusted CA certificate is configured"));
 }
 
 TEST(TlsContext, TakesTheSameTrustedCertificateTwice) {

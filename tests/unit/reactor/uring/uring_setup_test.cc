@@ -20,7 +20,7 @@ TEST(UringSetup, TellsTheSysctlThatForbids) {
   EXPECT_THAT(explain_ring_error(EPERM, facts(2)), HasSubstr("sysctl -w kernel.io_uring_disabled=0"));
   EXPECT_THAT(explain_ring_error(EPERM, facts(1)), HasSubstr("kernel.io_uring_group"));
   EXPECT_THAT(explain_ring_error(EPERM, facts(0)), HasSubstr("seccomp"));
-  EXPECT_THAT(explain_ring_error(EPERM, facts(std::nullopt)), HasSubstr("not there"));
+  EXPECT_THAT(explain_ring_error(EPERM, facts(std::nullopt)), HasSubstr("is absent"));
 }
 
 TEST(UringSetup, TellsOtherReasons) {
