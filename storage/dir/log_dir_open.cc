@@ -126,8 +126,9 @@ Result<void, std::string> LogDir::State::load_properties() {
                               file, properties.node_id, options.node_id, properties.node_id));
   }
   if (!options.cluster_id.empty() && properties.cluster_id != options.cluster_id) {
-    return refuse(fmt::format("{}: the directory belongs to cluster {}, not to {}; leave the cluster id "
-                              "out or choose another log.dirs",
+    return refuse(fmt::format("{}: the directory belongs to cluster {}, not to {}; the expected id comes from "
+                              "pelton.cluster.id or the metadata log directory: correct that, or choose another "
+                              "log.dirs",
                               file, properties.cluster_id, options.cluster_id));
   }
   if (!properties.directory_id.is_zero()) return {};
@@ -351,7 +352,8 @@ Status LogDir::State::set_earlier_aside(const TopicPartition& id, Uuid topic_id,
   std::optional<Uuid> holder = text ? parse_partition_metadata(*text) : std::nullopt;
   if (!holder || *holder == topic_id || id.directory_name() == kMetadataLog) return sys_error(EEXIST);
   Status renamed = files.rename(partition, path(stray_directory_name(id, unique)));
-  if (renamed) log_warn("{} was of an earlier topic of that name: set aside as a stray", partition);
+  if (renamed)
+    log_warn("{} belonged to an earlier topic with the same name: renamed it as a stray partition", partition);
   return renamed;
 }
 

@@ -32,11 +32,11 @@ Result<void, std::string> check_metadata_place(FileSystem& files, const std::vec
   for (const LogDirs::Place& place : places) {
     if (place.path == metadata) continue;
     if (files.exists(place.path + "/" + kMetadataLog))
-      return Failure(fmt::format("{}: the metadata log is not there but in {}; set metadata.log.dir={}", metadata,
-                                 place.path, place.path));
+      return Failure(fmt::format("{}: the metadata log is not in this directory but in {}; set metadata.log.dir={}",
+                                 metadata, place.path, place.path));
     if (!formatted && files.exists(place.path + "/" + kMetaPropertiesFile))
-      return Failure(fmt::format("{}: there is no metadata log, though {} is in use; restore the directory, or name "
-                                 "the one that has {} as metadata.log.dir",
+      return Failure(fmt::format("{}: the metadata log is missing, although {} is already formatted; restore the "
+                                 "directory, or set metadata.log.dir to the directory that contains {}",
                                  metadata, place.path, kMetadataLog));
   }
   return {};
@@ -74,18 +74,18 @@ Result<void, std::string> LogDirs::open_others(Io& io, const LogDirsOptions& opt
     auto opened = LogDir::open(io, {place.path, options.node_id, cluster_id()});
     if (!opened && !opened.error().of_disk) return Failure(opened.error().text);
     if (!opened) {
-      log_error("The log directory {} is offline, and the partitions in it: {}", place.path, opened.error().text);
+      log_error("Log directory {} and its partitions are offline: {}", place.path, opened.error().text);
       continue;
     }
     for (const Place& other : places_) {
       if (other.directory == nullptr || other.directory->directory_id() != (*opened)->directory_id()) continue;
-      return Failure(fmt::format("{} and {} have the same directory.id: one is a copy of the other; leave it out of "
-                                 "log.dirs",
+      return Failure(fmt::format("{} and {} have the same directory.id: one is a copy of the other; remove the copy "
+                                 "from log.dirs",
                                  other.path, place.path));
     }
     place.directory = std::move(*opened);
   }
-  if (ids().empty()) return Failure("none of log.dirs can be used");
+  if (ids().empty()) return Failure("none of the directories in log.dirs can be used");
   return {};
 }
 
@@ -103,7 +103,7 @@ Result<void, std::string> LogDirs::check_partitions() const {
         return topic_id == found.topic_id || topic_id.is_zero() || found.topic_id.is_zero();
       });
       if (other != last)
-        return Failure(fmt::format("{} is in {} and in {}: remove the one that is out of date", name,
+        return Failure(fmt::format("{} exists in both {} and {}: remove the outdated copy", name,
                                    other->second.directory->path(), directory->path()));
       holders.emplace(std::move(name), Holder{directory, found.topic_id});
     }

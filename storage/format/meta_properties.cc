@@ -57,20 +57,20 @@ Result<MetaProperties, std::string> parse_meta_properties(std::string_view text)
     take_line(text.substr(0, end), raw);
     text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
   }
-  if (!raw.version) return std::unexpected("it has no version");
+  if (!raw.version) return std::unexpected("version is missing");
   if (*raw.version != "1") {
-    return std::unexpected(fmt::format("its version is {}, only version 1 is known", *raw.version));
+    return std::unexpected(fmt::format("version {} is not supported, only version 1", *raw.version));
   }
   MetaProperties properties;
   std::optional<int32_t> node_id;
   if (raw.node_id) node_id = parse_number<int32_t>(*raw.node_id);
-  if (!node_id || *node_id < 0) return std::unexpected("node.id is missing or no number");
+  if (!node_id || *node_id < 0) return std::unexpected("node.id is missing or invalid");
   properties.node_id = *node_id;
   if (!raw.cluster_id || raw.cluster_id->empty()) return std::unexpected("cluster.id is missing");
   properties.cluster_id = *raw.cluster_id;
   if (raw.directory_id) {
     std::optional<Uuid> id = Uuid::parse(*raw.directory_id);
-    if (!id) return std::unexpected("directory.id is no id");
+    if (!id) return std::unexpected("directory.id is not a valid id");
     properties.directory_id = *id;
   }
   return properties;

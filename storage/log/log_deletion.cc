@@ -46,7 +46,7 @@ void LogDeletion::delete_directory(std::string path, int64_t delay_ms) {
 
 void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
   if (directories.empty()) return;
-  log_info("{} directories of deleted partitions are being removed", directories.size());
+  log_info("Removing {} leftover directories of deleted partitions", directories.size());
   leftovers_ = std::move(directories);
   next_leftover(0);
   start_timer();
@@ -55,7 +55,7 @@ void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
 void LogDeletion::rename_later(Unrenamed directory, SysError error) {
   // The first tells of all: a full disk may meet every partition of a topic.
   if (unrenamed_.empty())
-    log_warn("{} is deleted, but cannot be renamed for that: {}; it is tried again", directory.path, to_string(error));
+    log_warn("Cannot rename {} for deletion: {}; will retry", directory.path, to_string(error));
   unrenamed_.push_back(std::move(directory));
   renames_left_ = kRenames;
   start_rename_timer();
@@ -81,7 +81,7 @@ void LogDeletion::on_rename_due() {
   std::erase_if(unrenamed_, [this](const Unrenamed& directory) { return rename(directory).has_value(); });
   if (unrenamed_.empty()) return;
   if (--renames_left_ > 0) return start_rename_timer();
-  log_warn("{} directories of deleted partitions keep their names and stay on the disk, the first is {}",
+  log_warn("Cannot rename {} directories of deleted partitions, so they remain on disk; the first is {}",
            unrenamed_.size(), unrenamed_.front().path);
   unrenamed_.clear();
 }
@@ -177,7 +177,7 @@ void LogDeletion::on_removed(int32_t result) {
   if (result >= 0 || result == -ENOENT) return step();
   std::string why = unlinking_ + ": " + to_string(SysError{-result});
   if (!current_.leftover) {
-    log_warn("What was deleted stays on the disk until the next start: {}", why);
+    log_warn("Deleted data remains on disk until the next startup: {}", why);
   } else if (leftovers_that_stay_++ == 0) {
     first_that_stays_ = std::move(why);
   }
@@ -199,8 +199,8 @@ void LogDeletion::next_leftover(uint64_t pause_ns) {
     waiting_.emplace(loop_.now_ns() + pause_ns, std::move(doomed));
     return;
   }
-  if (leftovers_that_stay_ == 0) return log_info("The directories of deleted partitions are removed");
-  log_warn("{} directories of deleted partitions cannot be removed, the first is {}", leftovers_that_stay_,
+  if (leftovers_that_stay_ == 0) return log_info("Finished removing the leftover directories of deleted partitions");
+  log_warn("Cannot remove {} directories of deleted partitions; the first is {}", leftovers_that_stay_,
            first_that_stays_);
 }
 

@@ -102,8 +102,8 @@ class Loader {
   }
 
   static std::string ways_out(const char* better) {
-    return fmt::format("{}, or, to go on without these records, stop the broker, remove the partition's line "
-                       "from {} and the files {}* of the data directory",
+    return fmt::format("{}, or, to continue without these records, stop the broker, remove the partition's entry from "
+                       "{} and delete the files {}* in the log directory",
                        better, kRecoveryPointCheckpoint, kDurableMarks);
   }
 
@@ -157,8 +157,8 @@ class Loader {
 
   std::unexpected<std::string> damaged(Segment& segment, const ScanEnd& end, uint64_t size) const {
     return std::unexpected(fmt::format(
-        "{}: bytes {} to {} (from offset {}) are no sound batches, although everything before offset {} "
-        "was on stable storage; they were left as they are: {}",
+        "{}: bytes {} to {} (from offset {}) are not valid batches, although everything before offset {} was on stable "
+        "storage; the file was not modified: {}",
         segment.path(kLogSuffix), end.position, size, end.next_offset, options_.durable_offset,
         ways_out("restore the file from a copy")));
   }

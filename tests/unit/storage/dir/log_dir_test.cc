@@ -215,8 +215,8 @@ TEST(LogDir, ALeftoverThatStaysKeepsNoOtherBack) {
   std::string said = testing::internal::GetCapturedStderr();
   EXPECT_FALSE(fs::exists(good));
   EXPECT_TRUE(h.storage->deletions->idle());
-  EXPECT_NE(said.find("3 directories of deleted partitions are being removed"), std::string::npos) << said;
-  EXPECT_NE(said.find("1 directories of deleted partitions cannot be removed, the first is " + stays),
+  EXPECT_NE(said.find("Removing 3 leftover directories of deleted partitions"), std::string::npos) << said;
+  EXPECT_NE(said.find("Cannot remove 1 directories of deleted partitions; the first is " + stays),
             std::string::npos)
       << said;
 }

@@ -57,7 +57,7 @@ TEST_F(LogDirsTest, ABrokenOneIsMissedAndTheOthersServe) {
   EXPECT_FALSE(dirs->places()[1].online());
   EXPECT_EQ(dirs->ids().size(), 2u);
   EXPECT_NE(open({"file/b", "a"}), "") << "without the metadata log there is nothing";
-  EXPECT_EQ(open({"file/b"}, "m"), "none of log.dirs can be used");
+  EXPECT_EQ(open({"file/b"}, "m"), "none of the directories in log.dirs can be used");
 }
 
 TEST_F(LogDirsTest, WhatNamesNoDirectoryIsMissedWithTheFirst) {
@@ -81,7 +81,8 @@ TEST_F(LogDirsTest, TheMetadataLogMayHaveADirectoryOfItsOwn) {
 TEST_F(LogDirsTest, AMetadataLogThatIsElsewhereIsNotBegunAnew) {
   ASSERT_EQ(open({"a", "b"}), "");
   EXPECT_EQ(open({"a", "b"}), "") << "a crash before the metadata log was made";
-  EXPECT_NE(open({"new", "a"}).find("there is no metadata log, though " + path("a") + " is in use"), std::string::npos);
+  EXPECT_NE(open({"new", "a"}).find("the metadata log is missing, although " + path("a") + " is already formatted"),
+            std::string::npos);
   fs::create_directory(path("a/__cluster_metadata-0"));
   EXPECT_NE(open({"b", "a"}).find("set metadata.log.dir=" + path("a")), std::string::npos);
   EXPECT_EQ(open({"b", "a"}, "a"), "");
@@ -99,7 +100,7 @@ TEST_F(LogDirsTest, RefusesWhatIsNotItsOwn) {
   make_partition("a/t-0");
   make_partition("b/t-0");
   EXPECT_EQ(open({"a", "b"}),
-            "t-0 is in " + path("a") + " and in " + path("b") + ": remove the one that is out of date");
+            "t-0 exists in both " + path("a") + " and " + path("b") + ": remove the outdated copy");
 }
 
 TEST_F(LogDirsTest, ATopicMayHaveBeenMadeAgainWhileADirectoryWasAway) {
@@ -109,9 +110,9 @@ TEST_F(LogDirsTest, ATopicMayHaveBeenMadeAgainWhileADirectoryWasAway) {
   EXPECT_EQ(open({"a", "b", "c"}), "");
   make_partition("c/t-0", Uuid{{2}});
   EXPECT_EQ(open({"a", "b", "c"}),
-            "t-0 is in " + path("b") + " and in " + path("c") + ": remove the one that is out of date");
+            "t-0 exists in both " + path("b") + " and " + path("c") + ": remove the outdated copy");
   write_all(path("c/t-0/partition.metadata"), "");
-  EXPECT_NE(open({"a", "c"}).find("t-0 is in"), std::string::npos) << "nobody knows whose the second is";
+  EXPECT_NE(open({"a", "c"}).find("t-0 exists in both"), std::string::npos) << "nobody knows whose the second is";
 }
 
 TEST_F(LogDirsTest, EachHasTheLinesOfItsPartitions) {

@@ -66,9 +66,9 @@ TEST(MetaProperties, RoundTripAndKafkasOwnText) {
 }
 
 TEST(MetaProperties, SaysWhatIsWrong) {
-  EXPECT_EQ(parse_meta_properties("version=0\n").error(), "its version is 0, only version 1 is known");
-  EXPECT_EQ(parse_meta_properties("node.id=1\n").error(), "it has no version");
-  EXPECT_EQ(parse_meta_properties("version=1\nnode.id=x\n").error(), "node.id is missing or no number");
+  EXPECT_EQ(parse_meta_properties("version=0\n").error(), "version 0 is not supported, only version 1");
+  EXPECT_EQ(parse_meta_properties("node.id=1\n").error(), "version is missing");
+  EXPECT_EQ(parse_meta_properties("version=1\nnode.id=x\n").error(), "node.id is missing or invalid");
   EXPECT_EQ(parse_meta_properties("version=1\nnode.id=1\n").error(), "cluster.id is missing");
 }
 
