@@ -78,11 +78,11 @@ class Checker {
     }
     // Apache Kafka takes these, and keeps a dynamic one over restarts with no way in to change it.
     for (std::string_view key : {"max.connections", "max.connection.creation.rate"}) {
-      if (number(key) == 0) fail(key, fmt::format("{}=0 would let nobody in", key));
+      if (number(key) == 0) fail(key, fmt::format("{}=0 would block all connections", key));
     }
     if (number("max.connections.per.ip") == 0 && text("max.connections.per.ip.overrides").empty()) {
       fail("max.connections.per.ip",
-           "max.connections.per.ip=0 without max.connections.per.ip.overrides would let nobody in",
+           "max.connections.per.ip=0 without max.connections.per.ip.overrides would block all connections",
            "max.connections.per.ip.overrides");
     }
     if (auto limits = parse_address_limits(text("max.connections.per.ip.overrides")); !limits) {
@@ -151,7 +151,7 @@ class Checker {
     int64_t threads = number("log.cleaner.threads"), buffer = number("log.cleaner.dedupe.buffer.size");
     if (threads > 0 && buffer / threads <= kLeastPerThread) {
       blame({"log.cleaner.dedupe.buffer.size", "log.cleaner.threads"},
-            "{0} must be more than 1 MiB for each of {1}");
+            "{0} must be more than 1 MiB per thread ({1})");
     }
   }
 

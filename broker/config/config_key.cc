@@ -50,24 +50,24 @@ bool is_duration(std::string_view text) {
 std::string_view idle_documentation(KeyUse use) {
   switch (use) {
     case KeyUse::kActs: return {};
-    case KeyUse::kQuorum: return "Does nothing here: a single node has no quorum.";
-    case KeyUse::kThreads: return "Does nothing here: one thread a shard does everything.";
-    case KeyUse::kReplication: return "Does nothing here: a single node does not replicate.";
-    case KeyUse::kSecurity: return "Does nothing here: SASL and access control are not there yet.";
-    case KeyUse::kRemote: return "Does nothing here: there is no remote storage.";
+    case KeyUse::kQuorum: return "Ignored: a single node has no quorum.";
+    case KeyUse::kThreads: return "Ignored: Pelton uses one thread per shard instead of Kafka's thread pools.";
+    case KeyUse::kReplication: return "Ignored: a single node does not replicate.";
+    case KeyUse::kSecurity: return "Ignored: SASL and ACLs are not supported yet.";
+    case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
     case KeyUse::kNewGroups:
-      return "Does nothing here: groups of the consumer, share and streams protocols are not there yet.";
-    case KeyUse::kTransactions: return "Does nothing here: transactions are not coordinated yet.";
-    case KeyUse::kMetrics: return "Does nothing here: there are no metrics of Java's kind.";
-    case KeyUse::kQuotas: return "Does nothing here: there are no quotas yet.";
-    case KeyUse::kPlugins: return "Does nothing here: Java classes cannot be loaded.";
-    case KeyUse::kOther: return "Does nothing here.";
+      return "Ignored: the consumer, share and streams group protocols are not supported yet.";
+    case KeyUse::kTransactions: return "Ignored: there is no transaction coordinator yet.";
+    case KeyUse::kMetrics: return "Ignored: Kafka's Java metrics are not supported.";
+    case KeyUse::kQuotas: return "Ignored: quotas are not supported yet.";
+    case KeyUse::kPlugins: return "Ignored: Java classes cannot be loaded.";
+    case KeyUse::kOther: return "Ignored by Pelton.";
   }
   return {};
 }
 
 std::string_view idle_reason(KeyUse use) {
-  constexpr std::string_view kPrefix = "Does nothing here: ";
+  constexpr std::string_view kPrefix = "Ignored: ";
   std::string_view text = idle_documentation(use);
   if (!text.starts_with(kPrefix)) return {};
   text.remove_prefix(kPrefix.size());

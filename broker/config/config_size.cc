@@ -15,11 +15,11 @@ std::string check_config_size(const ConfigTexts& before, const ConfigTexts& afte
     if (text.size() <= kMaxConfigValueBytes) continue;
     auto earlier = before.find(name);
     if (earlier != before.end() && earlier->second.size() >= text.size()) continue;
-    return fmt::format("{}: a value has at most {} bytes, not {}", name, kMaxConfigValueBytes, text.size());
+    return fmt::format("{}: a value may have at most {} bytes, not {}", name, kMaxConfigValueBytes, text.size());
   }
   size_t bytes = config_bytes(after);
   if (bytes <= kMaxConfigBytes || bytes <= config_bytes(before)) return {};
-  return fmt::format("keys and values of a resource have at most {} bytes together, not {}", kMaxConfigBytes,
+  return fmt::format("the keys and values of a resource may total at most {} bytes, not {}", kMaxConfigBytes,
                      bytes);
 }
 

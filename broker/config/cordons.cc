@@ -30,9 +30,9 @@ bool Cordons::has(std::string_view log_dir) const {
 }
 
 std::string Cordons::check(std::string_view list, const std::vector<std::string>& log_dirs) const {
-  if (split_list(list).size() > kMostCordons) return fmt::format("there may be {} at most", kMostCordons);
+  if (split_list(list).size() > kMostCordons) return fmt::format("at most {} entries are allowed", kMostCordons);
   Cordons next(list);
-  if (next.all_ && !next.paths_.empty()) return "* stands alone";
+  if (next.all_ && !next.paths_.empty()) return "* cannot be combined with other entries";
   for (const std::string& path : paths_) next.paths_.erase(path);
   for (const std::string& path : log_dirs) next.paths_.erase(absolute_directory(path));
   if (next.paths_.empty()) return {};

@@ -24,8 +24,8 @@ Outcome check_addresses(std::string_view text) {
   if (!limits) return {};  // told with the rules between keys
   for (const auto& [host, count] : *limits) {
     if (is_numeric_address(host)) continue;
-    return fail(fmt::format("max.connections.per.ip.overrides: {} is no address, and names are looked up only "
-                            "when the broker starts",
+    return fail(fmt::format("max.connections.per.ip.overrides: {} is not an IP address; host names are resolved only "
+                            "at startup",
                             host));
   }
   return {};
@@ -41,10 +41,10 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
     return {};  // for a plugin, as far as Apache Kafka is concerned
   }
   if (key->mode == UpdateMode::kReadOnly && base == name) {
-    return fail(fmt::format("{} cannot be changed while the broker runs", name));
+    return fail(fmt::format("{} cannot be changed while the broker is running", name));
   }
   if (is_listener_security_key(name)) {
-    return fail(fmt::format("{} can only be changed for one listener: listener.name.<listener>.{}", name,
+    return fail(fmt::format("{} can only be changed per listener: use listener.name.<listener>.{}", name,
                             name));
   }
   if (auto value = parse_value(key->rule, text); !value) {
@@ -55,11 +55,11 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
   }
   // One that was kept is left out too: with nobody in, nobody could change it.
   if (is_listener_limit_key(base) && parse_value(key->rule, text)->number == 0) {
-    return fail(fmt::format("{}={} would let nobody in", name, text));
+    return fail(fmt::format("{}={} would block all connections", name, text));
   }
   bool for_one = key->mode == UpdateMode::kPerBroker || base != name;
   if (!per_broker && for_one) {
-    return fail(fmt::format("{} can only be changed for one broker, not for all", name));
+    return fail(fmt::format("{} can only be changed per broker, not as a cluster-wide default", name));
   }
   return {};
 }

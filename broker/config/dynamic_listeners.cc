@@ -29,14 +29,14 @@ Outcome use_address(ListenerConfig& listener, const std::vector<ListenerConfig>&
     host = started[i].bind.host;
     return {};
   }
-  return fail(fmt::format("listeners: {} is no address, and names are looked up only when the broker starts", host));
+  return fail(fmt::format("listeners: {} is not an IP address; host names are resolved only at startup", host));
 }
 
 // nullptr: it may change.
 const char* why_it_stays(const ListenerConfig& listener, const ListenerConfig& way_in) {
-  if (&listener == &way_in) return "it is the way in that is always there";
+  if (&listener == &way_in) return "it is the inter-broker (or first) listener, which keeps the broker reachable";
   if (listener.direct()) return "it is a direct listener";
-  return listener.advertised_port != 0 ? "advertised.listeners tells clients of it" : nullptr;
+  return listener.advertised_port != 0 ? "it is in advertised.listeners" : nullptr;
 }
 
 Outcome check_those_that_stay(const BrokerConfig& config, const std::vector<ListenerConfig>& started,
@@ -46,8 +46,8 @@ Outcome check_those_that_stay(const BrokerConfig& config, const std::vector<List
   for (const ListenerConfig& each : started) {
     const char* why = why_it_stays(each, *way_in);
     if (why == nullptr || std::ranges::count(next, each) > 0) continue;
-    return fail(fmt::format("listeners: {}://{} has to stay as the broker was started with it: {}", each.name,
-                            each.bind.to_string(), why));
+    return fail(fmt::format("listeners: {}://{} cannot be changed or removed while the broker is running: {}",
+                            each.name, each.bind.to_string(), why));
   }
   return {};
 }
@@ -57,11 +57,13 @@ Outcome check_those_that_stay(const BrokerConfig& config, const std::vector<List
 Outcome check_new(const ListenerConfig& listener, const Listeners& all) {
   auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-'; };
   if (listener.name.size() > kLongestName || !std::ranges::all_of(listener.name, is_plain))
-    return fail(fmt::format("listeners: a new name has at most {} letters, digits, _ and -", kLongestName));
+    return fail(fmt::format("listeners: a new listener name may have at most {} characters, all letters, digits, "
+                            "_ or -",
+                            kLongestName));
   auto shares = [&](const ListenerConfig& each) { return &each != &listener && each.bind.port == listener.bind.port; };
   if (listener.bind.port == 0 || std::ranges::any_of(all.of_clients, shares) ||
       std::ranges::any_of(all.of_controllers, shares))
-    return fail(fmt::format("listeners: {} needs a port of its own", listener.name));
+    return fail(fmt::format("listeners: {} needs a nonzero port that no other listener uses", listener.name));
   return {};
 }
 
@@ -74,13 +76,14 @@ Result<std::vector<ListenerConfig>, std::string> listeners_with(const BrokerConf
   // Before they are compared, each with each.
   auto list = dynamic.find(kListenersKey);
   if (list != dynamic.end() && split_list(list->second).size() > kMostListeners)
-    return fail(fmt::format("listeners: there may be {} at most", kMostListeners));
+    return fail(fmt::format("listeners: at most {} listeners are allowed", kMostListeners));
   std::vector<std::string> notices;  // of advertised addresses, which were told at the start
   auto written = make_listeners(config.layers.from_files, {}, notices);
   auto wanted = make_listeners(config.layers.from_files, dynamic, notices);
   if (!written || !wanted) return fail(written ? wanted.error() : written.error());
   if (!std::ranges::is_permutation(wanted->of_controllers, written->of_controllers))
-    return fail("listeners: those of controller.listener.names have to stay as the broker was started with them");
+    return fail("listeners: controller listeners (controller.listener.names) cannot be changed while the broker is "
+                "running");
   std::vector<ListenerConfig>& next = wanted->of_clients;
   for (ListenerConfig& listener : next) {
     if (auto known = use_address(listener, written->of_clients, started); !known) return fail(known.error());
@@ -99,8 +102,9 @@ Outcome check_protocols_stay(const std::vector<ListenerConfig>& now, const std::
   for (const ListenerConfig& listener : next) {
     auto same = std::ranges::find(now, listener.name, &ListenerConfig::name);
     if (same == now.end() || same->tls == listener.tls) continue;
-    return fail(fmt::format("{}: {} keeps its protocol while it is among the listeners", kProtocolMapKey,
-                            listener.name));
+    return fail(fmt::format("{}: the protocol of {} cannot be changed while it is in listeners; remove the listener "
+                            "first",
+                            kProtocolMapKey, listener.name));
   }
   return {};
 }

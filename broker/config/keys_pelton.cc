@@ -8,56 +8,58 @@ using namespace key_words;
 
 constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.cluster.id", any(kString), kNull, kLow, kReadOnly,
-         "Cluster id of a directory that is formatted.",
+         "Cluster id used to format an empty log directory. If set, formatted directories must have this id.",
          text<&B::cluster_id>),
     acts("pelton.connection.setup.timeout.ms", at_least(kInt, 0), "10000", kLow, kReadOnly,
-         "A connection whose first request is not here so long after it was accepted is closed; 0 = never.",
+         "Time a new connection has to send its first request before it is closed; 0 = no limit.",
          number<&B::connection_setup_timeout_ms>),
     acts("pelton.direct.first.broker.id", at_least(kInt, 0), "1000000", kLow, kReadOnly,
-         "Id of the first shard on direct listeners; the others follow. Clients see these ids, nothing persists them.",
+         "Broker id of shard 0 on direct listeners; the other shards get consecutive ids. Clients see these ids, but "
+         "they are not persisted.",
          number<&B::direct_first_broker_id>),
     acts("pelton.direct.listeners", any(kList), "", kLow, kReadOnly,
-         "Names among listeners whose clients connect to the shard that owns a partition: shard k is a broker of its "
-         "own to them, on the k-th port from the listener's on.",
+         "Names of the listeners whose clients connect directly to the shard that owns a partition. Shard k is "
+         "advertised as a separate broker on the listener's port + k.",
          text<&B::direct_listeners>),
     acts("pelton.fetch.send.path", one_of(kString, "auto,sendfile,splice,copy"), "auto", kLow, kReadOnly,
-         "How record bytes go from file to socket. auto: small ranges are copied, larger ones go by sendfile, and what "
-         "is not in the page cache is read first. sendfile: always, and the shard may wait for the disk. splice: "
-         "through a pipe. copy: read and sent.",
+         "How record data is sent from file to socket. auto: copy small ranges, use sendfile for larger ones, and "
+         "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "
+         "disk reads. splice: splice through a pipe. copy: read into a buffer and send.",
          text<&B::send_path>),
     acts("pelton.groups.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
-         "Memory for members of groups and committed offsets; -1 = an eighth of the machine's, whatever a container "
-         "may have.",
+         "Memory limit for group members and committed offsets; -1 = 1/8 of the machine's memory, regardless of "
+         "container limits.",
          number<&B::groups_max_bytes>),
     acts("pelton.log.level", one_of(kString, "trace,debug,info,warn,error"), "info", kLow, kReadOnly,
-         "Least level of what is logged.",
+         "Minimum level of the messages that are logged.",
          text<&B::log_level>),
     acts("pelton.max.in.flight.requests.per.connection", between(kInt, 1, 10'000), "64", kLow, kReadOnly,
-         "Requests of one connection that are worked on at a time.",
+         "At this many in-flight requests, the broker stops reading from the connection.",
          number<&B::max_in_flight_per_connection>),
     acts("pelton.max.unsent.bytes.per.connection", at_least(kInt, 1), "1048576", kLow, kReadOnly,
-         "Bytes of answers that a client has not read; beyond that no more of its requests are read.",
+         "At this many unsent response bytes, the broker stops reading from the connection.",
          number<&B::max_unsent_bytes_per_connection>),
     acts("pelton.metrics.listener", any(kString), "127.0.0.1:9404", kLow, kReadOnly,
-         "Where metrics (/metrics, for Prometheus), /health and /ready are served by HTTP: address:port; "
-         "empty: nowhere. When nothing is set and the port is taken, they are not served."),
+         "address:port of the HTTP server for /metrics (Prometheus), /health and /ready; empty disables it. If the key "
+         "is not set and the default port is in use, the broker starts without the HTTP server."),
     acts("pelton.page.cache.probe", one_of(kString, "auto,mincore"), "auto", kLow, kReadOnly,
-         "How the kernel is asked whether records are in memory. auto: by cachestat where there is one (Linux 6.5); "
-         "mincore: as on older kernels.",
+         "How to check whether records are in the page cache. auto: cachestat if available (Linux 6.5 or later), "
+         "otherwise mincore. mincore: always use mincore.",
          text<&B::cache_probe>),
     acts("pelton.pin.shards", any(kBoolean), "true", kLow, kReadOnly,
-         "Each shard's thread stays on one core.",
+         "Whether each shard's thread is pinned to one core.",
          flag<&B::pin_shards>),
     acts("pelton.request.receive.timeout.ms", at_least(kInt, 0), "30000", kLow, kReadOnly,
-         "A request, or the next MiB of a large one, must be here so long after its first byte, or its "
-         "connection is closed; 0 = never.",
+         "Time a client has to finish sending a request, or the next 1 MiB of it, before its connection is closed; 0 = "
+         "no limit.",
          number<&B::request_receive_timeout_ms>),
     acts("pelton.shards", between(kInt, 0, 1024), "0", kLow, kReadOnly,
-         "Shards (threads); 0 = one a core.",
+         "Number of shards (event loop threads); 0 = one per core.",
          number<&B::shards>),
     acts("pelton.tls.kernel.offload", one_of(kString, "auto,off"), "auto", kLow, kReadOnly,
-         "auto: the kernel encrypts what is sent over TLS where it can, so that records go from file to socket; off: "
-         "never. Of one listener too: listener.name.<listener>.pelton.tls.kernel.offload."),
+         "auto: use kernel TLS (kTLS) for sending where possible, so that records go from file to socket without a "
+         "copy through user space. off: always encrypt in user space. Per listener: "
+         "listener.name.<listener>.pelton.tls.kernel.offload."),
 };
 
 }  // namespace

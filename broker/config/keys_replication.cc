@@ -13,12 +13,12 @@ constexpr BrokerKey kReplicationTable[] = {
          kReadOnly),
     idle(kReplication, "auto.leader.rebalance.enable", any(kBoolean), "true", kHigh, kReadOnly),
     acts("default.replication.factor", any(kInt), "1", kMedium, kReadOnly,
-         "Replicas of a new topic; one node holds one."),
+         "Default replication factor of a new topic. A single node always has 1 replica."),
     idle(kReplication, "leader.imbalance.check.interval.seconds", at_least(kLong, 1), "300", kHigh,
          kReadOnly),
     acts("min.insync.replicas", at_least(kInt, 1), "1", kHigh, kClusterWide,
-         "Replicas that an acks=all record must be on. Kept and told, but it changes nothing: one node has the only "
-         "replica, and Apache Kafka too never asks for more replicas than a partition has."),
+         "Minimum number of in-sync replicas for an acks=all write. Stored and reported, but has no effect: a single "
+         "node has the only replica, and Apache Kafka also never requires more replicas than a partition has."),
     idle(kThreads, "num.replica.alter.log.dirs.threads", any(kInt), kNull, kHigh, kReadOnly),
     idle(kReplication, "num.replica.fetchers", at_least(kInt, 1), "1", kHigh, kClusterWide),
     idle(kReplication, "replica.fetch.backoff.ms", at_least(kInt, 0), "1000", kMedium, kReadOnly),

@@ -18,7 +18,7 @@ constexpr BrokerKey kTransactionTable[] = {
     internal(idle(kOther, "producer.id.expiration.check.interval.ms", at_least(kInt, 1), "600000", kLow,
                   kReadOnly)),
     acts("producer.id.expiration.ms", at_least(kInt, 1), "86400000", kLow, kClusterWide,
-         "Time after which an idle idempotent producer's sequences are forgotten.",
+         "Time after which the sequence state of an idle idempotent producer expires.",
          producer_id_expiration),
     idle(kTransactions, "transaction.abort.timed.out.transaction.cleanup.interval.ms", at_least(kInt, 1),
          "10000", kLow, kReadOnly),

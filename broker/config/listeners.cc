@@ -48,7 +48,7 @@ Result<Endpoint, std::string> parse_endpoint(const std::string& text) {
     return fail(fmt::format("\"{}\": the host must be an address, a name or empty", text));
   }
   if (!bracketed && host.find(':') != std::string_view::npos) {
-    return fail(fmt::format("\"{}\": an IPv6 address stands in brackets: {}://[{}]:{}", text,
+    return fail(fmt::format("\"{}\": an IPv6 address must be in brackets: {}://[{}]:{}", text,
                             endpoint.name, host, port));
   }
   auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
@@ -77,7 +77,7 @@ Result<bool, std::string> read_protocol(const std::string& name, const std::map<
   }
   if (found->second == "PLAINTEXT") return false;
   if (found->second == "SSL") return true;
-  return fail(fmt::format("listeners: {} uses {}, which is not there yet; PLAINTEXT and SSL are", name,
+  return fail(fmt::format("listeners: {} uses {}, which is not supported yet; use PLAINTEXT or SSL", name,
                           found->second));
 }
 
@@ -86,7 +86,7 @@ Result<void, std::string> check_distinct(const std::vector<Endpoint>& endpoints,
   for (size_t i = 0; i < endpoints.size(); ++i) {
     for (size_t j = 0; j < i; ++j) {
       const Endpoint &a = endpoints[i], &b = endpoints[j];
-      if (a.name == b.name) return fail(fmt::format("{}: {} is there twice", key, a.name));
+      if (a.name == b.name) return fail(fmt::format("{}: {} is listed twice", key, a.name));
       if (addresses && a.port != 0 && a.port == b.port && a.host == b.host) {
         return fail(fmt::format("{}: {} and {} have the same address and port", key, b.name, a.name));
       }
@@ -110,8 +110,8 @@ Result<void, std::string> check_advertised(const Endpoint& endpoint) {
     return fail(fmt::format("advertised.listeners: {}: {}", text_of(endpoint), why));
   };
   if (endpoint.host == "0.0.0.0" || endpoint.host == "::") {
-    return wrong("clients cannot connect to that address; leave advertised.listeners out to advertise what "
-                 "the client dialled");
+    return wrong("clients cannot connect to that address; omit advertised.listeners to advertise the address that each "
+                 "client connected to");
   }
   if (endpoint.port == 0) return wrong("clients cannot connect to port 0");
   return {};
@@ -121,8 +121,8 @@ Result<void, std::string> check_advertised(const Endpoint& endpoint) {
 void warn_of_loopback(const ListenerConfig& listener, std::vector<std::string>& notices) {
   if (!is_loopback(listener.advertised_host) || is_loopback(listener.bind.host)) return;
   notices.push_back(fmt::format(
-      "advertised.listeners: {}://{}:{}: clients on other machines are told to connect to themselves; "
-      "leave advertised.listeners out to advertise what the client dialled",
+      "advertised.listeners: {}://{}:{}: this is a loopback address, so clients on other machines would connect to "
+      "themselves; omit advertised.listeners to advertise the address that each client connected to",
       listener.name, listener.advertised_host, listener.advertised_port));
 }
 
@@ -219,7 +219,7 @@ Result<Listeners, std::string> make_listeners(const ConfigTexts& files, const Co
     auto& group = controller ? listeners.of_controllers : listeners.of_clients;
     group.push_back({.name = endpoint.name, .bind = {bind_host(endpoint.host), endpoint.port}, .tls = *tls});
   }
-  if (listeners.of_clients.empty()) return fail("listeners: there is no listener for clients");
+  if (listeners.of_clients.empty()) return fail("listeners: no client listener is configured");
   if (auto done = advertise(listeners, *advertised); !done) return fail(done.error());
   for (const ListenerConfig& listener : listeners.of_clients) warn_of_loopback(listener, notices);
   return listeners;

@@ -68,7 +68,7 @@ class Loader {
   void put(Setting setting) {
     std::string key = setting.key;
     if (const Setting* earlier = given(key); earlier != nullptr && earlier->source == setting.source) {
-      notices_.push_back(fmt::format("{}: {} is there already ({}); the later one counts", setting.place,
+      notices_.push_back(fmt::format("{}: {} is already set ({}); the later value is used", setting.place,
                                      key, earlier->place));
     }
     settings_.insert_or_assign(std::move(key), std::move(setting));
@@ -107,7 +107,7 @@ class Loader {
     if (key->name == setting.key) {
       values_.emplace(key->name, std::move(*value));
     } else if (key->acts() && !is_listener_limit_key(key->name) && !is_listener_ssl_key(key->name)) {
-      notices_.push_back(fmt::format("{}: {}: one listener cannot have its own {} here; the key is ignored",
+      notices_.push_back(fmt::format("{}: {}: {} cannot be set per listener; the key is ignored",
                                      setting.place, setting.key, key->name));
     }
   }
@@ -115,8 +115,8 @@ class Loader {
   void judge_unknown(const Setting& setting) {
     if (const TopicKey* topic = find_topic_key(setting.key)) {
       std::string_view broker_key = topic->synonyms.substr(0, topic->synonyms.find(','));
-      notices_.push_back(fmt::format("{}: {} is a topic's key and is ignored here{}{}", setting.place,
-                                     setting.key, broker_key.empty() ? "" : "; the broker's key is ",
+      notices_.push_back(fmt::format("{}: {} is a topic key and is ignored in the broker configuration{}{}",
+                                     setting.place, setting.key, broker_key.empty() ? "" : "; the broker key is ",
                                      broker_key));
       return;
     }
@@ -191,7 +191,7 @@ class Loader {
     for (const std::string& directory : config_.log_dirs) {
       std::string path = real_directory(directory);
       if (!seen.insert(path).second)
-        return fail(key, fmt::format("{}={}: {} is there twice", key, text_of(key), directory));
+        return fail(key, fmt::format("{}={}: {} is listed twice", key, text_of(key), directory));
       // The same text for the same directory.
       if (path == metadata_path) config_.metadata_log_dir = directory;
     }
@@ -210,29 +210,30 @@ class Loader {
           "transaction.state.log.min.isr", "transaction.state.log.replication.factor"}) {
       auto value = values_.find(key);
       if (value == values_.end() || value->second.number <= 1) continue;
-      notices_.push_back(fmt::format("{}: {}={} is taken as 1: this is a single node",
+      notices_.push_back(fmt::format("{}: {}={} is treated as 1: this is a single node",
                                      given(key)->place, key, value->second.text));
       config_.layers.from_files.insert_or_assign(std::string(key), std::string("1"));
     }
     if (const Setting* voters = given("controller.quorum.voters")) {
       if (split_list(voters->value).size() > 1) {
-        fail(*voters, "a quorum of several nodes is not there yet; one voter, this node, is allowed");
+        fail(*voters, "a multi-node quorum is not supported yet; list only this node as a voter");
       }
     }
     if (const Setting* roles = given("process.roles")) {
       std::vector<std::string> list = split_list(roles->value);
       if (std::ranges::count(list, "broker") == 0) {
-        fail(*roles, "this process is a broker; broker or broker,controller is expected");
+        fail(*roles, "the broker role is required; use broker or broker,controller");
       }
     }
     if (const Setting* authorizer = given("authorizer.class.name")) {
       if (!authorizer->value.empty()) {
-        fail(*authorizer, "there is no authorizer yet, and starting without it would let everyone in");
+        fail(*authorizer,
+             "authorizers are not supported yet, and starting without one would give every client full access");
       }
     }
     if (const Setting* providers = given("config.providers")) {
       if (!providers->value.empty()) {
-        fail(*providers, "there are no config providers: ${...} in a value would be taken as it stands");
+        fail(*providers, "config providers are not supported: ${...} in a value would be used literally");
       }
     }
   }
@@ -240,8 +241,8 @@ class Loader {
   void give_idle_notices() {
     for (const auto& [use, keys] : idle_) {
       std::string_view reason = idle_reason(use);
-      notices_.push_back(fmt::format("{}{}these keys do nothing{}: {}", reason, reason.empty() ? "" : "; ",
-                                     reason.empty() ? " here" : "", fmt::join(keys, ", ")));
+      notices_.push_back(fmt::format("{}{}these keys are ignored{}: {}", reason, reason.empty() ? "" : "; ",
+                                     reason.empty() ? " by Pelton" : "", fmt::join(keys, ", ")));
     }
   }
 

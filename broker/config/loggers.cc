@@ -54,15 +54,15 @@ ConfigFault check_logger_change(std::string_view logger, int8_t operation,
     case AlterOperation::kDelete: break;
     default:
       return {ErrorCode::kInvalidRequest,
-              fmt::format("{}: a logger's level can be set and deleted, nothing else", logger)};
+              fmt::format("{}: a logger level supports only the SET and DELETE operations", logger)};
   }
   if (logger != kRoot && logger != kRequests) {
     return {ErrorCode::kInvalidConfig,
-            fmt::format("there is no logger {}; there are {} and {}", logger, kRoot, kRequests)};
+            fmt::format("unknown logger {}; the loggers are {} and {}", logger, kRoot, kRequests)};
   }
   if (static_cast<AlterOperation>(operation) == AlterOperation::kDelete) {
     if (logger == kRequests) return {};
-    return {ErrorCode::kInvalidRequest, "root has no other logger to take its level from"};
+    return {ErrorCode::kInvalidRequest, "the level of the root logger cannot be deleted"};
   }
   return check_level(logger, level.value_or(""));
 }
@@ -76,7 +76,7 @@ void change_logger(std::string_view logger, int8_t operation, std::optional<std:
   if (found->second == log_level()) return;
   // Said while the one of the two levels holds that shows more.
   if (found->second < log_level()) log_set_level(found->second);
-  told.tell("log level is {} from now on", found->first);
+  told.tell("The log level is now {}", found->first);
   log_set_level(found->second);
 }
 

@@ -88,36 +88,36 @@ constexpr std::string_view kCodecs = "uncompressed,zstd,lz4,snappy,gzip,producer
 
 constexpr TopicKey kTopicKeys[] = {
     {{"cleanup.policy", one_of(kList, "compact,delete"), "delete", kMedium, kActs, false,
-      "What happens to old records: delete removes segments past the retention limits, compact keeps "
-      "the newest record of each key."},
+      "Cleanup of old records: delete removes segments that exceed the retention limits, compact keeps the newest "
+      "record of each key."},
      "log.cleanup.policy", set_cleanup_policy, get_cleanup_policy},
     number<&LogConfig::compression_gzip_level>(
         "compression.gzip.level", checked(kInt, kGzipLevelForm, check_gzip_level), "-1", "compression.gzip.level",
-        "Effort of gzip when compression.type is gzip; -1 = the library's own."),
+        "Compression level when compression.type is gzip; -1 = the library's default."),
     number<&LogConfig::compression_lz4_level>("compression.lz4.level", between(kInt, 1, 17), "9",
                                               "compression.lz4.level",
-                                              "Effort of lz4 when compression.type is lz4."),
+                                              "Compression level when compression.type is lz4."),
     {{"compression.type", one_of(kString, kCodecs), "producer", kMedium, kActs, false,
-      "How the log holds record batches: producer = as they came, else with this codec."},
+      "Codec with which record batches are stored; producer = keep the producer's codec."},
      "compression.type", set_compression_type, get_compression_type},
     number<&LogConfig::compression_zstd_level>("compression.zstd.level", between(kInt, -131072, 22), "3",
                                                "compression.zstd.level",
-                                               "Effort of zstd when compression.type is zstd."),
+                                               "Compression level when compression.type is zstd."),
     number<&LogConfig::delete_retention_ms>(
         "delete.retention.ms", at_least(kLong, 0), "86400000", "log.cleaner.delete.retention.ms",
-        "Time that a record without a value stays in a compacted log after it was first met."),
+        "Time a tombstone stays in a compacted log after compaction first reaches it."),
     stored(kNewGroups, "errors.deadletterqueue.group.enable", any(kBoolean), "false"),
     number<&LogConfig::file_delete_delay_ms>(
         "file.delete.delay.ms", at_least(kLong, 0), "60000", "log.segment.delete.delay.ms",
-        "Time between taking a file out of the log and removing it from the disk."),
+        "Delay between removing a file from the log and deleting it from disk."),
     number<&LogConfig::flush_messages>(
         "flush.messages", at_least(kLong, 1), "1", "log.flush.interval.messages",
-        "1: a record is acknowledged (acks=all) and becomes visible when it is on stable storage. "
-        "Larger: after so many records the log is synced; acknowledgements do not wait for it."),
+        "1: a record is acknowledged (acks=all) and becomes visible once it is on stable storage. Larger: the log is "
+        "synced after this many records, and acknowledgements do not wait for the sync."),
     number<&LogConfig::flush_ms>(
         "flush.ms", at_least(kLong, 0), kForever,
         "log.flush.interval.ms,log.flush.scheduler.interval.ms",
-        "Longest time that a record stays unsynced."),
+        "Maximum time a record stays unsynced."),
     stored(kReplication, "follower.replication.throttled.replicas",
            checked(kList, kThrottledForm, check_throttled), ""),
     number<&LogConfig::index_interval_bytes>(
@@ -131,29 +131,29 @@ constexpr TopicKey kTopicKeys[] = {
     stored(kRemote, "local.retention.ms", at_least(kLong, -2), "-2", "log.local.retention.ms"),
     number<&LogConfig::max_compaction_lag_ms>(
         "max.compaction.lag.ms", at_least(kLong, 1), kForever, "log.cleaner.max.compaction.lag.ms",
-        "Age of a record at which its log is compacted however little there is to clean."),
+        "Age of a record at which its log is compacted regardless of min.cleanable.dirty.ratio."),
     number<&LogConfig::max_decompressed_message_bytes>(
         "max.decompressed.message.bytes", between(kInt, 1, 2147483639), "2147483639",
         "max.decompressed.message.bytes",
-        "Largest size of a batch's records after decompression, where the broker has to look inside."),
+        "Maximum decompressed size of a record in a compressed batch."),
     number<&LogConfig::max_message_bytes>("max.message.bytes", at_least(kInt, 0), "1048588",
                                           "message.max.bytes",
-                                          "Largest record batch that is taken, after compression."),
+                                          "Maximum size of a record batch, after compression."),
     number<&LogConfig::timestamp_after_max_ms>(
         "message.timestamp.after.max.ms", at_least(kLong, 0), "3600000",
         "log.message.timestamp.after.max.ms",
-        "How far a record's time may lie after the broker's clock (CreateTime only)."),
+        "Maximum time a record's timestamp may be ahead of the broker's clock (CreateTime only)."),
     number<&LogConfig::timestamp_before_max_ms>(
         "message.timestamp.before.max.ms", at_least(kLong, 0), kForever,
         "log.message.timestamp.before.max.ms",
-        "How far a record's time may lie before the broker's clock (CreateTime only)."),
+        "Maximum time a record's timestamp may be behind the broker's clock (CreateTime only)."),
     {{"message.timestamp.type", one_of(kString, "CreateTime,LogAppendTime"), "CreateTime", kMedium, kActs,
       false,
-      "Whose clock a record's timestamp shows: the producer's (CreateTime) or the broker's at the time "
-      "of the append (LogAppendTime)."},
+      "Source of a record's timestamp: the producer (CreateTime) or the broker's clock at "
+      "append time (LogAppendTime)."},
      "log.message.timestamp.type", set_timestamp_type, get_timestamp_type},
     {{"min.cleanable.dirty.ratio", between(kDouble, 0, 1), "0.5", kMedium, kActs, false,
-      "Part of a log that has to be new since it was last compacted for it to be compacted again."},
+      "Minimum fraction of a log that must be uncompacted before the log is compacted again."},
      "log.cleaner.min.cleanable.ratio", set_cleanable_ratio, get_cleanable_ratio},
     number<&LogConfig::min_compaction_lag_ms>(
         "min.compaction.lag.ms", at_least(kLong, 0), "0", "log.cleaner.min.compaction.lag.ms",
@@ -174,16 +174,16 @@ constexpr TopicKey kTopicKeys[] = {
         "Age above which a segment is deleted; -1 = no limit."),
     number<&LogConfig::segment_bytes>("segment.bytes", at_least(kInt, 1 << 20), "1073741824",
                                       "log.segment.bytes",
-                                      "Size at which a new segment file is begun."),
+                                      "Size at which a segment is rolled."),
     number<&LogConfig::segment_index_bytes>("segment.index.bytes", at_least(kInt, 4), "10485760",
                                             "log.index.size.max.bytes",
-                                            "Size of an index file at which a new segment is begun."),
+                                            "Size of an index file at which its segment is rolled."),
     number<&LogConfig::segment_jitter_ms>(
         "segment.jitter.ms", at_least(kLong, 0), "0", "log.roll.jitter.ms,log.roll.jitter.hours",
-        "Largest random time by which a segment is ended before segment.ms."),
+        "Maximum random jitter subtracted from segment.ms."),
     number<&LogConfig::segment_ms>("segment.ms", at_least(kLong, 1), "604800000",
                                    "log.roll.ms,log.roll.hours",
-                                   "Age at which a new segment is begun even if the old is not full."),
+                                   "Age at which a segment is rolled even if it is not full."),
     stored(kReplication, "unclean.leader.election.enable", any(kBoolean), "false",
            "unclean.leader.election.enable"),
 };
@@ -203,7 +203,7 @@ Result<void, std::string> check_together(const std::map<std::string_view, Config
     return std::unexpected("min.compaction.lag.ms must not be above max.compaction.lag.ms");
   }
   if (flag("remote.storage.enable")) {
-    return std::unexpected("remote.storage.enable=true: this broker has no remote storage");
+    return std::unexpected("remote.storage.enable=true: remote storage is not supported");
   }
   return {};
 }

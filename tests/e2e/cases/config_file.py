@@ -15,12 +15,12 @@ _WRONG = {
     "queued.max.request.bytes=1000":
         "socket.request.max.bytes=104857600 must not be above queued.max.request.bytes=1000",
     "connections.max.idle.ms=50": "must be below connections.max.idle.ms=50",
-    "max.connections.per.ip=0": "would let nobody in",
+    "max.connections.per.ip=0": "would block all connections",
     "max.connections.per.ip.overrides=127.0.0.1": "is not address:count",
     "max.connections=-1": "max.connections=-1: must be at least 0",
     "pelton.connection.setup.timeout.ms=soon": "not a whole number",
     "listeners=PLAINTEXT://nowhere": "listeners",
-    "authorizer.class.name=org.example.Mine": "there is no authorizer yet",
+    "authorizer.class.name=org.example.Mine": "authorizers are not supported yet",
 }
 
 
@@ -61,7 +61,7 @@ def all_at_once(context):
     broker.start(context.overrides)
     await_log(broker, "ready in")
     log = broker.log_file.read_text()
-    expect(f"{path} line 2: num.partitions is there already ({path} line 1); the later one counts" in log, log)
+    expect(f"{path} line 2: num.partitions is already set ({path} line 1); the later value is used" in log, log)
     expect(f"{path} line 3: unknown key no.such.key.at.all is ignored" in log, log)
     done = processes.run([brokers.pelton_binary(), "/no/such/file"], check=False, timeout=20)
     expect_equal(done.returncode, 2, "exit code without the file")

@@ -173,11 +173,11 @@ def admin_tools(context):
 def mistakes(context):
     """What cannot work is said in one sentence that names the key."""
     for settings, text in (
-            (["pelton.direct.listeners=FAST"], "pelton.direct.listeners: FAST is not among the listeners"),
+            (["pelton.direct.listeners=FAST"], "pelton.direct.listeners: FAST is not a client listener"),
             (["listeners=PLAINTEXT://127.0.0.1:0", "pelton.direct.listeners=PLAINTEXT"], "PLAINTEXT has port 0"),
             (["listeners=PLAINTEXT://127.0.0.1:65535", "pelton.direct.listeners=PLAINTEXT"],
-             "as many ports from 65535"),
-            (["pelton.direct.listeners=PLAINTEXT", "pelton.direct.first.broker.id=0"], "contain node.id=1")):
+             "2 consecutive ports (one per shard) starting at 65535"),
+            (["pelton.direct.listeners=PLAINTEXT", "pelton.direct.first.broker.id=0"], "would include node.id=1")):
         arguments = [part for setting in settings for part in ("--override", setting)]
         done = processes.run([brokers.pelton_binary(), "--override", f"log.dirs={context.folder('data')}",
                               "--override", "pelton.shards=2", *arguments], check=False, timeout=20)

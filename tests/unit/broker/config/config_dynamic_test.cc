@@ -50,10 +50,10 @@ TEST(DynamicConfig, WhatIsUnsoundIsLeftOutAndTold) {
   EXPECT_EQ(config.layers.dynamic_default.size(), 1u);
   EXPECT_EQ(config.layers.dynamic_broker.size(), 1u);
   EXPECT_EQ(left_out, (std::vector<std::string>{
-                          "dynamic configuration: principal.builder.class can only be changed for one "
-                          "broker, not for all",
+                          "dynamic configuration: principal.builder.class can only be changed per broker, not as a "
+                          "cluster-wide default",
                           "dynamic configuration: log.retention.ms=soon: not a whole number",
-                          "dynamic configuration: num.partitions cannot be changed while the broker runs"}));
+                          "dynamic configuration: num.partitions cannot be changed while the broker is running"}));
 }
 
 constexpr const char* kListeners =
@@ -74,7 +74,8 @@ TEST(DynamicConfig, ListenersComeAndGoWithTheAddressesThatWereLookedUp) {
   // A name that has gone may come back with another protocol, and then that of the files may not.
   texts = {{"listener.security.protocol.map", "IN:PLAINTEXT,FAST:PLAINTEXT,OUT:PLAINTEXT,C:PLAINTEXT"}};
   EXPECT_EQ(error_of(now, texts), "");
-  std::string keeps = "listener.security.protocol.map: OUT keeps its protocol while it is among the listeners";
+  std::string keeps = "listener.security.protocol.map: the protocol of OUT cannot be changed while it is in listeners; "
+                      "remove the listener first";
   EXPECT_EQ(error_of(with_dynamic(files, {}, texts), {}), keeps);
   EXPECT_EQ(error_of(files, texts), keeps);
 }
@@ -83,18 +84,19 @@ TEST(DynamicConfig, SomeListenersStay) {
   BrokerConfig files = loaded(kListeners);
   auto error_with = [&](const char* listeners) { return error_of(files, {{"listeners", listeners}}); };
   EXPECT_EQ(error_with("IN://host.example:5,FAST://:10,C://:3"),
-            "listeners: IN://host.example:1 has to stay as the broker was started with it: it is the way in that is "
-            "always there");
+            "listeners: IN://host.example:1 cannot be changed or removed while the broker is running: it is the "
+            "inter-broker (or first) listener, which keeps the broker reachable");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:20,C://:3"),
-            "listeners: FAST://:10 has to stay as the broker was started with it: it is a direct listener");
+            "listeners: FAST://:10 cannot be changed or removed while the broker is running: it is a direct listener");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:10"),
-            "listeners: those of controller.listener.names have to stay as the broker was started with them");
+            "listeners: controller listeners (controller.listener.names) cannot be changed while the "
+            "broker is running");
   EXPECT_EQ(error_with("IN://host.example:1,FAST://:10,C://:3,NEW://other.example:4"),
-            "listeners: other.example is no address, and names are looked up only when the broker starts");
+            "listeners: other.example is not an IP address; host names are resolved only at startup");
   EXPECT_EQ(error_of(loaded(std::string(kListeners) + "advertised.listeners=OUT://out.example:2"),
                      {{"listeners", "IN://host.example:1,FAST://:10,OUT://:5,C://:3"}}),
-            "listeners: OUT://:2 has to stay as the broker was started with it: advertised.listeners tells clients of "
-            "it");
+            "listeners: OUT://:2 cannot be changed or removed while the broker is running: it is in "
+            "advertised.listeners");
   // Persisted before the files were changed.
   std::vector<std::string> left_out;
   BrokerConfig config = with_dynamic(files, {}, {{"listeners", "IN://:5,FAST://:10,C://:3"}}, &left_out);
@@ -110,23 +112,25 @@ TEST(DynamicConfig, NewListenersAreFewWithPlainNamesAndPortsOfTheirOwn) {
   };
   EXPECT_EQ(error_with("A-b_1", "[::1]:1"), "");
   for (const char* address : {"127.0.0.1:9092", ":0"})
-    EXPECT_EQ(error_with("A", address), "listeners: A needs a port of its own");
+    EXPECT_EQ(error_with("A", address), "listeners: A needs a nonzero port that no other listener uses");
   for (const std::string& name : {std::string("X\xc3\xa9"), std::string(65, 'X')})
-    EXPECT_EQ(error_with(name, ":1"), "listeners: a new name has at most 64 letters, digits, _ and -");
+    EXPECT_EQ(error_with(name, ":1"), "listeners: a new listener name may have at most 64 characters, all letters, "
+                                      "digits, _ or -");
   std::string many = ":1";
   for (int i = 0; i < 63; ++i) many += ",A://:1";
-  EXPECT_EQ(error_with("A", many), "listeners: there may be 64 at most");
+  EXPECT_EQ(error_with("A", many), "listeners: at most 64 listeners are allowed");
 }
 
 TEST(DynamicConfig, NobodyIsLockedOut) {
   BrokerConfig files = loaded();
-  EXPECT_EQ(error_of(files, {{"max.connections", "0"}}), "max.connections=0 would let nobody in");
+  EXPECT_EQ(error_of(files, {{"max.connections", "0"}}), "max.connections=0 would block all connections");
   EXPECT_EQ(error_of(files, {{"max.connection.creation.rate", "0"}}),
-            "max.connection.creation.rate=0 would let nobody in");
+            "max.connection.creation.rate=0 would block all connections");
   std::vector<std::string> left_out;
   BrokerConfig config = with_dynamic(files, {{"max.connections", "0"}}, {}, &left_out);
   EXPECT_EQ(config.connection_limits, files.connection_limits);
-  EXPECT_EQ(left_out, (std::vector<std::string>{"dynamic configuration: max.connections=0 would let nobody in"}));
+  EXPECT_EQ(left_out,
+            (std::vector<std::string>{"dynamic configuration: max.connections=0 would block all connections"}));
 }
 
 TEST(DynamicConfig, ACordonOutlivesItsDirectory) {
@@ -146,7 +150,7 @@ TEST(DynamicConfig, CordonsAreFew) {
   for (int i = 1; i < 256; ++i) list += ",/a";
   BrokerConfig now = loaded("log.dirs=/a");
   EXPECT_EQ(error_of(now, {{"cordoned.log.dirs", list}}), "");
-  EXPECT_TRUE(error_of(now, {{"cordoned.log.dirs", list + ",/a"}}).ends_with(": there may be 256 at most"));
+  EXPECT_TRUE(error_of(now, {{"cordoned.log.dirs", list + ",/a"}}).ends_with(": at most 256 entries are allowed"));
 }
 
 // The default was set while this broker's own value hid it; then that went.
@@ -182,15 +186,15 @@ TEST(DynamicConfig, LimitsOfConnections) {
   EXPECT_EQ(limits.of_addresses, (AddressLimits{{"127.0.0.1", 8}, {"127.0.0.2", 1}, {"::1", 2}}));
   EXPECT_EQ(with_dynamic(files, {}, {}).connection_limits, files.connection_limits);
   EXPECT_EQ(error_of(files, {{"max.connections.per.ip.overrides", "host.example:1"}}),
-            "max.connections.per.ip.overrides: host.example is no address, and names are looked up only when the "
-            "broker starts");
+            "max.connections.per.ip.overrides: host.example is not an IP address; host names are resolved only at "
+            "startup");
   EXPECT_EQ(error_of(files, {{"max.connections.per.ip.overrides", "127.0.0.1"}}),
             "max.connections.per.ip.overrides: \"127.0.0.1\" is not address:count");
   EXPECT_EQ(error_of(files, {{"listener.name.second.max.connections", "0"}}),
-            "listener.name.second.max.connections=0 would let nobody in");
+            "listener.name.second.max.connections=0 would block all connections");
   EXPECT_EQ(error_of(files, {{"listener.name.second.max.connections", "1"}}), "");
   EXPECT_EQ(error_of(files, {{"listener.name.second.max.connections", "1"}}, false),
-            "listener.name.second.max.connections can only be changed for one broker, not for all");
+            "listener.name.second.max.connections can only be changed per broker, not as a cluster-wide default");
 }
 
 TEST(DynamicConfig, AddressesAsSocketsShowThem) {
@@ -207,21 +211,20 @@ TEST(DynamicConfig, ChecksAChange) {
   BrokerConfig now = loaded("log.cleaner.threads=1");
   EXPECT_EQ(error_of(now, {{"log.retention.ms", "1"}, {"num.io.threads", "100"}}), "");
   EXPECT_EQ(error_of(now, {{"num.partitions", "1"}}),
-            "num.partitions cannot be changed while the broker runs");
+            "num.partitions cannot be changed while the broker is running");
   EXPECT_EQ(error_of(now, {{"log.retention.ms", "0"}}),
             "log.retention.ms=0: must be -1 (no limit) or at least 1");
   EXPECT_EQ(error_of(now, {{"log.retenton.ms", "1"}}),
             "unknown key log.retenton.ms; did you mean log.retention.ms?");
   EXPECT_EQ(error_of(now, {{"my.reporter.url", "x"}}), "");
   EXPECT_EQ(error_of(now, {{"ssl.keystore.location", "/x"}}),
-            "ssl.keystore.location can only be changed for one listener: "
-            "listener.name.<listener>.ssl.keystore.location");
+            "ssl.keystore.location can only be changed per "
+            "listener: use listener.name.<listener>.ssl.keystore.location");
   EXPECT_EQ(error_of(now, {{"listener.name.a.ssl.keystore.location", "/x"}}), "");
   EXPECT_EQ(error_of(now, {{"listener.name.a.ssl.keystore.location", "/x"}}, false),
-            "listener.name.a.ssl.keystore.location can only be changed for one broker, not for all");
+            "listener.name.a.ssl.keystore.location can only be changed per broker, not as a cluster-wide default");
   EXPECT_EQ(error_of(now, {{"log.cleaner.threads", "500"}}, false),
-            "log.cleaner.dedupe.buffer.size=134217728 must be more than 1 MiB for each of "
-            "log.cleaner.threads=500");
+            "log.cleaner.dedupe.buffer.size=134217728 must be more than 1 MiB per thread (log.cleaner.threads=500)");
   // This broker's own value is stronger than the one that is checked.
   EXPECT_EQ(error_of(with_dynamic(now, {}, {{"log.cleaner.threads", "2"}}),
                      {{"log.cleaner.threads", "500"}}, false),

@@ -120,7 +120,7 @@ TEST(LoadConfig, ADirectoryHasOneSpelling) {
   EXPECT_EQ(absolute_directory("/"), "/");
   std::string absolute = std::filesystem::absolute("b");
   EXPECT_EQ(errors(file(fmt::format("log.dirs=b,{}", absolute))),
-            Sentences{fmt::format("server.properties line 1: log.dirs=b,{0}: {0} is there twice", absolute)});
+            Sentences{fmt::format("server.properties line 1: log.dirs=b,{0}: {0} is listed twice", absolute)});
 }
 
 TEST(LoadConfig, LinksAreFollowedToTellDirectoriesApart) {
@@ -179,9 +179,8 @@ TEST(LoadConfig, CombinedModeFileOfApacheKafka) {
   EXPECT_EQ(config.listeners[0].advertised_port, 19092);
   EXPECT_EQ(config.socket_send_buffer_bytes, 102'400);
   Sentences expected = {
-      "a single node has no quorum; these keys do nothing: controller.quorum.voters, "
-      "process.roles",
-      "one thread a shard does everything; these keys do nothing: num.io.threads, "
+      "a single node has no quorum; these keys are ignored: controller.quorum.voters, process.roles",
+      "Pelton uses one thread per shard instead of Kafka's thread pools; these keys are ignored: num.io.threads, "
       "num.network.threads, num.recovery.threads.per.data.dir"};
   EXPECT_EQ(notices, expected);
 }
@@ -195,7 +194,7 @@ TEST(LoadConfig, SaysWhatIsWrongAndWhere) {
   const BadLine lines[] = {
       {"\nlog.segment.bytes=abc", "server.properties line 2: log.segment.bytes=abc: not a whole number"},
       {"log.segment.bytes=", "server.properties line 1: log.segment.bytes=: not a whole number"},
-      {"max.connections=0", "server.properties line 1: max.connections=0 would let nobody in"},
+      {"max.connections=0", "server.properties line 1: max.connections=0 would block all connections"},
       {"log.segment.bytes=10", "server.properties line 1: log.segment.bytes=10: must be at least 1048576"},
       {"log.segment.bytes=2147483648",
        "server.properties line 1: log.segment.bytes=2147483648: does not fit in 32 bits"},
@@ -218,20 +217,19 @@ TEST(LoadConfig, SaysWhatIsWrongAndWhere) {
       {"node.id=1\nbroker.id=2",
        "server.properties line 2: broker.id=2 and node.id=1 must be the same"},
       {"log.dirs=/a,/b,/c/../a/",
-       "server.properties line 1: log.dirs=/a,/b,/c/../a/: /c/../a/ is there twice"},
+       "server.properties line 1: log.dirs=/a,/b,/c/../a/: /c/../a/ is listed twice"},
       {"group.min.session.timeout.ms=10\ngroup.max.session.timeout.ms=9",
        "server.properties line 1: group.min.session.timeout.ms=10 must not be above "
        "group.max.session.timeout.ms=9"},
       {"process.roles=controller",
-       "server.properties line 1: process.roles=controller: this process is a broker; broker or "
-       "broker,controller is expected"},
+       "server.properties line 1: process.roles=controller: the broker role is required; use broker or "
+       "broker,controller"},
       {"controller.quorum.voters=1@a:1,2@b:1,3@c:1",
-       "server.properties line 1: controller.quorum.voters=1@a:1,2@b:1,3@c:1: a quorum of several "
-       "nodes is not there yet; one voter, this node, is allowed"},
+       "server.properties line 1: controller.quorum.voters=1@a:1,2@b:1,3@c:1: a multi-node quorum is not supported "
+       "yet; list only this node as a voter"},
       {"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-       "server.properties line 1: authorizer.class.name="
-       "org.apache.kafka.metadata.authorizer.StandardAuthorizer: there is no authorizer yet, and "
-       "starting without it would let everyone in"},
+       "server.properties line 1: authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer: "
+       "authorizers are not supported yet, and starting without one would give every client full access"},
   };
   for (const BadLine& line : lines) EXPECT_EQ(errors(file(line.text)), Sentences{line.error});
 }
@@ -243,21 +241,20 @@ TEST(LoadConfig, SaysWhatIsWrongWithListeners) {
       {"listeners=PLAINTEXT://:99999",
        "listeners: \"PLAINTEXT://:99999\": the port must be a number from 0 to 65535"},
       {"listeners=PLAINTEXT://::1:9092",
-       "listeners: \"PLAINTEXT://::1:9092\": an IPv6 address stands in brackets: "
-       "PLAINTEXT://[::1]:9092"},
+       "listeners: \"PLAINTEXT://::1:9092\": an IPv6 address must be in brackets: PLAINTEXT://[::1]:9092"},
       {"listeners=PLAINTEXT://a b:9092",
        "listeners: \"PLAINTEXT://a b:9092\": the host must be an address, a name or empty"},
       {"listeners=PLAINTEXT://a/b:9092",
        "listeners: \"PLAINTEXT://a/b:9092\": the host must be an address, a name or empty"},
       {"listeners=SASL_SSL://:9093",
-       "listeners: SASL_SSL uses SASL_SSL, which is not there yet; PLAINTEXT and SSL are"},
+       "listeners: SASL_SSL uses SASL_SSL, which is not supported yet; use PLAINTEXT or SSL"},
       {"listeners=INSIDE://:9092", "listeners: INSIDE has no entry in listener.security.protocol.map"},
-      {"listeners=PLAINTEXT://:1,PLAINTEXT://:2", "listeners: PLAINTEXT is there twice"},
+      {"listeners=PLAINTEXT://:1,PLAINTEXT://:2", "listeners: PLAINTEXT is listed twice"},
       {"listeners=A://:1,B://:1\nlistener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",
        "listeners: A and B have the same address and port"},
       {"listeners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER",
-       "listeners: there is no listener for clients"},
-      {"pelton.direct.listeners=FAST", "pelton.direct.listeners: FAST is not among the listeners for clients"},
+       "listeners: no client listener is configured"},
+      {"pelton.direct.listeners=FAST", "pelton.direct.listeners: FAST is not a client listener"},
       {"pelton.direct.first.broker.id=-1", "pelton.direct.first.broker.id=-1: must be at least 0"},
   };
   for (const BadLine& line : lines) {
@@ -266,9 +263,9 @@ TEST(LoadConfig, SaysWhatIsWrongWithListeners) {
   EXPECT_EQ(errors(file("advertised.listeners=OUTSIDE://a:1")),
             Sentences{"server.properties line 1: advertised.listeners: OUTSIDE is not among the listeners"});
   EXPECT_EQ(errors(file("advertised.listeners=PLAINTEXT://0.0.0.0:9092")),
-            Sentences{"server.properties line 1: advertised.listeners: PLAINTEXT://0.0.0.0:9092: clients "
-                      "cannot connect to that address; leave advertised.listeners out to advertise what "
-                      "the client dialled"});
+            Sentences{"server.properties line 1: advertised.listeners: PLAINTEXT://0.0.0.0:9092: clients cannot "
+                      "connect to that address; omit advertised.listeners to advertise the address that each client "
+                      "connected to"});
   EXPECT_EQ(errors(file("advertised.listeners=PLAINTEXT://broker.example:0")),
             Sentences{"server.properties line 1: advertised.listeners: PLAINTEXT://broker.example:0: clients "
                       "cannot connect to port 0"});
@@ -285,7 +282,7 @@ TEST(LoadConfig, ALoopbackAddressForEverybodyIsOneWarning) {
     BrokerConfig config = loaded(
         file(fmt::format("advertised.listeners=PLAINTEXT://{}:9092\n", host)), &notices);
     ASSERT_EQ(notices.size(), 1u) << host;
-    EXPECT_NE(notices[0].find("clients on other machines are told to connect to themselves"),
+    EXPECT_NE(notices[0].find("clients on other machines would connect to themselves"),
               std::string::npos) << notices[0];
   }
   Sentences notices;
@@ -310,8 +307,8 @@ TEST(LoadConfig, ControllersListeners) {
   EXPECT_EQ(errors(file("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n"
                         "controller.listener.names=CONTROLLER\n"
                         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL")),
-            Sentences{"server.properties line 1: listeners: CONTROLLER uses SASL_SSL, which is not there yet; "
-                      "PLAINTEXT and SSL are"});
+            Sentences{"server.properties line 1: listeners: CONTROLLER uses SASL_SSL, which is not supported yet; use "
+                      "PLAINTEXT or SSL"});
 }
 
 TEST(LoadConfig, ListenersOfEveryForm) {
@@ -342,20 +339,20 @@ TEST(LoadConfig, DirectListeners) {
     return checked ? std::string() : checked.error();
   };
   EXPECT_EQ(fault(4), "");
-  EXPECT_NE(fault(107 + 1).find("FAST takes the ports 9093 to 9200, one a shard, and ALL has port 9200"),
+  EXPECT_NE(fault(107 + 1).find("FAST uses ports 9093 to 9200 (one per shard), which conflicts with ALL on port 9200"),
             std::string::npos) << fault(108);
   config.node_id = 53;
   EXPECT_EQ(fault(3), "");
-  EXPECT_NE(fault(4).find("contain node.id=53"), std::string::npos);
+  EXPECT_NE(fault(4).find("would include node.id=53"), std::string::npos);
   config.listeners[1].advertised_port = 65'534;
   EXPECT_EQ(fault(2), "");
-  EXPECT_NE(fault(3).find("as many ports from 65534 on"), std::string::npos);
+  EXPECT_NE(fault(3).find("3 consecutive ports (one per shard) starting at 65534"), std::string::npos);
   config.listeners[1].bind.port = 0;
   EXPECT_NE(fault(2).find("FAST has port 0"), std::string::npos);
   config.listeners[1] = config.listeners[0];
   config.listeners[2].first_broker_id = std::numeric_limits<int32_t>::max() - 1;
   EXPECT_EQ(fault(2), "");
-  EXPECT_NE(fault(3).find("need as many ids"), std::string::npos);
+  EXPECT_NE(fault(3).find("need consecutive 32-bit broker ids"), std::string::npos);
 }
 
 TEST(LoadConfig, AllErrorsAreToldAtOnce) {
@@ -370,10 +367,9 @@ TEST(LoadConfig, UnknownKeysAreToldAndIgnored) {
   loaded(file("my.own.setting=1\nretention.ms=5\nlistener.name.x.sasl.login.class=X\n"), &notices);
   Sentences expected = {
       "server.properties line 1: unknown key my.own.setting is ignored",
-      "server.properties line 2: retention.ms is a topic's key and is ignored here; the broker's key is "
-      "log.retention.ms",
-      "SASL and access control are not there yet; these keys do nothing: "
-      "listener.name.x.sasl.login.class"};
+      "server.properties line 2: retention.ms is a topic key and is ignored in the broker configuration; the broker "
+      "key is log.retention.ms",
+      "SASL and ACLs are not supported yet; these keys are ignored: listener.name.x.sasl.login.class"};
   std::ranges::sort(notices);
   std::ranges::sort(expected);
   EXPECT_EQ(notices, expected);
@@ -398,10 +394,8 @@ TEST(LoadConfig, ReplicationIsTakenAsOne) {
   Sentences notices;
   BrokerConfig config = loaded(file("default.replication.factor=3\nmin.insync.replicas=2\n"), &notices);
   EXPECT_EQ(config.layers.from_files.at("default.replication.factor"), "1");
-  Sentences expected = {"server.properties line 1: default.replication.factor=3 is taken as 1: this is a "
-                        "single node",
-                        "server.properties line 2: min.insync.replicas=2 is taken as 1: this is a single "
-                        "node"};
+  Sentences expected = {"server.properties line 1: default.replication.factor=3 is treated as 1: this is a single node",
+                        "server.properties line 2: min.insync.replicas=2 is treated as 1: this is a single node"};
   EXPECT_EQ(notices, expected);
 }
 
@@ -420,8 +414,8 @@ TEST(LoadConfig, KeysGivenTwiceInOneSourceAreTold) {
   sources.environment = {"KAFKA_NUM_PARTITIONS=3"};
   BrokerConfig config = loaded(sources, &notices);
   EXPECT_EQ(config.num_partitions, 3);
-  EXPECT_EQ(notices, Sentences{"server.properties line 3: num.partitions is there already "
-                               "(server.properties line 1); the later one counts"});
+  EXPECT_EQ(notices, Sentences{"server.properties line 3: num.partitions is already set (server.properties line 1); "
+                               "the later value is used"});
 }
 
 TEST(LoadConfig, SecretsAreNotInMessages) {
@@ -441,16 +435,15 @@ TEST(LoadConfig, KeysThatDoNothingAreCheckedToo) {
             Sentences{"server.properties line 1: socket.request.max.bytes=104857600 must not be above "
                       "queued.max.request.bytes=7"});
   EXPECT_EQ(errors(file("config.providers=file")),
-            Sentences{"server.properties line 1: config.providers=file: there are no config providers: "
-                      "${...} in a value would be taken as it stands"});
+            Sentences{"server.properties line 1: config.providers=file: config providers are not supported: ${...} in "
+                      "a value would be used literally"});
 }
 
 TEST(LoadConfig, EachListenersOwnKeys) {
   Sentences notices;
   loaded(file("listener.name.plaintext.connections.max.idle.ms=5\n"), &notices);
   EXPECT_EQ(notices, Sentences{"server.properties line 1: listener.name.plaintext.connections.max.idle.ms: "
-                               "one listener cannot have its own connections.max.idle.ms here; the key is "
-                               "ignored"});
+                               "connections.max.idle.ms cannot be set per listener; the key is ignored"});
 }
 
 TEST(Keys, TableIsSortedDistinctAndSaysWhatEachKeyDoes) {

@@ -50,7 +50,7 @@ TEST(TopicKeys, ChecksOverrides) {
   EXPECT_EQ(error_of({{"min.compaction.lag.ms", "5"}, {"max.compaction.lag.ms", "4"}}),
             "min.compaction.lag.ms must not be above max.compaction.lag.ms");
   EXPECT_EQ(error_of({{"remote.storage.enable", "true"}}),
-            "remote.storage.enable=true: this broker has no remote storage");
+            "remote.storage.enable=true: remote storage is not supported");
   EXPECT_EQ(error_of({{"compression.gzip.level", "0"}}),
             "compression.gzip.level=0: must be -1 or 1 to 9");
 }
