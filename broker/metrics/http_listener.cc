@@ -68,8 +68,8 @@ void HttpListener::make_room() {
 }
 
 void HttpListener::serve(HttpConnection& connection, const HttpParsed& parsed) {
-  if (parsed.status == 405) return answer_text(connection, 405, "only GET and HEAD\n");
-  if (parsed.status != 200) return answer_text(connection, parsed.status, "not understood\n");
+  if (parsed.status == 405) return answer_text(connection, 405, "method not allowed; use GET or HEAD\n");
+  if (parsed.status != 200) return answer_text(connection, parsed.status, "invalid HTTP request\n");
   std::string_view path = parsed.request.path;
   if (here_.stopping && (path == "/ready" || path == "/metrics")) return answer_text(connection, 503, "stopping\n");
   if (path == "/metrics") {
@@ -82,7 +82,7 @@ void HttpListener::serve(HttpConnection& connection, const HttpParsed& parsed) {
     return check_health();
   }
   if (path == "/") return answer_text(connection, 200, "/metrics\n/health\n/ready\n");
-  answer_text(connection, 404, "not here; see /\n");
+  answer_text(connection, 404, "not found; try /metrics, /health or /ready\n");
 }
 
 void HttpListener::on_page(Scrape::Page page) {
@@ -109,7 +109,7 @@ void HttpListener::on_look() {
     HttpConnection& connection = want_health_.front();
     want_health_.pop_front();
     if (silent) {
-      answer_text(connection, 503, fmt::format("shard {} does not turn\n", *silent));
+      answer_text(connection, 503, fmt::format("event loop of shard {} is stalled\n", *silent));
     } else {
       answer_text(connection, 200, "ok\n");
     }

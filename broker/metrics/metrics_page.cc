@@ -33,7 +33,8 @@ void write_errors(MetricText& out, Shards shards) {
   std::map<std::pair<int16_t, int16_t>, uint64_t> all;
   for (const ShardSample* shard : shards)
     for (const ErrorCount& each : shard->errors) all[{each.api, each.error}] += each.count;
-  out.counter("kafka_request_errors_total", "Errors in answers, each partition's or group's by itself.");
+  out.counter("kafka_request_errors_total",
+              "Errors in responses, by API and error code. Each partition or group is counted separately.");
   for (const auto& [kind, count] : all)
     out.sample({{"request", api_name(kind.first)}, {"error", proto::name(static_cast<proto::ErrorCode>(kind.second))}},
                count);
@@ -50,11 +51,11 @@ void write_requests(MetricText& out, Shards shards) {
   for (const ShardSample* shard : shards)
     for (const auto& [key, metrics] : shard->requests)
       for (size_t stage = 0; stage < kStages; ++stage) all[key].stages[stage].add(metrics.stages[stage]);
-  out.counter("kafka_requests_total", "Requests whose answers have left, by API.");
+  out.counter("kafka_requests_total", "Requests whose responses have been sent, by API.");
   for (const auto& [key, metrics] : all)
     out.sample({{"request", api_name(key)}}, metrics.of(Stage::kTotal).total());
   out.histogram("kafka_request_seconds",
-                "Time of a request by stage: queue, local, remote, response_queue, response_send, and their total.");
+                "Request latency by stage: queue, local, remote, response_queue, response_send and total.");
   for (const auto& [key, metrics] : all)
     for (size_t stage = 0; stage < kStages; ++stage)
       out.sample({{"request", api_name(key)}, {"stage", name(static_cast<Stage>(stage))}}, metrics.stages[stage],
@@ -73,17 +74,20 @@ void write_listeners(MetricText& out, Shards shards) {
     most = std::max(most, shard->connections_most);
     waited += shard->connections_waited;
   }
-  out.gauge("pelton_connections_limit", "The most connections of clients: max.connections, or what descriptors allow.");
+  out.gauge("pelton_connections_limit",
+            "Maximum number of client connections: max.connections, or fewer if the open file limit requires it.");
   out.sample({}, most);
-  out.gauge("pelton_listener_connections", "Connections of a listener, those that are just coming or going too.");
+  out.gauge("pelton_listener_connections", "Connections on the listener, including those being set up or closed.");
   per_listener([](const auto& each) { return each.connections; });
-  out.gauge("pelton_listener_connections_limit", "The most that pelton_listener_connections may be.");
+  out.gauge("pelton_listener_connections_limit", "Maximum number of connections on the listener.");
   per_listener([](const auto& each) { return each.limit; });
-  out.gauge("pelton_listener_connection_rate_limit", "The most new connections a second.");
+  out.gauge("pelton_listener_connection_rate_limit", "Maximum new connections per second on the listener.");
   per_listener([](const auto& each) { return each.rate_limit; });
-  out.gauge("pelton_listener_connections_waiting", "Accepted connections that wait to be let in.");
+  out.gauge("pelton_listener_connections_waiting",
+            "Accepted connections on the listener that are waiting to be admitted.");
   per_listener([](const auto& each) { return each.waiting; });
-  out.counter("pelton_connections_waited_total", "Connections that had to wait for a place or for their time.");
+  out.counter("pelton_connections_waited_total",
+              "Connections that had to wait because of a connection count or rate limit.");
   out.sample({}, waited);
 }
 
@@ -103,9 +107,11 @@ void write_tls_kinds(MetricText& out, Shards shards, const TlsCounters& (*counte
 }
 
 void write_tls(MetricText& out, Shards shards) {
-  out.counter("pelton_tls_handshakes_total", "TLS connections that were made, by what was agreed on and who encrypts.");
+  out.counter("pelton_tls_handshakes_total",
+              "Completed TLS handshakes, by protocol, cipher and encryption path (kernel or user space).");
   write_tls_kinds(out, shards, [](const ShardSample& s) -> const TlsCounters& { return s.counters.tls; });
-  out.gauge("pelton_tls_connections", "Those of them that are open.");
+  out.gauge("pelton_tls_connections",
+            "Open TLS connections, by protocol, cipher and encryption path (kernel or user space).");
   write_tls_kinds(out, shards, [](const ShardSample& s) -> const TlsCounters& { return s.tls_connections.open; });
   out.counter("pelton_tls_handshake_failures_total", "TLS handshakes that failed, by reason.");
   for (size_t reason = 0; reason < kTlsFailures; ++reason) {
@@ -120,59 +126,63 @@ void write_certificates(MetricText& out, Shards shards) {
     for (const ShardSample* shard : shards)
       for (const auto& each : shard->tls_listeners) out.sample({{"listener", each.listener}}, value(each));
   };
-  out.gauge("pelton_tls_certificate_expiry_timestamp_seconds", "When the certificate of a TLS listener ends.");
+  out.gauge("pelton_tls_certificate_expiry_timestamp_seconds",
+            "Time at which the listener's certificate expires, in seconds since the epoch.");
   per_listener([](const auto& each) { return each.expires_s; });
-  out.gauge("pelton_tls_certificate_loaded_timestamp_seconds", "When it was loaded.");
+  out.gauge("pelton_tls_certificate_loaded_timestamp_seconds",
+            "Time at which the listener's certificate was loaded, in seconds since the epoch.");
   per_listener([](const auto& each) { return each.loaded_s; });
-  out.counter("pelton_tls_reload_failures_total", "Changed TLS files or settings that could not be used.");
+  out.counter("pelton_tls_reload_failures_total", "Failed reloads of the listener's TLS files or settings.");
   per_listener([](const auto& each) { return each.failures; });
 }
 
 void write_network(MetricText& out, Shards shards) {
-  out.gauge("kafka_connections", "Open connections of clients.");
+  out.gauge("kafka_connections", "Open client connections.");
   per_shard(out, shards, [](const ShardSample& s) { return s.open_connections; });
   out.counter("kafka_connections_accepted_total", "Connections accepted.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.connections_accepted; });
   write_listeners(out, shards);
   write_tls(out, shards);
   write_certificates(out, shards);
-  out.counter("pelton_connections_closed_total", "Connections that ended, and those that were refused, by reason.");
+  out.counter("pelton_connections_closed_total", "Connections closed or refused, by reason.");
   for (const ShardSample* shard : shards)
     for (size_t reason = 0; reason < kCloseReasons; ++reason)
       out.sample({{"shard", fmt::format_int(shard->shard).c_str()}, {"reason", name(static_cast<CloseReason>(reason))}},
                  shard->counters.connections_closed[reason]);
-  out.counter("pelton_connections_moved_total", "Connections that moved to the shard their requests go to.");
+  out.counter("pelton_connections_moved_total",
+              "Connections that migrated to this shard because it serves their requests.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.connections_moved_here; });
-  out.counter("kafka_network_in_bytes_total", "Bytes of requests.");
+  out.counter("kafka_network_in_bytes_total", "Request bytes received.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.bytes_in; });
-  out.counter("kafka_network_out_bytes_total", "Bytes of answers.");
+  out.counter("kafka_network_out_bytes_total", "Response bytes sent.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.bytes_out; });
-  out.counter("pelton_network_out_file_bytes_total", "Those of them that came from segment files.");
+  out.counter("pelton_network_out_file_bytes_total", "Response bytes sent from segment files.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.bytes_from_files; });
-  out.gauge("pelton_requests_in_flight", "Requests under way: begun, and their answers have not left.");
+  out.gauge("pelton_requests_in_flight", "Requests that have started and whose responses have not been sent yet.");
   per_shard(out, shards, [](const ShardSample& s) { return s.requests_in_flight; });
-  out.gauge("pelton_unsent_answer_bytes", "Memory of answers that their clients have not read.");
+  out.gauge("pelton_unsent_answer_bytes", "Memory held by responses that clients have not read yet.");
   per_shard(out, shards, [](const ShardSample& s) { return s.unsent_bytes; });
-  out.gauge("pelton_request_memory_bytes", "Memory of decoded requests, what they wait with, and their answers.");
+  out.gauge("pelton_request_memory_bytes", "Memory held by decoded requests, their wait state and their responses.");
   per_shard(out, shards, [](const ShardSample& s) { return s.request_memory_used; });
-  out.gauge("pelton_request_memory_limit_bytes", "From this on only small requests are begun, one a connection.");
+  out.gauge("pelton_request_memory_limit_bytes",
+            "Request memory limit. Above it, only small requests are started, one per connection.");
   per_shard(out, shards, [](const ShardSample& s) { return s.request_memory_limit; });
-  out.gauge("pelton_buffer_bytes", "Memory in use for large requests and for data read to be sent.");
+  out.gauge("pelton_buffer_bytes", "Buffer memory in use for large requests and for file data read for sending.");
   per_shard(out, shards, [](const ShardSample& s) { return s.buffer_bytes_used; });
-  out.gauge("pelton_buffer_limit_bytes", "What pelton_buffer_bytes passes by one request at most.");
+  out.gauge("pelton_buffer_limit_bytes", "Limit for pelton_buffer_bytes. At most one request may exceed it.");
   per_shard(out, shards, [](const ShardSample& s) { return s.buffer_bytes_limit; });
 }
 
 void write_shards(MetricText& out, Shards shards) {
-  out.counter("pelton_loop_turns_total", "Turns of the shard's loop.");
+  out.counter("pelton_loop_turns_total", "Event loop iterations of the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.turns; });
-  out.counter("pelton_loop_stalls_total", "Turns that took longer than 10 ms.");
+  out.counter("pelton_loop_stalls_total", "Event loop iterations that took longer than 10 ms.");
   per_shard(out, shards, [](const ShardSample& s) { return s.stalled_turns; });
-  out.gauge("pelton_loop_longest_turn_seconds", "The longest turn since the start.");
+  out.gauge("pelton_loop_longest_turn_seconds", "Duration of the longest event loop iteration since startup.");
   per_shard(out, shards, [](const ShardSample& s) { return static_cast<double>(s.longest_turn_ns) / 1e9; });
   out.counter("pelton_messages_total", "Messages sent to other shards.");
   per_shard(out, shards, [](const ShardSample& s) { return s.messages_sent; });
-  out.counter("pelton_requests_hopped_total", "Requests, or parts of them, that went to another shard.");
+  out.counter("pelton_requests_hopped_total", "Requests, or parts of requests, forwarded to another shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.requests_hopped; });
 }
 
@@ -185,9 +195,10 @@ void write_delayed(MetricText& out, Shards shards) {
       out.sample({{"shard", id.c_str()}, {"operation", "Produce"}}, shard->*produces);
     }
   };
-  out.gauge("kafka_delayed_operations", "Requests that wait: for data, or until their batches are committed.");
+  out.gauge("kafka_delayed_operations",
+            "Delayed requests: fetches waiting for data and produces waiting for their batches to commit.");
   per_kind(&ShardSample::delayed_fetches, &ShardSample::delayed_produces);
-  out.gauge("kafka_purgatory_size", "Partitions that they watch, each once for each request.");
+  out.gauge("kafka_purgatory_size", "Partitions watched by delayed requests, counted once per request.");
   per_kind(&ShardSample::fetch_watches, &ShardSample::produce_watches);
 }
 
@@ -203,18 +214,18 @@ void write_storage(MetricText& out, Shards shards) {
     files.add(shard->storage.sync_times);
     file_systems.add(shard->storage.file_system_sync_times);
   }
-  out.histogram("kafka_log_flush_seconds", "Time of a sync: of one segment file, or of the whole file system.");
+  out.histogram("kafka_log_flush_seconds", "Duration of a sync of one segment file or of the whole file system.");
   out.sample({{"covers", "file"}}, files);
   out.sample({{"covers", "file_system"}}, file_systems);
-  out.counter("pelton_file_system_syncs_total", "Syncs of the whole file system, for many files at once.");
+  out.counter("pelton_file_system_syncs_total", "Syncs of the whole file system, each covering many segment files.");
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.file_system_syncs; });
   out.gauge("kafka_fetch_sessions", "Incremental fetch sessions.");
   per_shard(out, shards, [](const ShardSample& s) { return s.fetch_sessions; });
   out.gauge("kafka_fetch_session_partitions", "Partitions in all fetch sessions.");
   per_shard(out, shards, [](const ShardSample& s) { return s.fetch_session_partitions; });
-  out.gauge("pelton_fetch_session_bytes", "Memory of all fetch sessions.");
+  out.gauge("pelton_fetch_session_bytes", "Memory used by fetch sessions.");
   per_shard(out, shards, [](const ShardSample& s) { return s.fetch_session_bytes; });
-  out.counter("kafka_fetch_session_evictions_total", "Fetch sessions that made room for others.");
+  out.counter("kafka_fetch_session_evictions_total", "Fetch sessions evicted to make room for other sessions.");
   per_shard(out, shards, [](const ShardSample& s) { return s.fetch_session_evictions; });
 }
 
@@ -227,15 +238,16 @@ void per_partition(MetricText& out, Shards shards, Value&& value) {
 }
 
 void write_partitions(MetricText& out, Shards shards) {
-  out.gauge("kafka_partitions", "Partitions.");
+  out.gauge("kafka_partitions", "Partitions owned by the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.partition_count; });
-  out.gauge("kafka_offline_replicas", "Partitions whose log failed or could not be opened, until a restart.");
+  out.gauge("kafka_offline_replicas",
+            "Partitions that are offline until a restart because their log failed or could not be opened.");
   per_shard(out, shards, [](const ShardSample& s) { return s.offline_partitions; });
-  out.gauge("kafka_log_size_bytes", "Bytes of a partition's segment files.");
+  out.gauge("kafka_log_size_bytes", "Total size of the partition's segment files.");
   per_partition(out, shards, [](const PartitionSample& p) { return p.bytes; });
   out.gauge("kafka_log_start_offset", "The first offset of a partition.");
   per_partition(out, shards, [](const PartitionSample& p) { return p.log_start; });
-  out.gauge("kafka_log_end_offset", "The offset of a partition's next record.");
+  out.gauge("kafka_log_end_offset", "Offset of the next record to be appended to the partition.");
   per_partition(out, shards, [](const PartitionSample& p) { return p.log_end; });
   out.gauge("kafka_high_watermark", "The offset that consumers may read up to.");
   per_partition(out, shards, [](const PartitionSample& p) { return p.high_watermark; });
@@ -259,23 +271,26 @@ void write_groups(MetricText& out, Shards shards) {
       }
     }
   };
-  out.gauge("kafka_groups", "Groups, with and without members.");
+  out.gauge("kafka_groups", "Groups coordinated by the shard, including empty groups.");
   per_shard(out, shards, [](const ShardSample& s) { return s.groups; });
-  out.gauge("pelton_group_memory_bytes", "Memory of groups: members and committed offsets.");
+  out.gauge("pelton_group_memory_bytes", "Memory used by group members and committed offsets.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_memory_used; });
-  out.gauge("pelton_group_memory_limit_bytes", "From this on new members and offsets are turned away.");
+  out.gauge("pelton_group_memory_limit_bytes", "Group memory limit. Above it, new members and offsets are rejected.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_memory_limit; });
-  out.counter("pelton_group_requests_turned_away_total", "Requests turned away for want of it.");
+  out.counter("pelton_group_requests_turned_away_total",
+              "Group requests rejected because the group memory limit was reached.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_requests_turned_away; });
   out.gauge("kafka_consumergroup_current_offset", "The committed offset of a group in a partition.");
   per_offset([](const OffsetSample& each) -> std::optional<int64_t> { return each.offset; });
-  out.gauge("kafka_consumergroup_lag", "Records from the committed offset to the high watermark.");
+  out.gauge("kafka_consumergroup_lag",
+            "Records between the group's committed offset and the partition's high watermark.");
   per_offset([&](const OffsetSample& each) -> std::optional<int64_t> {
     auto end = ends.find({each.topic, each.partition});
     if (end == ends.end()) return std::nullopt;
     return std::max<int64_t>(end->second - each.offset, 0);
   });
-  out.gauge("pelton_metrics_left_out", "Partitions and committed offsets beyond the limits of a scrape.");
+  out.gauge("pelton_metrics_left_out",
+            "Partitions and committed offsets omitted from this scrape because of its size limits.");
   per_shard(out, shards, [](const ShardSample& s) { return s.left_out; });
 }
 
@@ -283,43 +298,43 @@ void write_shared(MetricText& out, Shards shards) {
   auto told = std::ranges::find_if(shards, [](const ShardSample* s) { return s->process.has_value(); });
   if (told == shards.end()) return;
   const ProcessSample& process = *(*told)->process;
-  out.gauge("kafka_offline_log_directories", "Log directories that failed, or were not there at the start.");
+  out.gauge("kafka_offline_log_directories", "Log directories that failed or were unavailable at startup.");
   out.sample({}, process.offline_log_directories);
-  out.gauge("pelton_helper_jobs_waiting", "Jobs, such as compressing a large batch, that wait for a helper thread.");
+  out.gauge("pelton_helper_jobs_waiting", "Jobs, such as compressing a large batch, waiting for a worker thread.");
   out.sample({}, uint64_t{process.helpers.waiting});
-  out.gauge("pelton_helper_jobs_running", "Jobs that helper threads do.");
+  out.gauge("pelton_helper_jobs_running", "Jobs running on worker threads.");
   out.sample({}, uint64_t{process.helpers.running});
-  out.counter("pelton_helper_jobs_refused_total", "Jobs that were not taken: too many waited.");
+  out.counter("pelton_helper_jobs_refused_total", "Worker jobs rejected because the queue was full.");
   out.sample({}, process.helpers.refused);
-  out.gauge("pelton_helper_bytes", "Memory lent for what helper threads make, until it is written or sent.");
+  out.gauge("pelton_helper_bytes", "Memory reserved for the output of worker jobs until it is written or sent.");
   out.sample({}, uint64_t{process.helpers.reserved});
-  out.gauge("pelton_helper_limit_bytes", "From this on only one loan at a time grows.");
+  out.gauge("pelton_helper_limit_bytes", "Worker memory limit. Above it, only one request at a time may reserve more.");
   out.sample({}, process.helper_bytes_limit);
   out.gauge("pelton_config_resources",
-            "Resources (brokers, topics, groups, subscriptions) that set something dynamically.");
+            "Resources (brokers, topics, groups, subscriptions) that have dynamic configuration.");
   out.sample({}, uint64_t{process.configs.resources});
-  out.gauge("pelton_config_bytes", "Bytes of their names, keys and values.");
+  out.gauge("pelton_config_bytes", "Total size of the resource names, keys and values in dynamic configuration.");
   out.sample({}, uint64_t{process.configs.bytes});
 }
 
 void write_process(MetricText& out, const ProcessFacts& facts) {
   ProcessStats stats = read_process_stats();
-  out.gauge("pelton_build_info", "1; the labels say what runs.");
+  out.gauge("pelton_build_info", "Always 1. The labels give the version, cluster id and node id.");
   out.sample({{"version", facts.version},
               {"cluster_id", facts.cluster_id},
               {"node_id", fmt::format_int(facts.node_id).c_str()}},
              uint64_t{1});
-  out.gauge("process_start_time_seconds", "When the process started, since the epoch.");
+  out.gauge("process_start_time_seconds", "Start time of the process, in seconds since the epoch.");
   out.sample({}, static_cast<double>(facts.started_ms) / 1e3);
   out.counter("process_cpu_seconds_total", "CPU time of the process.");
   out.sample({}, stats.cpu_seconds);
-  out.gauge("process_resident_memory_bytes", "Memory of the process.");
+  out.gauge("process_resident_memory_bytes", "Resident memory of the process.");
   out.sample({}, stats.resident_bytes);
-  out.gauge("process_open_fds", "Open descriptors.");
+  out.gauge("process_open_fds", "Open file descriptors.");
   out.sample({}, stats.open_descriptors);
-  out.gauge("process_max_fds", "The most descriptors the process may open.");
+  out.gauge("process_max_fds", "Maximum number of open file descriptors.");
   out.sample({}, stats.max_descriptors);
-  out.gauge("process_threads", "Threads, the kernel's io_uring workers among them.");
+  out.gauge("process_threads", "Threads of the process, including the kernel's io_uring workers.");
   out.sample({}, stats.threads);
   out.gauge("pelton_io_workers", "The kernel's io_uring workers of this process.");
   out.sample({}, stats.io_workers);
