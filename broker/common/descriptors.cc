@@ -35,8 +35,8 @@ std::expected<void, std::string> raise_descriptor_limit(size_t shards) {
   size_t fewest = needed(shards) + kFewestConnections * kParts / 10;
   if (limit_now() >= fewest) return {};
   return std::unexpected(fmt::format(
-      "this process may have {} files open, and a broker of {} shards needs {}: raise the limit (ulimit -n, "
-      "LimitNOFILE= of systemd, --ulimit nofile= of docker) or lower pelton.shards",
+      "the open file limit is {}, but a broker with {} shards needs {}: raise the limit (ulimit -n, systemd "
+      "LimitNOFILE=, docker --ulimit nofile=) or lower pelton.shards",
       limit_now(), shards, fewest));
 }
 

@@ -27,13 +27,13 @@ void RepeatedNotice::second_over() {
 }
 
 Notices::Notices(Loop& loop)
-    : suspended(loop, LogLevel::kWarn, "partitions of this shard cannot take records now"),
-      resumed(loop, LogLevel::kInfo, "partitions of this shard take records again"),
-      failed(loop, LogLevel::kError, "partitions of this shard failed"),
-      lost(loop, LogLevel::kError, "partitions of this shard are in log directories that are not there"),
-      cannot_open(loop, LogLevel::kError, "times new partitions could not be made on this shard"),
-      internal_topic(loop, LogLevel::kError, "times an internal topic could not be created"),
-      idle_keys(loop, LogLevel::kInfo, "changes of keys that are kept and do nothing here"),
-      log_level(loop, LogLevel::kInfo, "changes of the log level") {}
+    : suspended(loop, LogLevel::kWarn, "partitions on this shard cannot accept writes"),
+      resumed(loop, LogLevel::kInfo, "partitions on this shard accept writes again"),
+      failed(loop, LogLevel::kError, "partitions on this shard failed"),
+      lost(loop, LogLevel::kError, "partitions on this shard are offline because their log directory is unavailable"),
+      cannot_open(loop, LogLevel::kError, "failures to create new partitions on this shard"),
+      internal_topic(loop, LogLevel::kError, "failures to create an internal topic"),
+      idle_keys(loop, LogLevel::kInfo, "changes to configuration keys that are stored but ignored"),
+      log_level(loop, LogLevel::kInfo, "log level changes") {}
 
 }  // namespace pelton::broker

@@ -60,7 +60,7 @@ ConfigFault alter_list(ConfigResourceType type, const ConfigAlteration& alterati
   const ConfigKey* key = find_list_key(type, alteration.name);
   if (key == nullptr) {
     return refuse(ErrorCode::kInvalidConfig,
-                  fmt::format("{} is no list: nothing can be appended or subtracted", alteration.name));
+                  fmt::format("{} is not a list, so APPEND and SUBTRACT are not allowed", alteration.name));
   }
   auto own = texts.find(alteration.name);
   std::vector<std::string> list =
@@ -80,7 +80,7 @@ ConfigFault alter(ConfigResourceType type, const ConfigAlteration& alteration, C
     case AlterOperation::kAppend:
     case AlterOperation::kSubtract: return alter_list(type, alteration, texts);
   }
-  return refuse(ErrorCode::kInvalidRequest, fmt::format("{}: there is no operation {}", name, alteration.operation));
+  return refuse(ErrorCode::kInvalidRequest, fmt::format("{}: unknown operation {}", name, alteration.operation));
 }
 
 class Planner {
@@ -125,12 +125,12 @@ class Planner {
       case kBrokerLogger: break;
     }
     return refuse(ErrorCode::kInvalidRequest,
-                  fmt::format("resources of type {} have no such configuration", change_.type));
+                  fmt::format("resources of type {} do not support this configuration change", change_.type));
   }
 
   ConfigFault check_topic() const {
     if (name_.empty()) {
-      return refuse(ErrorCode::kInvalidRequest, "a topic's configuration belongs to one topic");
+      return refuse(ErrorCode::kInvalidRequest, "the topic name must not be empty");
     }
     if (std::string wrong = check_topic_name(name_); !wrong.empty()) {
       return refuse(ErrorCode::kInvalidTopicException, std::move(wrong));
@@ -139,7 +139,7 @@ class Planner {
       return refuse(ErrorCode::kInvalidConfig, done.error());
     }
     if (state_.find(std::string_view(name_)) == nullptr) {
-      return refuse(ErrorCode::kUnknownTopicOrPartition, fmt::format("there is no topic {}", name_));
+      return refuse(ErrorCode::kUnknownTopicOrPartition, fmt::format("topic {} does not exist", name_));
     }
     return {};
   }
@@ -181,7 +181,7 @@ class Planner {
     size_t growth = after > before ? after - before : 0;
     if (growth > 0 && state_.config_totals().bytes + planned_.bytes + growth > kMaxConfigBytesInAll) {
       return refuse(ErrorCode::kPolicyViolation,
-                    fmt::format("all configurations together have at most {} bytes", kMaxConfigBytesInAll));
+                    fmt::format("all dynamic configurations may total at most {} bytes", kMaxConfigBytesInAll));
     }
     planned_.new_resources[type_] += added;
     planned_.bytes += growth;
@@ -189,14 +189,14 @@ class Planner {
   }
 
   ConfigFault check_subscription() const {
-    if (name_.empty()) return refuse(ErrorCode::kInvalidRequest, "the subscription has no name");
+    if (name_.empty()) return refuse(ErrorCode::kInvalidRequest, "the subscription name must not be empty");
     ConfigFault fault = check_client_metrics(after_);
     return {fault.error, std::move(fault.why)};
   }
 
   ConfigFault check_group() const {
     if (name_.empty()) {
-      return refuse(ErrorCode::kInvalidRequest, "a group's configuration belongs to one group");
+      return refuse(ErrorCode::kInvalidRequest, "the group name must not be empty");
     }
     if (auto done = check_group_config(*state_.broker_config(), after_); !done) {
       return refuse(ErrorCode::kInvalidConfig, done.error());
@@ -244,7 +244,7 @@ ConfigFault check_alterations(const ConfigChange& change) {
   std::set<std::string_view> names;
   for (const ConfigAlteration& alteration : change.alterations) {
     if (!names.insert(alteration.name).second) {
-      return refuse(ErrorCode::kInvalidRequest, fmt::format("{} is there twice", alteration.name));
+      return refuse(ErrorCode::kInvalidRequest, fmt::format("{} is listed twice", alteration.name));
     }
     bool deletes = alteration.operation == static_cast<int8_t>(AlterOperation::kDelete);
     if (!alteration.value && !deletes) {
@@ -269,7 +269,7 @@ ConfigFault check_broker_name(std::string_view name, int32_t node_id, bool may_b
   // the whole configuration checked thousands of times.
   if (name == std::to_string(node_id)) return {};
   return refuse(ErrorCode::kInvalidRequest,
-                fmt::format("\"{}\" is not this broker's id, {}", name, node_id));
+                fmt::format("\"{}\" is not this broker's id ({})", name, node_id));
 }
 
 ConfigFault plan_config_change(const CatalogReplay& state, const ConfigChange& change, PlannedConfigs& planned,

@@ -31,21 +31,22 @@ ConfigFault check_allowed(const Request& request, const ConfigChange& change) {
   switch (static_cast<ConfigResourceType>(change.type)) {
     case kTopic:
       if (authorize(request, Operation::kAlterConfigs, ResourceType::kTopic, change.name)) return {};
-      return {ErrorCode::kTopicAuthorizationFailed, "not allowed to alter the topic's configuration"};
+      return {ErrorCode::kTopicAuthorizationFailed, "not authorized to alter the topic's configuration"};
     case kGroup:
       if (authorize(request, Operation::kAlterConfigs, ResourceType::kGroup, change.name)) return {};
-      return {ErrorCode::kGroupAuthorizationFailed, "not allowed to alter the group's configuration"};
+      return {ErrorCode::kGroupAuthorizationFailed, "not authorized to alter the group's configuration"};
     case kBroker:
     case kBrokerLogger:
     case kClientMetrics:
       if (authorize(request, Operation::kAlterConfigs, ResourceType::kCluster, kClusterResource)) return {};
-      return {ErrorCode::kClusterAuthorizationFailed, "not allowed to alter the cluster's configuration"};
+      return {ErrorCode::kClusterAuthorizationFailed, "not authorized to alter the cluster's configuration"};
   }
   return {ErrorCode::kInvalidRequest, fmt::format("resources of type {} have no configuration", change.type)};
 }
 
 ConfigFault change_loggers(BrokerShard& here, const ConfigChange& change, bool validate_only) {
-  if (change.replaces) return {ErrorCode::kInvalidRequest, "levels of loggers are altered incrementally"};
+  if (change.replaces)
+    return {ErrorCode::kInvalidRequest, "logger levels can only be changed with IncrementalAlterConfigs"};
   ConfigFault named = check_broker_name(change.name, here.config.node_id, false);
   if (named.error != ErrorCode::kNone) return named;
   for (const ConfigAlteration& alteration : change.alterations) {
@@ -67,7 +68,7 @@ bool preprocess(BrokerShard& here, const Request& request, ConfigRequest& asked)
     const ConfigChange& change = asked.changes[i];
     ConfigFault& outcome = asked.outcomes[i];
     if (times[{change.type, change.name}] > 1) {
-      outcome = {ErrorCode::kInvalidRequest, "the resource is named twice"};
+      outcome = {ErrorCode::kInvalidRequest, "the resource is listed twice"};
       continue;
     }
     outcome = check_allowed(request, change);
@@ -101,8 +102,8 @@ void tell_idle(RepeatedNotice& notice, const ConfigChange& change) {
     if (key == nullptr || key->acts()) continue;
     if (count++ == 0) first = key;
   }
-  if (count == 1) notice.tell("{} is kept. {}", first->name, first->text());
-  if (count > 1) notice.tell("{} and {} more are kept. {}", first->name, count - 1, first->text());
+  if (count == 1) notice.tell("Configuration key {} was stored. {}", first->name, first->text());
+  if (count > 1) notice.tell("Configuration key {} and {} more were stored. {}", first->name, count - 1, first->text());
 }
 
 size_t bytes_to_plan(const CatalogReplay& state, const ConfigChange& change) {
@@ -130,7 +131,8 @@ class AlterConfigs final : public RequestChange {
       if (done) continue;
       bytes += bytes_to_plan(state, change);
       if (bytes > kMaxBytesPerRequest) {
-        asked_.outcomes[i] = {ErrorCode::kPolicyViolation, "too much configuration for one request"};
+        asked_.outcomes[i] = {ErrorCode::kPolicyViolation,
+                              "too much configuration for one request; split it into smaller requests"};
         continue;
       }
       asked_.outcomes[i] = plan_config_change(state, change, planned, records);
@@ -168,7 +170,7 @@ void change_configs(BrokerShard& here, Request& request, ConfigRequest& asked) {
   for (const ConfigChange& change : asked.changes) count += change.alterations.size();
   if (count > kMaxChangesPerRequest) {
     ConfigFault too_many{ErrorCode::kPolicyViolation,
-                         fmt::format("a request may name at most {} resources and keys together",
+                         fmt::format("a request may contain at most {} resources and keys in total",
                                      kMaxChangesPerRequest)};
     std::ranges::fill(asked.outcomes, too_many);
     return asked.respond(request, asked);

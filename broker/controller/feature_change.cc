@@ -25,11 +25,11 @@ int16_t level_of(const CatalogReplay& state, std::string_view feature) {
 
 std::string check(int16_t current, int16_t level, UpgradeType type) {
   if (level < kMinMetadataVersion || level > kMetadataVersion) {
-    return fmt::format("this broker supports the levels {} to {}", kMinMetadataVersion, kMetadataVersion);
+    return fmt::format("this broker supports levels {} to {}", kMinMetadataVersion, kMetadataVersion);
   }
-  if (level > current && type != UpgradeType::kUpgrade) return "a downgrade does not lead to a higher level";
+  if (level > current && type != UpgradeType::kUpgrade) return "a downgrade cannot raise the level";
   if (level >= current) return {};
-  if (type == UpgradeType::kUpgrade) return "an upgrade does not lead to a lower level";
+  if (type == UpgradeType::kUpgrade) return "an upgrade cannot lower the level";
   if (!loses_records(current, level)) return {};
   return type == UpgradeType::kSafeDowngrade ? "the downgrade might lose metadata"
                                              : "a downgrade that loses metadata is not supported";
@@ -40,12 +40,12 @@ std::string check(int16_t current, int16_t level, UpgradeType type) {
 std::string plan_feature_change(const CatalogReplay& state, std::string_view feature, int16_t level,
                                 UpgradeType type, MetadataRecords& records) {
   if (type < UpgradeType::kUpgrade || type > UpgradeType::kUnsafeDowngrade) {
-    return fmt::format("feature {}: there is no such type of upgrade", feature);
+    return fmt::format("feature {}: unknown upgrade type", feature);
   }
-  if (feature != kMetadataVersionFeature) return fmt::format("this broker has no feature {}", feature);
+  if (feature != kMetadataVersionFeature) return fmt::format("this broker does not support feature {}", feature);
   int16_t current = level_of(state, feature);
   std::string wrong = check(current, level, type);
-  if (!wrong.empty()) return fmt::format("{} cannot go from level {} to {}: {}", feature, current, level, wrong);
+  if (!wrong.empty()) return fmt::format("cannot change {} from level {} to {}: {}", feature, current, level, wrong);
   if (level == current) return {};
   proto::FeatureLevelRecord record;
   record.name = feature;

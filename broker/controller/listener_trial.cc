@@ -129,7 +129,7 @@ void try_listener_changes(BrokerShard& here, Request& request, Request::Continue
   auto trial = std::make_unique<ListenerTrial>(here, request, then);
   if (!trial->collect()) return then(here, request);
   if (trial->submit()) return static_cast<void>(trial.release());
-  trial->refuse_all(ErrorCode::kThrottlingQuotaExceeded, "too much is being computed; try again");
+  trial->refuse_all(ErrorCode::kThrottlingQuotaExceeded, "the worker queue is full; try again");
   then(here, request);
 }
 

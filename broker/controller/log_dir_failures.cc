@@ -29,7 +29,7 @@ LogDirFailures::~LogDirFailures() { shards_[kCatalogShard]->shard.loop().timers(
 bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysError error) {
   if (&directory == &directories_.metadata()) return false;
   if (!directory.take_offline()) return true;
-  log_error("The log directory {} is offline, and the partitions in it, until the next start: {}", directory.path(),
+  log_error("Log directory {} and its partitions are offline until the broker is restarted: {}", directory.path(),
             to_string(error));
   ShardId shard = 0;
   for (auto& news : news_) {
@@ -49,7 +49,7 @@ void LogDirFailures::tell_catalog() {
   BrokerShard& here = *shards_[kCatalogShard];
   if (here.stopping) return;
   if (directories_.ids().empty()) {
-    log_error("No log directory is left: the broker stops");
+    log_error("All log directories are offline; shutting down");
     return stop_broker();
   }
   auto refused = here.catalog_writer->submit(std::make_unique<LostLogDirChange>(here));
@@ -57,7 +57,7 @@ void LogDirFailures::tell_catalog() {
 }
 
 void LogDirFailures::metadata_log_failed() {
-  log_error("The metadata log in {} failed: the broker stops; a restart looks at what is on the disk",
+  log_error("The metadata log in {} failed; shutting down. Check the disk, then restart the broker to recover the log",
             directories_.metadata().path());
   stop_broker();
 }

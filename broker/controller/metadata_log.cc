@@ -55,7 +55,7 @@ Result<void, std::string> collect_values(const proto::BatchView& batch,
                                {.origin = proto::BatchOrigin::kLog, .check_crc = true});
   if (!sound) return fail(std::string(proto::to_string(sound.error())));
   if (batch.control()) return {};
-  if (batch.codec() != proto::Codec::kNone) return fail("metadata records are never compressed");
+  if (batch.codec() != proto::Codec::kNone) return fail("compressed metadata records are not supported");
   proto::RecordIterator records = batch.records();
   proto::RecordView record;
   while (records.next(record)) {
@@ -111,7 +111,7 @@ class Reader {
     Result<void, std::string> outcome;
     int64_t from = replay_.end_offset();
     if (from < log_.log_start_offset()) {
-      return fail(fmt::format("{}: the log starts at offset {} and no snapshot reaches up to it",
+      return fail(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
                               log_.directory(), log_.log_start_offset()));
     }
     if (from > log_.next_offset()) {
@@ -147,7 +147,7 @@ class Opener {
     opened_.bootstrap = std::move(reader.bootstrap);
     opened_.bytes_behind_snapshot = reader.bytes_behind_snapshot;
     if (replay_.last_leader_epoch() > opened_.leader_epoch) {
-      return fail(fmt::format("{}: the log has leader epoch {}, but quorum-state says {}", directory(),
+      return fail(fmt::format("{}: the log has leader epoch {}, but quorum-state has {}", directory(),
                               replay_.last_leader_epoch(), opened_.leader_epoch));
     }
     opened_.empty = log().next_offset() == 0;

@@ -130,13 +130,13 @@ void MetadataSnapshots::written() {
   files_.push_back({name_, size_, newest_record_ms_});
   close_file();
   step_ = Step::kIdle;
-  log_info("Snapshot of the metadata up to offset {}: {} bytes", name_.end_offset, size_);
+  log_info("Wrote metadata snapshot up to offset {}: {} bytes", name_.end_offset, size_);
   clean();
 }
 
 // The next one is tried after a while: what made this one fail may have passed.
 void MetadataSnapshots::give_up(SysError why) {
-  log_error("The snapshot of the metadata up to offset {} could not be written: {}", name_.end_offset,
+  log_error("Cannot write metadata snapshot up to offset {}: {}", name_.end_offset,
             to_string(why));
   close_file();
   step_ = Step::kIdle;

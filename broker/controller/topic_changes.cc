@@ -144,15 +144,15 @@ ReplicaHome replica_home(const BrokerShard& here) {
 
 std::string check_topic_name(std::string_view name) {
   constexpr size_t kLongest = 249;
-  if (name.empty()) return "a topic's name must not be empty";
-  if (name == "." || name == "..") return "a topic's name must not be . or ..";
-  if (name.size() > kLongest) return "a topic's name has at most 249 characters";
+  if (name.empty()) return "a topic name must not be empty";
+  if (name == "." || name == "..") return "a topic name must not be . or ..";
+  if (name.size() > kLongest) return "a topic name may have at most 249 characters";
   auto legal = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
            c == '_' || c == '-';
   };
   if (!std::ranges::all_of(name, legal)) {
-    return "a topic's name has only letters, digits, '.', '_' and '-'";
+    return "a topic name may contain only letters, digits, '.', '_' and '-'";
   }
   return {};
 }
@@ -175,10 +175,10 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
   }
   // In the data directory their partitions' names are those of the metadata log, and of files.
   if (topic.name == kMetadataTopic) {
-    return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not allowed to create the topic");
+    return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not authorized to create the topic");
   }
   if (topic.name + "-" == storage::kDurableMarks) {
-    return refuse_topic(ErrorCode::kInvalidTopicException, "the broker has files of this name");
+    return refuse_topic(ErrorCode::kInvalidTopicException, "the topic name is reserved for the broker's own files");
   }
   // '.' and '_' look the same in metric names, so Kafka lets only one of two such names exist.
   if (const TopicInfo* other = state.find_alike(topic.name)) {
@@ -186,7 +186,7 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
                         fmt::format("topic {} collides with topic {}", topic.name, other->name));
   }
   if (state.find(topic.name) != nullptr) {
-    return refuse_topic(ErrorCode::kTopicAlreadyExists, fmt::format("topic {} exists", topic.name));
+    return refuse_topic(ErrorCode::kTopicAlreadyExists, fmt::format("topic {} already exists", topic.name));
   }
   TopicOverrides overrides;
   if (std::string wrong = take_configs(topic, overrides); !wrong.empty()) {
@@ -197,7 +197,7 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
   if (outcome.error != ErrorCode::kNone) return outcome;
   if (outcome.partitions > kMaxPartitionsPerRequest) {
     return refuse_topic(ErrorCode::kPolicyViolation,
-                        fmt::format("a request adds at most {} partitions", kMaxPartitionsPerRequest));
+                        fmt::format("a request may add at most {} partitions", kMaxPartitionsPerRequest));
   }
   outcome.id = id;
   outcome.added_partitions = outcome.partitions;
@@ -218,7 +218,7 @@ TopicOutcome plan_create_partitions(
     const std::optional<std::vector<std::vector<int32_t>>>& assignments, MetadataRecords& records) {
   const TopicInfo* topic = state.find(name);
   if (topic == nullptr) {
-    return refuse_topic(ErrorCode::kUnknownTopicOrPartition, fmt::format("there is no topic {}", name));
+    return refuse_topic(ErrorCode::kUnknownTopicOrPartition, fmt::format("topic {} does not exist", name));
   }
   auto current = static_cast<int32_t>(topic->partitions.size());
   if (count <= current) {
@@ -228,11 +228,12 @@ TopicOutcome plan_create_partitions(
   }
   if (topic->internal) {
     return refuse_topic(ErrorCode::kInvalidRequest,
-                        "the number of an internal topic's partitions says where its records belong");
+                        "partitions cannot be added to an internal topic: the partition count determines where its "
+                        "records are stored");
   }
   if (int64_t{count} - current > kMaxPartitionsPerRequest) {
     return refuse_topic(ErrorCode::kPolicyViolation,
-                        fmt::format("a request adds at most {} partitions", kMaxPartitionsPerRequest));
+                        fmt::format("a request may add at most {} partitions", kMaxPartitionsPerRequest));
   }
   if (assignments) {
     if (assignments->size() != static_cast<size_t>(count - current)) {
@@ -257,7 +258,8 @@ TopicOutcome plan_create_partitions(
 
 TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records) {
   if (topic.internal) {
-    return refuse_topic(ErrorCode::kInvalidRequest, "the broker keeps its own state in this topic");
+    return refuse_topic(ErrorCode::kInvalidRequest,
+                        "an internal topic cannot be deleted: the broker stores its own state in it");
   }
   records.add(proto::RemoveTopicRecord{.topic_id = topic.id});
   TopicOutcome outcome;

@@ -38,7 +38,7 @@ class TopicsChange : public RequestChange {
       if (outcomes_.contains(topic.name)) continue;
       TopicOutcome& outcome = outcomes_[topic.name];
       outcome = twice.contains(topic.name)
-                    ? refuse_topic(ErrorCode::kInvalidRequest, "the topic is named twice")
+                    ? refuse_topic(ErrorCode::kInvalidRequest, "the topic is listed twice")
                     : plan_one(catalog, topic, records);
       added += outcome.added_partitions;
     }

@@ -100,8 +100,8 @@ Result<void, std::string> CatalogWriter::load() {
   // A broker that served without it could never change its catalog.
   if (failed_) {
     std::optional<SysError> refusal = log_->log().refusal();
-    return std::unexpected(fmt::format("cannot write what this start adds to {}: {}", log_->log().directory(),
-                                       refusal ? to_string(*refusal) : "it is larger than a segment may be"));
+    return std::unexpected(fmt::format("cannot write the startup metadata records to {}: {}", log_->log().directory(),
+                                       refusal ? to_string(*refusal) : "they exceed the segment size"));
   }
   // The catalog shows it already: a disk without room for it ends the start, and not the broker that serves.
   if (Status wrote = log_->log().write_queued(); !wrote)
@@ -267,8 +267,8 @@ void CatalogWriter::give_up_round() {
       refused_ = true;
       return publish();
     }
-    log_error("The metadata cannot be read again: {}{}", replayed.error().text,
-              replayed.error().is_transient ? "; it is tried again in a second" : "");
+    log_error("Cannot reload the metadata log: {}{}", replayed.error().text,
+              replayed.error().is_transient ? "; retrying in 1 s" : "");
     Loop& loop = here_.shard.loop();
     if (replayed.error().is_transient) return loop.timers().start(read_again_, loop.now_ns() + kReadAgainNs);
   }
@@ -291,7 +291,8 @@ void CatalogWriter::on_published(bool failed) {
 }
 
 void CatalogWriter::on_forgotten(Status outcome) {
-  if (!outcome && !stopped_) log_error("the checkpoints of deleted partitions: {}", to_string(outcome.error()));
+  if (!outcome && !stopped_)
+    log_error("Cannot remove deleted partitions from the checkpoints: {}", to_string(outcome.error()));
   // What earlier rounds have left is told already.
   bool failed = refused_ || (!outcome && removes_topics_);
   finish_round(failed ? ErrorCode::kKafkaStorageError : ErrorCode::kNone);

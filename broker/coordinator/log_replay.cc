@@ -67,12 +67,12 @@ void LogReplay::replay_records(const proto::BatchView& batch) {
     int64_t offset = batch.offset_of(record);
     if (offset < next_) continue;
     if (!record.key) {
-      pass_over(offset, "it has no key");
+      pass_over(offset, "the record has no key");
       continue;
     }
     ReplayedRecord replayed{.offset = offset, .key = *record.key, .value = record.value};
     if (batch.transactional()) replayed.producer_id = batch.producer_id();
-    if (!machine_.replay(replayed)) pass_over(offset, "its key or its value is not of its type");
+    if (!machine_.replay(replayed)) pass_over(offset, "the record's key or value cannot be decoded");
   }
   if (auto status = iterator.status(); !status)
     pass_over(batch.base_offset(), proto::to_string(status.error()));
@@ -93,7 +93,7 @@ void LogReplay::replay_control(const proto::BatchView& batch) {
     bool abort = *type == static_cast<int16_t>(proto::ControlType::kAbort);
     if (commit || abort) machine_.replay_transaction_end(batch.producer_id(), commit);
   }
-  if (!iterator.status()) pass_over(batch.base_offset(), "a damaged control batch");
+  if (!iterator.status()) pass_over(batch.base_offset(), "a corrupt control batch");
 }
 
 void LogReplay::pass_over(int64_t offset, std::string_view why) {

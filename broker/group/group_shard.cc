@@ -120,8 +120,8 @@ bool GroupShard::exists(std::string_view name, Uuid id) const {
 void GroupShard::memory_is_short() {
   uint64_t passed_over = 0;
   if (!short_log_.allow(environment_.now_ns(), passed_over)) return;
-  log_warn("groups take {} bytes of memory on shard {}, the limit is {} (pelton.groups.max.bytes): new members "
-           "and offsets are turned away ({} more times in the second before)",
+  log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; raise "
+           "pelton.groups.max.bytes or delete unused groups ({} similar messages suppressed)",
            memory_.used(), here_.shard.id(), memory_.limit(), passed_over);
   for (auto& one : coordinators_) {
     if (one->runtime.state() == CoordinatorPartition::State::kActive) machine_of(*one).relieve();
@@ -197,11 +197,10 @@ void GroupShard::tell_load(const CoordinatorPartition& partition) {
   auto found = std::ranges::find(coordinators_, &partition, [](const auto& one) { return &one->runtime; });
   int32_t index = (*found)->index;
   if (partition.state() == CoordinatorPartition::State::kFailed) {
-    log_error("{}-{} cannot be loaded, its groups have no coordinator: {}", kOffsetsTopic, index,
+    log_error("Cannot load {}-{}, so its groups have no coordinator: {}", kOffsetsTopic, index,
               partition.failure());
   } else if (partition.passed_over() > 0) {
-    log_error("{}-{}: {} records or batches cannot be read and are passed over, what they said of groups is lost; "
-              "the first {}",
+    log_error("{}-{}: skipped {} unreadable records or batches, and the group state in them is lost; the first is {}",
               kOffsetsTopic, index, partition.passed_over(), partition.first_passed_over());
   }
 }

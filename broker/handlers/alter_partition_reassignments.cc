@@ -26,9 +26,9 @@ struct Outcome {
 };
 
 Outcome reassign(const BrokerShard& here, const Request& request, const TopicInfo* topic, const Asked& asked) {
-  if (topic == nullptr) return {ErrorCode::kUnknownTopicOrPartition, "there is no such topic"};
+  if (topic == nullptr) return {ErrorCode::kUnknownTopicOrPartition, "the topic does not exist"};
   if (topic->partition(asked.partition_index) == nullptr) {
-    return {ErrorCode::kUnknownTopicOrPartition, "there is no such partition"};
+    return {ErrorCode::kUnknownTopicOrPartition, "the partition does not exist"};
   }
   if (!asked.replicas) return {ErrorCode::kNoReassignmentInProgress, "no reassignment is in progress"};
   if (asked.replicas->empty()) return {ErrorCode::kInvalidReplicaAssignment, "the assignment names no broker"};
@@ -51,7 +51,7 @@ void handle(BrokerShard& here, Request& request) {
   response.error_message = std::nullopt;
   if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
     response.error_code = static_cast<int16_t>(ErrorCode::kClusterAuthorizationFailed);
-    response.error_message = "not allowed to reassign partitions";
+    response.error_message = "not authorized to reassign partitions";
     return request.respond(response);
   }
   auto topics = request.arena().array<TopicAnswer>(asked->topics.size());

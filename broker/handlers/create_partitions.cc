@@ -42,7 +42,7 @@ class CreatePartitions final : public TopicsChange<Asked> {
  private:
   TopicOutcome plan_one(const CatalogReplay& catalog, const Asked& asked, MetadataRecords& records) override {
     if (!authorize(request_, Operation::kAlter, ResourceType::kTopic, asked.name)) {
-      return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not allowed to alter the topic");
+      return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not authorized to alter the topic");
     }
     return plan_create_partitions(catalog, replica_home(here_), asked.name, asked.count,
                                   assignments_of(asked, request_.connection(), here_.config), records);

@@ -133,7 +133,7 @@ class CreateTopics final : public TopicsChange<Asked> {
     bool allowed = authorize(request_, Operation::kCreate, ResourceType::kCluster, kClusterResource) ||
                    authorize(request_, Operation::kCreate, ResourceType::kTopic, topic.name);
     if (!allowed) {
-      return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not allowed to create the topic");
+      return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not authorized to create the topic");
     }
     return plan_create_topic(catalog, here_.config, replica_home(here_),
                              to_new_topic(topic, request_.connection(), here_.config), random_uuid(here_.shard.io()),

@@ -146,7 +146,7 @@ void handle(BrokerShard& here, Request& request) {
   size_t count = 0;
   for (const auto& topic : asked->topics) count += topic.partitions.size();
   if (!answer_has_room(request.arena(), count * sizeof(RecordsSlot)))
-    return request.close_connection("a DeleteRecords request of too many partitions");
+    return request.close_connection("too many partitions in one DeleteRecords request");
   auto& state = request.make_state<RecordsState>();
   request.state = &state;
   state.request = &request;

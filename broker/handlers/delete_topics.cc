@@ -54,7 +54,7 @@ class DeleteTopics final : public CatalogChange {
       if (count == 1) {
         plan_one(catalog, topic, deleted, records);
       } else if (count > 1) {
-        add(topic, ErrorCode::kInvalidRequest, "the topic is named more than once");
+        add(topic, ErrorCode::kInvalidRequest, "the topic is listed more than once");
         count = 0;  // told once
       }
     }
@@ -95,9 +95,10 @@ class DeleteTopics final : public CatalogChange {
                 MetadataRecords& records) {
     bool by_id = !asked.topic_id.is_zero();
     if (by_id && asked.name) {
-      return add(asked, ErrorCode::kInvalidRequest, "name and id are given; one is enough");
+      return add(asked, ErrorCode::kInvalidRequest, "specify the topic name or the topic id, not both");
     }
-    if (!by_id && !asked.name) return add(asked, ErrorCode::kInvalidRequest, "no name and no id");
+    if (!by_id && !asked.name)
+      return add(asked, ErrorCode::kInvalidRequest, "neither a topic name nor a topic id is specified");
     const TopicInfo* topic = by_id ? catalog.find(asked.topic_id) : catalog.find(*asked.name);
     if (topic == nullptr) {
       return add(asked, by_id ? ErrorCode::kUnknownTopicId : ErrorCode::kUnknownTopicOrPartition, "");
@@ -106,7 +107,7 @@ class DeleteTopics final : public CatalogChange {
       return add(asked, ErrorCode::kTopicAuthorizationFailed, "");
     }
     if (deleted.contains(topic->id)) {
-      return add(asked, ErrorCode::kInvalidRequest, "the topic is named more than once");
+      return add(asked, ErrorCode::kInvalidRequest, "the topic is listed more than once");
     }
     TopicOutcome outcome = plan_delete_topic(*topic, records);
     if (outcome.error == ErrorCode::kNone) deleted.insert(topic->id);

@@ -27,7 +27,7 @@ Fault check(const Component& component) {
   std::string_view type = component.entity_type;
   if (type.empty()) return {ErrorCode::kInvalidRequest, "an entity type is empty"};
   if (type != "user" && type != "client-id" && type != "ip")
-    return {ErrorCode::kUnsupportedVersion, "entities are of type user, client-id or ip"};
+    return {ErrorCode::kUnsupportedVersion, "the entity type must be user, client-id or ip"};
   switch (static_cast<MatchType>(component.match_type)) {
     case MatchType::kExact:
       if (component.match) return {};
@@ -35,7 +35,7 @@ Fault check(const Component& component) {
     case MatchType::kDefault:
     case MatchType::kSpecified:
       if (!component.match) return {};
-      return {ErrorCode::kInvalidRequest, "only an exact match has a name"};
+      return {ErrorCode::kInvalidRequest, "only an exact match may specify a name"};
   }
   return {ErrorCode::kInvalidRequest, "unknown match type"};
 }
@@ -45,7 +45,7 @@ Fault check(std::span<const Component> components) {
   for (size_t i = 0; i < components.size(); ++i) {
     // Three types there are: a longer list has one twice.
     bool again = std::ranges::count(components.first(i), components[i].entity_type, &Component::entity_type) > 0;
-    if (again) return {ErrorCode::kInvalidRequest, "an entity type stands in the filter twice"};
+    if (again) return {ErrorCode::kInvalidRequest, "an entity type appears twice in the filter"};
     if (Fault fault = check(components[i]); fault.error != ErrorCode::kNone) return fault;
   }
   if (count("ip") > 0 && components.size() > 1)
@@ -59,7 +59,8 @@ void handle(BrokerShard&, Request& request) {
   const auto* asked = request.decode<DescribeClientQuotasRequest>();
   if (asked == nullptr) return;
   bool allowed = authorize(request, Operation::kDescribeConfigs, ResourceType::kCluster, kClusterResource);
-  Fault fault = allowed ? check(asked->components) : Fault{ErrorCode::kClusterAuthorizationFailed, "not allowed"};
+  Fault fault = allowed ? check(asked->components)
+                        : Fault{ErrorCode::kClusterAuthorizationFailed, "not authorized to describe client quotas"};
   DescribeClientQuotasResponse response;
   response.error_code = proto::wire(fault.error);
   if (fault.error == ErrorCode::kNone) {

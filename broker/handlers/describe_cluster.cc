@@ -27,10 +27,10 @@ void refuse(Request& request, const DescribeClusterRequest& asked) {
                                                              : ErrorCode::kInvalidRequest;
   DescribeClusterResponse response;
   response.error_code = static_cast<int16_t>(error);
-  response.error_message = !known ? "there is no such type of endpoint"
+  response.error_message = !known ? "unknown endpoint type"
                            : request.connection().controller
-                               ? "this listener has controllers, not brokers"
-                               : "this listener has brokers, not controllers";
+                               ? "brokers were requested from a controller listener"
+                               : "controllers were requested from a broker listener";
   request.respond(response);
 }
 

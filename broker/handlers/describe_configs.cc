@@ -112,7 +112,7 @@ class Describing {
       default: break;
     }
     if (!authorize(request_, Operation::kDescribeConfigs, ResourceType::kCluster, kClusterResource)) {
-      return fail(result, ErrorCode::kClusterAuthorizationFailed, "not allowed to describe configurations");
+      return fail(result, ErrorCode::kClusterAuthorizationFailed, "not authorized to describe configurations");
     }
     switch (static_cast<ConfigResourceType>(resource.resource_type)) {
       case kBroker: return describe_broker_resource(resource, result);
@@ -124,14 +124,14 @@ class Describing {
   void describe_topic_resource(const Resource& resource, Result& result) {
     std::string_view name = resource.resource_name;
     if (!authorize(request_, Operation::kDescribeConfigs, ResourceType::kTopic, name)) {
-      return fail(result, ErrorCode::kTopicAuthorizationFailed, "not allowed to describe the topic");
+      return fail(result, ErrorCode::kTopicAuthorizationFailed, "not authorized to describe the topic");
     }
     if (std::string wrong = check_topic_name(name); !wrong.empty()) {
       return fail(result, ErrorCode::kInvalidTopicException, wrong);
     }
     const TopicInfo* topic = catalog_->find(name);
     if (topic == nullptr) {
-      return fail(result, ErrorCode::kUnknownTopicOrPartition, fmt::format("there is no topic {}", name));
+      return fail(result, ErrorCode::kUnknownTopicOrPartition, fmt::format("topic {} does not exist", name));
     }
     if (!may_describe(resource, result)) return;
     fill(describe_topic(config_, topic->config, wanted(resource)), result);
@@ -140,16 +140,16 @@ class Describing {
   void describe_group_resource(const Resource& resource, Result& result) {
     std::string_view name = resource.resource_name;
     if (!authorize(request_, Operation::kDescribeConfigs, ResourceType::kGroup, name)) {
-      return fail(result, ErrorCode::kGroupAuthorizationFailed, "not allowed to describe the group");
+      return fail(result, ErrorCode::kGroupAuthorizationFailed, "not authorized to describe the group");
     }
-    if (name.empty()) return fail(result, ErrorCode::kInvalidRequest, "the group has no name");
+    if (name.empty()) return fail(result, ErrorCode::kInvalidRequest, "the group name must not be empty");
     if (!may_describe(resource, result)) return;
     fill(describe_group(config_, own_texts(kGroup, name), wanted(resource)), result);
   }
 
   void describe_subscription(const Resource& resource, Result& result) {
     std::string_view name = resource.resource_name;
-    if (name.empty()) return fail(result, ErrorCode::kInvalidRequest, "the subscription has no name");
+    if (name.empty()) return fail(result, ErrorCode::kInvalidRequest, "the subscription name must not be empty");
     if (!may_describe(resource, result)) return;
     fill(describe_client_metrics(own_texts(kClientMetrics, name), wanted(resource)), result);
   }
@@ -189,7 +189,7 @@ class Describing {
       refuse_full(result);
     } else if (resource.configuration_keys && resource.configuration_keys->size() > kMaxKeysAsked) {
       fail(result, ErrorCode::kInvalidRequest,
-           fmt::format("more than {} keys of one resource are asked for", kMaxKeysAsked));
+           fmt::format("more than {} keys were requested for one resource", kMaxKeysAsked));
     } else {
       return true;
     }
@@ -271,7 +271,7 @@ class Describing {
 
   void refuse_full(Result& result) {
     result.error_code = static_cast<int16_t>(ErrorCode::kInvalidRequest);
-    result.error_message = "the answer would be too large";
+    result.error_message = "the response would be too large";
   }
 
   // Holds what the answer has views of, whatever changes between two turns.

@@ -151,7 +151,7 @@ void handle(BrokerShard& here, Request& request) {
   state.catalog = here.catalog;
   // Either way not more than there are.
   if (!answer_has_room(request.arena(), partitions_in(*here.catalog) * sizeof(SizeSlot)))
-    return request.close_connection("more partitions than a DescribeLogDirs answer holds");
+    return request.close_connection("too many partitions for one DescribeLogDirs response");
   state.slots = asked->topics ? asked_partitions(request, *here.catalog, *asked)
                               : all_partitions(request, *here.catalog);
   request.make_state<FanOut<SizeSlot>>(here, request, &look_up, &respond).start(state.slots);

@@ -62,7 +62,7 @@ bool look_up(BrokerShard& here, ProducersSlot& slot) {
   auto bytes = static_cast<int64_t>(partition->log().producer_count() * kBytesEach);
   if (slot.room->fetch_sub(bytes) < bytes) {
     slot.error = ErrorCode::kInvalidRequest;
-    slot.message = "the answer would be too large";
+    slot.message = "the response would be too large";
     return true;
   }
   slot.producers = partition->log().active_producers();
@@ -134,7 +134,7 @@ void locate(BrokerShard& here, Request& request, std::string_view topic, Produce
   }
   const TopicInfo* info = here.catalog->find(topic);
   if (info == nullptr) {
-    return refuse(slot, ErrorCode::kUnknownTopicOrPartition, "there is no such topic");
+    return refuse(slot, ErrorCode::kUnknownTopicOrPartition, "the topic does not exist");
   }
   const PartitionInfo* partition = here.catalog->find_partition(topic, slot.index);
   if (partition == nullptr) return refuse(slot, ErrorCode::kUnknownTopicOrPartition);

@@ -45,7 +45,7 @@ void respond_unknown(Request& request, const DescribeQuorumRequest& asked) {
     for (size_t j = 0; j < partitions.size(); ++j) {
       partitions[j].partition_index = asked.topics[i].partitions[j].partition_index;
       partitions[j].error_code = static_cast<int16_t>(ErrorCode::kUnknownTopicOrPartition);
-      partitions[j].error_message = "a quorum has the partition __cluster_metadata-0 alone";
+      partitions[j].error_message = "only partition __cluster_metadata-0 has a quorum";
     }
     topics[i].topic_name = asked.topics[i].topic_name;
     topics[i].partitions = partitions;

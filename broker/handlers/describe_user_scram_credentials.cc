@@ -28,7 +28,7 @@ std::span<Result> results_of(proto::Arena& arena, std::vector<std::string_view>&
   for (std::string_view name : names) {
     if (count > 0 && results[count - 1].user == name) {
       results[count - 1].error_code = proto::wire(ErrorCode::kDuplicateResource);
-      results[count - 1].error_message = "the user is named twice";
+      results[count - 1].error_message = "the user is listed twice";
       continue;
     }
     results[count++] = {.user = name,
@@ -47,10 +47,10 @@ void handle(BrokerShard&, Request& request) {
   response.error_message = std::nullopt;
   if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource)) {
     response.error_code = proto::wire(ErrorCode::kClusterAuthorizationFailed);
-    response.error_message = "not allowed to describe users";
+    response.error_message = "not authorized to describe users";
   } else if (asked->users && asked->users->size() > kMaxUsers) {
     response.error_code = proto::wire(ErrorCode::kInvalidRequest);
-    response.error_message = "more than 10,000 users are asked for";
+    response.error_message = "more than 10,000 users were requested";
   } else if (asked->users) {
     std::vector<std::string_view> names;
     for (const auto& user : *asked->users) names.push_back(user.name);

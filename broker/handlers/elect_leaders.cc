@@ -31,14 +31,16 @@ PartitionAnswer elect(const TopicInfo* topic, int32_t index, int8_t type) {
     answer.error_message = why;
     return answer;
   };
-  if (topic == nullptr) return tell(ErrorCode::kUnknownTopicOrPartition, "there is no such topic");
+  if (topic == nullptr) return tell(ErrorCode::kUnknownTopicOrPartition, "the topic does not exist");
   const PartitionInfo* partition = topic->partition(index);
-  if (partition == nullptr) return tell(ErrorCode::kUnknownTopicOrPartition, "there is no such partition");
+  if (partition == nullptr) return tell(ErrorCode::kUnknownTopicOrPartition, "the partition does not exist");
   bool well_led = type == kUnclean ? partition->leader >= 0
                                    : !partition->replicas.empty() && partition->leader == partition->replicas[0];
-  if (well_led) return tell(ErrorCode::kElectionNotNeeded, "the partition has the leader it should have");
-  return type == kUnclean ? tell(ErrorCode::kEligibleLeadersNotAvailable, "no replica of it is on this broker")
-                          : tell(ErrorCode::kPreferredLeaderNotAvailable, "its first replica is not this broker");
+  if (well_led) return tell(ErrorCode::kElectionNotNeeded, "the partition does not need a leader election");
+  return type == kUnclean ? tell(ErrorCode::kEligibleLeadersNotAvailable,
+                                 "no replica of the partition is available on this broker")
+                          : tell(ErrorCode::kPreferredLeaderNotAvailable,
+                                 "the preferred replica is not available on this broker");
 }
 
 void respond(Request& request, ErrorCode error, std::span<TopicAnswer> results) {
@@ -88,12 +90,12 @@ void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<ElectLeadersRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
-    return fail(request, *asked, ErrorCode::kClusterAuthorizationFailed, "not allowed to elect leaders");
+    return fail(request, *asked, ErrorCode::kClusterAuthorizationFailed, "not authorized to elect leaders");
   }
   int8_t type = asked->election_type;
   bool names_none = asked->topic_partitions && asked->topic_partitions->empty();
   if (!names_none && type != kPreferred && type != kUnclean) {
-    return fail(request, *asked, ErrorCode::kInvalidRequest, "there is no such type of election");
+    return fail(request, *asked, ErrorCode::kInvalidRequest, "unknown election type");
   }
   if (!asked->topic_partitions) return elect_all(*here.catalog, request, type);
   auto topics = request.arena().array<TopicAnswer>(asked->topic_partitions->size());

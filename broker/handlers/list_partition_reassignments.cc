@@ -16,7 +16,7 @@ void handle(BrokerShard&, Request& request) {
   response.error_message = std::nullopt;
   if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource)) {
     response.error_code = static_cast<int16_t>(proto::ErrorCode::kClusterAuthorizationFailed);
-    response.error_message = "not allowed to describe the cluster";
+    response.error_message = "not authorized to describe the cluster";
   }
   request.respond(response);
 }

@@ -104,7 +104,7 @@ void check_request(ProduceState& state) {
     whole = ErrorCode::kTransactionalIdAuthorizationFailed;
   } else if (has_several_producers(state)) {
     whole = ErrorCode::kInvalidProducerIdMapping;
-    why = "the transactional batches of a request belong to one producer";
+    why = "all transactional batches in a request must have the same producer";
   }
   bool acks_known = state.asked.acks >= -1 && state.asked.acks <= 1;
   for (ProduceSlot& slot : state.slots) {
@@ -140,7 +140,7 @@ void handle(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   size_t count = 0;
   for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
-  if (count > kMostPartitions) return request.close_connection("a Produce request of too many partitions");
+  if (count > kMostPartitions) return request.close_connection("too many partitions in one Produce request");
   auto slots = request.make_states<ProduceSlot>(count);
   auto& state = request.make_state<ProduceState>(here, request, *asked, slots);
   request.state = &state;

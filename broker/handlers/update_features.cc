@@ -75,7 +75,7 @@ void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<UpdateFeaturesRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
-    return answer(request, *asked, ErrorCode::kClusterAuthorizationFailed, "not allowed to change features");
+    return answer(request, *asked, ErrorCode::kClusterAuthorizationFailed, "not authorized to change features");
   }
   start_change<UpdateFeatures>(here, request, *asked);
 }

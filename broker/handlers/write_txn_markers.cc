@@ -124,7 +124,7 @@ void handle(BrokerShard& here, Request& request) {
   for (const auto& marker : asked->markers)
     for (const auto& topic : marker.topics) count += topic.partition_indexes.size();
   if (!answer_has_room(request.arena(), count * sizeof(MarkerSlot)))
-    return request.close_connection("a WriteTxnMarkers request of too many partitions");
+    return request.close_connection("too many partitions in one WriteTxnMarkers request");
   auto slots = request.make_states<MarkerSlot>(count);
   request.state = &request.make_state<MarkersState>(MarkersState{asked, slots});
   bool allowed = authorize_broker(request);

@@ -17,10 +17,10 @@ constexpr uint64_t kRetryNs = 1'000'000'000;
 
 const char* encrypts(const BrokerShard& here, const ListenerConfig& listener) {
   if (!here.tls_contexts.find(listener.name)->kernel_offload())
-    return "in user space, because of pelton.tls.kernel.offload";
+    return "in user space because pelton.tls.kernel.offload is off";
   if (!here.connections->kernel_encrypts())
-    return "in user space: the kernel's module for it is not loaded, or there is none (modprobe tls)";
-  return "by the kernel, for the ciphers that it knows";
+    return "in user space: the kernel TLS module is not loaded or not available (modprobe tls)";
+  return "by the kernel (kTLS) for the ciphers it supports";
 }
 
 }  // namespace
@@ -59,8 +59,8 @@ Result<void, std::string> Listening::start(const BrokerConfig& of_files,
   for (auto& there : shards) there->connections->start();
   started_ = true;
   if (here_.config.replaced_listeners.empty()) return {};
-  log_warn("The listeners are not those that the broker is started with: dynamic configuration stands over them, until "
-           "kafka-configs.sh --delete-config listeners,listener.security.protocol.map");
+  log_warn("Dynamic configuration overrides the listeners of the static configuration; to undo this, run "
+           "kafka-configs.sh with --delete-config listeners,listener.security.protocol.map");
   Loop& loop = here_.shard.loop();
   loop.timers().start(timer_, loop.now_ns());
   return {};
@@ -87,7 +87,7 @@ void Listening::note_open(const Errand& done) {
              listener.first_broker_id + here_.shard.count() - 1);
   else
     log_info("Listening on {}://{}", listener.name, SocketAddress{listener.bind.host, done.port}.to_string());
-  if (listener.tls) log_info("{}: what is sent is encrypted {}", listener.name, encrypts(here_, listener));
+  if (listener.tls) log_info("{}: outgoing data is encrypted {}", listener.name, encrypts(here_, listener));
 }
 
 // ---------------------------------------------------------------- while the broker runs
@@ -166,7 +166,7 @@ void Listening::finish() {
   if (!done.opens) here_.tls_watch->remove(name);
   if (!done.fault.empty()) {
     put_off_.push_back(name);
-    if (std::exchange(told_[name], done.fault) != done.fault) log_error("{}; it is tried again", done.fault);
+    if (std::exchange(told_[name], done.fault) != done.fault) log_error("{}; will retry", done.fault);
   } else if (done.opens) {
     told_.erase(name);
     note_open(done);

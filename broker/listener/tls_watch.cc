@@ -89,8 +89,8 @@ void TlsWatch::use_dynamic(Watched& watched) {
   }
   ++watched.failures;
   watched.refused = files.digest;
-  log_error("Dynamic configuration of listener {} cannot be used, that of the files holds: {}", watched.listener,
-            tls.error().why);
+  log_error("Cannot use the dynamic TLS configuration of listener {}; using the static configuration: {}",
+            watched.listener, tls.error().why);
 }
 
 void TlsWatch::fill(TlsContexts& contexts) const {
@@ -145,7 +145,7 @@ void TlsWatch::judge(Watched& watched, Look& look) {
   if (!*look.outcome) {
     ++watched.failures;
     watched.refused = look.seen;
-    return log_error("The new TLS files or settings of listener {} cannot be used, the old ones stay: {}",
+    return log_error("Cannot use the new TLS files or settings of listener {}; keeping the previous ones: {}",
                      watched.listener, look.outcome->error().why);
   }
   int64_t now_s = here_.shard.loop().wall_ms() / 1'000;

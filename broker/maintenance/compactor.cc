@@ -113,7 +113,7 @@ bool Compactor::take_step(Partition& partition) {
       placed = partition.log().put_in_place(round_->rewritten().base_offset, round_->rewritten().size);
       // Retention has deleted it: those behind it are there.
       if (!placed && placed.error().code == ENOENT) return !partition.log().failed();
-      if (!placed) log_warn("{} is not compacted: {}", partition.id().directory_name(), to_string(placed.error()));
+      if (!placed) log_warn("Compaction of {} failed: {}", partition.id().directory_name(), to_string(placed.error()));
       return placed.has_value();
     case Step::kDone:
       partition.log().set_clean_end(round_->clean_end());
@@ -133,15 +133,15 @@ void Compactor::take_failure(Partition& partition) {
   const char* next = "";
   if (round_->sync_failed() && error.code == EIO) {
     gave_up_ = true;  // the next one would prove nothing
-    next = "; nothing is, before a restart";
+    next = "; all compaction on this shard is disabled until the broker is restarted";
   } else if (unread) {
     resting_[partition_] = UINT64_MAX;
-    next = "; it is not, before a restart";
+    next = "; the partition will not be compacted until the broker is restarted";
   } else if (!storage::is_transient(error) && error.code != ENOENT) {
     resting_[partition_] = here_.shard.loop().now_ns() + kRestNs;
-    next = "; it is tried again in an hour";
+    next = "; retrying in 1 hour";
   }
-  log_warn("{} is not compacted: {}{}", partition.id().directory_name(), to_string(error), next);
+  log_warn("Compaction of {} failed: {}{}", partition.id().directory_name(), to_string(error), next);
   if (unread) partition.on_read_failed(error);
 }
 

@@ -30,14 +30,15 @@ Outcome set_aside(BrokerShard& here, storage::LogDir& directory, const CatalogSn
       if (auto settled = settle_log_dirs(here); !settled) return std::unexpected(settled.error());
     }
     bool made_again = catalog.find(found.id.topic) != nullptr;
-    log_warn("{}/{} belongs to no topic of this cluster{}: set aside as a stray", directory.path(),
-             found.id.directory_name(), made_again ? ", though one has its name" : "");
+    log_warn("{}/{} belongs to no topic of this cluster{}: renaming it as a stray partition", directory.path(),
+             found.id.directory_name(), made_again ? " (a different topic has the same name)" : "");
     Status moved = directory.set_aside(found.id);
     if (!moved && !storage::is_transient(moved.error()))
-      return std::unexpected("cannot set aside " + found.id.directory_name() + ": " + to_string(moved.error()));
+      return std::unexpected("cannot rename stray partition " + found.id.directory_name() + ": " +
+                             to_string(moved.error()));
     // What is on a full disk can be read all the same.
     if (!moved)
-      log_warn("{}/{} could not be set aside, the next start tries again: {}", directory.path(),
+      log_warn("Cannot rename stray partition {}/{}; will retry at the next startup: {}", directory.path(),
                found.id.directory_name(), to_string(moved.error()));
     any = true;
   }

@@ -95,7 +95,7 @@ CatalogReplay::Outcome CatalogReplay::apply_batch(Bytes bytes) {
   if (!batch) return at(end_offset_, proto::to_string(batch.error()));
   if (!batch->control()) {
     if (batch->codec() != proto::Codec::kNone) {
-      return at(batch->base_offset(), "metadata records are never compressed");
+      return at(batch->base_offset(), "compressed metadata records are not supported");
     }
     proto::RecordIterator records = batch->records();
     proto::RecordView record;
@@ -139,7 +139,7 @@ CatalogReplay::Outcome CatalogReplay::apply(Bytes value, int64_t offset) {
   }
   bool ends = is<proto::EndTransactionRecord>(*frame);
   if (ends || is<proto::AbortTransactionRecord>(*frame)) {
-    if (!in_transaction_) return at(offset, "a transaction ends that never began");
+    if (!in_transaction_) return at(offset, "a transaction ends without having begun");
     in_transaction_ = false;
     auto records = std::exchange(transaction_, {});
     if (!ends) return {};
@@ -163,7 +163,8 @@ CatalogReplay::Outcome CatalogReplay::check_complete() const {
   for (const auto& [name, topic] : topics_) {
     for (size_t i = 0; i < topic->partitions.size(); ++i) {
       if (topic->partitions[i].index != static_cast<int32_t>(i)) {
-        return std::unexpected(fmt::format("topic {} has no partition {} but later ones", name, i));
+        return std::unexpected(fmt::format("topic {} is missing partition {} but has higher-numbered partitions",
+                                           name, i));
       }
     }
   }

@@ -29,10 +29,10 @@ Outcome no_broker(int32_t id) {
 struct RecordAppliers {
   static Outcome apply(CatalogReplay& replay, const proto::TopicRecord& record) {
     if (replay.find(record.name) != nullptr) {
-      return std::unexpected(fmt::format("topic {} is there already", record.name));
+      return std::unexpected(fmt::format("topic {} already exists", record.name));
     }
     if (replay.find(record.topic_id) != nullptr) {
-      return std::unexpected(fmt::format("topic id {} is there already", record.topic_id.to_string()));
+      return std::unexpected(fmt::format("topic id {} already exists", record.topic_id.to_string()));
     }
     auto topic = std::make_shared<TopicInfo>();
     topic->name = record.name;
@@ -66,7 +66,7 @@ struct RecordAppliers {
     auto info = std::ranges::lower_bound(topic->partitions, record.partition_id, {},
                                          &PartitionInfo::index);
     if (info == topic->partitions.end() || info->index != record.partition_id) {
-      return std::unexpected(fmt::format("there is no partition {}-{}", topic->name,
+      return std::unexpected(fmt::format("partition {}-{} does not exist", topic->name,
                                          record.partition_id));
     }
     --replay.partitions_in_[info->directory];
@@ -103,7 +103,7 @@ struct RecordAppliers {
 
   static Outcome apply(CatalogReplay& replay, const proto::FeatureLevelRecord& record) {
     if (record.name == kMetadataVersionFeature && record.feature_level > kMetadataVersion) {
-      return std::unexpected(fmt::format("metadata.version {} is newer than this release's, {}",
+      return std::unexpected(fmt::format("metadata.version {} is newer than this release supports ({})",
                                          record.feature_level, kMetadataVersion));
     }
     if (record.feature_level == 0) {
@@ -163,7 +163,7 @@ struct RecordAppliers {
 
   static Outcome apply(CatalogReplay& replay, const proto::ProducerIdsRecord& record) {
     if (record.next_producer_id < replay.next_producer_id_) {
-      return std::unexpected(fmt::format("the next producer id goes back from {} to {}",
+      return std::unexpected(fmt::format("the next producer id decreases from {} to {}",
                                          replay.next_producer_id_, record.next_producer_id));
     }
     replay.next_producer_id_ = record.next_producer_id;
@@ -183,7 +183,7 @@ struct RecordAppliers {
       if (record.topic_name.empty() || name == record.topic_name) topics.push_back(topic->id);
     }
     if (topics.empty() && !record.topic_name.empty()) {
-      return std::unexpected(fmt::format("there is no topic {}", record.topic_name));
+      return std::unexpected(fmt::format("topic {} does not exist", record.topic_name));
     }
     for (Uuid id : topics) {
       for (PartitionInfo& partition : replay.change(id)->partitions) clear_eligible_replicas(partition);
@@ -222,7 +222,7 @@ Outcome decode_and_apply(CatalogReplay& replay, const MetadataFrame& frame, prot
   record.decode(in, frame.version);
   if (!in.ok() || in.left() != 0) {
     return std::unexpected(fmt::format("record type {} cannot be read: {}", frame.type,
-                                       in.ok() ? "bytes are left over" : proto::name(in.error())));
+                                       in.ok() ? "unexpected trailing bytes" : proto::name(in.error())));
   }
   if constexpr (requires { RecordAppliers::apply(replay, record); }) {
     Outcome done = RecordAppliers::apply(replay, record);

@@ -34,7 +34,8 @@ void Acceptors::Acceptor::on_accept(int32_t result) {
   Loop& loop = all.shard_.loop();
   uint64_t passed_over = 0;
   if (all.errors_.allow(loop.now_ns(), passed_over))
-    log_warn("Accepting on {} failed: {} ({} more)", listener.name, to_string(SysError{-result}), passed_over);
+    log_warn("Accepting a connection on {} failed: {} ({} similar messages suppressed)",
+             listener.name, to_string(SysError{-result}), passed_over);
   // Out of descriptors, most likely: connections that wait are kept by the kernel meanwhile.
   if (!op.done.pending()) loop.timers().start(retry, loop.now_ns() + kRetryNs);
 }

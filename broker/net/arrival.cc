@@ -49,7 +49,8 @@ void Arrival::close(CloseReason reason) {
 void Arrival::on_handshake(int32_t result) {
   if (closed_) return end(reason_);
   if (result == 0) return become_connection();
-  if (result == -ENOPROTOOPT) return end(CloseReason::kNoTls, "it speaks no TLS, and this listener nothing else");
+  if (result == -ENOPROTOOPT)
+    return end(CloseReason::kNoTls, "client sent non-TLS data to a TLS listener; check its security.protocol");
   if (result != -EPROTO) return end(CloseReason::kClient);
   const TlsSession& session = stream_->session();
   fail(tls_failure(session.failure_reason()), fmt::format("the TLS handshake failed: {}", session.failure()));
@@ -73,7 +74,7 @@ bool Arrival::name_principal() {
   if (name)
     info_.principal = "User:" + *name;
   else
-    fail(TlsFailure::kPrincipal, fmt::format("no rule of ssl.principal.mapping.rules fits {}", printable(subject)));
+    fail(TlsFailure::kPrincipal, fmt::format("no rule in ssl.principal.mapping.rules matches {}", printable(subject)));
   return name.has_value();
 }
 

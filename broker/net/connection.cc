@@ -65,14 +65,14 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   if (deadline_.active()) here_.shard.loop().timers().cancel(deadline_);
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame.size();
   auto head = proto::read_request_head(frame);
-  if (!head) return end_at_bad_request("not a request of a Kafka client");
+  if (!head) return end_at_bad_request("invalid request header: not a Kafka client?");
   const ApiHandler* handler = set_.find_handler(head->api_key, info_.controller);
   bool api_versions = head->api_key == static_cast<int16_t>(proto::ApiKey::kApiVersions);
-  if (handler == nullptr) return end_at_bad_request("a request that this broker does not know");
+  if (handler == nullptr) return end_at_bad_request("request for an API that this listener does not support");
   // An unknown version of ApiVersions is answered (in version 0): it is how clients find out.
   if (!api_versions && (head->api_version < handler->min_version ||
                         head->api_version > handler->max_version))
-    return end_at_bad_request("an unsupported version of a request");
+    return end_at_bad_request("unsupported request version");
 
   Request& request = set_.take_request();
   request.begin(*this, hold, frame, *head);
@@ -247,7 +247,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
   --sending_count_;
   count_and_give_back(request);
   if (closed_) return end_if_done();
-  if (end == SendEnd::kDiskFailed) return close(CloseReason::kDiskFailed, "its data could not be read from the disk");
+  if (end == SendEnd::kDiskFailed) return close(CloseReason::kDiskFailed, "response data could not be read from disk");
   if (end != SendEnd::kSent) return close(CloseReason::kSendFailed);
   update_reading();
   move_if_ready();

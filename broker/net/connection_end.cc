@@ -44,13 +44,14 @@ void Connection::on_deadline() {
   uint64_t received = reader_.bytes_received() - received_at_deadline_start_;
   // It waited for memory all the time: what it holds already may be what others wait for.
   if (!reader_.paused() && reader_.waits_for_buffer() && reader_.mid_frame() && received == 0)
-    return close(CloseReason::kMemory, "there was no memory for the rest of a large request");
+    return close(CloseReason::kMemory,
+                 "no memory became available for the rest of a large request (queued.max.request.bytes)");
   bool not_its_fault = reader_.paused() || reader_.waits_for_buffer() || reader_.has_waited();
   if (not_its_fault || received >= kProgressBytes)
     return start_deadline(has_request_ ? here_.config.request_receive_timeout_ms
                                        : here_.config.connection_setup_timeout_ms);
   if (!has_request_) return close(CloseReason::kSetupTimeout);
-  close(CloseReason::kReceiveTimeout, "a request that did not come to its end in time");
+  close(CloseReason::kReceiveTimeout, "timed out receiving a request (pelton.request.receive.timeout.ms)");
 }
 
 uint64_t Connection::idle_ns() const { return ns_of_ms(here_.config.connections_max_idle_ms); }
@@ -128,15 +129,17 @@ void Connection::move_if_ready() {
 void Connection::on_read_end(ReadEnd end) {
   switch (end) {
     case ReadEnd::kTlsHello:
-      if (!has_request_) return close(CloseReason::kTlsHello, "it speaks TLS, and this listener does not");
+      if (!has_request_)
+        return close(CloseReason::kTlsHello,
+                     "client sent a TLS handshake to a plaintext listener; check its security.protocol");
       [[fallthrough]];  // they were the first bytes on this shard only
     case ReadEnd::kBadFrameSize:
-      return end_at_bad_request("a frame size outside the limits: not a Kafka client?");
+      return end_at_bad_request("invalid or oversized request (see socket.request.max.bytes): not a Kafka client?");
     case ReadEnd::kError:
-      if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "it broke the TLS protocol");
+      if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "TLS protocol error");
       if (reader_.last_error() != EKEYEXPIRED) return close(CloseReason::kClient);
       return end_after_sending(CloseReason::kNewKeys,
-                               "it wants new TLS keys, and the kernel encrypts with the old ones");
+                               "client requested a TLS key update, which is not supported with kernel TLS");
     case ReadEnd::kPeerFinished:
       half_closed_ = true;
       give_time_to_end(kHalfClosedNs);

@@ -140,11 +140,12 @@ void ConnectionSet::log_refusal(const Admission& admission) {
   uint64_t passed_over = 0;
   bool expected = admission.reason != CloseReason::kMaxConnections && admission.reason != CloseReason::kMaxPerAddress;
   if (expected || !refusals_.allow(here_.shard.loop().now_ns(), passed_over)) return;
-  log_warn("Refusing a connection of {} on {}: {} ({} more)", admission.address, admission.listener,
+  log_warn("Refusing a connection from {} on {}: {} ({} similar messages suppressed)", admission.address,
+           admission.listener,
            admission.reason == CloseReason::kMaxPerAddress
-               ? "its address has as many as max.connections.per.ip allows"
-               : "too many wait because of max.connections, max.connection.creation.rate or the files that the process "
-                 "may open",
+               ? "the address has reached its max.connections.per.ip limit"
+               : "too many connections are waiting because of max.connections, max.connection.creation.rate or the "
+                 "open file limit",
            passed_over);
 }
 
@@ -289,8 +290,8 @@ void ConnectionSet::close_all() {
 void ConnectionSet::log_end(const ConnectionInfo& info, CloseReason reason, std::string_view why) {
   uint64_t passed_over = 0;
   if (why.empty() || !ends_[static_cast<size_t>(reason)].allow(here_.shard.loop().now_ns(), passed_over)) return;
-  log_warn("Closing the connection of {} on {}: {}{}", info.client.to_string(), info.listener, why,
-           passed_over == 0 ? "" : fmt::format(" ({} more like it)", passed_over));
+  log_warn("Closing the connection from {} on {}: {}{}", info.client.to_string(), info.listener, why,
+           passed_over == 0 ? "" : fmt::format(" ({} similar messages suppressed)", passed_over));
 }
 
 void ConnectionSet::remove(Arrival& arrival) {

@@ -87,7 +87,8 @@ void LargeAnswers::look() {
     waiting_.pop_front();
     // One that closed its half alone gets its answer, unless that is at the cost of others.
     if (!waiting_.empty() && Connection::of(next.request_).peer_has_finished()) {
-      next.request_.close_connection("it has gone, and others wait for large answers", CloseReason::kClient);
+      next.request_.close_connection("client disconnected while other requests were waiting for large responses",
+                                     CloseReason::kClient);
       continue;
     }
     next.begun_ = true;
@@ -102,7 +103,7 @@ void LargeAnswers::on_patience_end() {
   if (!waiting_.empty() && !has_memory()) {
     while (LargeAnswer* unread = find_unread()) {
       Connection& connection = Connection::of(unread->request_);
-      connection.close(CloseReason::kIdle, "it does not read an answer whose memory others need");
+      connection.close(CloseReason::kIdle, "client is not reading a large response whose memory other requests need");
     }
   }
   for (LargeAnswer& each : begun_) {

@@ -135,7 +135,7 @@ void Partition::fail_behind(Waiters& waiters, int64_t end_offset, proto::ErrorCo
 
 void Partition::on_written() {
   if (suspended_at_ && log_->written_end().offset > *suspended_at_) {
-    notices_.resumed.tell("{} takes records again", id_.directory_name());
+    notices_.resumed.tell("{} accepts writes again", id_.directory_name());
     suspended_at_.reset();
   }
   wake_up_to(written_waiters_, log_->written_end().offset);
@@ -150,7 +150,7 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot take records now: {}; it tries again every second",
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
                             id_.directory_name(), to_string(error));
   }
   int64_t end = log_->written_end().offset;
@@ -161,8 +161,8 @@ void Partition::on_suspended(SysError error) {
 
 void Partition::on_log_failed(SysError error) {
   if (!retired_) {
-    notices_.failed.tell("{} failed: {}; a restart looks at what is on the disk", id_.directory_name(),
-                         to_string(error));
+    notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
+                         id_.directory_name(), to_string(error));
   }
   end_all(written_waiters_, proto::ErrorCode::kKafkaStorageError);
   end_all(committed_waiters_, proto::ErrorCode::kKafkaStorageError);

@@ -21,7 +21,7 @@ constexpr uint64_t kLastRetryNs = 60'000'000'000;
 PartitionSet::PartitionSet(BrokerShard& here)
     : here_(here),
       watch_turns_(here.shard.loop()),
-      unread_(here.shard.loop(), LogLevel::kError, "reads of partitions of this shard failed") {}
+      unread_(here.shard.loop(), LogLevel::kError, "partition reads failed on this shard") {}
 
 Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
   auto found = partitions_.find(Key{topic_id, index});
@@ -52,7 +52,7 @@ void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
   if (outcome) return;
   incomplete_ = true;
   start_retry(kFirstRetryNs);
-  log_error("{}; it is tried again in {} s", outcome.error(), retry_delay_ns_ / 1'000'000'000);
+  log_error("{}; retrying in {} s", outcome.error(), retry_delay_ns_ / 1'000'000'000);
 }
 
 void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, void* owner, Opened done) {
@@ -115,9 +115,9 @@ void PartitionSet::on_retry() {
   if (made > 0) here_.notify_catalog_applied();
   if (more) return here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns());
   incomplete_ = std::exchange(tried_in_vain_, 0) > 0;
-  if (!incomplete_) return log_info("Every partition is there now");
+  if (!incomplete_) return log_info("All pending partitions have been created");
   start_retry(2 * retry_delay_ns_);
-  log_error("{}; it is tried again in {} s", std::exchange(first_failure_, {}), retry_delay_ns_ / 1'000'000'000);
+  log_error("{}; retrying in {} s", std::exchange(first_failure_, {}), retry_delay_ns_ / 1'000'000'000);
 }
 
 void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
@@ -157,7 +157,7 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
   const storage::TopicPartition& id = partition.id();
   std::string name = id.directory_name();
   if (home == nullptr) {
-    here_.notices.lost.tell("{} is offline: the log directory it lies in is not there", name);
+    here_.notices.lost.tell("{} is offline: its log directory is unavailable", name);
     partition.attach(offline(partition, config, home), config);
     return {};
   }
@@ -168,8 +168,8 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     return {};
   }
   if (int64_t held = held_before(*home, partition, origin); held > 0) {
-    log_error("{} is offline: its directory is not there, although offsets up to {} were on stable storage; restore "
-              "it and start again, or delete the topic",
+    log_error("{} is offline: its directory is missing, although offsets up to {} were on stable storage; restore the "
+              "directory and restart the broker, or delete the topic",
               name, held);
     partition.attach(offline(partition, config, home), config);
     return {};
@@ -178,7 +178,7 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
   // No fault of the disk's.
   if (!log && log.error().code == EEXIST)
     return std::unexpected("cannot create the log of " + name + ": " + home->path() + "/" + name +
-                           " holds something else; move it away");
+                           " already exists with other contents; move it away");
   if (log) {
     ++created_[home];
     partition.attach(std::move(*log), config);

@@ -64,15 +64,15 @@ void refuse(PreparedBatch& prepared, CompressionError error) {
   switch (error) {
     case CompressionError::kTooLarge:
       prepared.error = ErrorCode::kMessageTooLarge;
-      prepared.why = "the batch is larger than max.message.bytes after it was compressed anew";
+      prepared.why = "the batch is larger than max.message.bytes after recompression";
       return;
     case CompressionError::kStopped:
       prepared.error = ErrorCode::kNotLeaderOrFollower;
-      prepared.why = "the broker is stopping";
+      prepared.why = "the broker is shutting down";
       return;
     default:
       prepared.error = ErrorCode::kUnknownServerError;
-      prepared.why = "the batch could not be compressed anew";
+      prepared.why = "the batch could not be recompressed";
       return;
   }
 }

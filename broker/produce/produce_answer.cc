@@ -134,7 +134,7 @@ void answer_produce(BrokerShard&, Request& request) {
     // There is no answer to carry an error: the end of the connection makes the client look again.
     for (const ProduceSlot& slot : state.slots)
       if (slot.error != ErrorCode::kNone && !slot.superseded)
-        return request.close_connection("error on acks=0");
+        return request.close_connection("a Produce request with acks=0 failed");
     return request.respond_nothing();
   }
   ProduceResponse response;

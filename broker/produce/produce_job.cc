@@ -82,7 +82,7 @@ void ProduceJob::submit() {
   ++state_.pending_jobs;
   if (state_.home.helpers->submit(state_.home.shard, job_, turn, state_.loan, reserved_)) return;
   --state_.pending_jobs;
-  slot_.refuse(ErrorCode::kRequestTimedOut, "too many batches wait to be decompressed or compressed");
+  slot_.refuse(ErrorCode::kRequestTimedOut, "too many batches are waiting to be decompressed or compressed");
 }
 
 void ProduceJob::work(HelperContext& context) {
@@ -100,7 +100,7 @@ void ProduceJob::done(Shard&) {
     take(slot_, std::move(prepared_), rules_, kept);
   } else {
     prepared_ = {};
-    slot_.refuse(ErrorCode::kMessageTooLarge, "the batches of the request, compressed anew, take too much memory");
+    slot_.refuse(ErrorCode::kMessageTooLarge, "the recompressed batches of the request need too much memory");
   }
   if (--state_.pending_jobs == 0) state_.home.produce->order().ready(state_);
 }

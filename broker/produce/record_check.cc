@@ -141,23 +141,23 @@ void collect_errors(Records& records, const BatchView& batch, const RecordRules&
     }
   }
   findings.why = findings.error == ErrorCode::kInvalidTimestamp
-                     ? "the batch was refused: records with an invalid timestamp"
-                     : "the batch was refused: invalid records";
+                     ? "the batch was rejected: records with an invalid timestamp"
+                     : "the batch was rejected: invalid records";
 }
 
 void judge_compression(proto::CompressionError error, RecordFindings& findings) {
   switch (error) {
     case proto::CompressionError::kTooLarge:
       findings.too_large = true;
-      findings.why = "the records decompress to more than is taken";
+      findings.why = "the decompressed records exceed the size limit";
       return;
     case proto::CompressionError::kStopped:
       findings.error = ErrorCode::kNotLeaderOrFollower;
-      findings.why = "the broker is stopping";
+      findings.why = "the broker is shutting down";
       return;
     case proto::CompressionError::kOutOfMemory:
       findings.error = ErrorCode::kUnknownServerError;
-      findings.why = "no memory to decompress the records";
+      findings.why = "not enough memory to decompress the records";
       return;
     case proto::CompressionError::kTruncated:
     case proto::CompressionError::kCorrupt:
@@ -214,10 +214,10 @@ std::string describe(const RecordError& error, const RecordRules& rules) {
   switch (error.fault) {
     case RecordFault::kNoKey: return "a record of a compacted topic needs a key";
     case RecordFault::kTime:
-      return fmt::format("the timestamp {} is outside of what the topic takes now, {} to {}",
+      return fmt::format("the timestamp {} is outside the range that the topic currently accepts, {} to {}",
                          error.timestamp, rules.earliest_ms, rules.latest_ms);
-    case RecordFault::kTimeType: return "a producer may not mark its records LogAppendTime";
-    case RecordFault::kOffsetDelta: return "the record's offset delta is not its place in the batch";
+    case RecordFault::kTimeType: return "a producer may not set the timestamp type to LogAppendTime";
+    case RecordFault::kOffsetDelta: return "the record's offset delta does not match its position in the batch";
   }
   return "?";
 }

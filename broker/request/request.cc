@@ -100,9 +100,10 @@ bool Request::decoded(proto::DecodeError error) {
   charge();  // now, as it may go to another shard next and stay there
   if (error == proto::DecodeError::kNone) return true;
   if (error == proto::DecodeError::kTooLarge && little_memory_) {
-    close_connection("a request larger than the memory that is left for requests", CloseReason::kMemory);
+    close_connection("the request does not fit in the remaining request memory (queued.max.request.bytes)",
+                     CloseReason::kMemory);
   } else if (error == proto::DecodeError::kTooLarge) {
-    close_connection("a request of more elements than one may have");
+    close_connection("the request has too many elements");
   } else {
     close_connection("malformed request");
   }

@@ -41,12 +41,12 @@ std::vector<Suite> known_suites() {
 
 std::string why_unknown(const std::string& name, const std::vector<Suite>& suites) {
   if (auto found = std::ranges::find(suites, name, &Suite::openssl); found != suites.end())
-    return fmt::format("{} is OpenSSL's name; Apache Kafka's is {}", name, found->standard);
+    return fmt::format("{} is an OpenSSL name; use the standard name {}", name, found->standard);
   std::vector<std::string_view> names;
   for (const Suite& suite : suites) names.push_back(suite.standard);
   std::string_view near = suggest_key(name, names);
-  if (!near.empty()) return fmt::format("there is no cipher suite {}; did you mean {}?", name, near);
-  return fmt::format("there is no cipher suite {}, or it is not safe any more; one that all clients know is "
+  if (!near.empty()) return fmt::format("unknown cipher suite {}; did you mean {}?", name, near);
+  return fmt::format("cipher suite {} is unknown or no longer secure; a widely supported suite is "
                      "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
                      name);
 }
@@ -61,11 +61,12 @@ Result<void, TlsFault> read_protocols(const SslTexts& texts, TlsVersions& versio
   for (const std::string& name : split_list(texts.value(kProtocols))) {
     if (name == "TLSv1.2") has_1_2 = true;
     else if (name == "TLSv1.3") has_1_3 = true;
-    else return fail(texts, kProtocols, fmt::format("{} is not offered; TLSv1.2 and TLSv1.3 are", name));
+    else return fail(texts, kProtocols, fmt::format("{} is not supported; use TLSv1.2 or TLSv1.3", name));
   }
   const std::string& newest = texts.value(kProtocol);
   if (newest != "TLS" && newest != "TLSv1.2" && newest != "TLSv1.3")
-    return fail(texts, kProtocol, "TLSv1.3, TLSv1.2 or TLS is expected; ssl.enabled.protocols says what is offered");
+    return fail(texts, kProtocol,
+                "must be TLSv1.3, TLSv1.2 or TLS; use ssl.enabled.protocols to choose the enabled versions");
   if (!has_1_2 && !has_1_3) has_1_2 = true, has_1_3 = newest != "TLSv1.2";
   versions.min = has_1_2 ? TLS1_2_VERSION : TLS1_3_VERSION;
   versions.max = has_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION;
@@ -88,8 +89,8 @@ Result<TlsVersions, TlsFault> tls_versions(const SslTexts& texts) {
   if (versions.ciphers.empty()) versions.min = TLS1_3_VERSION;
   if (versions.ciphersuites.empty()) versions.max = TLS1_2_VERSION;
   if (versions.min > versions.max)
-    return fail(texts, kSuites, fmt::format("none of them belongs to {}={}", texts.at(kProtocols).name,
-                                            texts.value(kProtocols)));
+    return fail(texts, kSuites, fmt::format("none of these cipher suites can be used with {}={}",
+                                            texts.at(kProtocols).name, texts.value(kProtocols)));
   return versions;
 }
 

@@ -46,9 +46,9 @@ Result<EvpKey, StoreFault> read_pem_key(const std::string& text, const StorePass
   EvpKey key(PEM_read_bio_PrivateKey(bio.get(), nullptr, &give_password, &password));
   if (key != nullptr) return key;
   bool encrypted = text.find("ENCRYPTED") != std::string::npos;
-  if (!encrypted) return fail(kStore, "the private key in it cannot be read");
-  if (password.empty()) return fail(kKeyPassword, "the private key is encrypted, and there is no password for it");
-  return fail(kKeyPassword, "the password does not open the private key");
+  if (!encrypted) return fail(kStore, "the private key cannot be parsed");
+  if (password.empty()) return fail(kKeyPassword, "the private key is encrypted, but no password is set");
+  return fail(kKeyPassword, "wrong password for the private key");
 }
 
 Result<KeyStore, StoreFault> read_pem(std::string_view bytes, const StorePasswords& passwords) {
@@ -60,7 +60,7 @@ Result<KeyStore, StoreFault> read_pem(std::string_view bytes, const StorePasswor
   while (X509* certificate = PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr))
     store.certificates.emplace_back(certificate);
   bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  if (!at_end) return fail(kStore, fmt::format("certificate {} in it is damaged", store.certificates.size() + 1));
+  if (!at_end) return fail(kStore, fmt::format("certificate {} is corrupt", store.certificates.size() + 1));
   return store;
 }
 
@@ -99,18 +99,18 @@ Result<KeyStore, StoreFault> read_pkcs12(std::string_view bytes, const StorePass
   PKCS12* parsed = PKCS12_init_ex(NID_pkcs7_data, algorithms.context.get(), nullptr);
   const auto* from = reinterpret_cast<const unsigned char*>(bytes.data());
   Pkcs12 file(d2i_PKCS12(&parsed, &from, static_cast<long>(bytes.size())));
-  if (file == nullptr) return fail(kStore, "it is neither PEM nor PKCS12, or is damaged");
+  if (file == nullptr) return fail(kStore, "the contents are corrupt, or neither PEM nor PKCS12");
   const char* password = passwords.store.c_str();
   if (PKCS12_mac_present(file.get()) && !PKCS12_verify_mac(file.get(), password, -1) &&
       (!passwords.store.empty() || !PKCS12_verify_mac(file.get(), nullptr, 0))) {
-    return fail(kStorePassword, passwords.store.empty() ? "it has a password, and none is given"
-                                                        : "the password does not open the store");
+    return fail(kStorePassword, passwords.store.empty() ? "the store is password-protected, but no password is set"
+                                                        : "wrong password for the store");
   }
   EVP_PKEY* raw_key = nullptr;
   X509* raw_leaf = nullptr;
   STACK_OF(X509)* raw_others = nullptr;
   if (!PKCS12_parse(file.get(), password, &raw_key, &raw_leaf, &raw_others))
-    return fail(kStore, "what is in it cannot be opened with the store's password");
+    return fail(kStore, "the contents cannot be decrypted with the store's password");
   EvpKey key(raw_key);
   Certificate leaf(raw_leaf);
   KeyStore store;
@@ -128,10 +128,10 @@ Result<KeyStore, StoreFault> read_pkcs12(std::string_view bytes, const StorePass
 
 Result<KeyStore, StoreFault> read_key_store(std::string_view bytes, const StorePasswords& passwords,
                                             std::string_view path) {
-  if (bytes.size() > INT_MAX) return fail(kStore, "it is too large");
+  if (bytes.size() > INT_MAX) return fail(kStore, "the store is too large");
   if (starts_with(bytes, {0xFE, 0xED, 0xFE, 0xED}) || starts_with(bytes, {0xCE, 0xCE, 0xCE, 0xCE})) {
-    return fail(kStore, fmt::format("it is in Java's own format (JKS), which only Java reads; convert it: keytool "
-                                    "-importkeystore -srckeystore {0} -destkeystore {0}.p12 -deststoretype PKCS12",
+    return fail(kStore, fmt::format("the JKS format is not supported; convert the file: keytool -importkeystore "
+                                    "-srckeystore {0} -destkeystore {0}.p12 -deststoretype PKCS12",
                                     path));
   }
   ERR_clear_error();

@@ -42,7 +42,7 @@ class Loader {
   }
 
   bool fail_double(std::string_view key, std::string_view other) {
-    return fail(key, fmt::format("{} is there as well; one of them is to go", texts_.at(other).name));
+    return fail(key, fmt::format("{} is also set; remove one of the two", texts_.at(other).name));
   }
 
   bool take_versions() {
@@ -66,10 +66,11 @@ class Loader {
       return take_key_from(files_.keystore.bytes, files_.keystore.error, kKeystore);
     }
     if (inline_key != inline_chain)
-      return fail(inline_key ? kInlineChain : kInlineKey, "a key and its certificate chain are given together");
+      return fail(inline_key ? kInlineChain : kInlineKey,
+                  "the private key and its certificate chain must be set together");
     if (inline_key) return take_key_from(texts_.value(kInlineKey) + "\n" + texts_.value(kInlineChain), {}, kInlineKey);
     return fail(kKeystore,
-                "a TLS listener needs a private key and its certificate; give a PEM or PKCS12 file with both");
+                "a TLS listener needs a private key and its certificate; specify a PEM or PKCS12 file with both");
   }
 
   bool take_key_from(const std::string& bytes, const std::string& error, std::string_view key) {
@@ -78,8 +79,8 @@ class Loader {
     const std::string& key_password = texts_.value(texts_.given(kKeyPassword) ? kKeyPassword : kKeystorePassword);
     auto store = read_key_store(bytes, {texts_.value(kKeystorePassword), key_password}, texts_.value(kKeystore));
     if (!store) return blame(store.error(), key, kKeystorePassword);
-    if (store->key == nullptr) return fail(key, "there is no private key in it, only certificates");
-    if (store->certificates.empty()) return fail(key, "there is no certificate in it, only a private key");
+    if (store->key == nullptr) return fail(key, "contains no private key");
+    if (store->certificates.empty()) return fail(key, "contains a private key but no certificate");
     settings_.key = std::move(store->key);
     return order_chain(std::move(store->certificates), key);
   }
@@ -99,7 +100,8 @@ class Loader {
       return X509_check_private_key(each.get(), settings_.key.get()) == 1;
     });
     if (own == certificates.end())
-      return fail(key, "the private key does not belong to any certificate there; they must come from one request");
+      return fail(key,
+                  "the private key does not match any of the certificates; use the certificate issued for this key");
     settings_.certificate = std::move(*own);
     certificates.erase(own);
     const X509* last = settings_.certificate.get();
@@ -124,7 +126,7 @@ class Loader {
     auto store = read_key_store(from_file ? files_.truststore.bytes : texts_.value(kInlineTrusted),
                                 {texts_.value(kTruststorePassword), {}}, texts_.value(kTruststore));
     if (!store) return blame(store.error(), key, kTruststorePassword);
-    if (store->certificates.empty()) return fail(key, "there is no certificate in it");
+    if (store->certificates.empty()) return fail(key, "contains no certificate");
     settings_.trusted = std::move(store->certificates);
     return true;
   }
@@ -134,7 +136,7 @@ class Loader {
     if (wanted == "required") settings_.client_auth = TlsClientAuth::kRequired;
     if (wanted == "requested") settings_.client_auth = TlsClientAuth::kRequested;
     if (settings_.client_auth == TlsClientAuth::kNone || !settings_.trusted.empty()) return true;
-    return fail(kClientAuth, "ssl.truststore.location must name the certificates that clients' own are signed by");
+    return fail(kClientAuth, "set ssl.truststore.location to the CA certificates that sign the client certificates");
   }
 
   const SslTexts& texts_;
@@ -202,9 +204,9 @@ std::optional<std::string> validity_warning(const ListenerTls& tls, std::string_
   int64_t ends = tls.expires_s();
   int64_t begins = seconds_of(X509_get0_notBefore(tls.context->certificate()));
   if (now_s >= ends)
-    return fmt::format("The certificate of listener {} expired on {}: clients refuse it", listener, date_of(ends));
+    return fmt::format("The certificate of listener {} expired on {}: clients will reject it", listener, date_of(ends));
   if (now_s < begins)
-    return fmt::format("The certificate of listener {} is not valid before {}: clients refuse it", listener,
+    return fmt::format("The certificate of listener {} is not valid before {}: clients will reject it", listener,
                        date_of(begins));
   return std::nullopt;
 }

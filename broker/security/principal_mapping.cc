@@ -77,7 +77,7 @@ class PrincipalMapping::Parser {
 
  private:
   static std::string malformed(std::string_view at) {
-    return fmt::format("\"{}\" is neither DEFAULT nor RULE:pattern/replacement/ with L or U behind it", at);
+    return fmt::format("\"{}\" is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U suffix", at);
   }
 
   bool take(std::string_view word) {

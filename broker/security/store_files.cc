@@ -32,9 +32,9 @@ class OpenFile {
 };
 
 std::string why(int code) {
-  if (code == ENOENT) return "there is no such file";
-  if (code == EACCES) return fmt::format("user {} may not read it", geteuid());
-  return fmt::format("it cannot be read: {}", to_string(SysError{code}));
+  if (code == ENOENT) return "the file does not exist";
+  if (code == EACCES) return fmt::format("user {} has no permission to read the file", geteuid());
+  return fmt::format("the file cannot be read: {}", to_string(SysError{code}));
 }
 
 StoreFile read_file(const std::string& path) {
@@ -42,8 +42,8 @@ StoreFile read_file(const std::string& path) {
   OpenFile file(path);
   struct stat facts;
   if (file.fd() < 0 || fstat(file.fd(), &facts) != 0) return {{}, why(errno)};
-  if (!S_ISREG(facts.st_mode)) return {{}, "it is no file"};
-  if (facts.st_size > kLargest) return {{}, "it is too large for certificates"};
+  if (!S_ISREG(facts.st_mode)) return {{}, "not a regular file"};
+  if (facts.st_size > kLargest) return {{}, "the file is too large for a keystore or truststore"};
   std::string bytes(static_cast<size_t>(facts.st_size), '\0');
   size_t have = 0;
   while (have < bytes.size()) {
@@ -54,7 +54,7 @@ StoreFile read_file(const std::string& path) {
     have += static_cast<size_t>(got);
   }
   bytes.resize(have);
-  if (bytes.empty()) return {{}, "it is empty"};
+  if (bytes.empty()) return {{}, "the file is empty"};
   return {std::move(bytes), {}};
 }
 

@@ -63,7 +63,7 @@ void stop(Server& server, const SystemdNotify& manager) {
   server.request_stop();
   std::thread([] {
     std::this_thread::sleep_for(kStopDeadline);
-    std::fputs("pelton: the stop takes too long; leaving, the next start recovers\n", stderr);
+    std::fputs("pelton: shutdown timed out; exiting, the next startup will run recovery\n", stderr);
     _exit(kExitUnclean);
   }).detach();
 }
@@ -83,7 +83,7 @@ void check_shards(BrokerConfig& config) {
   int cores = usable_cores();
   if (config.shards <= 0) config.shards = cores;
   if (config.shards > cores)
-    log_warn("pelton.shards={}: this process may use {} cores, on which so many shards take turns", config.shards,
+    log_warn("pelton.shards={} exceeds the {} cores available to this process; shards will share cores", config.shards,
              cores);
 }
 
@@ -142,7 +142,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   start_signals.reset();  // who has had an answer may ask for an orderly stop
   std::unique_ptr<ShardThreads> threads;
   if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)
-    give_up("cannot start the shards' threads: " + to_string(running.error()));
+    give_up("cannot start the shard threads: " + to_string(running.error()));
   auto took = std::chrono::steady_clock::now() - started;
   log_start_up(**server, *ios->front(),
                std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
@@ -154,7 +154,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   stop(**server, manager);
   threads->join();
   bool clean = (*server)->stopped_clean();
-  log_info("Stopped{}", clean ? "" : "; the next start recovers");
+  log_info("Stopped{}", clean ? "" : "; the next startup will run recovery");
   log_stop();
   // Shards are gone and everything is written: nothing is left that a destructor must do.
   _exit(clean ? 0 : kExitUnclean);

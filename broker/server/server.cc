@@ -134,7 +134,7 @@ Result<void, std::string> Server::load_partitions(const Options& options) {
   for (std::thread& thread : threads) thread.join();
   if (auto settled = settle_log_dirs(first); !settled) return settled;
   if (looked_through > 0)
-    log_info("The last stop was not clean: {} partitions were looked through in {} ms", looked_through,
+    log_info("Unclean shutdown: recovered {} partitions in {} ms", looked_through,
              (shards_[0]->io().now_ns() - began_ns) / 1'000'000);
   for (storage::LogDir* directory : log_dirs_->online()) directory->all_loaded();
   for (auto& here : broker_shards_) here->notify_catalog_applied();

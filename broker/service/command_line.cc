@@ -30,12 +30,27 @@ std::expected<ConfigSources, int> read_command_line(int argc, char** argv, const
   CLI::App app{"Pelton: a low-latency broker that speaks Apache Kafka's protocol.", "pelton"};
   app.set_version_flag("--version", "pelton " + version);
   app.add_option("server.properties", sources.file_name,
-                 "Properties file with Apache Kafka's keys. Without one, every key has its default.");
-  app.add_option("--override", sources.overrides, "key=value; overrides the file and the environment")
+                 "Configuration file with Apache Kafka's keys (optional)");
+  app.add_option("--override", sources.overrides, "Set a key: key=value (may be repeated)")
       ->allow_extra_args(false);
   app.footer(
-      "Keys are taken from the file, from KAFKA_* variables of the environment (KAFKA_LOG_DIRS is\n"
-      "log.dirs) and from --override, the last one winning. An empty data directory is formatted.");
+      "Configuration is read from the file, then from KAFKA_* environment variables\n"
+      "(KAFKA_LOG_DIRS sets log.dirs), then from --override. Later sources take precedence.\n"
+      "\n"
+      "Defaults:\n"
+      "  listeners=PLAINTEXT://:9092             port 9092 on all interfaces\n"
+      "  log.dirs=pelton-data                    data directory, in the working directory;\n"
+      "                                          created if missing and formatted if empty\n"
+      "  pelton.metrics.listener=127.0.0.1:9404  HTTP: /metrics, /health and /ready\n"
+      "\n"
+      "Example:\n"
+      "  pelton --override listeners=PLAINTEXT://127.0.0.1:9092 --override log.dirs=/tmp/pelton\n"
+      "\n"
+      "Exit codes:\n"
+      "  0  clean shutdown (SIGTERM or SIGINT), --help or --version\n"
+      "  1  startup failed, for example because a port or the data directory cannot be used\n"
+      "  2  invalid configuration or command line\n"
+      "  3  unclean shutdown; the next startup will run recovery");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -45,7 +45,7 @@ Result<bool, std::string> prepare_listeners(BrokerConfig& config) {
     for (ListenerConfig& listener : *group) {
       auto address = posix::look_up(listener.bind.host);
       if (!address) {
-        return std::unexpected(fmt::format("cannot listen on {} (listener {}): no address of {} is known: {}",
+        return std::unexpected(fmt::format("cannot listen on {} (listener {}): cannot resolve {}: {}",
                                            listener.bind.to_string(), listener.name, listener.bind.host,
                                            address.error()));
       }
@@ -67,7 +67,7 @@ Result<void, std::string> prepare_address_limits(BrokerConfig& config) {
   for (const auto& [host, count] : config.connection_limits.of_addresses) {
     auto address = posix::look_up(host);
     if (!address)
-      return std::unexpected(fmt::format("max.connections.per.ip.overrides: no address of {} is known: {}", host,
+      return std::unexpected(fmt::format("max.connections.per.ip.overrides: cannot resolve {}: {}", host,
                                          address.error()));
     looked_up[*address] = count;
   }
@@ -83,7 +83,7 @@ Result<void, std::string> prepare_metrics(BrokerConfig& config, bool waited) {
   SocketAddress& address = *config.metrics_listener;
   auto host = posix::look_up(address.host);
   if (!host)
-    return std::unexpected(fmt::format("{}={}: no address of {} is known: {}", kKey, address.to_string(),
+    return std::unexpected(fmt::format("{}={}: cannot resolve {}: {}", kKey, address.to_string(),
                                        address.host, host.error()));
   address.host = *host;
   Status free;
@@ -97,8 +97,8 @@ Result<void, std::string> prepare_metrics(BrokerConfig& config, bool waited) {
   std::string why =
       fmt::format("cannot listen on {} ({}): {}", address.to_string(), kKey, to_string(free.error()));
   if (config.metrics_listener_given) return std::unexpected(why);
-  log_warn("Metrics are not served: {}; another broker of this machine may serve its own there. {}=address:port "
-           "gives this one a port, an empty value none",
+  log_warn("Metrics are not served: {}; another broker on this machine may be using the port. Set {}=address:port to "
+           "use another port, or set it to an empty value to disable the HTTP server",
            why, kKey);
   config.metrics_listener.reset();
   return {};

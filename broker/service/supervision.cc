@@ -29,7 +29,7 @@ void supervise(const sigset_t& signals, const SystemdNotify& manager, Liveness& 
     if (sigtimedwait(&signals, nullptr, &pause) >= 0) return;
     if (errno != EAGAIN) continue;
     if (auto shard = liveness.silent()) {
-      log_error("Shard {} has not turned for {} ms", *shard,
+      log_error("Event loop of shard {} has been stalled for {} ms", *shard,
                 std::chrono::duration_cast<std::chrono::milliseconds>(*manager.watchdog() / 4).count());
     } else {
       manager.alive();

@@ -106,7 +106,7 @@ def reads_that_fail(context):
                 read_whole(broker.port, cold)
                 for log in (cold, hot):
                     expect_equal(_produced(connection, log), 0, "produced after reads that failed")
-            await_log(broker, "could not be read from the disk", f"{path}-0 could not be read: ")
+            await_log(broker, "could not be read from disk", f"{path}-0 could not be read: ")
             expect(" failed: " not in broker.log_tail(60), "a log is said to have failed")
             context.note(f"{path}: cut behind {[size for size, _ in cut]} bytes")
             broker.stop()

@@ -29,6 +29,8 @@ def help_and_version(context):
     folder = context.folder("command")
     told = processes.run([brokers.pelton_binary(), "--help"], timeout=20, cwd=folder).stdout
     expect("server.properties" in told and "--override" in told and "KAFKA_" in told, told)
+    for part in ("PLAINTEXT://:9092", "pelton-data", "Example:", "Exit codes:"):
+        expect(part in told, f"--help lacks {part}: {told}")
     told = processes.run([brokers.pelton_binary(), "--version"], timeout=20, cwd=folder).stdout
     expect(told.startswith("pelton ") and told.count("\n") == 1, told)
     expect_equal(list(folder.iterdir()), [], "files")
@@ -41,8 +43,8 @@ def io_uring_forbidden(context):
     settings = {"log.dirs": folder / "data", "listeners": f"PLAINTEXT://127.0.0.1:{processes.free_port()}",
                 "pelton.metrics.listener": ""}
     for error, why, remedy in ((errno.EPERM, "io_uring is forbidden", "io_uring_setup"),
-                               (errno.ENOSYS, "io_uring is not there", "CONFIG_IO_URING"),
-                               (errno.ENOMEM, "no memory for io_uring", "ulimit -l")):
+                               (errno.ENOSYS, "io_uring is not available", "CONFIG_IO_URING"),
+                               (errno.ENOMEM, "not enough memory for io_uring", "ulimit -l")):
         done = processes.run([sys.executable, "-c", _WITHOUT_IO_URING, error, brokers.pelton_binary(),
                               *brokers.override_arguments(settings)], check=False, timeout=20)
         expect_equal(done.returncode, 1, f"exit code: {done.stderr}")
@@ -60,7 +62,7 @@ def too_few_descriptors(context):
                           *brokers.override_arguments(settings)], check=False, timeout=20)
     expect_equal(done.returncode, 1, f"exit code: {done.stderr}")
     lines = (done.stdout + done.stderr).splitlines()
-    expect(len(lines) == 1 and "may have 100 files open" in lines[0] and "ulimit -n" in lines[0], lines)
+    expect(len(lines) == 1 and "open file limit is 100," in lines[0] and "ulimit -n" in lines[0], lines)
 
 
 @case(brokers=("pelton",))

@@ -283,9 +283,9 @@ def foreign_offsets_records(context):
         expect_equal(offset_of(connection), 5, "after the start")
         commit(connection, 6)
         expect_equal(offset_of(connection), 6, "a commit after the start")
-    await_log(broker, "cannot be read and are passed over")
-    told = [line for line in broker.log_file.read_text().splitlines() if "cannot be read and are passed over" in line]
-    expect(len(told) == 1 and "__consumer_offsets-0: 4 records" in told[0], f"told: {told}")
+    await_log(broker, "unreadable records or batches")
+    told = [line for line in broker.log_file.read_text().splitlines() if "unreadable records or batches" in line]
+    expect(len(told) == 1 and "__consumer_offsets-0: skipped 4 unreadable records" in told[0], f"told: {told}")
 
 
 def _retried(ask):

@@ -157,7 +157,7 @@ def nobody_is_locked_out(context):
     broker.stop()
     with socket.create_server(("127.0.0.1", port)):
         broker.start()
-        await_log(broker, f"cannot listen on 127.0.0.1:{port} (listener NEW)", "dynamic configuration stands over")
+        await_log(broker, f"cannot listen on 127.0.0.1:{port} (listener NEW)", "Dynamic configuration overrides")
     await_that(lambda: _answers(port), "the listener is not opened when its port is free")
     expect(_is_closed(of_files), "a listener that was taken away is back")
     broker.stop()
@@ -191,7 +191,7 @@ def what_was_passed_over_does_not_come_back(context):
     listeners = _listeners(broker, f"OTHER://127.0.0.1:{port}")
     broker.start({"listeners": listeners, _MAP: "PLAINTEXT:PLAINTEXT,OTHER:SSL",
                   "ssl.keystore.location": Authority(context.folder("certificates")).issue("broker").pem})
-    await_log(broker, "has to stay as the broker was started with it")
+    await_log(broker, "cannot be changed or removed while the broker is running")
     expect_equal(_alter(broker.port, {"listeners": listeners}), (0, None), "the same listeners")
     broker.stop()
     broker.start()

@@ -91,7 +91,7 @@ def wildcards_and_ipv6(context):
 def mistakes(context):
     """What cannot work is said in one sentence; what will probably not work is one warning."""
     for setting, text in (
-            ("listeners=PLAINTEXT://no.such.host.invalid:9092", "no address of no.such.host.invalid is known"),
+            ("listeners=PLAINTEXT://no.such.host.invalid:9092", "cannot resolve no.such.host.invalid"),
             ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "clients cannot connect to that address"),
             ("advertised.listeners=OTHER://host:9092", "OTHER is not among the listeners")):
         done = processes.run([brokers.pelton_binary(), "--override", f"log.dirs={context.folder('data')}",

@@ -140,7 +140,7 @@ def one_fails(context):
             connection.create_topic(later, 3)
             expect_equal(_directories(connection, later)[good_path][1], {0, 1, 2}, "a new topic")
         if context.kind == "pelton":
-            await_log(broker, "is offline")
+            await_log(broker, "and its partitions are offline")
             _check_alarms(broker)
             _check_dump(broker, len(bad))
         broker.kill9()
@@ -395,7 +395,7 @@ def none_is_left(context):
                 {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": _RECORD}]}]})
             expect(broker.wait() != 0, "it ended as if all were well")
         if context.kind == "pelton":
-            await_log(broker, "No log directory is left: the broker stops")
+            await_log(broker, "All log directories are offline; shutting down")
 
 
 @case(brokers=("pelton",))
@@ -430,8 +430,8 @@ def what_is_refused(context):
     broker.stop()
     for overrides, said in (
             ({"log.dirs": f"{other},{broker.data_dir}"}, f"set metadata.log.dir={broker.data_dir}"),
-            ({"log.dirs": f"{context.folder('new')},{other}"}, "there is no metadata log, though"),
-            ({"log.dirs": f"{other},{other}/"}, "is there twice")):
+            ({"log.dirs": f"{context.folder('new')},{other}"}, "the metadata log is missing, although"),
+            ({"log.dirs": f"{other},{other}/"}, "is listed twice")):
         broker.overrides.update(overrides)
         ended = subprocess.run(broker.command(), capture_output=True, timeout=_LIMIT, check=False)
         text = (ended.stdout + ended.stderr).decode()

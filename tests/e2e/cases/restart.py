@@ -98,7 +98,7 @@ def terminal_gone(context):
         broker.log_file.write_text("")
         broker.start()
         await_log(broker, "ready in")
-        expect_equal("The last stop was not clean" in broker.log_file.read_text(), not clean,
+        expect_equal("Unclean shutdown: recovered" in broker.log_file.read_text(), not clean,
                      broker.log_file.read_text())
 
 
@@ -244,5 +244,5 @@ def deleted_directories(context):
             expect(time.monotonic() < end, f"{left()} directories stay")
             expect_equal(connection.produce(topic_id, 0, kafka_codec.batch([(b"k", b"v")]))["ErrorCode"], 0, "produce")
             served += 1
-    await_log(broker, f"{count} directories of deleted partitions are being removed")
+    await_log(broker, f"Removing {count} leftover directories of deleted partitions")
     expect((broker.data_dir / "stays-0").is_dir(), "the topic's own directory")

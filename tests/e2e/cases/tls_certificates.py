@@ -116,8 +116,8 @@ def bad_pair(context):
     _replace(keystore, good)
     served = Served(context, keystore)
     mistakes = {
-        "does not belong to any certificate": other.key.read_text() + good.certificate.read_text(),
-        "there is no certificate in it": good.key.read_text(),
+        "does not match any of the certificates": other.key.read_text() + good.certificate.read_text(),
+        "contains a private key but no certificate": good.key.read_text(),
         "ssl.allow.dn.changes=true or a restart": other.pem.read_text(),
         "ssl.allow.san.changes=true or a restart": narrow.pem.read_text(),
     }
@@ -149,9 +149,9 @@ def mistakes_at_start(context):
     path = folder / "server.properties"
     for settings, told in (
             (f"ssl.keystore.location={keystore}\nssl.keystore.password=guess",
-             f"{path} line 4: ssl.keystore.password=[hidden]: the password does not open the store"),
+             f"{path} line 4: ssl.keystore.password=[hidden]: wrong password for the store"),
             (f"ssl.keystore.location={folder}/none.p12",
-             f"{path} line 3: ssl.keystore.location={folder}/none.p12: there is no such file"),
+             f"{path} line 3: ssl.keystore.location={folder}/none.p12: the file does not exist"),
             ("", "listener SSL: ssl.keystore.location=: a TLS listener needs a private key and its certificate")):
         path.write_text(f"log.dirs={folder}/data\nlisteners=SSL://127.0.0.1:{processes.free_port()}\n{settings}\n")
         done = processes.run([brokers.pelton_binary(), path], check=False, timeout=_LIMIT)
@@ -173,9 +173,9 @@ def changed_by_configuration(context):
             "kafka-configs", "--bootstrap-server", served.broker.bootstrap, "--alter", "--entity-type", "brokers",
             "--entity-name", "1", "--add-config", f"listener.name.ssl.{setting}", check=check)
 
-    for setting, told in ((f"ssl.keystore.location={authority.folder}/none.pem", "there is no such file"),
+    for setting, told in ((f"ssl.keystore.location={authority.folder}/none.pem", "the file does not exist"),
                           (f"ssl.keystore.location={other.pem}", "ssl.allow.dn.changes=true or a restart"),
-                          ("ssl.client.auth=required", "ssl.truststore.location must name")):
+                          ("ssl.client.auth=required", "set ssl.truststore.location to")):
         refused = alter(setting, check=False)
         expect(told in refused.stdout + refused.stderr, f"{setting}: {refused.stdout}{refused.stderr}")
     with served.changing_to(second):

@@ -80,7 +80,7 @@ def principals(context):
     expect_equal(_logged_principals(served), ["User:ANN@DEPT"], "principals")
     expect(", server name a.broker, User:ANN@DEPT" in served.log(), served.broker.log_tail())
     expect_equal(_alert(served, authority.issue("bob", "/OU=Other/CN=bob")), "closed", "whom no rule fits")
-    await_that(lambda: "no rule of ssl.principal.mapping.rules fits CN=bob,OU=Other" in served.log(), "not told why")
+    await_that(lambda: "no rule in ssl.principal.mapping.rules matches CN=bob,OU=Other" in served.log(), "not told why")
 
 
 def _logged_principals(served):

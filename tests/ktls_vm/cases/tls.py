@@ -40,7 +40,7 @@ def every_cipher(machine):
 
 
 def _await_start_line(served, how):
-    line = f"SSL: what is sent is encrypted {how}"
+    line = f"SSL: outgoing data is encrypted {how}"
     await_that(lambda: line.encode() in served.guest.console.read_bytes(), f"the log does not say {line!r}", LIMIT)
 
 
@@ -265,7 +265,7 @@ def without_the_kernel(machine):
     """A kernel without the module, and one without a cipher: the broker encrypts itself, every byte is right, and none
     is to be seen on the wire."""
     served = Served(machine, f"mv {_MODULES}/net/tls /tmp/hidden")
-    _await_start_line(served, "in user space: the kernel's module")
+    _await_start_line(served, "in user space: the kernel TLS module")
     for cipher in CIPHERS:
         with served.connect(cipher) as client:
             served.read(client, (1 << 20,))

@@ -79,14 +79,14 @@ TEST_F(ConfigChangesTest, ABrokersKeysAreBounded) {
 TEST_F(ConfigChangesTest, TheBytesOfAResourceAreBounded) {
   const std::string most(32'767, 'x');
   EXPECT_EQ(alter(kBroker, "7", {op(kSet, "my.own.setting", most + "x")}), ErrorCode::kInvalidConfig);
-  EXPECT_NE(why.find("my.own.setting: a value has at most 32767 bytes, not 32768"), std::string::npos) << why;
+  EXPECT_NE(why.find("my.own.setting: a value may have at most 32767 bytes, not 32768"), std::string::npos) << why;
   std::vector<std::string> names;
   for (int i = 0; i < 40; ++i) names.push_back("my.own.setting." + std::to_string(i));
   std::vector<ConfigAlteration> most_keys;
   for (size_t i = 0; i < 31; ++i) most_keys.push_back(op(kSet, names[i], most));
   EXPECT_EQ(alter(kBroker, "7", most_keys), ErrorCode::kNone) << why;
   EXPECT_EQ(alter(kBroker, "7", {op(kSet, names[31], most)}), ErrorCode::kInvalidConfig);
-  EXPECT_NE(why.find("at most 1048576 bytes together"), std::string::npos) << why;
+  EXPECT_NE(why.find("may total at most 1048576 bytes"), std::string::npos) << why;
   EXPECT_EQ(alter(kBroker, "7", {op(kDelete, names[0]), op(kSet, names[31], most)}), ErrorCode::kNone) << why;
 
   // A value that grows by appending; and of other resources.

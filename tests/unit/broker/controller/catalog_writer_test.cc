@@ -516,7 +516,7 @@ TEST_F(CatalogWriterTest, RefusesALeaderEpochThatNobodyVotedFor) {
   make_kafka_directory(1);
   put("apache_kafka_4.4.0_snapshots.log", "00000000000000000000.log");
   std::string error = start_error();
-  EXPECT_NE(error.find("the log has leader epoch 2, but quorum-state says 1"), std::string::npos)
+  EXPECT_NE(error.find("the log has leader epoch 2, but quorum-state has 1"), std::string::npos)
       << error;
 }
 

@@ -253,7 +253,7 @@ TEST_F(OffsetsTest, RecordsThatCannotBeReadArePassedOver) {
   start();
   EXPECT_EQ(runtime->state(), CoordinatorPartition::State::kActive);
   EXPECT_EQ(runtime->passed_over(), std::size(foreign) - 1);
-  EXPECT_EQ(runtime->first_passed_over(), "at offset 1: it has no key");
+  EXPECT_EQ(runtime->first_passed_over(), "at offset 1: the record has no key");
   EXPECT_EQ(offset(), 1);
   commit_and_store({.offset = 5});
   EXPECT_EQ(offset(), 5);

@@ -282,7 +282,7 @@ TEST_F(CatalogReplayTest, StopsAtWhatItDoesNotKnow) {
   records.add_value(cut_record);
   EXPECT_EQ(error().find("metadata offset 0: record type 2 cannot be read"), 0u);
   add(proto::FeatureLevelRecord{.name = "metadata.version", .feature_level = 34});
-  EXPECT_EQ(error(), "metadata offset 0: metadata.version 34 is newer than this release's, 33");
+  EXPECT_EQ(error(), "metadata offset 0: metadata.version 34 is newer than this release supports (33)");
 }
 
 TEST_F(CatalogReplayTest, StopsAtContradictions) {
@@ -291,16 +291,16 @@ TEST_F(CatalogReplayTest, StopsAtContradictions) {
   add_topic("t", 1, 1);
   expect_replayed();
   add(proto::TopicRecord{.name = "t", .topic_id = id_of(2)});
-  EXPECT_EQ(error(), "metadata offset 2: topic t is there already");
+  EXPECT_EQ(error(), "metadata offset 2: topic t already exists");
   add(proto::TopicRecord{.name = "u", .topic_id = id_of(1)});
-  EXPECT_EQ(error(), "metadata offset 2: topic id AQAAAAAAAAAAAAAAAAAAAA is there already");
+  EXPECT_EQ(error(), "metadata offset 2: topic id AQAAAAAAAAAAAAAAAAAAAA already exists");
   proto::PartitionChangeRecord change;
   change.partition_id = 3;
   change.topic_id = id_of(1);
   add(change);
-  EXPECT_EQ(error(), "metadata offset 2: there is no partition t-3");
+  EXPECT_EQ(error(), "metadata offset 2: partition t-3 does not exist");
   add(proto::EndTransactionRecord{});
-  EXPECT_EQ(error(), "metadata offset 2: a transaction ends that never began");
+  EXPECT_EQ(error(), "metadata offset 2: a transaction ends without having begun");
   add(proto::FenceBrokerRecord{.id = proto::BrokerId(5)});
   EXPECT_EQ(error(), "metadata offset 2: broker 5 is not registered");
 }
@@ -316,7 +316,7 @@ TEST_F(CatalogReplayTest, AMissingPartitionIsFound) {
   expect_replayed();
   auto complete = replay.check_complete();
   ASSERT_FALSE(complete.has_value());
-  EXPECT_EQ(complete.error(), "topic t has no partition 1 but later ones");
+  EXPECT_EQ(complete.error(), "topic t is missing partition 1 but has higher-numbered partitions");
 }
 
 TEST_F(CatalogReplayTest, DamagedBatchesAreRefused) {

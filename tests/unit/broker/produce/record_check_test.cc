@@ -246,7 +246,7 @@ TEST(RecordCheck, SoManyErrorsAreListed) {
 TEST(RecordCheck, EveryFaultHasItsSentence) {
   RecordRules rules = RecordRules::of({.timestamp_before_max_ms = 10, .timestamp_after_max_ms = 20}, 1000);
   EXPECT_EQ(describe({0, RecordFault::kTime, 5}, rules),
-            "the timestamp 5 is outside of what the topic takes now, 990 to 1020");
+            "the timestamp 5 is outside the range that the topic currently accepts, 990 to 1020");
   for (RecordFault fault : {RecordFault::kNoKey, RecordFault::kTimeType, RecordFault::kOffsetDelta})
     EXPECT_GT(describe({0, fault, 0}, rules).size(), 10u);
 }

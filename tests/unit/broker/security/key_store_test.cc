@@ -58,9 +58,9 @@ TEST(KeyStore, ReadsAnEncryptedKeyInPem) {
   Identity broker = make_identity("broker");
   std::string bytes = pem_of(broker.key, "secret") + pem_of(broker.certificate);
   expect_identity(store_of(bytes, {.store = {}, .key = "secret"}), broker);
-  EXPECT_EQ(fault_of(bytes).why, "the private key is encrypted, and there is no password for it");
+  EXPECT_EQ(fault_of(bytes).why, "the private key is encrypted, but no password is set");
   StoreFault wrong = fault_of(bytes, {.store = {}, .key = "guess"});
-  EXPECT_EQ(wrong.why, "the password does not open the private key");
+  EXPECT_EQ(wrong.why, "wrong password for the private key");
   EXPECT_EQ(wrong.blame, StoreFault::Blame::kKeyPassword);
 }
 
@@ -72,9 +72,9 @@ TEST(KeyStore, ReadsPkcs12) {
   expect_identity(store, broker);
   EXPECT_EQ(store.certificates.size(), 2u);
   StoreFault wrong = fault_of(bytes, {.store = "guess", .key = {}});
-  EXPECT_EQ(wrong.why, "the password does not open the store");
+  EXPECT_EQ(wrong.why, "wrong password for the store");
   EXPECT_EQ(wrong.blame, StoreFault::Blame::kStorePassword);
-  EXPECT_EQ(fault_of(bytes).why, "it has a password, and none is given");
+  EXPECT_EQ(fault_of(bytes).why, "the store is password-protected, but no password is set");
 }
 
 // Java 8 encrypted certificates with 40 bits of RC2, which OpenSSL 3 reads only when asked to.
@@ -104,15 +104,15 @@ TEST(KeyStore, SaysHowToConvertJks) {
 }
 
 TEST(KeyStore, RefusesWhatIsNoStore) {
-  EXPECT_EQ(fault_of("hello").why, "it is neither PEM nor PKCS12, or is damaged");
+  EXPECT_EQ(fault_of("hello").why, "the contents are corrupt, or neither PEM nor PKCS12");
   Identity broker = make_identity("broker");
   std::string damaged = pem_of(broker.certificate);
   damaged[damaged.size() / 2] = damaged[damaged.size() / 2] == 'A' ? 'B' : 'A';
   damaged.insert(damaged.size() / 2, "AAAA");
-  EXPECT_EQ(fault_of(damaged).why, "certificate 1 in it is damaged");
+  EXPECT_EQ(fault_of(damaged).why, "certificate 1 is corrupt");
   std::string cut = pkcs12_of(broker, "secret");
   cut.resize(cut.size() / 2);
-  EXPECT_EQ(fault_of(cut, {.store = "secret", .key = {}}).why, "it is neither PEM nor PKCS12, or is damaged");
+  EXPECT_EQ(fault_of(cut, {.store = "secret", .key = {}}).why, "the contents are corrupt, or neither PEM nor PKCS12");
 }
 
 }  // namespace

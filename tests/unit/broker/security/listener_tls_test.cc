@@ -85,22 +85,22 @@ TEST_F(ListenerTlsTest, SaysWhatIsWrong) {
   std::string keystore = fmt::format("ssl.keystore.location={}\n", pem_);
   EXPECT_THAT(error_of(""), StartsWith("listener SSL: ssl.keystore.location=: a TLS listener needs a private key"));
   EXPECT_EQ(error_of("ssl.keystore.location=/nowhere.pem\n"),
-            "server.properties line 2: ssl.keystore.location=/nowhere.pem: there is no such file");
-  EXPECT_THAT(error_of(fmt::format("ssl.keystore.location={}\n", dir_.path())), HasSubstr("it is no file"));
+            "server.properties line 2: ssl.keystore.location=/nowhere.pem: the file does not exist");
+  EXPECT_THAT(error_of(fmt::format("ssl.keystore.location={}\n", dir_.path())), HasSubstr("not a regular file"));
   EXPECT_EQ(error_of(fmt::format("ssl.keystore.location={}\nssl.keystore.password=guess\n",
                                  file("broker.p12", pkcs12_of(broker_, "secret")))),
-            "server.properties line 3: ssl.keystore.password=[hidden]: the password does not open the store");
+            "server.properties line 3: ssl.keystore.password=[hidden]: wrong password for the store");
   std::string mixed = file("mixed.pem", pem_of(make_identity("other").key) + pem_of(broker_.certificate));
   EXPECT_THAT(error_of(fmt::format("ssl.keystore.location={}\n", mixed)),
-              HasSubstr("the private key does not belong to any certificate there"));
+              HasSubstr("the private key does not match any of the certificates"));
   EXPECT_THAT(error_of(keystore + "ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA385\n"),
               HasSubstr("did you mean TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384?"));
   EXPECT_THAT(error_of(keystore + "ssl.cipher.suites=ECDHE-RSA-AES256-GCM-SHA384\n"),
-              HasSubstr("OpenSSL's name; Apache Kafka's is TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"));
+              HasSubstr("an OpenSSL name; use the standard name TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"));
   EXPECT_EQ(error_of(keystore + "ssl.enabled.protocols=TLSv1.1,TLSv1.2\n"),
-            "server.properties line 3: ssl.enabled.protocols=TLSv1.1,TLSv1.2: TLSv1.1 is not offered; TLSv1.2 and "
-            "TLSv1.3 are");
-  EXPECT_THAT(error_of(keystore + "ssl.client.auth=required\n"), HasSubstr("ssl.truststore.location must name"));
+            "server.properties line 3: ssl.enabled.protocols=TLSv1.1,TLSv1.2: TLSv1.1 is not supported; use TLSv1.2 or "
+            "TLSv1.3");
+  EXPECT_THAT(error_of(keystore + "ssl.client.auth=required\n"), HasSubstr("set ssl.truststore.location to"));
   EXPECT_THAT(error_of(keystore + "ssl.principal.mapping.rules=RULE:(/x/\n"), HasSubstr("cannot be used: missing )"));
 }
 
@@ -109,7 +109,7 @@ TEST_F(ListenerTlsTest, SuitesSayWhichVersionsAreOffered) {
   ListenerTls tls = tls_of(keystore + "ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384\n");
   EXPECT_EQ(SSL_CTX_get_max_proto_version(tls.context->get()), TLS1_2_VERSION);
   EXPECT_THAT(error_of(keystore + "ssl.cipher.suites=TLS_AES_128_GCM_SHA256\nssl.enabled.protocols=TLSv1.2\n"),
-              HasSubstr("none of them belongs to ssl.enabled.protocols=TLSv1.2"));
+              HasSubstr("none of these cipher suites can be used with ssl.enabled.protocols=TLSv1.2"));
 }
 
 TEST_F(ListenerTlsTest, AnotherSubjectNeedsToBeAllowed) {

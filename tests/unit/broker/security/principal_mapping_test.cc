@@ -34,8 +34,8 @@ TEST(PrincipalMapping, TheFirstRuleThatFitsCounts) {
 TEST(PrincipalMapping, NoRuleNoName) { EXPECT_EQ(name_by("RULE:^CN=(.*?),OU=Admins.*$/$1/"), std::nullopt); }
 
 TEST(PrincipalMapping, SaysWhatIsWrongWithARule) {
-  EXPECT_EQ(error_of("RULE:^CN=(.*)$"), "\"RULE:^CN=(.*)$\" is neither DEFAULT nor RULE:pattern/replacement/ with L or "
-                                        "U behind it");
+  EXPECT_EQ(error_of("RULE:^CN=(.*)$"), "\"RULE:^CN=(.*)$\" is neither DEFAULT nor RULE:pattern/replacement/ with an "
+                                        "optional L or U suffix");
   EXPECT_THAT(error_of("RULE:CN=(.*/$1/"), testing::HasSubstr("missing )"));
   EXPECT_EQ(error_of("RULE:CN=.*/$1/"), "the replacement \"$1\" names a group that \"CN=.*\" does not have");
   EXPECT_THAT(error_of("DEFAULT DEFAULT"), testing::HasSubstr("neither DEFAULT"));
