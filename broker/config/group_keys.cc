@@ -21,7 +21,7 @@ constexpr GroupKey key(std::string_view name, ValueRule rule, Default default_va
                        std::string_view broker_key = {}) {
   return {{name, rule, default_value, kMedium, kNewGroups, false, {}}, broker_key};
 }
-constexpr GroupKey internal(GroupKey one) {
+constexpr GroupKey internal_group_key(GroupKey one) {
   one.internal = true;
   return one;
 }
@@ -33,7 +33,7 @@ constexpr GroupKey low(GroupKey one) {
 constexpr GroupKey kGroupKeys[] = {
     key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000",
         "group.consumer.assignment.interval.ms"),
-    internal(key("consumer.assignor.offload.enable", any(kBoolean), "true",
+    internal_group_key(key("consumer.assignor.offload.enable", any(kBoolean), "true",
                  "group.consumer.assignor.offload.enable")),
     key("consumer.heartbeat.interval.ms", at_least(kInt, 1), "5000",
         "group.consumer.heartbeat.interval.ms"),
@@ -41,7 +41,7 @@ constexpr GroupKey kGroupKeys[] = {
     key("errors.deadletterqueue.copy.record.enable", any(kBoolean), "false"),
     key("errors.deadletterqueue.topic.name", any(kString), ""),
     key("share.assignment.interval.ms", at_least(kInt, 0), "1000", "group.share.assignment.interval.ms"),
-    internal(key("share.assignor.offload.enable", any(kBoolean), "true",
+    internal_group_key(key("share.assignor.offload.enable", any(kBoolean), "true",
                  "group.share.assignor.offload.enable")),
     key("share.auto.offset.reset", checked(kString, kOffsetResetForm, check_offset_reset), "latest"),
     key("share.delivery.count.limit", at_least(kInt, 2), "5", "group.share.delivery.count.limit"),
@@ -53,24 +53,24 @@ constexpr GroupKey kGroupKeys[] = {
         "group.share.record.lock.duration.ms"),
     key("share.renew.acknowledge.enable", any(kBoolean), "true"),
     key("share.session.timeout.ms", at_least(kInt, 1), "45000", "group.share.session.timeout.ms"),
-    internal(key("streams.acceptable.recovery.lag", at_least(kLong, 0), "10000",
+    internal_group_key(key("streams.acceptable.recovery.lag", at_least(kLong, 0), "10000",
                  "group.streams.acceptable.recovery.lag")),
     key("streams.assignment.interval.ms", at_least(kInt, 0), "1000",
         "group.streams.assignment.interval.ms"),
     key("streams.assignor.name", any(kString), kNull, "group.streams.assignors"),
-    internal(key("streams.assignor.offload.enable", any(kBoolean), "true",
+    internal_group_key(key("streams.assignor.offload.enable", any(kBoolean), "true",
                  "group.streams.assignor.offload.enable")),
     key("streams.heartbeat.interval.ms", at_least(kInt, 1), "5000",
         "group.streams.heartbeat.interval.ms"),
     key("streams.initial.rebalance.delay.ms", at_least(kInt, 0), "3000",
         "group.streams.initial.rebalance.delay.ms"),
     key("streams.num.standby.replicas", at_least(kInt, 0), "0", "group.streams.num.standby.replicas"),
-    internal(key("streams.num.warmup.replicas", at_least(kInt, 0), "2",
+    internal_group_key(key("streams.num.warmup.replicas", at_least(kInt, 0), "2",
                  "group.streams.num.warmup.replicas")),
     low(key("streams.rack.aware.assignment.tags", any(kList), "",
             "group.streams.rack.aware.assignment.tags")),
     key("streams.session.timeout.ms", at_least(kInt, 1), "45000", "group.streams.session.timeout.ms"),
-    internal(key("streams.task.offset.interval.ms", at_least(kInt, 1), "60000",
+    internal_group_key(key("streams.task.offset.interval.ms", at_least(kInt, 1), "60000",
                  "group.streams.task.offset.interval.ms")),
 };
 

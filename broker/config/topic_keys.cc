@@ -79,7 +79,7 @@ constexpr TopicKey stored(KeyUse use, std::string_view name, ValueRule rule, Def
   return {{name, rule, default_value, kMedium, use, false, {}}, synonyms, nullptr, nullptr};
 }
 
-constexpr TopicKey internal(TopicKey key) {
+constexpr TopicKey internal_topic_key(TopicKey key) {
   key.internal = true;
   return key;
 }
@@ -123,7 +123,7 @@ constexpr TopicKey kTopicKeys[] = {
     number<&LogConfig::index_interval_bytes>(
         "index.interval.bytes", at_least(kInt, 0), "4096", "log.index.interval.bytes",
         "Bytes of log between two entries of the offset index."),
-    internal(number<&LogConfig::segment_bytes>("internal.segment.bytes", at_least(kInt, 1), kNull, "",
+    internal_topic_key(number<&LogConfig::segment_bytes>("internal.segment.bytes", at_least(kInt, 1), kNull, "",
                                                "segment.bytes without its lower bound, for tests.")),
     stored(kReplication, "leader.replication.throttled.replicas",
            checked(kList, kThrottledForm, check_throttled), ""),

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/config_fault.h"
 #include "broker/metadata/snapshot_file.h"
 #include "broker/partition/partition_set.h"
 #include "proto/messages/control_records.h"
@@ -20,8 +21,6 @@ constexpr Uuid kMetadataTopicId{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}
 constexpr size_t kMaxSnapshotBytes = size_t{1} << 30;
 constexpr size_t kMaxQuorumStateBytes = 64 * 1024;
 constexpr int32_t kFirstLeaderEpoch = 1;
-
-std::unexpected<std::string> fail(std::string why) { return std::unexpected(std::move(why)); }
 
 storage::LogConfig metadata_log_config(const BrokerConfig& broker) {
   storage::LogConfig config;

@@ -16,6 +16,7 @@
 
 namespace pelton::broker {
 
+class Connection;
 class FetchSession;
 
 class ShelvedFetch final : public InFlight {

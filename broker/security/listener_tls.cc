@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view kKeystore = "ssl.keystore.location";
 constexpr std::string_view kKeystorePassword = "ssl.keystore.password";
-constexpr std::string_view kKeyPassword = "ssl.key.password";
+constexpr std::string_view kSslKeyPassword = "ssl.key.password";
 constexpr std::string_view kInlineKey = "ssl.keystore.key";
 constexpr std::string_view kInlineChain = "ssl.keystore.certificate.chain";
 constexpr std::string_view kTruststore = "ssl.truststore.location";
@@ -76,7 +76,8 @@ class Loader {
   bool take_key_from(const std::string& bytes, const std::string& error, std::string_view key) {
     if (!error.empty()) return fail(key, error);
     // Apache Kafka has no store password for PEM, other brokers' users do: it opens the key then.
-    const std::string& key_password = texts_.value(texts_.given(kKeyPassword) ? kKeyPassword : kKeystorePassword);
+    const std::string& key_password =
+        texts_.value(texts_.given(kSslKeyPassword) ? kSslKeyPassword : kKeystorePassword);
     auto store = read_key_store(bytes, {texts_.value(kKeystorePassword), key_password}, texts_.value(kKeystore));
     if (!store) return blame(store.error(), key, kKeystorePassword);
     if (store->key == nullptr) return fail(key, "contains no private key");
@@ -88,7 +89,7 @@ class Loader {
   bool blame(const StoreFault& fault, std::string_view store, std::string_view store_password) {
     switch (fault.blame) {
       case StoreFault::Blame::kStorePassword: return fail(store_password, fault.why);
-      case StoreFault::Blame::kKeyPassword: return fail(kKeyPassword, fault.why);
+      case StoreFault::Blame::kKeyPassword: return fail(kSslKeyPassword, fault.why);
       case StoreFault::Blame::kStore: break;
     }
     return fail(store, fault.why);

@@ -15,7 +15,7 @@ constexpr std::string_view kBlanks = " \t\r\n\v\f";
 constexpr int kMostGroups = 31;
 using Groups = std::array<re2::StringPiece, kMostGroups + 1>;
 
-std::string_view trimmed(std::string_view text) {
+std::string_view without_blanks(std::string_view text) {
   size_t first = text.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
   return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
@@ -55,12 +55,12 @@ bool read_replacement(std::string_view text, int groups, AddGroup add_group, Add
 // Reads rules one after another. A part of a rule may contain anything but a bare "/".
 class PrincipalMapping::Parser {
  public:
-  explicit Parser(std::string_view text) : all_(trimmed(text)), left_(all_) {}
+  explicit Parser(std::string_view text) : all_(without_blanks(text)), left_(all_) {}
 
   Result<std::vector<Rule>, std::string> parse() {
     std::vector<Rule> rules;
     while (!left_.empty()) {
-      left_ = trimmed(left_);
+      left_ = without_blanks(left_);
       std::string_view at = left_;
       Rule rule;
       if (take("DEFAULT")) {
@@ -69,7 +69,7 @@ class PrincipalMapping::Parser {
         if (auto done = read_rule(rule); !done) return std::unexpected(done.error());
         rules.push_back(std::move(rule));
       }
-      left_ = trimmed(left_);
+      left_ = without_blanks(left_);
       if (!left_.empty() && !take(",")) return std::unexpected(malformed(at));
     }
     return rules;

@@ -1,1 +1,1 @@
-"""Generator of the protocol code: reads proto/schema, writes C++ (see proto/README.md)."""
+"""Generator of the protocol code: reads proto/schema, writes C++ (see docs/design/protocol.md)."""

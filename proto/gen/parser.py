@@ -1,4 +1,4 @@
-"""Reads the schema language (grammar: proto/README.md) into the objects of model.py.
+"""Reads the schema language (grammar: docs/design/protocol.md) into the objects of model.py.
 
 parse_all(dir) -> [SchemaFile], APIs by key, then record files by name; also runs the checker.
 parse_file(path) -> SchemaFile; parse_text(text, path) -> SchemaFile, both unchecked.

@@ -163,7 +163,7 @@ Status Log::close() { return parts_->close(); }
 
 const std::string& Log::directory() const { return *parts_->directory; }
 bool Log::has_files() const { return !parts_->unmade; }
-LogDir* Log::home() const { return parts_->home != nullptr ? &parts_->home->log_dir() : nullptr; }
+LogDir* Log::home() const { return parts_->log_dir(); }
 void Log::fail(SysError error) { parts_->fail(error); }
 int64_t Log::file_delete_delay_ms() const { return parts_->config.file_delete_delay_ms; }
 Uuid Log::topic_id() const { return parts_->topic_id; }

@@ -138,6 +138,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
 
   ShardStorage& storage;
   LogHome* home = nullptr;  // null: its directory is not there
+  LogDir* log_dir() const { return home != nullptr ? &home->log_dir() : nullptr; }
   FileSystem& files;
   LogObserver& observer;
   std::shared_ptr<const std::string> directory;

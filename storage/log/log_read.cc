@@ -73,7 +73,7 @@ Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes
   }
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());
-  slice.home = home;
+  slice.home = log_dir();
   slice.file = *file;
   slice.segment_base = segment.base_offset();
   slice.position = first.position;

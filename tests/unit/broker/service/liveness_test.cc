@@ -9,7 +9,7 @@ namespace pelton::broker::liveness_test {
 namespace {
 
 TEST(LivenessTest, AShardThatDoesNotTurnIsNamed) {
-  test::PollIo io0, io1;
+  pelton::test::PollIo io0, io1;
   Mailboxes mailboxes(2);
   Shard zero(0, io0, mailboxes), one(1, io1, mailboxes);
   Liveness liveness({&zero, &one});

@@ -50,7 +50,7 @@ void set_environment(const std::string& socket, const char* usec, const std::str
 }
 
 TEST(SystemdNotifyTest, TellsThroughAPathAndAnAbstractName) {
-  test::TempDir dir;
+  pelton::test::TempDir dir;
   for (std::string name : {dir.path() + "/notify", fmt::format("@pelton-test-{}", ::getpid())}) {
     Manager manager(name);
     SystemdNotify notify(name, {});
