@@ -209,9 +209,9 @@ class ApacheKafka(Broker):
             shutil.copytree(self._formatted(), self.data_dir, dirs_exist_ok=True)
 
     def command(self):
-        flags = ["-XX:TieredStopAtLevel=1"] if self.fast_jit else _SHIPPED_JVM_FLAGS
+        flags = kafka_tools.fast_start_flags() if self.fast_jit else ["-Xms1g", "-XX:+UseG1GC", *_SHIPPED_JVM_FLAGS]
         return kafka_tools.java("kafka.Kafka", self.properties, *override_arguments(self.overrides),
-                                heap="1g", flags=["-Xms1g", "-XX:+UseG1GC", *flags, *self.jvm_flags])
+                                heap="1g", flags=[*flags, *self.jvm_flags])
 
     # A test is over before the optimising compiler pays; a benchmark sets this to False.
     fast_jit = True

@@ -21,7 +21,7 @@ def entry(name, sources, build):
     folder = processes.CACHE / f"{name}-{digest.hexdigest()[:16]}"
     if (folder / "complete").exists():
         return folder
-    with _locked(folder.with_suffix(".lock")):
+    with locked(folder.with_suffix(".lock")):
         if not (folder / "complete").exists():
             started = time.monotonic()
             shutil.rmtree(folder, ignore_errors=True)
@@ -33,7 +33,7 @@ def entry(name, sources, build):
 
 
 @contextlib.contextmanager
-def _locked(path):
+def locked(path):
     path.parent.mkdir(parents=True, exist_ok=True)
     with open(path, "w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)

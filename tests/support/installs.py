@@ -9,14 +9,23 @@ from tests.support import cache, processes, toolchains
 _CLIENTS = processes.ROOT / "tests" / "e2e" / "clients"
 
 
+def _pip():
+    """Returns one pip for all virtual environments, because installing pip costs more than installing most clients."""
+
+    def build(folder):
+        processes.run([sys.executable, "-m", "venv", folder / "venv"], timeout=120)
+
+    return cache.entry("pip", [], build) / "venv" / "bin" / "pip"
+
+
 @functools.cache
 def venv(requirements):
     """The Python of a virtual environment that holds exactly the pinned packages of a file."""
     source = _CLIENTS / "python" / requirements
 
     def build(folder):
-        processes.run([sys.executable, "-m", "venv", folder / "venv"], timeout=120)
-        cache.fetch([folder / "venv" / "bin" / "pip", "install", "-q", "--disable-pip-version-check",
+        processes.run([sys.executable, "-m", "venv", "--without-pip", folder / "venv"], timeout=120)
+        cache.fetch([_pip(), "--python", folder / "venv", "install", "-q", "--disable-pip-version-check",
                      "--no-deps", "-r", source], folder, 300)
 
     name = source.stem
@@ -39,8 +48,10 @@ def go_binaries():
     def build(entry):
         go, environment = toolchains.go(), toolchains.go_environment()
         cache.fetch([go, "mod", "download"], folder, 300, env=environment)
-        processes.run([go, "build", "-mod=readonly", "-o", f"{entry}/", "./cmd/..."], timeout=900,
-                      cwd=folder, env=environment)
+        # The clients move little data, so optimization and debug information cost more than they save.
+        processes.run([go, "build", "-mod=readonly", "-buildvcs=false", "-gcflags=all=-N -l -dwarf=false",
+                       "-ldflags=-s -w", "-o", f"{entry}/", "./cmd/..."], timeout=900,
+                      cwd=folder, env=environment | {"CGO_ENABLED": "0", "GOGC": "400"})
 
     return cache.entry("go-clients", _files(folder, "go.*", "**/*.go"), build)
 
@@ -73,7 +84,7 @@ def node_programs(name="node"):
         for source in sources:
             shutil.copy(source, entry)
         cache.fetch([*toolchains.npm(), "ci", "--no-progress", "--no-fund", "--no-audit"], entry, 1800,
-                    env=toolchains.node_environment())
+                    env=toolchains.node_environment() | {"CFLAGS": "-O0", "CXXFLAGS": "-O0"})
 
     return cache.entry(f"{name}-clients", [*sources, toolchains.node_abi()], build)
 

@@ -2,12 +2,12 @@
 cached by version and source."""
 
 import functools
+import os
 
 from tests.support import cache, kafka_tools, processes
 
 SOURCES = processes.ROOT / "tests" / "e2e" / "clients" / "java"
-FLAGS = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
-          "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+FLAGS = [*kafka_tools.FAST_START, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
 
 
 @functools.cache
@@ -15,8 +15,12 @@ def libraries(pom, version):
     """The folder with the jars of a pom of clients/java for one version of Kafka."""
 
     def build(folder):
-        cache.fetch(["mvn", "-q", "-B", "-f", SOURCES / pom, f"-Dkafka.version={version}",
-                     "dependency:copy-dependencies", f"-DoutputDirectory={folder / 'libs'}"], folder, 600)
+        options = " ".join(["-XX:TieredStopAtLevel=1", os.environ.get("MAVEN_OPTS", "")])
+        # Maven's local repository is not safe for concurrent downloads. fetch_kafka takes the same lock.
+        with cache.locked(processes.CACHE / "kafka.lock"):
+            cache.fetch(["mvn", "-q", "-B", "-f", SOURCES / pom, f"-Dkafka.version={version}",
+                         "dependency:copy-dependencies", f"-DoutputDirectory={folder / 'libs'}"], folder, 600,
+                        env=os.environ | {"MAVEN_OPTS": options})
 
     name = f"java-{pom.removesuffix('.xml')}-{version}"
     return cache.entry(name, [SOURCES / pom, version], build) / "libs"
@@ -27,8 +31,8 @@ def classes(source, classpath):
     """The folder with the compiled program, and with what it uses of the other programs."""
 
     def build(folder):
-        processes.run(["javac", "-Xlint:all,-classfile", "-Werror", "-proc:none", "-cp", classpath,
-                       "-sourcepath", SOURCES, "-d", folder, SOURCES / source], timeout=120)
+        processes.run(["javac", "-J-XX:TieredStopAtLevel=1", "-Xlint:all,-classfile", "-Werror", "-proc:none",
+                       "-cp", classpath, "-sourcepath", SOURCES, "-d", folder, SOURCES / source], timeout=120)
 
     sources = [SOURCES / source, SOURCES / "JavaClient.java"]
     return cache.entry(source.removesuffix(".java"), [*sources, classpath], build)
@@ -43,5 +47,5 @@ def command(source, pom, version, *arguments, heap="256m"):
 
 def reference_command(source, *arguments):
     """The same with the reference's own jars."""
-    return kafka_tools.java(source.removesuffix(".java"), *arguments,
+    return kafka_tools.java(source.removesuffix(".java"), *arguments, flags=kafka_tools.tool_flags(),
                             extra_classpath=[classes(source, kafka_tools.classpath())])

@@ -38,7 +38,13 @@ CLASSES = {
     "kafka-verifiable-producer": "org.apache.kafka.tools.VerifiableProducer",
 }
 
-_FAST_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
+_SMALL_JVM = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
+# These flags reduce the CPU time of a short-lived JVM. The JVM's own log is off because it goes to standard output.
+FAST_START = [*_SMALL_JVM, "-XX:-UsePerfData", "-Xlog:disable", "-XX:+UnlockDiagnosticVMOptions",
+              "-XX:-BytecodeVerificationRemote"]
+# Log4j's simple logger also writes warnings and errors to standard error, and starts faster than log4j-core.
+_SIMPLE_LOGGER = ["-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+                  "-Dorg.apache.logging.log4j.simplelog.level=WARN"]
 
 
 @functools.cache
@@ -49,35 +55,41 @@ def libs():
     return pathlib.Path(done.stdout.strip())
 
 
+def class_archive():
+    """Returns the path at which class_archive.py publishes its archive."""
+    return libs().parent / "classes.jsa"
+
+
+def fast_start_flags():
+    """Returns the flags of a short-lived JVM that runs with Apache Kafka's jars."""
+    return FAST_START + ([f"-XX:SharedArchiveFile={class_archive()}"] if class_archive().exists() else [])
+
+
+def tool_flags():
+    return fast_start_flags() + _SIMPLE_LOGGER
+
+
 def classpath(*extra):
-    return ":".join([str(part) for part in extra] + [f"{libs()}/*"])
+    """The jars come first, because the class archive only applies to a class path that starts with them."""
+    return ":".join([f"{libs()}/*", *map(str, extra)])
 
 
 def java(main_class, *arguments, heap="256m", flags=None, extra_classpath=()):
     """The command line of a JVM that runs `main_class` with Apache Kafka's jars."""
-    options = _FAST_START if flags is None else flags
+    options = _SMALL_JVM if flags is None else flags
     return ["java", f"-Xmx{heap}", *options,
             f"-Dlog4j2.configurationFile={libs().parent / 'log4j2.properties'}",
             "-cp", classpath(*extra_classpath), main_class, *map(str, arguments)]
 
 
 def command(tool, *arguments, **options):
+    options.setdefault("flags", tool_flags())
     return java(CLASSES[tool], *arguments, **options)
 
 
 def run(tool, *arguments, timeout=60, check=True, **options):
-    """Runs a tool to its end: stdout, stderr, returncode as text. The classes that the first kafka-topics
-    loads are kept in an archive, with which every later tool starts in half the time."""
-    archive = libs().parent / "tools.jsa"
-    fresh = archive.with_suffix(f".{os.getpid()}")
-    training = tool == "kafka-topics" and not archive.exists()
-    sharing = f"-XX:ArchiveClassesAtExit={fresh}" if training else f"-XX:SharedArchiveFile={archive}"
-    # The JVM would say on standard output that it cannot use an archive, or archive a class.
-    flags = [*_FAST_START, "-Xlog:disable", sharing]
-    done = processes.run(command(tool, *arguments, flags=flags), timeout=timeout, check=check, **options)
-    if training and fresh.exists():
-        fresh.rename(archive)
-    return done
+    """Runs a tool to its end: stdout, stderr, returncode as text."""
+    return processes.run(command(tool, *arguments), timeout=timeout, check=check, **options)
 
 
 def start(tool, *arguments, **options):
