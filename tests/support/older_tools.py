@@ -16,6 +16,7 @@ _MAIN = {
               "verifiable-consumer": "org.apache.kafka.tools.VerifiableConsumer",
               "verifiable-producer": "org.apache.kafka.tools.VerifiableProducer"},
 }
+VERSIONS = tuple(_MAIN)
 
 
 def run(version, tool, broker, *arguments, timeout=60):
