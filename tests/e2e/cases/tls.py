@@ -85,21 +85,22 @@ def every_cipher(context):
             _read_all(client, written)
         who = "the kernel" if _offloaded(broker) > before else "the broker"
         await_log(broker, f" on SSL: TLSv{cipher.split()[0]}, {name}, encrypted by {who}, ")
-    await_log(broker, f"SSL: what is sent is encrypted {'by the kernel' if _offloaded(broker) else 'in user space'}")
+    await_log(broker, f"SSL: outgoing data is encrypted {'by the kernel' if _offloaded(broker) else 'in user space'}")
 
 
 @case(brokers=("pelton",))
 def slow_readers(context):
-    """200 MB, a log of 20 MB ten times, to a client with a tiny window that pauses; with each cipher."""
+    """A log of 20 MB twice, or ten times with --all, to a client with a tiny window that pauses; with each cipher."""
+    readings = 10 if context.long else 2
     broker, port = _broker(context)
     log = _log(context, broker, 200)
 
     for cipher in CIPHERS:
         pauses = _Pauses()
         with TlsClient(port, cipher, receive_buffer=4096) as client:
-            for _ in range(10):
+            for _ in range(readings):
                 _read_all(client, log, piece=50_000, pause=pauses)
-        expect(pauses.count >= 150, f"it paused {pauses.count} times, {cipher}")
+        expect(pauses.count >= 15 * readings, f"it paused {pauses.count} times, {cipher}")
 
 
 class _Pauses:
@@ -128,7 +129,7 @@ def wrong_ports(context):
         raise AssertionError("a handshake on a plain port")
     except TlsError:
         pass
-    await_log(broker, "speaks no TLS", "speaks TLS, and this listener does not")
+    await_log(broker, "non-TLS data to a TLS listener", "TLS handshake to a plaintext listener")
     await_equal(lambda: [metrics.closed(broker, why) for why in ("no_tls", "tls_on_plaintext")], [1, 1], "counted")
     with TlsClient(port) as client:
         _served(client)

@@ -15,7 +15,7 @@ from tests.support.connection import Connection
 from tests.support.known_log import KnownLog
 from tests.support.tls_client import CIPHERS, TlsError
 
-_CONNECTIONS = 200
+_CONNECTIONS, _CONNECTIONS_LONG = 40, 200
 _READINGS = 50  # of the topic's 4 MB by a slow reader, with --all
 _MODULES = "/lib/modules/$(uname -r)/kernel"
 
@@ -45,9 +45,9 @@ def _await_start_line(served, how):
 
 
 def zero_copy(machine):
-    """What is fetched goes from the file to the socket: nothing of it through the broker's memory. On Linux 6.12, and
-    on 6.1, which has no cachestat."""
-    for series in (kernel.LINUX_6_12, kernel.LINUX_6_1):
+    """What is fetched goes from the file to the socket: nothing of it through the broker's memory. On Linux 6.1,
+    which has no cachestat, and with --all on 6.12 too."""
+    for series in (kernel.LINUX_6_12, kernel.LINUX_6_1) if machine.long else (kernel.LINUX_6_1,):
         served = Served(machine, series=series)
         with served.connect() as client:
             moved = _moved(served, lambda: served.read(client, (1 << 20,)))
@@ -246,15 +246,15 @@ def many_connections(machine):
     """All at once, each encrypted by the kernel and each with its own bytes."""
     served = machine.keep(Served)
     await_equal(served.offloaded_now, (0, 0), "connections of earlier cases, by kernel and broker", LIMIT)
-    clients = []
+    clients, count = [], _CONNECTIONS_LONG if machine.long else _CONNECTIONS
     try:
-        for number in range(_CONNECTIONS):
+        for number in range(count):
             clients.append(served.connect())
             clients[-1].sendall(served.log.request(number % served.log.count, 1))
         for number, client in enumerate(clients):
             served.log.check(wire.receive(client), True, number % served.log.count)
         by_kernel, by_broker = served.offloaded_now()
-        expect_equal(by_kernel, _CONNECTIONS, "encrypted by the kernel")
+        expect_equal(by_kernel, count, "encrypted by the kernel")
         expect_equal(by_broker, by_kernel, "the broker's own count of them")
     finally:
         for client in clients:
