@@ -20,14 +20,20 @@ broker_folders = [
   'metrics',
   'server',
 ]
-re2_dep = dependency('re2')
-broker_libs = []
+broker_sources = []
 foreach folder : broker_folders
   subdir(folder)
   unit = folder_units ? custom_target(input : sources, output : 'broker_' + folder + '.cc', kwargs : unit_of) : sources
-  broker_libs += static_library('broker_' + folder, unit, dependencies : [storage_dep, re2_dep])
+  broker_sources += unit
 endforeach
-broker_dep = declare_dependency(link_with : broker_libs, dependencies : storage_dep)
+# The folders form one library, so that they share a precompiled header.
+broker_lib = static_library(
+  'broker',
+  broker_sources,
+  dependencies : [storage_dep, dependency('re2')],
+  cpp_pch : folder_units ? 'server/precompiled.h' : [],
+)
+broker_dep = declare_dependency(link_with : broker_lib, dependencies : storage_dep)
 
 # mimalloc takes the place of malloc by being linked first; sanitizers bring their own.
 broker_link_args = []

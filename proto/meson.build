@@ -4,13 +4,21 @@ unit = folder_units ? custom_target(input : sources, output : 'wire.cc', kwargs 
 wire_lib = static_library('wire', unit, dependencies : base_dep)
 subdir('messages')
 unit = folder_units ? custom_target(input : sources, output : 'messages.cc', kwargs : unit_of) : sources
-generated_lib = static_library('generated_messages', generated_sources, generated_headers, dependencies : base_dep)
-messages_lib = static_library('messages', unit, generated_headers, dependencies : base_dep)
+messages_lib = static_library('messages', unit, used_codecs, generated_headers, dependencies : base_dep)
 messages_dep = declare_dependency(
-  link_with : [messages_lib, generated_lib, wire_lib],
+  link_with : [messages_lib, wire_lib],
   sources : generated_headers,
   dependencies : base_dep,
 )
+# Tests that go through every message of the protocol use all_messages_dep.
+other_messages_lib = static_library(
+  'other_messages',
+  other_codecs,
+  'messages/any_message.cc',
+  dependencies : messages_dep,
+  override_options : get_option('fuzz') ? [] : ['optimization=0'],
+)
+all_messages_dep = declare_dependency(link_with : other_messages_lib, dependencies : messages_dep)
 
 # Batches: record batches, records, crc32c and compression. Gives batch_dep.
 codec_deps = [

@@ -25,7 +25,7 @@ void append_escaped(std::string& out, std::string_view value) {
 
 void MetricText::header(std::string_view family, std::string_view help, std::string_view type) {
   family_ = family;
-  fmt::format_to(std::back_inserter(text_), "# HELP {} {}\n# TYPE {} {}\n", family, help, family, type);
+  text_ += fmt::format("# HELP {} {}\n# TYPE {} {}\n", family, help, family, type);
 }
 
 void MetricText::label(Label label, bool& first) {

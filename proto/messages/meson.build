@@ -1,126 +1,130 @@
-sources = files('any_message.cc', 'api.cc', 'error_code.cc', 'frame.cc')
+sources = files('api.cc', 'error_code.cc', 'frame.cc')
 
 # Everything generated from proto/schema: one .h and one .cc per schema file, and the tables over all.
 # The generator writes only what changed, and stops when these lists and the schemas differ.
-api_schemas = [
-  'add_offsets_to_txn',
-  'add_partitions_to_txn',
-  'add_raft_voter',
-  'allocate_producer_ids',
-  'alter_client_quotas',
-  'alter_configs',
-  'alter_partition',
-  'alter_partition_reassignments',
-  'alter_replica_log_dirs',
-  'alter_share_group_offsets',
-  'alter_user_scram_credentials',
-  'api_versions',
-  'assign_replicas_to_dirs',
-  'begin_quorum_epoch',
-  'broker_heartbeat',
-  'broker_registration',
-  'consumer_group_describe',
-  'consumer_group_heartbeat',
-  'controller_registration',
-  'create_acls',
-  'create_delegation_token',
-  'create_partitions',
-  'create_topics',
-  'delete_acls',
-  'delete_groups',
-  'delete_records',
-  'delete_share_group_offsets',
-  'delete_share_group_state',
-  'delete_topics',
-  'describe_acls',
-  'describe_client_quotas',
-  'describe_cluster',
-  'describe_configs',
-  'describe_delegation_token',
-  'describe_groups',
-  'describe_log_dirs',
-  'describe_producers',
-  'describe_quorum',
-  'describe_share_group_offsets',
-  'describe_topic_partitions',
-  'describe_transactions',
-  'describe_user_scram_credentials',
-  'elect_leaders',
-  'end_quorum_epoch',
-  'end_txn',
-  'envelope',
-  'expire_delegation_token',
-  'fetch',
-  'fetch_snapshot',
-  'find_coordinator',
-  'get_telemetry_subscriptions',
-  'heartbeat',
-  'incremental_alter_configs',
-  'init_producer_id',
-  'initialize_share_group_state',
-  'join_group',
-  'leave_group',
-  'list_config_resources',
-  'list_groups',
-  'list_offsets',
-  'list_partition_reassignments',
-  'list_transactions',
-  'metadata',
-  'offset_commit',
-  'offset_delete',
-  'offset_fetch',
-  'offset_for_leader_epoch',
-  'produce',
-  'push_telemetry',
-  'read_share_group_state',
-  'read_share_group_state_summary',
-  'remove_raft_voter',
-  'renew_delegation_token',
-  'sasl_authenticate',
-  'sasl_handshake',
-  'share_acknowledge',
-  'share_fetch',
-  'share_group_describe',
-  'share_group_heartbeat',
-  'streams_group_describe',
-  'streams_group_heartbeat',
-  'streams_group_topology_description_update',
-  'sync_group',
-  'txn_offset_commit',
-  'unregister_broker',
-  'unregister_controller',
-  'update_features',
-  'update_raft_voter',
-  'vote',
-  'write_share_group_state',
-  'write_txn_markers',
+
+# The broker links these codecs. When the linker misses a codec, move its schema here from the list below.
+used_schemas = [
+  'api/alter_configs',
+  'api/alter_partition_reassignments',
+  'api/api_versions',
+  'api/create_partitions',
+  'api/create_topics',
+  'api/delete_groups',
+  'api/delete_records',
+  'api/delete_topics',
+  'api/describe_client_quotas',
+  'api/describe_cluster',
+  'api/describe_configs',
+  'api/describe_groups',
+  'api/describe_log_dirs',
+  'api/describe_producers',
+  'api/describe_quorum',
+  'api/describe_topic_partitions',
+  'api/describe_user_scram_credentials',
+  'api/elect_leaders',
+  'api/fetch',
+  'api/find_coordinator',
+  'api/heartbeat',
+  'api/incremental_alter_configs',
+  'api/init_producer_id',
+  'api/join_group',
+  'api/leave_group',
+  'api/list_config_resources',
+  'api/list_groups',
+  'api/list_offsets',
+  'api/list_partition_reassignments',
+  'api/metadata',
+  'api/offset_commit',
+  'api/offset_delete',
+  'api/offset_fetch',
+  'api/offset_for_leader_epoch',
+  'api/produce',
+  'api/sync_group',
+  'api/update_features',
+  'api/write_txn_markers',
+  'record/consumer_protocol',
+  'record/control_records',
+  'record/metadata_records',
+  'record/offset_records',
 ]
-record_schemas = [
-  'consumer_group_records',
-  'consumer_protocol',
-  'control_records',
-  'headers',
-  'log_files',
-  'metadata_records',
-  'offset_records',
-  'principal',
-  'quorum_state',
-  'remote_log_records',
-  'share_group_records',
-  'share_state_records',
-  'streams_group_records',
-  'transaction_records',
+# Only tests link these codecs, so building the broker does not compile them.
+other_schemas = [
+  'api/add_offsets_to_txn',
+  'api/add_partitions_to_txn',
+  'api/add_raft_voter',
+  'api/allocate_producer_ids',
+  'api/alter_client_quotas',
+  'api/alter_partition',
+  'api/alter_replica_log_dirs',
+  'api/alter_share_group_offsets',
+  'api/alter_user_scram_credentials',
+  'api/assign_replicas_to_dirs',
+  'api/begin_quorum_epoch',
+  'api/broker_heartbeat',
+  'api/broker_registration',
+  'api/consumer_group_describe',
+  'api/consumer_group_heartbeat',
+  'api/controller_registration',
+  'api/create_acls',
+  'api/create_delegation_token',
+  'api/delete_acls',
+  'api/delete_share_group_offsets',
+  'api/delete_share_group_state',
+  'api/describe_acls',
+  'api/describe_delegation_token',
+  'api/describe_share_group_offsets',
+  'api/describe_transactions',
+  'api/end_quorum_epoch',
+  'api/end_txn',
+  'api/envelope',
+  'api/expire_delegation_token',
+  'api/fetch_snapshot',
+  'api/get_telemetry_subscriptions',
+  'api/initialize_share_group_state',
+  'api/list_transactions',
+  'api/push_telemetry',
+  'api/read_share_group_state',
+  'api/read_share_group_state_summary',
+  'api/remove_raft_voter',
+  'api/renew_delegation_token',
+  'api/sasl_authenticate',
+  'api/sasl_handshake',
+  'api/share_acknowledge',
+  'api/share_fetch',
+  'api/share_group_describe',
+  'api/share_group_heartbeat',
+  'api/streams_group_describe',
+  'api/streams_group_heartbeat',
+  'api/streams_group_topology_description_update',
+  'api/txn_offset_commit',
+  'api/unregister_broker',
+  'api/unregister_controller',
+  'api/update_raft_voter',
+  'api/vote',
+  'api/write_share_group_state',
+  'record/consumer_group_records',
+  'record/headers',
+  'record/log_files',
+  'record/principal',
+  'record/quorum_state',
+  'record/remote_log_records',
+  'record/share_group_records',
+  'record/share_state_records',
+  'record/streams_group_records',
+  'record/transaction_records',
 ]
 
 message_inputs = []
 message_outputs = ['api_key.h', 'api_table.cc', 'message_table.cc', 'error_code_values.h', 'error_code_table.cc']
-foreach name : api_schemas
-  message_inputs += files('../schema/api' / name + '.schema')
+used_outputs = ['api_table.cc', 'error_code_table.cc']
+foreach schema : used_schemas + other_schemas
+  name = schema.split('/')[1]
+  message_inputs += files('../schema' / schema + '.schema')
   message_outputs += [name + '.h', name + '.cc']
-endforeach
-foreach name : record_schemas
-  message_inputs += files('../schema/record' / name + '.schema')
-  message_outputs += [name + '.h', name + '.cc']
+  if schema in used_schemas
+    used_outputs += name + '.cc'
+  endif
 endforeach
 
 generator_modules = []
@@ -153,26 +157,19 @@ generated_messages = custom_target(
 )
 
 generated_headers = []
-generated_files = []
+used_files = []
+other_files = []
 foreach output : generated_messages.to_list()
-  if output.full_path().endswith('.h')
+  name = output.full_path().split('/')[-1]
+  if name.endswith('.h')
     generated_headers += output
+  elif name in used_outputs
+    used_files += output
   else
-    generated_files += output
+    other_files += output
   endif
 endforeach
 
-# The generated sources are always compiled in a few units, because nobody edits them one at a time.
-files_per_unit = 28
-generated_sources = []
-group = []
-left = generated_files.length()
-foreach file : generated_files
-  group += file
-  left += -1
-  if group.length() == files_per_unit or left == 0
-    name = 'generated_@0@.cc'.format(generated_sources.length())
-    generated_sources += custom_target(input : group, output : name, kwargs : unit_of)
-    group = []
-  endif
-endforeach
+# Generated sources are always compiled as units, because nobody edits them one at a time.
+used_codecs = custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of)
+other_codecs = custom_target(input : other_files, output : 'other_codecs.cc', kwargs : unit_of)

@@ -1,7 +1,6 @@
 #include "reactor/base/printable.h"
 
 #include <cstdint>
-#include <iterator>
 
 #include <fmt/format.h>
 
@@ -44,7 +43,7 @@ std::string printable(std::string_view text) {
   while (!text.empty()) {
     size_t length = printable_length(text);
     if (length == 0) {
-      fmt::format_to(std::back_inserter(shown), "\\x{:02x}", static_cast<uint8_t>(text[0]));
+      shown += fmt::format("\\x{:02x}", static_cast<uint8_t>(text[0]));
       length = 1;
     } else {
       shown.append(text.substr(0, length));

@@ -51,7 +51,7 @@ template std::optional<uint64_t> parse_number(std::string_view);
 std::string format_offset_checkpoint(const std::vector<OffsetCheckpointEntry>& entries) {
   std::string text = fmt::format("0\n{}\n", entries.size());
   for (const OffsetCheckpointEntry& entry : entries) {
-    fmt::format_to(std::back_inserter(text), "{} {} {}\n", entry.topic, entry.partition, entry.offset);
+    text += fmt::format("{} {} {}\n", entry.topic, entry.partition, entry.offset);
   }
   return text;
 }
@@ -73,7 +73,7 @@ std::optional<std::vector<OffsetCheckpointEntry>> parse_offset_checkpoint(std::s
 std::string format_leader_epochs(const std::vector<LeaderEpochEntry>& entries) {
   std::string text = fmt::format("0\n{}\n", entries.size());
   for (const LeaderEpochEntry& entry : entries) {
-    fmt::format_to(std::back_inserter(text), "{} {}\n", entry.epoch, entry.start_offset);
+    text += fmt::format("{} {}\n", entry.epoch, entry.start_offset);
   }
   return text;
 }

@@ -1,9 +1,9 @@
 # build/asan has these for the short run of tools/test. tests/fuzz/run has an optimized build folder for long runs.
 fuzzers = {
-  'fuzz_frame' : [batch_dep, messages_dep],
-  'fuzz_request' : [batch_dep, messages_dep],
-  'fuzz_response' : [batch_dep, messages_dep],
-  'fuzz_batch' : [batch_dep, messages_dep],
+  'fuzz_frame' : [batch_dep, all_messages_dep],
+  'fuzz_request' : [batch_dep, all_messages_dep],
+  'fuzz_response' : [batch_dep, all_messages_dep],
+  'fuzz_batch' : [batch_dep, all_messages_dep],
   'fuzz_produce' : broker_dep,
   'fuzz_groups' : broker_dep,
   'fuzz_http' : broker_dep,

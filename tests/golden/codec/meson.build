@@ -14,7 +14,7 @@ codec_tool = executable(
   'random_value.cc',
   random_messages,
   include_directories : root_include,
-  dependencies : [messages_dep, fmt_dep],
+  dependencies : [all_messages_dep, fmt_dep],
   override_options : unoptimized,
 )
 

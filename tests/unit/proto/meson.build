@@ -1,7 +1,7 @@
 unit_programs += {
   'name' : 'proto',
   'folder' : 'proto',
-  'uses' : [messages_dep, batch_dep, codec_deps],
+  'uses' : [all_messages_dep, batch_dep, codec_deps],
   'files' : [
     'compression/compression_test.cc',
     'messages/api_test.cc',
