@@ -11,8 +11,18 @@ def archive():
 
 
 def _build(folder):
-    cache.fetch([cache.program("mmdebstrap", "mmdebstrap"), "--variant=minbase", f"--include={_PACKAGES}", "bookworm",
-                 folder / "root.tar", f"deb {_mirror()} bookworm main"], folder, 1800)
+    cache.fetch(
+        [
+            cache.program("mmdebstrap", "mmdebstrap"),
+            "--variant=minbase",
+            f"--include={_PACKAGES}",
+            "bookworm",
+            folder / "root.tar",
+            f"deb {_mirror()} bookworm main",
+        ],
+        folder,
+        1800,
+    )
 
 
 def _mirror():

@@ -34,11 +34,25 @@ def _build(folder):
     kafka_tools.class_archive().unlink(missing_ok=True)
     _record_loaded_classes(folder)
     # Class ids are local to each list, and are only needed for classes from custom class loaders.
-    classes = dict.fromkeys(re.sub(r" id: \d+$", "", line) for path in sorted(folder.glob("*.classes"))
-                            for line in path.read_text().splitlines() if " source: " not in line)
+    classes = dict.fromkeys(
+        re.sub(r" id: \d+$", "", line)
+        for path in sorted(folder.glob("*.classes"))
+        for line in path.read_text().splitlines()
+        if " source: " not in line
+    )
     (folder / "merged").write_text("".join(f"{line}\n" for line in classes))
-    processes.run(["java", "-Xshare:dump", "-XX:+UseSerialGC", f"-XX:SharedClassListFile={folder / 'merged'}",
-                   f"-XX:SharedArchiveFile={folder / 'classes.jsa'}", "-cp", kafka_tools.classpath()], timeout=600)
+    processes.run(
+        [
+            "java",
+            "-Xshare:dump",
+            "-XX:+UseSerialGC",
+            f"-XX:SharedClassListFile={folder / 'merged'}",
+            f"-XX:SharedArchiveFile={folder / 'classes.jsa'}",
+            "-cp",
+            kafka_tools.classpath(),
+        ],
+        timeout=600,
+    )
 
 
 def _record_loaded_classes(folder):
@@ -49,8 +63,9 @@ def _record_loaded_classes(folder):
         broker.start()
         for tool, *arguments in _TRAINING:
             flags = [*kafka_tools.tool_flags(), f"-XX:DumpLoadedClassList={folder / tool}.classes"]
-            processes.run(kafka_tools.command(tool, "--bootstrap-server", broker.bootstrap, *arguments, flags=flags),
-                          timeout=600)
+            processes.run(
+                kafka_tools.command(tool, "--bootstrap-server", broker.bootstrap, *arguments, flags=flags), timeout=600
+            )
         broker.stop()
     finally:
         broker.close()

@@ -21,8 +21,13 @@ class LaneDied(Exception):
 
 
 def add_argument(parser):
-    parser.add_argument("--lanes", type=_lane_count, default=_DEFAULT_COUNT, metavar="n",
-                        help="number of processes that run tests in parallel (default: %(default)s)")
+    parser.add_argument(
+        "--lanes",
+        type=_lane_count,
+        default=_DEFAULT_COUNT,
+        metavar="n",
+        help="number of processes that run tests in parallel (default: %(default)s)",
+    )
 
 
 def _lane_count(text):
@@ -47,8 +52,9 @@ def run(jobs, count, work):
     sys.stdout.flush()
     for number in range(1, min(count, len(jobs)) + 1):
         receiver, sender = forking.Pipe(duplex=False)
-        lane = forking.Process(target=_send_all, args=(work(number, _claim(jobs, next_index)), sender),
-                               name=f"lane {number}", daemon=True)
+        lane = forking.Process(
+            target=_send_all, args=(work(number, _claim(jobs, next_index)), sender), name=f"lane {number}", daemon=True
+        )
         lane.start()
         sender.close()
         running[receiver] = lane

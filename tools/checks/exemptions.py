@@ -70,6 +70,12 @@ def verify(root: Path, sources: Collection[str], baseline_digest: str = BASELINE
             problems.append(f"{LIST}: {path} no longer exists. Run tools/check --update-exempt.")
         if origin in ended:
             problems.append(f"{LIST}: the exemption of {origin} ended in an earlier commit and cannot apply to {path}.")
+        if (
+            path != origin
+            and origin in sources
+            and (not has_commit(root, "HEAD") or _follow(origin, _renames(root)) != path)
+        ):
+            problems.append(f"{LIST}: {origin} still exists and was not moved to {path}. A new file cannot be exempt.")
     return problems
 
 
@@ -81,14 +87,18 @@ def update(root: Path, sources: Collection[str]) -> list[str]:
     for origin, listed in exemptions.items():
         if listed is None or listed in sources:
             continue
-        path = listed
-        for old, new in renames:
-            if path == old:
-                path = new
+        path = _follow(listed, renames)
         exemptions[origin] = path if path in sources else None
         changes.append(f"{listed}{_ARROW}{exemptions[origin] or _ENDED}")
     write(root, exemptions)
     return changes
+
+
+def _follow(path: str, renames: Iterable[tuple[str, str]]) -> str:
+    for old, new in renames:
+        if path == old:
+            path = new
+    return path
 
 
 def _ended_in_history(root: Path) -> set[str]:

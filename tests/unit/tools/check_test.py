@@ -132,6 +132,12 @@ class ExemptListTest(TreeTest):
         self.write(exemptions.LIST, "first.py\nsecond.py\nnew.py\n")
         self.assertIn("A new file cannot be exempt", self.problems())
 
+    def test_line_cannot_be_pointed_at_a_new_file(self):
+        self.write("new.py", "new = True\n")
+        self.commit()
+        self.write(exemptions.LIST, "first.py -> new.py\nsecond.py\n")
+        self.assertIn("was not moved to new.py", self.problems())
+
     def test_stale_entry_fails(self):
         (self.root / "first.py").unlink()
         self.assertIn("first.py no longer exists", self.problems())
