@@ -75,8 +75,9 @@ void Listening::Errand::run(BrokerShard& there) {
     port = *taken;
     return;
   }
-  fault = fmt::format("cannot listen on {} (listener {}): {}", on_port.bind.to_string(), listener.name,
-                      to_string(taken.error()));
+  fault = fmt::format("cannot listen on {} (listener {}): {}{}", on_port.bind.to_string(), listener.name,
+                      to_string(taken.error()),
+                      taken.error().code == EADDRINUSE ? "; stop the process that uses it, or change listeners" : "");
 }
 
 void Listening::note_open(const Errand& done) {

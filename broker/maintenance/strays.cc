@@ -31,7 +31,8 @@ Outcome set_aside(BrokerShard& here, storage::LogDir& directory, const CatalogSn
     }
     bool made_again = catalog.find(found.id.topic) != nullptr;
     log_warn("{}/{} belongs to no topic of this cluster{}: renaming it as a stray partition", directory.path(),
-             found.id.directory_name(), made_again ? " (a different topic has the same name)" : "");
+             found.id.directory_name(),
+             made_again ? " (its partition.metadata is missing or names another topic id)" : "");
     Status moved = directory.set_aside(found.id);
     if (!moved && !storage::is_transient(moved.error()))
       return std::unexpected("cannot rename stray partition " + found.id.directory_name() + ": " +

@@ -168,9 +168,9 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     return {};
   }
   if (int64_t held = held_before(*home, partition, origin); held > 0) {
-    log_error("{} is offline: its directory is missing, although offsets up to {} were on stable storage; restore the "
-              "directory and restart the broker, or delete the topic",
-              name, held);
+    log_error("{} is offline: its directory is missing from {}, although offsets up to {} were on stable storage; "
+              "restore the directory and restart the broker, or delete the topic",
+              name, home->path(), held);
     partition.attach(offline(partition, config, home), config);
     return {};
   }

@@ -19,7 +19,7 @@ void StartSignals::wait(const sigset_t& signals) {
   while (sigwaitinfo(&signals, &from) < 0) {
   }
   if (!over_) {
-    std::fputs("pelton: stopped during startup; the next startup will run recovery\n", stderr);
+    std::fputs("pelton: stopped during startup; the next startup may run recovery\n", stderr);
     _exit(kExitUnclean);
   }
   // Somebody else's came just before the destructor's own: it is for main.

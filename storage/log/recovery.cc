@@ -102,8 +102,9 @@ class Loader {
   }
 
   static std::string ways_out(const char* better) {
-    return fmt::format("{}, or, to continue without these records, stop the broker, remove the partition's entry from "
-                       "{} and delete the files {}* in the log directory",
+    return fmt::format("{}, or, to continue without these records, stop the broker, set the partition's offset in "
+                       "{} to 0 and delete the files {}* in the log directory. Copy that directory first, because "
+                       "this can also truncate its other damaged partitions",
                        better, kRecoveryPointCheckpoint, kDurableMarks);
   }
 
