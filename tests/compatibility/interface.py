@@ -16,7 +16,7 @@ _HEADER = """\
 
 
 def read():
-    rows = (line.partition(":") for line in LIST.read_text().splitlines() if not line.startswith("#"))
+    rows = (line.partition(":") for line in LIST.read_text().splitlines() if line and not line.startswith("#"))
     return {subject: set(items.split()) for subject, _, items in rows}
 
 
@@ -29,7 +29,7 @@ def check(kind, observed):
     """Fails if a listed entry of this kind was not observed."""
     listed = {subject: items for subject, items in read().items() if subject.split()[0] == kind}
     missing = _difference(listed, observed)
-    expect(not missing, f"no longer offered: {'; '.join(missing)}")
+    expect(not missing, f"no longer offered: {'; '.join(missing)}. {LIST.name} lists it as released, so restore it.")
 
 
 def add(observed):

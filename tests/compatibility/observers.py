@@ -30,6 +30,7 @@ _KEYS_DESCRIBED_ONLY_IF_SET = {
     "listener.name.plaintext.pelton.tls.kernel.offload": "off",
     "listener.name.plaintext.ssl.client.auth": "none",
 }
+_INTERNAL_SCRIPTS = ("unity_source",)  # Only the build calls it.
 # Dashboards and alerts select on the values of these labels, and the broker defines those values.
 _ENUMERATED_LABELS = ("covers", "operation", "reason", "stage")
 
@@ -176,7 +177,7 @@ def metric_families(work_dir):
 
 def scripts(_work_dir, root=processes.ROOT):
     for path in [*(root / "tools").iterdir(), root / "bench/load/run"]:
-        if path.is_file() and os.access(path, os.X_OK):
+        if path.is_file() and os.access(path, os.X_OK) and path.name not in _INTERNAL_SCRIPTS:
             yield f"script {path.relative_to(root)}", []
     for parts in re.findall(r"^all_parts=\((.*?)\)", (root / "tools/test").read_text(), re.MULTILINE | re.DOTALL):
         yield "script tools/test parts", parts.split()

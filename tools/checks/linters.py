@@ -49,8 +49,8 @@ def _ruff_format(root: Path, files: list[str]) -> str:
 
 
 def _ruff_reformat(root: Path, files: list[str]) -> str:
-    import_order = _python_tool(root, "ruff", "check", "--select=I", "--fix", *files)
-    return import_order + _python_tool(root, "ruff", "format", *files)
+    fixes = _python_tool(root, "ruff", "check", "--fix-only", *files)
+    return fixes + _python_tool(root, "ruff", "format", *files)
 
 
 def _mypy(root: Path, files: list[str]) -> str:
