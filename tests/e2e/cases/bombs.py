@@ -1,4 +1,4 @@
-"""Batches that decompress to far more than they are (reliability check B3): refused, in bounded memory and time,
+"""Batches that decompress to far more than they are: refused, in bounded memory and time,
 while others are served."""
 
 import select

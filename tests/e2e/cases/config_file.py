@@ -1,4 +1,4 @@
-"""Mistakes in server.properties (reliability check B13): each is told with its line, its key and its value, all of
+"""Mistakes in server.properties: each is told with its line, its key and its value, all of
 them at once, and the broker does not start."""
 
 from tests.e2e.case import await_log, case, expect, expect_equal

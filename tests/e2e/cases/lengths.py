@@ -1,4 +1,4 @@
-"""Numbers on the wire that lie (reliability checks B1, B2 and B9): every length, count and tag of every API and
+"""Numbers on the wire that lie: every length, count and tag of every API and
 version, unknown APIs and versions, and frames of 100 MB that hold nothing but very many very small things."""
 
 import contextlib
@@ -232,7 +232,7 @@ def _send_huge(context, mib):
         grown = (broker.peak_rss_bytes() - before) / _MIB
         context.note(f"{what}: peak +{grown:.0f} MiB, {broker.cpu_seconds() - cpu:.2f} s of CPU, "
                      f"others waited {waited:.2f} s, {end}")
-        # The frame, while it grows, and what broker/net/README.md promises of its decoding and its answer.
+        # The frame, while it grows, and what docs/limits.md promises of its decoding and its answer.
         expect(grown < 2 * mib + 16 + 96, f"{what}: peak memory grew by {grown:.0f} MiB")
         expect(waited < 5, f"{what}: another client waited {waited:.1f} s")
     end = time.monotonic() + 20

@@ -1,4 +1,4 @@
-"""Who comes to the wrong door, and names that are none (reliability checks B5, B6, B10, B11)."""
+"""Who comes to the wrong door, and names that are none."""
 
 import contextlib
 import os
@@ -15,7 +15,7 @@ _MIB = 1 << 20
 _TLS_HELLO = bytes.fromhex("16030100a5010000a10303") + bytes(32) + bytes.fromhex("20") + bytes(32) + bytes(60)
 
 
-# ---------------------------------------------------------------- B6: other protocols
+# ---------------------------------------------------------------- other protocols
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -44,7 +44,7 @@ def other_protocols(context):
         expect_equal(wire.metadata_brokers(connection), 1, "brokers afterwards")
 
 
-# ---------------------------------------------------------------- B5: very many slow ones
+# ---------------------------------------------------------------- very many slow ones
 
 
 @case(brokers=("pelton",))
@@ -89,7 +89,7 @@ def slow_crowd(context):
             connection.close()
 
 
-# ---------------------------------------------------------------- B10: names
+# ---------------------------------------------------------------- names
 
 
 _TOPICS = ["", ".", "..", "/", "a/b", "a\\b", "a\0b", "a b", "\u00e9t\u00e9", "\x1b[31m", "a\nb", "x" * 250, "../etc",
@@ -169,7 +169,7 @@ def _commit(connection, group, offset):
         time.sleep(0.05)
 
 
-# ---------------------------------------------------------------- B11: very many names
+# ---------------------------------------------------------------- very many names
 
 
 def _many_names(context, count, groups):
