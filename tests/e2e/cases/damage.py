@@ -296,3 +296,33 @@ def _retried(ask):
         time.sleep(0.05)
     expect_equal(answer["ErrorCode"], 0, f"of {answer}")
     return answer
+
+
+@case(brokers=("pelton",))
+def advice_to_accept_a_loss(context):
+    """Following the log's advice brings one damaged partition back, and another one stays offline and untouched."""
+    broker = context.own()
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("advice", 2)
+        for partition in (0, 1):
+            _write(connection, topic_id, partition, 5)
+    broker.stop()
+    segments = [broker.data_dir / f"advice-{partition}" / f"{0:020}.log" for partition in (0, 1)]
+    damaged = segments[0].read_bytes()[:segments[0].stat().st_size // 2]  # It ends inside the third batch.
+    for segment in segments:
+        segment.write_bytes(damaged)
+    broker.start()
+    await_log(broker, "advice-0 is offline", "set the partition's offset in recovery-point-offset-checkpoint to 0")
+    broker.stop()
+
+    checkpoint = broker.data_dir / "recovery-point-offset-checkpoint"
+    expect("advice 0 5\n" in checkpoint.read_text(), checkpoint.read_text())
+    checkpoint.write_text(checkpoint.read_text().replace("advice 0 5\n", "advice 0 0\n"))
+    for marks in broker.data_dir.glob(".durable-offsets-*"):
+        marks.unlink()
+    broker.start()
+    with Connection(broker.port) as connection:
+        expect_equal(_count(connection, topic_id, 0), 2, "batches before the damage")
+        _write(connection, topic_id, 0, 1)
+        expect_equal(_error_of(connection, topic_id, 1), _STORAGE_ERROR, "the other damaged partition")
+    expect_equal(segments[1].read_bytes(), damaged, "the other partition's segment")
