@@ -115,7 +115,7 @@ def load(path):
     return [json.loads(line) for line in path.read_text().splitlines()]
 
 
-def expect_same(dumped, written, what, reader, writer):
+def expect_same(dumped, written, what, reader, writer, written_at=None):
     """The dumps of one topic hold the written records: each once, in order, at offsets from 0, every
     byte the same. Reader and writer are the clients."""
     for partition in sorted({r["p"] for r in dumped} | {r["p"] for r in written}):
@@ -123,10 +123,10 @@ def expect_same(dumped, written, what, reader, writer):
         wanted = [r for r in written if r["p"] == partition]
         expect_equal([r["o"] for r in got], list(range(len(wanted))), f"{what}-{partition} offsets")
         for record, original in zip(got, wanted):
-            _expect_same_record(record, original, f"{what}-{partition}@{record['o']}", reader, writer)
+            _expect_same_record(record, original, f"{what}-{partition}@{record['o']}", reader, writer, written_at)
 
 
-def _expect_same_record(record, original, where, reader, writer):
+def _expect_same_record(record, original, where, reader, writer, written_at):
     def blurred(text):
         return text if reader.tells_empty_from_null else text or None
 
@@ -141,7 +141,7 @@ def _expect_same_record(record, original, where, reader, writer):
     if writer.sets_timestamps:
         expect_equal(record["t"], original["t"], f"{where} timestamp")
     else:
-        age = time.time() * 1000 - record["t"]
+        age = (written_at or time.time()) * 1000 - record["t"]
         expect(-1000 < age < 600_000, f"{where} timestamp {record['t']} is {age} ms old")
 
 

@@ -3,6 +3,7 @@ one without null header values, which a few clients cannot read."""
 
 import collections
 import functools
+import time
 
 from tests.e2e import records, stored
 from tests.e2e.case import case, expect_equal
@@ -34,7 +35,7 @@ def read_all(context, reader):
     for place, written in wanted.items():
         writer, topic = corpus.writers[place.partition // 2], corpus.topics[place.codec]
         records.expect_same(read.get((topic, place.partition), []), written,
-                            f"{topic} by {writer.name}", reader, writer)
+                            f"{topic} by {writer.name}", reader, writer, corpus.written_at[writer.name])
 
 
 _Place = collections.namedtuple("_Place", "codec partition")
@@ -47,12 +48,14 @@ class _Corpus:
         self.writers = [client for client in clients.ALL.values() if context.long or not client.long]
         self.topics = {codec: context.topic(f"corpus-{codec}") for codec in clients.CODECS}
         self.written = {}
+        self.written_at = {}  # The time at which each writer finished. Its readers may run much later.
         broker, self._folder = context.shared(), context.folder("corpus")
         with Connection(broker.port) as connection:
             for topic in self.topics.values():
                 connection.create_topic(topic, 2 * len(self.writers))
         for number, writer in enumerate(self.writers):
             self._write(broker, 2 * number, writer)
+            self.written_at[writer.name] = time.time()
 
     def _write(self, broker, partition, writer):
         jobs = []
