@@ -31,6 +31,10 @@ std::string with_place(const BrokerConfig& config, const TlsFault& fault, const 
   return fmt::format("listener {}: {}", listener, fault.why);
 }
 
+void log_warnings(const std::string& listener, const ListenerTls& tls) {
+  for (const std::string& warning : tls.warnings) log_warn("Listener {}: {}", listener, warning);
+}
+
 }  // namespace
 
 Result<std::vector<ListenerTlsAtStart>, std::string> load_tls_at_start(const BrokerConfig& config) {
@@ -57,6 +61,7 @@ void TlsWatch::start(std::vector<ListenerTlsAtStart> loaded) {
   for (ListenerTlsAtStart& each : loaded) {
     watched_.push_back({std::move(each.listener), std::move(each.tls), now_s});
     use_dynamic(watched_.back());
+    log_warnings(watched_.back().listener, watched_.back().tls);
     warn_of_end(watched_.back());
   }
   start_timer();
@@ -65,6 +70,7 @@ void TlsWatch::start(std::vector<ListenerTlsAtStart> loaded) {
 void TlsWatch::add(const std::string& listener, ListenerTls tls) {
   watched_.push_back({listener, std::move(tls), here_.shard.loop().wall_ms() / 1'000});
   publish(watched_.back());
+  log_warnings(listener, watched_.back().tls);
   if (looks_.empty() && !timer_.active()) start_timer();
 }
 
@@ -154,6 +160,7 @@ void TlsWatch::judge(Watched& watched, Look& look) {
   watched.refused = {};
   publish(watched);
   log_info("Listener {} has a new certificate: {}", watched.listener, description_of(watched.tls));
+  log_warnings(watched.listener, watched.tls);
   watched.end_told = false;
   warn_of_end(watched);
 }

@@ -63,7 +63,7 @@ Result<void, TlsFault> read_protocols(const SslTexts& texts, TlsVersions& versio
     else if (name == "TLSv1.3") has_1_3 = true;
     else return fail(texts, kProtocols, fmt::format("{} is not supported; use TLSv1.2 or TLSv1.3", name));
   }
-  const std::string& newest = texts.value(kProtocol);
+  std::string_view newest = trimmed(texts.value(kProtocol));
   if (newest != "TLS" && newest != "TLSv1.2" && newest != "TLSv1.3")
     return fail(texts, kProtocol,
                 "must be TLSv1.3, TLSv1.2 or TLS; use ssl.enabled.protocols to choose the enabled versions");

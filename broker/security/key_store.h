@@ -1,6 +1,8 @@
-// KeyStore: the key and the certificates that a keystore or a truststore holds, from its bytes. PEM and PKCS12 are
+// KeyStore: the keys and the certificates that a keystore or a truststore holds, from its bytes. PEM and PKCS12 are
 // told apart by what is in them, whatever ssl.keystore.type says: JKS is Apache Kafka's default, and keytool has
 // written PKCS12 under that name since Java 9.
+//
+// A reader of a format only yields entries. key_entries.h pairs keys with chains, and server_keys.h selects among them.
 //
 // Pure functions; any thread. They compute (opening a PKCS12 file takes milliseconds), so not on a shard.
 #pragma once
@@ -15,14 +17,9 @@
 
 namespace pelton::broker {
 
-struct KeyStore {
-  EvpKey key;  // of the first one, where there are several
-  std::vector<Certificate> certificates;
-};
-
 struct StorePasswords {
   std::string store;  // PKCS12's
-  std::string key;    // of an encrypted key in PEM
+  std::string key;    // of encrypted keys; PKCS12 falls back to the store's
 };
 
 struct StoreFault {
@@ -31,8 +28,31 @@ struct StoreFault {
   std::string why;  // the end of a sentence
 };
 
-// `path`: of the file, for the command that converts a JKS one.
+struct StoredKey {
+  std::string alias;  // Empty if the format has no names.
+  std::string id;     // Links the key to its certificate (PKCS12's localKeyId). It may be empty.
+  EvpKey key;
+};
+
+struct StoredCertificate {
+  std::string id;
+  Certificate certificate;
+  bool trusted = true;  // In a truststore, the certificate is a trust anchor.
+};
+
+// The entries are in the order of the file.
+struct KeyStore {
+  std::vector<StoredKey> keys;
+  std::vector<StoredCertificate> certificates;
+  std::vector<StoreFault> unreadable_keys;
+  bool truncated = false;  // The file ends inside an entry, which is omitted.
+};
+
+// The private keys of a truststore are not decrypted.
+enum class StoreUse : uint8_t { kKeystore, kTruststore };
+
+// Fails if the store has private keys and none is readable. `path` appears in the command that converts a JKS file.
 Result<KeyStore, StoreFault> read_key_store(std::string_view bytes, const StorePasswords& passwords,
-                                            std::string_view path);
+                                            std::string_view path, StoreUse use = StoreUse::kKeystore);
 
 }  // namespace pelton::broker

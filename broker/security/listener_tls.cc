@@ -2,14 +2,21 @@
 
 #include <algorithm>
 #include <ctime>
+#include <iterator>
+#include <limits>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/x509v3.h>
 
+#include "broker/config/config_value.h"
+#include "broker/security/certificate_info.h"
 #include "broker/security/cipher_suites.h"
+#include "broker/security/key_entries.h"
 #include "broker/security/key_store.h"
+#include "broker/security/server_keys.h"
 #include "broker/security/subject_name.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::broker {
 namespace {
@@ -23,22 +30,56 @@ constexpr std::string_view kTruststore = "ssl.truststore.location";
 constexpr std::string_view kTruststorePassword = "ssl.truststore.password";
 constexpr std::string_view kInlineTrusted = "ssl.truststore.certificates";
 constexpr std::string_view kClientAuth = "ssl.client.auth";
+constexpr std::string_view kTruncated = "the last PEM block has no END line and is ignored; copy it again";
 
 class Loader {
  public:
   Loader(const SslTexts& texts, const StoreFiles& files) : texts_(texts), files_(files) {}
 
-  Result<TlsSettings, TlsFault> load() {
+  Result<std::shared_ptr<const TlsContext>, TlsFault> load() {
     if (!take_versions() || !take_keystore() || !take_truststore() || !take_client_auth())
       return std::unexpected(std::move(fault_));
-    settings_.kernel_offload = texts_.value("pelton.tls.kernel.offload") != "off";
-    return std::move(settings_);
+    settings_.kernel_offload = trimmed(texts_.value("pelton.tls.kernel.offload")) != "off";
+    std::vector<std::string> notes;
+    auto context = make_server_context(settings_, entries_, now_s_, notes);
+    if (!context) {
+      fail(keystore_key(), fmt::format("the listener cannot complete a handshake with {}: {}. Use an RSA key of at "
+                                       "least 2048 bits or an EC key on P-256, and cipher suites for that key type",
+                                       protocol_settings(), context.error()));
+      return std::unexpected(std::move(fault_));
+    }
+    for (const std::string& note : notes) warn(keystore_key(), note);
+    return std::move(*context);
   }
+
+  std::vector<std::string> take_warnings() { return std::move(warnings_); }
 
  private:
   bool fail(std::string_view key, std::string_view why) {
     fault_ = {texts_.at(key).name, texts_.complaint(key, why)};
     return false;
+  }
+
+  void warn(std::string_view key, std::string_view why) {
+    constexpr size_t kMaxWarnings = 20;
+    if (warnings_.size() < kMaxWarnings) warnings_.push_back(texts_.complaint(key, why));
+  }
+
+  // Reports only the first one, because a bundle of public CAs can hold many expired certificates.
+  void warn_of_dates(const std::vector<Certificate>& certificates, std::string_view key, std::string_view role,
+                     std::string_view advice) {
+    for (const Certificate& each : certificates) {
+      if (auto problem = validity_problem(each.get(), now_s_))
+        return warn(key, fmt::format("{}, {}, {}; {}", certificate_label(each.get()), role, *problem, advice));
+    }
+  }
+
+  std::string_view keystore_key() const { return texts_.given(kKeystore) ? kKeystore : kInlineKey; }
+
+  std::string protocol_settings() const {
+    const SslText &protocols = texts_.at("ssl.enabled.protocols"), &suites = texts_.at("ssl.cipher.suites");
+    return fmt::format("{}={} and {}", protocols.name, protocols.value,
+                       suites.value.empty() ? "the default cipher suites" : suites.name + "=" + suites.value);
   }
 
   bool fail_double(std::string_view key, std::string_view other) {
@@ -63,58 +104,57 @@ class Loader {
     bool inline_key = texts_.given(kInlineKey), inline_chain = texts_.given(kInlineChain);
     if (texts_.given(kKeystore)) {
       if (inline_key || inline_chain) return fail_double(inline_key ? kInlineKey : kInlineChain, kKeystore);
-      return take_key_from(files_.keystore.bytes, files_.keystore.error, kKeystore);
+      if (!files_.keystore.error.empty()) return fail(kKeystore, files_.keystore.error);
+      return read_keys(files_.keystore.bytes, kKeystore) && take_entries(kKeystore);
     }
     if (inline_key != inline_chain)
       return fail(inline_key ? kInlineChain : kInlineKey,
                   "the private key and its certificate chain must be set together");
-    if (inline_key) return take_key_from(texts_.value(kInlineKey) + "\n" + texts_.value(kInlineChain), {}, kInlineKey);
+    if (inline_key) return read_inline_keys(kInlineKey) && read_inline_keys(kInlineChain) && take_entries(kInlineChain);
     return fail(kKeystore,
                 "a TLS listener needs a private key and its certificate; specify a PEM or PKCS12 file with both");
   }
 
-  bool take_key_from(const std::string& bytes, const std::string& error, std::string_view key) {
-    if (!error.empty()) return fail(key, error);
+  bool read_inline_keys(std::string_view key) {
+    if (texts_.value(key).contains("-----BEGIN")) return read_keys(texts_.value(key), key);
+    return fail(key, "is not PEM text; to name a file, use ssl.keystore.location");
+  }
+
+  // Adds the entries in `bytes`, which the setting `key` names or contains, to the keystore.
+  bool read_keys(const std::string& bytes, std::string_view key) {
     // Apache Kafka has no store password for PEM, other brokers' users do: it opens the key then.
     const std::string& key_password =
         texts_.value(texts_.given(kSslKeyPassword) ? kSslKeyPassword : kKeystorePassword);
     auto store = read_key_store(bytes, {texts_.value(kKeystorePassword), key_password}, texts_.value(kKeystore));
     if (!store) return blame(store.error(), key, kKeystorePassword);
-    if (store->key == nullptr) return fail(key, "contains no private key");
-    if (store->certificates.empty()) return fail(key, "contains a private key but no certificate");
-    settings_.key = std::move(store->key);
-    return order_chain(std::move(store->certificates), key);
+    if (store->truncated) warn(key, kTruncated);
+    for (const StoreFault& each : store->unreadable_keys) warn(key, fmt::format("a key is not used: {}", each.why));
+    std::ranges::move(store->keys, std::back_inserter(keystore_.keys));
+    std::ranges::move(store->certificates, std::back_inserter(keystore_.certificates));
+    return true;
+  }
+
+  bool take_entries(std::string_view chain_key) {
+    if (keystore_.keys.empty()) return fail(keystore_key(), "contains no private key");
+    if (keystore_.certificates.empty()) return fail(chain_key, "contains a private key but no certificate");
+    std::vector<std::string> notes;
+    entries_ = key_entries_of(keystore_, now_s_, notes);
+    if (entries_.empty())
+      return fail(keystore_key(),
+                  "the private key does not match any of the certificates; use the certificate issued for this key");
+    for (const std::string& note : notes) warn(keystore_key(), note);
+    for (const KeyEntry& entry : entries_)
+      warn_of_dates(entry.identity.chain, chain_key, "a certificate in the chain of " + entry.label,
+                    "clients may reject the chain, so replace or remove it");
+    return true;
   }
 
   bool blame(const StoreFault& fault, std::string_view store, std::string_view store_password) {
-    switch (fault.blame) {
-      case StoreFault::Blame::kStorePassword: return fail(store_password, fault.why);
-      case StoreFault::Blame::kKeyPassword: return fail(kSslKeyPassword, fault.why);
-      case StoreFault::Blame::kStore: break;
-    }
-    return fail(store, fault.why);
-  }
-
-  // The listener's own certificate is the one that the key fits; each that follows signed the one before it.
-  bool order_chain(std::vector<Certificate> certificates, std::string_view key) {
-    auto own = std::ranges::find_if(certificates, [&](const Certificate& each) {
-      return X509_check_private_key(each.get(), settings_.key.get()) == 1;
-    });
-    if (own == certificates.end())
-      return fail(key,
-                  "the private key does not match any of the certificates; use the certificate issued for this key");
-    settings_.certificate = std::move(*own);
-    certificates.erase(own);
-    const X509* last = settings_.certificate.get();
-    while (true) {
-      auto issuer = std::ranges::find_if(certificates, [&](const Certificate& each) {
-        return X509_check_issued(each.get(), const_cast<X509*>(last)) == X509_V_OK;
-      });
-      if (issuer == certificates.end()) return true;
-      last = issuer->get();
-      settings_.chain.push_back(std::move(*issuer));
-      certificates.erase(issuer);
-    }
+    if (fault.blame == StoreFault::Blame::kStore) return fail(store, fault.why);
+    bool is_file = store == kKeystore || store == kTruststore;
+    return fail(fault.blame == StoreFault::Blame::kKeyPassword ? kSslKeyPassword : store_password,
+                fmt::format("{} ({}{}{})", fault.why, texts_.at(store).name, is_file ? "=" : "",
+                            is_file ? texts_.value(store) : ""));
   }
 
   // --- the truststore ---
@@ -125,35 +165,48 @@ class Loader {
     std::string_view key = from_file ? kTruststore : kInlineTrusted;
     if (from_file && !files_.truststore.error.empty()) return fail(key, files_.truststore.error);
     auto store = read_key_store(from_file ? files_.truststore.bytes : texts_.value(kInlineTrusted),
-                                {texts_.value(kTruststorePassword), {}}, texts_.value(kTruststore));
+                                {texts_.value(kTruststorePassword), {}}, texts_.value(kTruststore),
+                                StoreUse::kTruststore);
     if (!store) return blame(store.error(), key, kTruststorePassword);
-    if (store->certificates.empty()) return fail(key, "contains no certificate");
-    settings_.trusted = std::move(store->certificates);
+    if (store->truncated) warn(key, kTruncated);
+    for (const StoredCertificate& each : store->certificates)
+      if (each.trusted) settings_.trusted.push_back(share(each.certificate));
+    if (settings_.trusted.empty()) return fail(key, "contains no certificate");
+    if (trimmed(texts_.value(kClientAuth)) == "none") return true;
+    warn_of_untrusted(*store, key);
+    warn_of_dates(settings_.trusted, key, "a trusted certificate", "replace or remove it");
     return true;
   }
 
+  void warn_of_untrusted(const KeyStore& store, std::string_view key) {
+    for (const StoredCertificate& each : store.certificates) {
+      auto is_same = [&](const Certificate& other) { return X509_cmp(other.get(), each.certificate.get()) == 0; };
+      if (each.trusted || std::ranges::any_of(settings_.trusted, is_same)) continue;
+      warn(key, fmt::format("{} is not trusted, because it is only stored with a private key; to accept the clients "
+                            "that it signed, add it with keytool -importcert",
+                            printable(subject_name(each.certificate.get()))));
+    }
+  }
+
   bool take_client_auth() {
-    const std::string& wanted = texts_.value(kClientAuth);
+    // Dynamic values are stored as they were sent, but validated without surrounding white space.
+    std::string_view wanted = trimmed(texts_.value(kClientAuth));
     if (wanted == "required") settings_.client_auth = TlsClientAuth::kRequired;
-    if (wanted == "requested") settings_.client_auth = TlsClientAuth::kRequested;
+    else if (wanted == "requested") settings_.client_auth = TlsClientAuth::kRequested;
+    else if (wanted != "none") return fail(kClientAuth, "must be required, requested or none");
     if (settings_.client_auth == TlsClientAuth::kNone || !settings_.trusted.empty()) return true;
     return fail(kClientAuth, "set ssl.truststore.location to the CA certificates that sign the client certificates");
   }
 
   const SslTexts& texts_;
   const StoreFiles& files_;
+  const int64_t now_s_ = std::time(nullptr);
   TlsSettings settings_;
+  KeyStore keystore_;
+  std::vector<KeyEntry> entries_;
+  std::vector<std::string> warnings_;
   TlsFault fault_;
 };
-
-int64_t seconds_of(const ASN1_TIME* time) {
-  std::tm parts{};
-  return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-}
-
-std::string date_of(int64_t seconds) {
-  return fmt::format("{:%Y-%m-%d %H:%M} UTC", fmt::gmtime(static_cast<std::time_t>(seconds)));
-}
 
 using Names = std::vector<std::string>;
 
@@ -181,50 +234,67 @@ std::unexpected<TlsFault> refuse(const SslTexts& texts, std::string_view what, s
   return std::unexpected(TlsFault{texts.at(store).name, texts.complaint(store, why)});
 }
 
+Result<void, TlsFault> check_names(const X509* old_one, const X509* new_one, const SslTexts& texts) {
+  if (!texts.flag("ssl.allow.dn.changes") &&
+      X509_NAME_cmp(X509_get_subject_name(old_one), X509_get_subject_name(new_one)) != 0)
+    return refuse(texts, "subject", subject_name(old_one), subject_name(new_one), "ssl.allow.dn.changes");
+  Names before = alternative_names_of(old_one), after = alternative_names_of(new_one);
+  if (!texts.flag("ssl.allow.san.changes") && !std::ranges::includes(after, before))
+    return refuse(texts, "list of alternative names", fmt::format("{}", fmt::join(before, ", ")),
+                  fmt::format("{}", fmt::join(after, ", ")), "ssl.allow.san.changes");
+  return {};
+}
+
+// Returns the certificate of `tls` with the same type of key as `other`, or else its first certificate.
+const X509* counterpart(const ListenerTls& tls, const X509* other) {
+  for (const Certificate& each : tls.context->certificates())
+    if (key_type(each.get()) == key_type(other)) return each.get();
+  return tls.context->certificate();
+}
+
 }  // namespace
 
-int64_t ListenerTls::expires_s() const { return seconds_of(X509_get0_notAfter(context->certificate())); }
+int64_t ListenerTls::expires_s() const {
+  int64_t first = std::numeric_limits<int64_t>::max();
+  for (const Certificate& each : context->certificates()) first = std::min(first, not_after_s(each.get()));
+  return first;
+}
 
 Result<ListenerTls, TlsFault> load_listener_tls(const SslTexts& texts, const StoreFiles& files) {
   constexpr std::string_view kRules = "ssl.principal.mapping.rules";
   auto principals = PrincipalMapping::parse(texts.value(kRules));
   if (!principals)
     return std::unexpected(TlsFault{texts.at(kRules).name, texts.complaint(kRules, principals.error())});
-  auto settings = Loader(texts, files).load();
-  if (!settings) return std::unexpected(settings.error());
-  auto context = TlsContext::make(std::move(*settings));
-  if (!context) {
-    std::string_view key = texts.given(kKeystore) ? kKeystore : kInlineKey;
-    return std::unexpected(TlsFault{texts.at(key).name, texts.complaint(key, context.error())});
-  }
+  Loader loader(texts, files);
+  auto context = loader.load();
+  if (!context) return std::unexpected(context.error());
   return ListenerTls{std::move(*context), std::make_shared<const PrincipalMapping>(std::move(*principals)), texts,
-                     files.digest};
+                     files.digest, loader.take_warnings()};
 }
 
 std::optional<std::string> validity_warning(const ListenerTls& tls, std::string_view listener, int64_t now_s) {
-  int64_t ends = tls.expires_s();
-  int64_t begins = seconds_of(X509_get0_notBefore(tls.context->certificate()));
-  if (now_s >= ends)
-    return fmt::format("The certificate of listener {} expired on {}: clients will reject it", listener, date_of(ends));
-  if (now_s < begins)
-    return fmt::format("The certificate of listener {} is not valid before {}: clients will reject it", listener,
-                       date_of(begins));
+  for (const Certificate& each : tls.context->certificates()) {
+    auto problem = validity_problem(each.get(), now_s);
+    if (!problem) continue;
+    return fmt::format("The certificate of listener {} {}: clients will reject it. Replace {} in {}", listener,
+                       *problem, certificate_label(each.get()),
+                       tls.texts.given(kKeystore) ? tls.texts.value(kKeystore) : tls.texts.at(kInlineChain).name);
+  }
   return std::nullopt;
 }
 
 std::string description_of(const ListenerTls& tls) {
-  return fmt::format("{}, valid until {}", subject_name(tls.context->certificate()), date_of(tls.expires_s()));
+  std::vector<std::string> parts;
+  for (const Certificate& each : tls.context->certificates())
+    parts.push_back(fmt::format("{}, valid until {}", subject_name(each.get()), utc_date(not_after_s(each.get()))));
+  return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 Result<void, TlsFault> check_replacement(const ListenerTls& now, const ListenerTls& next) {
-  const X509 *old_one = now.context->certificate(), *new_one = next.context->certificate();
-  if (!next.texts.flag("ssl.allow.dn.changes") &&
-      X509_NAME_cmp(X509_get_subject_name(old_one), X509_get_subject_name(new_one)) != 0)
-    return refuse(next.texts, "subject", subject_name(old_one), subject_name(new_one), "ssl.allow.dn.changes");
-  Names before = alternative_names_of(old_one), after = alternative_names_of(new_one);
-  if (!next.texts.flag("ssl.allow.san.changes") && !std::ranges::includes(after, before))
-    return refuse(next.texts, "list of alternative names", fmt::format("{}", fmt::join(before, ", ")),
-                  fmt::format("{}", fmt::join(after, ", ")), "ssl.allow.san.changes");
+  for (const Certificate& each : now.context->certificates())
+    if (auto kept = check_names(each.get(), counterpart(next, each.get()), next.texts); !kept) return kept;
+  for (const Certificate& each : next.context->certificates())
+    if (auto kept = check_names(counterpart(now, each.get()), each.get(), next.texts); !kept) return kept;
   return {};
 }
 

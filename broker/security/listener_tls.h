@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "broker/config/ssl_texts.h"
 #include "broker/security/principal_mapping.h"
@@ -21,16 +22,18 @@ struct ListenerTls {
   std::shared_ptr<const PrincipalMapping> principals;
   SslTexts texts;  // what it was made from
   TlsDigest digest;
+  std::vector<std::string> warnings;  // Sentences about entries and settings that do not take effect.
 
-  int64_t expires_s() const;  // Unix time at which the listener's certificate ends
+  int64_t expires_s() const;  // Unix time at which the first of the listener's certificates expires
 };
 
+// Fails unless the listener can complete a handshake.
 Result<ListenerTls, TlsFault> load_listener_tls(const SslTexts& texts, const StoreFiles& files);
 
 // What is sound and yet wrong at `now_s` (Unix time): a certificate that has ended, or has not begun. A sentence.
 std::optional<std::string> validity_warning(const ListenerTls& tls, std::string_view listener, int64_t now_s);
 
-// Subject and end of the certificate, for the log.
+// Subject and end of each certificate, for the log.
 std::string description_of(const ListenerTls& tls);
 
 // Whether connections can be given `next` after `now`: Apache Kafka's rule of the names in a certificate, which guards

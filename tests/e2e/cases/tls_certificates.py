@@ -25,10 +25,12 @@ class Served:
             "listeners": f"PLAINTEXT://127.0.0.1:{self.broker.port},SSL://127.0.0.1:{self.port}{listeners}",
             "ssl.keystore.type": "PEM", "ssl.keystore.location": keystore, **(more or {})})
 
-    def connect(self, port=None):
+    def connect(self, port=None, identity=None):
         """A connection with its handshake done; nothing is verified here: Java and librdkafka do."""
         settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         settings.check_hostname, settings.verify_mode = False, ssl.CERT_NONE
+        if identity:
+            settings.load_cert_chain(identity.pem)
         return settings.wrap_socket(socket.create_connection(("127.0.0.1", port or self.port), timeout=_LIMIT))
 
     def certificate(self):

@@ -31,10 +31,10 @@ StoreFault fault_of(const std::string& bytes, const StorePasswords& passwords = 
 }
 
 void expect_identity(const KeyStore& store, const Identity& identity) {
-  ASSERT_NE(store.key, nullptr);
+  ASSERT_EQ(store.keys.size(), 1u);
   ASSERT_FALSE(store.certificates.empty());
-  EXPECT_EQ(EVP_PKEY_eq(store.key.get(), identity.key.get()), 1);
-  EXPECT_EQ(X509_cmp(store.certificates.front().get(), identity.certificate.get()), 0);
+  EXPECT_EQ(EVP_PKEY_eq(store.keys.front().key.get(), identity.key.get()), 1);
+  EXPECT_EQ(X509_cmp(store.certificates.front().certificate.get(), identity.certificate.get()), 0);
 }
 
 TEST(KeyStore, ReadsPem) {
@@ -43,7 +43,7 @@ TEST(KeyStore, ReadsPem) {
   KeyStore store = store_of(pem_of(broker) + pem_of(authority.certificate));
   expect_identity(store, broker);
   EXPECT_EQ(store.certificates.size(), 2u);
-  EXPECT_EQ(store_of(pem_of(authority.certificate)).key, nullptr);
+  EXPECT_TRUE(store_of(pem_of(authority.certificate)).keys.empty());
 }
 
 // As it stands in a properties file.
@@ -93,7 +93,7 @@ TEST(KeyStore, ReadsATruststoreInPkcs12) {
   Identity first = make_identity("first"), second = make_identity("second");
   std::string bytes = pkcs12_of({}, "secret", {&first.certificate, &second.certificate});
   KeyStore store = store_of(bytes, {.store = "secret", .key = {}});
-  EXPECT_EQ(store.key, nullptr);
+  EXPECT_TRUE(store.keys.empty());
   EXPECT_EQ(store.certificates.size(), 2u);
 }
 

@@ -89,7 +89,8 @@ TEST_F(ListenerTlsTest, SaysWhatIsWrong) {
   EXPECT_THAT(error_of(fmt::format("ssl.keystore.location={}\n", dir_.path())), HasSubstr("not a regular file"));
   EXPECT_EQ(error_of(fmt::format("ssl.keystore.location={}\nssl.keystore.password=guess\n",
                                  file("broker.p12", pkcs12_of(broker_, "secret")))),
-            "server.properties line 3: ssl.keystore.password=[hidden]: wrong password for the store");
+            "server.properties line 3: ssl.keystore.password=[hidden]: wrong password for the store "
+            "(ssl.keystore.location=" + dir_.path() + "/broker.p12)");
   std::string mixed = file("mixed.pem", pem_of(make_identity("other").key) + pem_of(broker_.certificate));
   EXPECT_THAT(error_of(fmt::format("ssl.keystore.location={}\n", mixed)),
               HasSubstr("the private key does not match any of the certificates"));

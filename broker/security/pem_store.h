@@ -1,0 +1,13 @@
+// Reads the entries of a PEM keystore or truststore. Callers use read_key_store(), which detects the format.
+#pragma once
+
+#include <string_view>
+
+#include "broker/security/key_store.h"
+#include "reactor/base/result.h"
+
+namespace pelton::broker {
+
+Result<KeyStore, StoreFault> read_pem_store(std::string_view bytes, const StorePasswords& passwords, StoreUse use);
+
+}  // namespace pelton::broker
