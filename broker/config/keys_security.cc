@@ -98,7 +98,7 @@ constexpr BrokerKey kSecurityTable[] = {
     idle(kReplication, "ssl.endpoint.identification.algorithm", any(kString), "https", kLow, kPerBroker),
     idle(kPlugins, "ssl.engine.factory.class", any(kClass), kNull, kLow, kPerBroker),
     acts("ssl.key.password", any(kPassword), kNull, kMedium, kPerBroker,
-         "Password of an encrypted PEM private key."),
+         "Password of the private keys, if it differs from ssl.keystore.password."),
     idle(kPlugins, "ssl.keymanager.algorithm", any(kString), "SunX509", kMedium, kPerBroker),
     acts("ssl.keystore.certificate.chain", any(kPassword), kNull, kMedium, kPerBroker,
          "The listener's certificate chain as PEM text, instead of a keystore file."),

@@ -1,4 +1,5 @@
 sources = files(
+  'client_trust.cc',
   'handshake_line.cc',
   'make_stream.cc',
   'tls_context.cc',

@@ -5,6 +5,8 @@
 
 #include <openssl/err.h>
 
+#include "reactor/tls/client_trust.h"
+
 namespace pelton {
 namespace {
 
@@ -43,19 +45,34 @@ void set_options(SSL_CTX* context, const TlsSettings& settings) {
   SSL_CTX_set_session_id_context(context, reinterpret_cast<const uint8_t*>(kSessionName.data()), kSessionName.size());
   SSL_CTX_set_num_tickets(context, 1);
   SSL_CTX_set_max_cert_list(context, kLongestClientChain);
+  // Without parameters, OpenSSL never selects a DHE cipher suite, even if the settings list it.
+  SSL_CTX_set_dh_auto(context, 1);
 }
 
-Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& settings) {
-  if (!settings.certificate || !settings.key) return Failure("no certificate with a private key is configured");
-  if (SSL_CTX_use_certificate(context, settings.certificate.get()) != 1)
-    return failure("the certificate cannot be used");
-  if (X509_check_private_key(settings.certificate.get(), settings.key.get()) != 1) {
+Result<void, std::string> add_identity(SSL_CTX* context, X509* certificate, EVP_PKEY* key,
+                                       const std::vector<Certificate>& chain) {
+  if (certificate == nullptr || key == nullptr) return Failure("no certificate with a private key is configured");
+  if (SSL_CTX_use_certificate(context, certificate) != 1) return failure("the certificate cannot be used");
+  if (X509_check_private_key(certificate, key) != 1) {
     ERR_clear_error();
     return Failure("the key does not match the certificate");
   }
-  if (SSL_CTX_use_PrivateKey(context, settings.key.get()) != 1) return failure("the key cannot be used");
-  for (const Certificate& each : settings.chain)
+  if (SSL_CTX_use_PrivateKey(context, key) != 1) return failure("the key cannot be used");
+  for (const Certificate& each : chain)
     if (SSL_CTX_add1_chain_cert(context, each.get()) != 1) return failure("a certificate of the chain cannot be used");
+  return {};
+}
+
+Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& settings) {
+  X509* slowest = settings.certificate.get();
+  if (auto done = add_identity(context, slowest, settings.key.get(), settings.chain); !done) return done;
+  for (const TlsIdentity& each : settings.alternatives) {
+    if (auto done = add_identity(context, each.certificate.get(), each.key.get(), each.chain); !done) return done;
+    if (EVP_PKEY_get_size(each.key.get()) > EVP_PKEY_get_size(X509_get0_pubkey(slowest)))
+      slowest = each.certificate.get();
+  }
+  // Until the ClientHello selects a key, TlsSession::signs_slowly() sees the current one and must assume the worst.
+  SSL_CTX_select_current_cert(context, slowest);
   return {};
 }
 
@@ -63,13 +80,7 @@ Result<void, std::string> set_trust(SSL_CTX* context, const TlsSettings& setting
   if (settings.client_auth == TlsClientAuth::kNone) return {};
   if (settings.trusted.empty())
     return Failure("client authentication is enabled, but no trusted CA certificate is configured");
-  X509_STORE* store = SSL_CTX_get_cert_store(context);
-  // As with Java each of them is trusted by itself, also one that another has signed, and one that signs nothing.
-  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-  for (const Certificate& each : settings.trusted) {
-    if (X509_STORE_add_cert(store, each.get()) != 1 || SSL_CTX_add_client_CA(context, each.get()) != 1)
-      return failure("a trusted certificate cannot be used");
-  }
+  if (!trust_clients_of(context, settings.trusted)) return failure("a trusted certificate cannot be used");
   int mode = SSL_VERIFY_PEER;
   if (settings.client_auth == TlsClientAuth::kRequired) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   SSL_CTX_set_verify(context, mode, nullptr);
@@ -98,7 +109,10 @@ Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSetti
   set_options(context.get(), settings);
   for (auto* set : {set_protocol, set_identity, set_trust})
     if (auto done = set(context.get(), settings); !done) return std::unexpected(done.error());
-  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context)));
+  std::vector<Certificate> certificates;
+  certificates.push_back(std::move(settings.certificate));
+  for (TlsIdentity& each : settings.alternatives) certificates.push_back(std::move(each.certificate));
+  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), std::move(certificates)));
 }
 
 }  // namespace pelton

@@ -22,12 +22,21 @@ enum class TlsClientAuth : uint8_t {
   kRequired,
 };
 
+// A private key with its certificate and the chain from that certificate's issuer upwards.
+struct TlsIdentity {
+  Certificate certificate;
+  EvpKey key;
+  std::vector<Certificate> chain;
+};
+
 // What a listener's TLS is made of, already parsed. Nothing here knows files, formats or Kafka.
 struct TlsSettings {
   Certificate certificate;
   EvpKey key;
   std::vector<Certificate> chain;    // from the certificate's issuer upwards, without the certificate itself
   std::vector<Certificate> trusted;  // whom certificates of clients are checked against
+  // Further keys, each of a different type. OpenSSL presents one that the client supports.
+  std::vector<TlsIdentity> alternatives;
   TlsClientAuth client_auth = TlsClientAuth::kNone;
   int min_version = TLS1_2_VERSION;
   int max_version = TLS1_3_VERSION;
@@ -45,15 +54,18 @@ class TlsContext {
 
   // For SSL_new, which takes it without const and changes only the count of references.
   SSL_CTX* get() const { return context_.get(); }
-  // The leaf: for its expiry and for metrics.
-  const X509* certificate() const { return SSL_CTX_get0_certificate(context_.get()); }
+  // The leaf certificates, one for each key and in the order of the settings. There is at least one.
+  const std::vector<Certificate>& certificates() const { return certificates_; }
+  const X509* certificate() const { return certificates_.front().get(); }
   bool kernel_offload() const { return (SSL_CTX_get_options(context_.get()) & SSL_OP_ENABLE_KTLS) != 0; }
 
  private:
   using Context = std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>>;
-  explicit TlsContext(Context context) : context_(std::move(context)) {}
+  TlsContext(Context context, std::vector<Certificate> certificates)
+      : context_(std::move(context)), certificates_(std::move(certificates)) {}
 
   Context context_;
+  std::vector<Certificate> certificates_;
 };
 
 }  // namespace pelton

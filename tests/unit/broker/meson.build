@@ -42,6 +42,7 @@ unit_programs += {
     'produce/record_check_test.cc',
     'security/key_store_test.cc',
     'security/listener_tls_test.cc',
+    'security/store_entries_test.cc',
     'security/principal_mapping_test.cc',
     'server/full_disk_test.cc',
     'server/server_stop_test.cc',
