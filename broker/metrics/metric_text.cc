@@ -1,23 +1,30 @@
 #include "broker/metrics/metric_text.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
+
+#include "reactor/base/printable.h"
 
 namespace pelton::broker {
 namespace {
 
-// Bytes that are no text would make the whole page unreadable for the scraper: they are shown as '?'.
-bool printable(unsigned char byte) { return byte >= 0x20 && byte < 0x7f; }
+// Control characters and invalid UTF-8 would make the page unreadable. Each such byte is written as U+FFFD and two hex
+// digits. A real U+FFFD is escaped in the same way, so two different values never produce the same series.
+constexpr std::string_view kEscape = "\xef\xbf\xbd";
 
 void append_escaped(std::string& out, std::string_view value) {
-  for (char c : value) {
-    if (c == '\\' || c == '"') {
-      out += '\\';
-      out += c;
-    } else if (c == '\n') {
+  while (!value.empty()) {
+    size_t length = value.starts_with(kEscape) ? 0 : printable_length(value);
+    if (value[0] == '\n') {
       out += "\\n";
+    } else if (length == 0) {
+      out += fmt::format("{}{:02x}", kEscape, static_cast<uint8_t>(value[0]));
     } else {
-      out += printable(static_cast<unsigned char>(c)) ? c : '?';
+      if (value[0] == '\\' || value[0] == '"') out += '\\';
+      out += value.substr(0, length);
     }
+    value.remove_prefix(std::max<size_t>(length, 1));
   }
 }
 

@@ -87,7 +87,7 @@ TEST(MetricTextTest, NamesOfClientsCannotBreakALine) {
   out.sample({{"group", "a\"b\\c\nd\x01\xff"}, {"topic", "t"}}, uint64_t{7});
   EXPECT_EQ(out.text(),
             "# HELP kafka_groups Groups.\n# TYPE kafka_groups gauge\n"
-            "kafka_groups{group=\"a\\\"b\\\\c\\nd??\",topic=\"t\"} 7\n");
+            "kafka_groups{group=\"a\\\"b\\\\c\\nd\ufffd01\ufffdff\",topic=\"t\"} 7\n");
 }
 
 TEST(MetricTextTest, BucketsOfAHistogramAreCumulative) {
