@@ -12,6 +12,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -23,6 +24,7 @@
 #include "broker/service/command_line.h"
 #include "broker/service/liveness.h"
 #include "broker/service/own_addresses.h"
+#include "broker/service/shutdown_progress.h"
 #include "broker/service/start_signals.h"
 #include "broker/service/supervision.h"
 #include "broker/service/systemd_notify.h"
@@ -34,7 +36,8 @@
 namespace pelton::broker {
 namespace {
 
-constexpr auto kStopDeadline = std::chrono::milliseconds(4'800);
+// One file operation of the shutdown, such as the sync of a large segment, may take this long.
+constexpr auto kStopPatience = std::chrono::seconds(30);
 
 LogLevel level_of(const std::string& name) {
   if (name == "trace") return LogLevel::kTrace;
@@ -57,13 +60,21 @@ Result<std::vector<std::unique_ptr<UringIo>>, std::string> make_ios(const Broker
   return ios;
 }
 
-// Starts the stop; the deadline ends the process.
+// Starts the stop; the process ends if the stop gets stuck.
 void stop(Server& server, const SystemdNotify& manager) {
   manager.stopping();
   server.request_stop();
-  std::thread([] {
-    std::this_thread::sleep_for(kStopDeadline);
-    std::fputs("pelton: shutdown timed out; exiting, the next startup will run recovery\n", stderr);
+  std::thread([manager] {
+    ShutdownProgress::of_process().wait_until_stuck(manager, kStopPatience);
+    // A full pipe on stderr may be the reason why the shutdown is stuck.
+    pollfd output{.fd = STDERR_FILENO, .events = POLLOUT, .revents = 0};
+    if (poll(&output, 1, 0) == 1) {
+      std::string line = fmt::format(
+          "pelton: the shutdown made no progress for {} s; exiting, the next startup will run recovery; check the "
+          "disks of the log directories\n",
+          kStopPatience.count());
+      [[maybe_unused]] ssize_t written = write(STDERR_FILENO, line.data(), line.size());
+    }
     _exit(kExitUnclean);
   }).detach();
 }

@@ -1,5 +1,7 @@
 #include "broker/server/server_stop.h"
 
+#include <utility>
+
 #include "broker/controller/log_dir_failures.h"
 #include "broker/controller/writer.h"
 #include "broker/group/group_shard.h"
@@ -9,6 +11,7 @@
 #include "broker/partition/checkpoints.h"
 #include "broker/partition/partition_set.h"
 #include "broker/server/server.h"
+#include "broker/service/shutdown_progress.h"
 #include "reactor/base/log.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_starts.h"
@@ -18,7 +21,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kPollNs = 2'000'000;
-constexpr uint64_t kNoLimit = uint64_t{1} << 62;  // but that of the process
+constexpr uint64_t kNoLimit = uint64_t{1} << 62;  // The process exits if the phase makes no progress.
 
 }  // namespace
 
@@ -100,12 +103,15 @@ bool ServerStop::OneShard::metrics_busy() const {
 
 void ServerStop::OneShard::poll() {
   Loop& loop = here.shard.loop();
+  uint64_t operations = here.storage.counters.syncs + here.storage.counters.writes;
+  if (std::exchange(file_operations, operations) != operations) ShutdownProgress::of_process().note_step();
   if (busy() && loop.now_ns() < wait_until_ns)
     return loop.timers().start(poll_timer, loop.now_ns() + kPollNs);
   here.shard.send(kCatalogShard, to_catalog);
 }
 
 void ServerStop::OneShard::close() {
+  ShutdownProgress::BlockingWork work(ShutdownProgress::of_process());
   for (const std::string& failure : here.partitions->close_all()) {
     log_error("Closing a log failed: {}", failure);
     failed = true;
@@ -118,6 +124,7 @@ void ServerStop::OneShard::close() {
 void ServerStop::OneShard::back(Shard&) { all.one_done(); }
 
 void ServerStop::one_done() {
+  ShutdownProgress::of_process().note_step();
   if (--pending_ > 0) return;
   if (phase_ == Phase::kDrain) return enter_all(Phase::kSync);
   if (phase_ == Phase::kSync) return enter_all(Phase::kClose);
@@ -126,6 +133,7 @@ void ServerStop::one_done() {
 }
 
 void ServerStop::finish() {
+  ShutdownProgress::BlockingWork work(ShutdownProgress::of_process());
   CatalogWriter& writer = *server_.catalog_writer_;
   writer.stop();
   server_.log_starts_->stop({ECANCELED});

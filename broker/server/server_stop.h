@@ -54,6 +54,7 @@ class ServerStop {
     BrokerShard& here;
     Phase phase = Phase::kNone;
     uint64_t wait_until_ns = 0;
+    uint64_t file_operations = 0;  // The count at the last poll. A change is progress.
     Timer poll_timer;
     bool failed = false;
     std::vector<storage::PartitionCheckpoint> checkpoints;

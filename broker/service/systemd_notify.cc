@@ -55,6 +55,9 @@ void SystemdNotify::ready(std::string_view text) const {
   send(fmt::format("READY=1\nSTATUS={}", text));
 }
 void SystemdNotify::stopping() const { send("STOPPING=1\nSTATUS=Stopping"); }
+void SystemdNotify::extend_timeout(std::chrono::microseconds time) const {
+  send(fmt::format("EXTEND_TIMEOUT_USEC={}", time.count()));
+}
 void SystemdNotify::alive() const { send("WATCHDOG=1"); }
 void SystemdNotify::status(std::string_view text) const { send(fmt::format("STATUS={}", text)); }
 

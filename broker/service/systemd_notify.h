@@ -1,7 +1,7 @@
 // SystemdNotify: tells the service manager how the process is, by the protocol of sd_notify(3): datagrams of
 // VARIABLE=value lines to the socket named by NOTIFY_SOCKET. Without that variable nothing is sent.
 //
-// Owner: main's thread. A lost datagram is no error: the service manager then acts by its own time-outs.
+// Any thread may send. A lost datagram is no error: the service manager then acts by its own time-outs.
 #pragma once
 
 #include <chrono>
@@ -25,6 +25,8 @@ class SystemdNotify {
 
   void ready(std::string_view status) const;
   void stopping() const;
+  // Asks the service manager to wait at least this long, from now, for the shutdown.
+  void extend_timeout(std::chrono::microseconds time) const;
   void alive() const;
   void status(std::string_view text) const;
 
