@@ -41,10 +41,13 @@ std::expected<void, std::string> raise_descriptor_limit(size_t shards) {
 }
 
 DescriptorShares share_descriptors(size_t limit, size_t shards) {
-  size_t part = (limit - std::min(limit, needed(shards))) / kParts;
-  return {.segments = kFewestSegments + 4 * part / shards,
-          .connections = std::max(10 * part, kFewestConnections),
-          .waiting = std::max<size_t>(part, 1)};
+  size_t rest = limit - std::min(limit, needed(shards));
+  size_t lendable = 4 * (rest / kParts) / shards;
+  size_t waiting = rest / kParts / 2;
+  return {.segments = kFewestSegments + lendable,
+          .lendable = lendable,
+          .connections = std::max(rest - waiting, kFewestConnections),
+          .waiting = std::max<size_t>(waiting, 1)};
 }
 
 DescriptorShares share_descriptors(size_t shards) { return share_descriptors(limit_now(), shards); }

@@ -1,6 +1,7 @@
 // How the descriptors that the process may have are shared. Some are set aside for what every broker needs (listeners,
-// rings, pipes, log directories, files that are just being written); of fifteen parts of the rest four are for segment
-// files, ten for connections, and one for those that wait to become some.
+// rings, pipes, log directories, files that are just being written, a few segment files). Of the rest, 1/30 is for
+// sockets that wait for admission, and connections may take all others. Segment files use up to 4/15 while connections
+// do not need them (net/descriptor_loan.h).
 #pragma once
 
 #include <cstddef>
@@ -15,6 +16,7 @@ std::expected<void, std::string> raise_descriptor_limit(size_t shards);
 
 struct DescriptorShares {
   size_t segments;     // of each shard
+  size_t lendable;     // The part of `segments` that a shard lends to connections. `connections` includes it.
   size_t connections;  // of the process, and the next as well
   size_t waiting;
 };

@@ -12,6 +12,14 @@
 #include "reactor/base/printable.h"
 
 namespace pelton::broker {
+namespace {
+
+// While handshakes queue up on the shard, a slow one may be the broker's fault.
+constexpr uint64_t kBusyHandshakePatienceNs = 10'000'000'000;
+// A rejected client has this long to read the alert and close its side.
+constexpr int64_t kRejectedLingerMs = 10'000;
+
+}  // namespace
 
 Arrival::Arrival(ConnectionSet& set, BrokerShard& here, SocketFd socket, ConnectionInfo info, Admission& admission)
     : set_(set),
@@ -30,10 +38,26 @@ Arrival::Arrival(ConnectionSet& set, BrokerShard& here, SocketFd socket, Connect
 }
 
 void Arrival::start(HandshakeLine& line) {
-  Loop& loop = here_.shard.loop();
-  if (int32_t ms = here_.config.connection_setup_timeout_ms; ms > 0)
-    loop.timers().start(deadline_, loop.now_ns() + ns_of_ms(ms));
+  started_ns_ = here_.shard.loop().now_ns();
+  limit_time(here_.config.connection_setup_timeout_ms, CloseReason::kSetupTimeout);
+  limit_time(here_.config.connections_max_idle_ms, CloseReason::kIdle);
   stream_->handshake(line, handshake_);
+}
+
+// The earliest deadline applies.
+void Arrival::limit_time(int64_t ms, CloseReason reason) {
+  Loop& loop = here_.shard.loop();
+  uint64_t until_ns = loop.now_ns() + ns_of_ms(ms);
+  if (ms <= 0 || (deadline_.active() && deadline_.deadline_ns() <= until_ns)) return;
+  deadline_reason_ = reason;
+  loop.timers().start(deadline_, until_ns);
+}
+
+std::optional<ShedRank> Arrival::stall(bool shard_is_busy) const {
+  bool open = !closed_ && !end_.pending();
+  uint64_t patience_ns = shard_is_busy ? kBusyHandshakePatienceNs : kFirstRequestPatienceNs;
+  if (!open || here_.shard.loop().now_ns() - started_ns_ < patience_ns) return std::nullopt;
+  return ShedRank{.established = false, .since_ns = started_ns_};
 }
 
 // What is pending ends with the socket, and then the handshake.
@@ -61,6 +85,7 @@ void Arrival::fail(TlsFailure failure, const std::string& why) {
   tell_end(CloseReason::kTlsFailed, why);
   farewell_ = std::make_unique<Farewell>(here_.shard.io(), socket_, *stream_,
                                          Completion::bind<&Arrival::on_farewell>(this));
+  limit_time(kRejectedLingerMs, CloseReason::kTlsFailed);
   farewell_->tell();
   farewell_->read();
 }

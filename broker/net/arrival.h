@@ -2,16 +2,18 @@
 // refused as soon as it has finished, since what it still sends must not take from it why.
 //
 // Owner shard: the one that accepted the socket. Lifetime: made by ConnectionSet; ends itself, in either case.
-// Invariants: it has pelton.connection.setup.timeout.ms; computing for it waits in the shard's HandshakeLine; it holds
-// no buffer while it waits for the client.
+// Invariants: it ends after pelton.connection.setup.timeout.ms or connections.max.idle.ms, whichever is shorter;
+// computing for it waits in the shard's HandshakeLine; it holds no buffer while it waits for the client.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "broker/common/close_reason.h"
 #include "broker/net/farewell.h"
+#include "broker/net/stall.h"
 #include "broker/net/tls_connections.h"
 #include "broker/request/request.h"
 #include "reactor/core/timer_wheel.h"
@@ -31,6 +33,8 @@ class Arrival final : public ListHook<ArrivalTag> {
 
   void start(HandshakeLine& line);
   void close(CloseReason reason);
+  // Returns a rank if the handshake takes too long. `shard_is_busy` means that handshakes wait for the broker.
+  std::optional<ShedRank> stall(bool shard_is_busy) const;
   const ConnectionInfo& info() const { return info_; }
 
  private:
@@ -42,7 +46,8 @@ class Arrival final : public ListHook<ArrivalTag> {
   void tell_end(CloseReason reason, const std::string& why);
   void end(CloseReason reason, const std::string& why = {});
   void on_farewell(int32_t);
-  void on_deadline() { close(CloseReason::kSetupTimeout); }
+  void on_deadline() { close(deadline_reason_); }
+  void limit_time(int64_t ms, CloseReason reason);
   void on_end(int32_t);
 
   ConnectionSet& set_;
@@ -55,6 +60,8 @@ class Arrival final : public ListHook<ArrivalTag> {
   Completion handshake_;
   Completion end_;
   Timer deadline_;
+  CloseReason deadline_reason_ = CloseReason::kSetupTimeout;
+  uint64_t started_ns_ = 0;
   std::unique_ptr<Farewell> farewell_;  // of a client that was refused
   bool closed_ = false;
   CloseReason reason_ = CloseReason::kClient;

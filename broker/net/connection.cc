@@ -53,7 +53,10 @@ void Connection::start(Bytes begun) {
   last_active_ns_ = here_.shard.loop().now_ns();
   if (here_.config.connections_max_idle_ms > 0)
     here_.shard.loop().timers().start(idle_timer_, last_active_ns_ + idle_ns());
-  if (!has_request_) start_deadline(here_.config.connection_setup_timeout_ms);
+  if (!has_request_) {
+    start_deadline(here_.config.connection_setup_timeout_ms);
+    progress_ = {.bytes = 0, .time_ns = last_active_ns_};
+  }
   reader_.start(begun);
 }
 
@@ -62,6 +65,9 @@ void Connection::start(Bytes begun) {
 void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   last_active_ns_ = here_.shard.loop().now_ns();
   has_request_ = true;
+  progress_.reset();
+  if (requests() == 0) pooled_frames_ = 0;
+  if (hold && !hold->is_lease()) pooled_frames_ += frame.size();
   if (deadline_.active()) here_.shard.loop().timers().cancel(deadline_);
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame.size();
   auto head = proto::read_request_head(frame);
@@ -242,6 +248,7 @@ void Connection::blame_disk(Reply& reply) {
 
 void Connection::on_sent(Request& request, SendEnd end) {
   last_active_ns_ = here_.shard.loop().now_ns();
+  progress_.reset();
   if (end == SendEnd::kDiskFailed) blame_disk(request.reply());
   request.unlink();
   --sending_count_;
@@ -266,10 +273,14 @@ void Connection::update_reading() {
   // Who has nothing under way is always served: what it waits for would not free the memory.
   if (set_.memory().is_short() && requests() > 0) {
     full = true;
+    set_.memory_shedding().on_shortage();
     if (!memory_waiter_.is_linked() && !memory_waiter_.retry.pending()) set_.memory().wait(memory_waiter_);
   }
   if (full && !reader_.paused()) reader_.pause();
-  if (!full && reader_.paused()) reader_.resume();
+  if (full || !reader_.paused()) return;
+  // The pause was not the client's fault. A client that does not read stays as suspect as it was.
+  if (sending_count_ == 0) progress_.reset();
+  reader_.resume();
 }
 
 void Connection::on_memory(int32_t) { update_reading(); }

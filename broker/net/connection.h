@@ -9,16 +9,18 @@
 // their requests together took long in this one.
 // Invariants: requests in flight, and bytes of answers that the client has not read, are bounded (reading
 // pauses at the bound); answers leave in the order of requests though requests overlap; after a bad frame or a
-// close only answers before it leave, and arrive though the client still sends. A client that begins something,
-// connecting or a request, has a deadline for it; one that does nothing is closed in the end, and so is one that reads
-// nothing.
+// close only answers before it leave, and arrive though the client still sends. A client that does nothing, or reads
+// nothing, is closed after connections.max.idle.ms. It is closed earlier only by a configured deadline, or when it
+// stalls while it holds a resource that is short (stall.h).
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "broker/net/farewell.h"
 #include "broker/net/frame_reader.h"
+#include "broker/net/stall.h"
 #include "broker/net/turn_time.h"
 #include "broker/request/request.h"
 #include "reactor/core/timer_wheel.h"
@@ -68,6 +70,13 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   // Whether nothing more comes from the client. Asks the kernel: while reading is paused its end is not received.
   bool peer_has_finished() const;
 
+  // Samples the client's progress, and returns a rank if the client has stalled. Call it repeatedly during a shortage.
+  std::optional<ShedRank> sample_stall();
+  bool waits_for_buffer() const { return reader_.waits_for_buffer(); }
+  // These estimate what closing the connection would free.
+  size_t held_frame_bytes() const;
+  size_t held_response_bytes() const { return unsent_bytes_; }
+
   // For Request: see works_on and uses_session.
   void note_target(ShardId shard, Request::Work work) override;
   void note_session(int32_t session_id) override { session_id_ = session_id; }
@@ -87,10 +96,16 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   void before_frames() override;
   void on_frame(const FrameHold& hold, MutableBytes frame) override;
   void on_part_of_frame() override;
+  void on_wait_for_buffer() override;
   void on_read_end(ReadEnd end) override;
   void on_stopped() override { end_if_done(); }
 
  private:
+  struct Progress {
+    int64_t bytes;  // The sum of the bytes received and delivered.
+    uint64_t time_ns;
+  };
+
   void count_in_turn(uint64_t took_ns);  // by a request
   void go_on_next_turn();
   void on_next_turn(int32_t);
@@ -155,6 +170,8 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   uint64_t sent_when_looked_ = 0;    // bytes, when the idle timer was last due
   Timer deadline_;                   // of the first request, or of the one whose first bytes are here
   uint64_t received_at_deadline_start_ = 0;
+  std::optional<Progress> progress_;  // The last sample that showed progress in the current request or response.
+  size_t pooled_frames_ = 0;          // The bytes of requests in pool buffers since the connection last had no request.
   BufferWaiter memory_waiter_;
   bool has_request_ = false;         // the first one is here
   CloseReason reason_ = CloseReason::kClient;

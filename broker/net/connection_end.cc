@@ -181,6 +181,7 @@ void Connection::end_soon(CloseReason reason, const char* why) {
 // At a bad request that its handler found: those before it have their answers, those behind it get none.
 void Connection::cut_at(const Request& request) {
   cut_ = true;
+  if (request.close_category() == CloseReason::kMemory) set_.memory_shedding().on_rejected_request();
   give_time_to_end(kHalfClosedNs);
   end_after_sending(request.close_category(), request.close_reason());
 }

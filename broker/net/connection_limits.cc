@@ -1,12 +1,20 @@
 #include "broker/net/connection_limits.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/net/connection_set.h"
+#include "broker/net/socket_queues.h"
 #include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
 namespace {
+
+// A search for stalled connections visits all connections, so a search that found none is repeated at a lower rate.
+constexpr uint64_t kReliefIntervalNs = 20'000'000;
+constexpr uint64_t kFruitlessReliefIntervalNs = 250'000'000;
+// This many of the oldest waiting sockets are checked for silence before a new one is rejected.
+constexpr size_t kMaxWaitersChecked = 16;
 
 ConnectionRate rate_of(const BrokerConfig& config) {
   return {config.connection_limits.window_num, config.connection_limits.window_seconds};
@@ -30,7 +38,8 @@ ConnectionLimits::ConnectionLimits(BrokerShard& here, size_t shards, size_t most
       clients_{.rate = rate_of(here.config)},
       controllers_{.rate = rate_of(here.config)},
       shedding_(here, shards, this,
-                [](void* self, size_t closed) { static_cast<ConnectionLimits*>(self)->on_shed(closed); }) {
+                [](void* self, size_t closed) { static_cast<ConnectionLimits*>(self)->on_shed(closed); }),
+      descriptors_(here.shard, most, [this] { let_all_in(); }) {
   on_config_changed();
 }
 
@@ -91,8 +100,53 @@ bool ConnectionLimits::address_full(const std::string& address) const {
 }
 
 bool ConnectionLimits::has_place(const Listener& listener) const {
-  return listener.count < listener.max &&
+  bool has_descriptor = listener.group.count < descriptors_.available() || descriptors_.available() >= most_;
+  return has_descriptor && listener.count < listener.max &&
          (!listener.held_to_group || listener.group.count < listener.group.max);
+}
+
+size_t ConnectionLimits::sockets() const {
+  size_t count = 0;
+  for (const auto& listener : listeners_) count += listener->count + listener->waiting_count;
+  return count;
+}
+
+// Waiting sockets may also use the descriptors that no connection needs.
+bool ConnectionLimits::queue_is_full(const Listener& listener) const {
+  if (listener.waiting_count < most_waiting_) return false;
+  return std::cmp_greater_equal(listener.waiting_count, here_.config.socket_listen_backlog) ||
+         sockets() >= most_ + most_waiting_;
+}
+
+// A flood of silent sockets must not fill the queue against clients that have a request.
+bool ConnectionLimits::drop_silent_waiter(Listener& listener) {
+  size_t checked = 0;
+  for (Admission& each : listener.waiting) {
+    if (++checked > kMaxWaitersChecked) break;
+    if (!has_nothing_to_read(each.socket)) continue;
+    listener.waiting.erase(listener.waiting.iterator_to(each));
+    --listener.waiting_count;
+    refuse(each, CloseReason::kMaxConnections);
+    return true;
+  }
+  return false;
+}
+
+void ConnectionLimits::log_wait(Listener& listener) {
+  bool has_free_place = has_place(listener);
+  size_t count = listener.count >= listener.max ? listener.count : listener.group.count;
+  bool at_limit = listener.count >= listener.max || (listener.held_to_group && count >= listener.group.max);
+  if (!has_free_place && !at_limit && descriptors_.is_changing()) return;  // The wait will be over in a moment.
+  uint64_t suppressed = 0;
+  if (!listener.wait_log.allow(here_.shard.loop().now_ns(), suppressed)) return;
+  std::string why = "clients connect faster than max.connection.creation.rate allows; raise it or reuse connections";
+  if (!has_free_place && at_limit && count < most_) {
+    why = fmt::format("the broker or the listener has reached max.connections ({} open); raise it", count);
+  } else if (!has_free_place) {
+    why = fmt::format("{} connections use all descriptors that the open file limit leaves for them; raise the limit "
+                      "(ulimit -n, systemd LimitNOFILE=, docker --ulimit nofile=) and restart the broker", count);
+  }
+  log_warn("New connections on {} have to wait: {} ({} similar messages suppressed)", listener.name, why, suppressed);
 }
 
 void ConnectionLimits::ask(Admission& admission) {
@@ -102,13 +156,16 @@ void ConnectionLimits::ask(Admission& admission) {
   // Not only at the end: who waits would keep others of his address waiting for nothing.
   if (stopped_ || address_full(admission.address))
     return refuse(admission, stopped_ ? CloseReason::kStopping : CloseReason::kMaxPerAddress);
-  if (listener.waiting_count >= most_waiting_) return refuse(admission, CloseReason::kMaxConnections);
+  if (queue_is_full(listener) && !drop_silent_waiter(listener)) return refuse(admission, CloseReason::kMaxConnections);
   admission.counted_in_time = false;
   listener.waiting.push_back(admission);
   ++listener.waiting_count;
+  descriptors_.adjust(sockets());
   let_in(listener);
   // In their order: when anybody waits, this one does, which otherwise is another shard's by now.
-  if (!listener.waiting.empty()) ++waited_;
+  if (listener.waiting.empty()) return;
+  ++waited_;
+  log_wait(listener);
 }
 
 // Counts a connection that is next; whether, and how long, it has to wait.
@@ -138,7 +195,7 @@ void ConnectionLimits::let_in(Listener& listener) {
       listener.next_ns = loop.now_ns() + count_in_time(listener);
     }
     if (loop.now_ns() < listener.next_ns) return loop.timers().start(listener.timer, listener.next_ns);
-    if (!has_place(listener)) return;
+    if (!has_place(listener)) return schedule_relief(kReliefIntervalNs);
     listener.waiting.pop_front();
     --listener.waiting_count;
     if (address_full(next.address)) {
@@ -151,6 +208,8 @@ void ConnectionLimits::let_in(Listener& listener) {
 
 // Each round begins behind the listener that had the last place: one where clients always wait would have them all.
 void ConnectionLimits::let_all_in() {
+  if (stopped_) return;
+  descriptors_.adjust(sockets());
   size_t first = next_listener_;
   for (size_t i = 0; i < listeners_.size(); ++i) {
     size_t at = (first + i) % listeners_.size();
@@ -199,10 +258,32 @@ void ConnectionLimits::refuse_waiting(Listener& listener, CloseReason reason) {
 
 void ConnectionLimits::stop() {
   stopped_ = true;
+  here_.shard.loop().timers().cancel(relief_);
   for (auto& listener : listeners_) refuse_waiting(*listener, CloseReason::kStopping);
 }
 
 // ---------------------------------------------------------------- closing what is too much
+
+void ConnectionLimits::schedule_relief(uint64_t delay_ns) {
+  Loop& loop = here_.shard.loop();
+  if (!stopped_ && !relief_.active()) loop.timers().start(relief_, loop.now_ns() + delay_ns);
+}
+
+// Closes one stalled connection for each client that waits for a place on the next full listener.
+void ConnectionLimits::relieve() {
+  for (size_t i = 0; i < listeners_.size(); ++i) {
+    Listener& listener = *listeners_[next_relieved_++ % listeners_.size()];
+    if (listener.waiting.empty() || has_place(listener)) continue;
+    log_wait(listener);
+    descriptors_.retry();
+    schedule_relief(kFruitlessReliefIntervalNs);
+    if (shedding_.running()) return;
+    ShedFilter filter{.stalled_only = true, .controllers = &listener.group == &controllers_};
+    if (listener.count >= listener.max) filter.only_listener = listener.name;
+    sheds_stalled_ = true;
+    return shedding_.start(listener.waiting_count, std::move(filter));
+  }
+}
 
 void ConnectionLimits::shed() {
   shed(clients_.excess() > 0 ? clients_ : controllers_);
@@ -215,11 +296,18 @@ void ConnectionLimits::shed(Group& group) {
   // Counted from now on: some are gone before the last shard has told how many it closed.
   to_shed_ = std::min(group.excess(), Shedding::kMostAtOnce);
   group.closing += to_shed_;
-  shedding_.start(to_shed_, sheds_controllers_,
-                  config.listeners.size() > 1 ? config.inter_broker_listener : std::string());
+  std::string protected_listener = config.listeners.size() > 1 ? config.inter_broker_listener : std::string();
+  shedding_.start(to_shed_, {.controllers = sheds_controllers_, .protected_listener = std::move(protected_listener)});
 }
 
 void ConnectionLimits::on_shed(size_t closed) {
+  if (std::exchange(sheds_stalled_, false)) {
+    if (closed > 0) {
+      here_.shard.loop().timers().cancel(relief_);
+      schedule_relief(kReliefIntervalNs);
+    }
+    return shed();
+  }
   Group& group = sheds_controllers_ ? controllers_ : clients_;
   group.closing -= std::min(group.closing, to_shed_ - closed);
   if (closed > 0) return shed();

@@ -7,6 +7,7 @@
 // controllers are counted apart, and with several listeners inter.broker.listener.name is not held back by
 // the broker's own limits, so that an operator still gets in.
 // How many wait is bounded; others are closed. Listeners take turns with places that become free.
+// While a client waits for a place, stalled connections are closed to make one (stall.h).
 //
 // Owner shard: the catalog's; asked by messages (Admission). Lifetime: from start-up until the loops have ended.
 #pragma once
@@ -20,9 +21,11 @@
 
 #include "broker/net/admission.h"
 #include "broker/net/connection_rate.h"
+#include "broker/net/descriptor_loan.h"
 #include "broker/net/shedding.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/metadata_listener.h"
+#include "reactor/base/log.h"
 #include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
@@ -80,6 +83,7 @@ class ConnectionLimits final : public MetadataListener {
     size_t waiting_count = 0;
     uint64_t next_ns = 0;  // the first that waits may not come in before
     Timer timer;
+    LogLimiter wait_log;
   };
   Listener* find(const std::string& name);
   void use_listeners();
@@ -92,6 +96,12 @@ class ConnectionLimits final : public MetadataListener {
   void let_all_in();
   void admit(Listener& listener, Admission& admission);
   void refuse(Admission& admission, CloseReason reason);
+  size_t sockets() const;  // Counts admitted and waiting sockets.
+  bool queue_is_full(const Listener& listener) const;
+  bool drop_silent_waiter(Listener& listener);
+  void log_wait(Listener& listener);
+  void schedule_relief(uint64_t delay_ns);
+  void relieve();
   void shed();
   void shed(Group& group);
   void on_shed(size_t closed);
@@ -107,6 +117,10 @@ class ConnectionLimits final : public MetadataListener {
   Shedding shedding_;
   bool sheds_controllers_ = false;  // the round under way
   size_t to_shed_ = 0;              // by it
+  bool sheds_stalled_ = false;      // The round makes places for waiting clients instead of enforcing a lower limit.
+  size_t next_relieved_ = 0;        // Full listeners take turns with such rounds.
+  Timer relief_ = Timer::bind<&ConnectionLimits::relieve>(this);
+  DescriptorLoan descriptors_;
   uint64_t waited_ = 0;
   bool stopped_ = false;
 };

@@ -62,6 +62,7 @@ ConnectionSet::ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingS
       memory_(here.shard.loop(), request_memory_limit(here.config, here.shard.count())),
       large_answers_(here.shard.loop(), memory_),
       acceptors_(here.shard, *this),
+      memory_shedding_(here.shard.loop(), connections_, buffers_, memory_),
       handshakes_(here.shard.loop()) {
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
@@ -143,9 +144,10 @@ void ConnectionSet::log_refusal(const Admission& admission) {
   log_warn("Refusing a connection from {} on {}: {} ({} similar messages suppressed)", admission.address,
            admission.listener,
            admission.reason == CloseReason::kMaxPerAddress
-               ? "the address has reached its max.connections.per.ip limit"
+               ? "the address has reached its limit; raise max.connections.per.ip or its entry in "
+                 "max.connections.per.ip.overrides"
                : "too many connections are waiting because of max.connections, max.connection.creation.rate or the "
-                 "open file limit",
+                 "open file limit; raise that limit or socket.listen.backlog.size",
            passed_over);
 }
 
@@ -176,29 +178,47 @@ Connection& ConnectionSet::add(SocketFd socket, std::unique_ptr<ByteStream> stre
   return *connection;
 }
 
-std::vector<Connection*> ConnectionSet::oldest(size_t count, bool controllers,
-                                               std::string_view protected_listener) {
-  std::vector<Connection*> all;
+std::vector<ConnectionSet::ShedCandidate> ConnectionSet::shed_candidates(size_t count, const ShedFilter& filter) {
+  std::vector<ShedCandidate> all;
   for (Connection& each : connections_) {
-    if (!each.ends() && each.info().controller == controllers && each.info().listener != protected_listener)
-      all.push_back(&each);
+    if (!filter.accepts(each.info().listener, each.info().controller)) continue;
+    if (filter.stalled_only) {
+      if (auto rank = each.sample_stall()) all.push_back({.rank = *rank, .connection = &each});
+    } else if (!each.ends()) {
+      all.push_back({.rank = {.since_ns = each.last_active_ns()}, .connection = &each});
+    }
+  }
+  for (Arrival& each : arrivals_) {
+    if (!filter.accepts(each.info().listener, each.info().controller)) continue;
+    if (auto rank = each.stall(!handshakes_.idle())) all.push_back({.rank = *rank, .arrival = &each});
   }
   count = std::min(count, all.size());
-  std::ranges::partial_sort(all, all.begin() + static_cast<ptrdiff_t>(count), {}, &Connection::last_active_ns);
+  std::ranges::partial_sort(all, all.begin() + static_cast<ptrdiff_t>(count), {}, &ShedCandidate::rank);
   all.resize(count);
   return all;
 }
 
-std::vector<uint64_t> ConnectionSet::least_used(size_t count, bool controllers,
-                                                std::string_view protected_listener) {
-  std::vector<uint64_t> used_ns;
-  for (Connection* each : oldest(count, controllers, protected_listener)) used_ns.push_back(each->last_active_ns());
-  return used_ns;
+std::vector<ShedRank> ConnectionSet::shed_ranks(size_t count, const ShedFilter& filter) {
+  std::vector<ShedRank> ranks;
+  for (const ShedCandidate& each : shed_candidates(count, filter)) ranks.push_back(each.rank);
+  return ranks;
 }
 
-size_t ConnectionSet::close_least_used(size_t count, bool controllers, std::string_view protected_listener) {
-  std::vector<Connection*> chosen = oldest(count, controllers, protected_listener);
-  for (Connection* each : chosen) each->close(CloseReason::kMaxConnections);
+size_t ConnectionSet::shed(size_t count, const ShedFilter& filter) {
+  if (count == 0) return 0;
+  const char* why = filter.stalled_only
+                        ? "the client is silent or stalled, and another client needs its connection slot; raise "
+                          "max.connections or the open file limit"
+                        : "the broker has more connections than max.connections or the open file limit allows";
+  std::vector<ShedCandidate> chosen = shed_candidates(count, filter);
+  for (const ShedCandidate& each : chosen) {
+    if (each.connection != nullptr) {
+      each.connection->close(CloseReason::kMaxConnections, why);
+    } else {
+      log_end(each.arrival->info(), CloseReason::kMaxConnections, why);
+      each.arrival->close(CloseReason::kMaxConnections);
+    }
+  }
   return chosen.size();
 }
 

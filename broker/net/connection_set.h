@@ -19,8 +19,10 @@
 #include "broker/net/arrival.h"
 #include "broker/net/connection.h"
 #include "broker/net/large_answers.h"
+#include "broker/net/memory_shedding.h"
 #include "broker/net/migrating_sessions.h"
 #include "broker/net/receive_pool.h"
+#include "broker/net/stall.h"
 #include "broker/net/tls_connections.h"
 #include "broker/net/turn_time.h"
 #include "broker/request/request_memory.h"
@@ -45,11 +47,10 @@ class ConnectionSet {
   void adopt(SocketFd socket, const std::string& listener, Opening opening);
   // For Admission: what became of it.
   void on_decided(Admission& admission);
-  // When the `count` connections that were used least recently were used, the oldest first. Not those of
-  // `protected_listener`, and not those that end already.
-  std::vector<uint64_t> least_used(size_t count, bool controllers, std::string_view protected_listener);
-  // Closes them; how many.
-  size_t close_least_used(size_t count, bool controllers, std::string_view protected_listener);
+  // Returns the ranks of the `count` connections that should be closed first, in that order.
+  std::vector<ShedRank> shed_ranks(size_t count, const ShedFilter& filter);
+  // Closes those connections, and returns how many there were.
+  size_t shed(size_t count, const ShedFilter& filter);
   // Whether another shard should take a connection of this one: not when it has far more already.
   bool may_move_to(ShardId shard, Request::Work work, Pace pace = Pace::kBusy) const;
   // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
@@ -86,6 +87,7 @@ class ConnectionSet {
   TurnLine& receive_turns() { return receive_turns_; }
   RequestMemory& memory() { return memory_; }
   LargeAnswers& large_answers() { return large_answers_; }
+  MemoryShedding& memory_shedding() { return memory_shedding_; }
   TurnTime& turn_time() { return turn_time_; }
   const SendOptions& send_options() const { return send_options_; }
 
@@ -96,12 +98,17 @@ class ConnectionSet {
   static constexpr uint64_t kMostOfTurnNs = 3'000'000;
 
   struct HandOver;  // a socket on its way
+  struct ShedCandidate {
+    ShedRank rank;
+    Connection* connection = nullptr;  // Exactly one of the two is set.
+    Arrival* arrival = nullptr;
+  };
 
   Connection& add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info, Admission& admission,
                   bool is_new);
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
-  std::vector<Connection*> oldest(size_t count, bool controllers, std::string_view protected_listener);
+  std::vector<ShedCandidate> shed_candidates(size_t count, const ShedFilter& filter);
   ConnectionInfo describe(const ListenerConfig& listener, const SocketAddress& client, const SocketAddress& local);
 
   BrokerShard& here_;
@@ -122,6 +129,7 @@ class ConnectionSet {
   IntrusiveList<Admission, OwnedTag> admissions_;
   Acceptors acceptors_;
   IntrusiveList<Connection, ConnectionTag> connections_;
+  MemoryShedding memory_shedding_;
   size_t open_ = 0;
   size_t handed_over_ = 0;  // of which the other shard has not told yet
   TlsConnections tls_connections_;

@@ -104,12 +104,17 @@ void FrameReader::receive() {
     turns_.take(last_received_);
   }
   if (block_) {
-    if (!make_room()) return pool_.wait(buffer_);
+    if (!make_room()) return wait_for_buffer();
     return receive_into_block();
   }
   recv_.into = {};
   recv_.awaited = 0;
   source_.recv(recv_);
+}
+
+void FrameReader::wait_for_buffer() {
+  pool_.wait(buffer_);
+  sink_.on_wait_for_buffer();
 }
 
 void FrameReader::receive_into_block() {
@@ -157,7 +162,7 @@ void FrameReader::on_received(int32_t result) {
     if (stopped_) return drop_last();
     if (result == -ENOBUFS && leased) {
       block_ = pool_.acquire(kOwnReceiveBuffer);
-      if (!block_) return pool_.wait(buffer_);  // resume() receives again
+      if (!block_) return wait_for_buffer();  // resume() receives again
       return receive_into_block();
     }
     last_error_ = -result;

@@ -37,6 +37,8 @@ class FrameSink {
   virtual void on_frame(const FrameHold& hold, MutableBytes frame) = 0;
   // Bytes have come of a frame that is not whole yet.
   virtual void on_part_of_frame() = 0;
+  // The reader cannot continue until the pool has a buffer for it.
+  virtual void on_wait_for_buffer() {}
   virtual void on_read_end(ReadEnd end) = 0;
   // What was pending when the reader was stopped, a receive or a second try for memory, has ended: it is idle.
   virtual void on_stopped() = 0;
@@ -68,6 +70,8 @@ class FrameReader {
   // What has arrived and is not handed out; valid until the next call that is not const.
   Bytes unread() const { return mid_frame() ? Bytes(block_->data + start_, filled_ - start_) : Bytes(); }
   bool mid_frame() const { return filled_ > start_; }
+  // Returns the size of the pool buffer that the reader holds. Leases do not count.
+  size_t pooled_bytes() const { return block_ && !block_->is_lease() ? block_->capacity : 0; }
   // Its turn comes when each other in line has had one receive: no excuse for a client that is slow.
   bool waits_for_turn() const { return place_.is_linked(); }
   // It does not receive because there is no memory for what would come.
@@ -85,6 +89,7 @@ class FrameReader {
   void end(ReadEnd why);
   void receive();
   void receive_into_block();
+  void wait_for_buffer();
   bool make_room();     // for at least one byte behind what has arrived
   bool move_to(FrameHold room);
   size_t trusted_bytes() const;

@@ -1,6 +1,9 @@
 #include "broker/net/large_answers.h"
 
+#include <algorithm>
+
 #include "broker/common/answer_limit.h"
+#include "broker/common/limit_log.h"
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
 #include "broker/shard/broker_shard.h"
@@ -25,8 +28,16 @@ bool is_short_of_memory(const Request& request) {
 
 }  // namespace
 
+size_t response_scale(const Request& request) {
+  constexpr size_t kMaxScale = 8;  // The largest response must fit into Request::kStateLimit.
+  size_t budget = Connection::of(request).broker_shard().connections->memory().limit_bytes();
+  return std::clamp<size_t>(budget / (kMaxAnswerBytes + kMaxEncodedBytes), 1, kMaxScale);
+}
+
 LargeAnswer::LargeAnswer(Request& request)
-    : request_(request), small_bytes_(is_short_of_memory(request) ? kSmallInNeed : kSmallAnswer) {
+    : request_(request),
+      small_bytes_(is_short_of_memory(request) ? kSmallInNeed : kSmallAnswer),
+      scale_(response_scale(request)) {
   Connection::of(request).wait_for(request);
 }
 
@@ -59,7 +70,10 @@ void LargeAnswer::on_end_wait(void* self) {
 }
 
 bool LargeAnswer::has_room(size_t bytes) const {
-  return bytes_ + bytes <= kMaxEncodedBytes && answer_has_room(request_.arena(), bytes);
+  if (bytes_ + bytes <= scale_ * kMaxEncodedBytes && request_.arena().used() + bytes <= scale_ * kMaxAnswerBytes)
+    return true;
+  log_limit(Limit::kResponseSize, request_.connection().client.host);
+  return false;
 }
 
 void LargeAnswers::wait(LargeAnswer& answer) {
@@ -75,8 +89,8 @@ void LargeAnswers::on_answered(const Request& request) {
 
 void LargeAnswers::on_gone() { loop_.at_turn_end(look_); }
 
-bool LargeAnswers::has_memory() const {
-  return memory_.used_bytes() + kMaxAnswerBytes + kMaxEncodedBytes <= memory_.limit_bytes();
+bool LargeAnswers::has_memory(size_t freed) const {
+  return memory_.used_bytes() + kMaxAnswerBytes + kMaxEncodedBytes <= memory_.limit_bytes() + freed;
 }
 
 bool LargeAnswers::has_room() const { return begun_.empty() || (making_ == nullptr && has_memory()); }
@@ -100,11 +114,14 @@ void LargeAnswers::look() {
 }
 
 void LargeAnswers::on_patience_end() {
-  if (!waiting_.empty() && !has_memory()) {
-    while (LargeAnswer* unread = find_unread()) {
-      Connection& connection = Connection::of(unread->request_);
-      connection.close(CloseReason::kIdle, "client is not reading a large response whose memory other requests need");
-    }
+  for (size_t freed = 0; !waiting_.empty() && !has_memory(freed);) {
+    LargeAnswer* unread = find_unread();
+    if (unread == nullptr) break;
+    Request& request = unread->request_;
+    freed += request.arena().reserved() + request.reply().bytes().size();
+    Connection::of(request).close(CloseReason::kIdle,
+                                  "the client is not reading a large response whose memory other requests need; if the "
+                                  "client is only slow, raise queued.max.request.bytes");
   }
   for (LargeAnswer& each : begun_) {
     if (each.request_.answered()) each.sent_bytes_ = Connection::of(each.request_).sent_bytes();
@@ -112,13 +129,17 @@ void LargeAnswers::on_patience_end() {
   if (!waiting_.empty()) loop_.timers().start(patience_, loop_.now_ns() + kPatienceNs);
 }
 
+// Returns the response whose client has read the least, if that is too little.
 LargeAnswer* LargeAnswers::find_unread() {
+  LargeAnswer* slowest = nullptr;
+  uint64_t least = kLeastRead;
   for (LargeAnswer& each : begun_) {
     const Connection& connection = Connection::of(each.request_);
-    if (!connection.closed() && each.sent_bytes_ && connection.sent_bytes() - *each.sent_bytes_ < kLeastRead)
-      return &each;
+    if (connection.closed() || !each.sent_bytes_ || connection.sent_bytes() - *each.sent_bytes_ >= least) continue;
+    least = connection.sent_bytes() - *each.sent_bytes_;
+    slowest = &each;
   }
-  return nullptr;
+  return slowest;
 }
 
 }  // namespace pelton::broker

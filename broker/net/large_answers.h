@@ -1,5 +1,5 @@
 // LargeAnswers: the line for making answers that are many times their requests. One is made at a time on a shard, and
-// the next begins only when the budget of requests has room for the largest there can be, or when no other is left:
+// the next begins only when the budget of requests has room for 144 MiB, or when no other is left:
 // a client that asks for many, or many that ask for one, wait instead of taking memory that nobody has counted yet.
 // Who has gone when its turn comes gets none, and who does not read one while others wait for its memory is closed.
 //
@@ -20,6 +20,10 @@ namespace pelton::broker {
 
 struct LargeAnswerTag;
 
+// Returns the factor by which a large response may exceed the sizes in answer_limit.h, so that it can use the whole
+// request memory of the request's home shard.
+size_t response_scale(const Request& request);
+
 // One of them, or what may become one: state of its request (make_state). To be made by the handler before it returns:
 // until the request is answered no other of its connection is begun.
 class LargeAnswer : public ListHook<LargeAnswerTag> {
@@ -34,6 +38,7 @@ class LargeAnswer : public ListHook<LargeAnswerTag> {
 
   // What it may take beside others without begin(); less when there is no memory.
   size_t small_bytes() const { return small_bytes_; }
+  size_t scale() const { return scale_; }  // See response_scale().
 
   // --- for one that grows as it is made, on whatever shard that is ---
   // Whether with so many bytes more it is a large one and has to begin() first.
@@ -52,6 +57,7 @@ class LargeAnswer : public ListHook<LargeAnswerTag> {
   Request::Continue next_ = nullptr;
   void* handlers_state_ = nullptr;  // on the way to the line, which has the request's own place for it
   size_t small_bytes_;
+  size_t scale_;
   size_t bytes_ = 0;
   bool begun_ = false;
   // Home alone: what its connection had sent when the line last looked; nullopt: the answer was not there yet.
@@ -75,7 +81,7 @@ class LargeAnswers {
 
   void wait(LargeAnswer& answer);
   void on_gone();
-  bool has_memory() const;
+  bool has_memory(size_t freed = 0) const;  // `freed` bytes are about to be released.
   bool has_room() const;
   void look();  // whether the first in line may begin
   void on_patience_end();

@@ -19,11 +19,10 @@ Shedding::Shedding(BrokerShard& here, size_t shards, void* owner, Done done)
     visits_.push_back(std::make_unique<Visit>(*this, static_cast<ShardId>(shard)));
 }
 
-void Shedding::start(size_t count, bool controllers, std::string protected_listener) {
+void Shedding::start(size_t count, ShedFilter filter) {
   CHECK(!running(), "one round at a time");
   count_ = std::min(count, kMostAtOnce);
-  controllers_ = controllers;
-  protected_listener_ = std::move(protected_listener);
+  filter_ = std::move(filter);
   send(false);
 }
 
@@ -39,9 +38,9 @@ void Shedding::send(bool closes) {
 void Shedding::Visit::arrived(Shard& there) {
   ConnectionSet& connections = *there.context<BrokerShard>().connections;
   if (closes) {
-    count = connections.close_least_used(count, all.controllers_, all.protected_listener_);
+    count = connections.shed(count, all.filter_);
   } else {
-    oldest = connections.least_used(all.count_, all.controllers_, all.protected_listener_);
+    ranks = connections.shed_ranks(all.count_, all.filter_);
   }
   there.send(all.here_.shard.id(), come);
 }
@@ -57,15 +56,15 @@ void Shedding::one_is_back() {
 }
 
 void Shedding::pick() {
-  std::vector<std::pair<uint64_t, Visit*>> candidates;
+  std::vector<std::pair<ShedRank, Visit*>> candidates;
   for (auto& visit : visits_) {
     visit->count = 0;
-    for (uint64_t used_ns : visit->oldest) candidates.emplace_back(used_ns, visit.get());
-    visit->oldest = {};
+    for (ShedRank rank : visit->ranks) candidates.emplace_back(rank, visit.get());
+    visit->ranks = {};
   }
   std::ranges::sort(candidates, {}, [](const auto& each) { return each.first; });
   candidates.resize(std::min(candidates.size(), count_));
-  for (auto& [used_ns, visit] : candidates) ++visit->count;
+  for (auto& [rank, visit] : candidates) ++visit->count;
   send(true);
 }
 

@@ -1,5 +1,5 @@
-// Shedding: closes the connections that were used least recently, over all shards: asks every shard for its
-// candidates, picks the oldest of all, and has those closed.
+// Shedding: closes the connections that rank lowest (stall.h), over all shards: asks every shard for its
+// candidates, picks the lowest of all, and has those closed.
 //
 // Owner shard: that of ConnectionLimits, its owner. One round at a time; a round chooses among at most
 // kMostAtOnce candidates a shard, more takes more rounds.
@@ -8,9 +8,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
 #include <vector>
 
+#include "broker/net/stall.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/core/shard.h"
 
@@ -25,8 +25,8 @@ class Shedding {
   Shedding(BrokerShard& here, size_t shards, void* owner, Done done);
 
   bool running() const { return away_ > 0; }
-  // Not while one runs. `count` connections of clients, or of controllers, but none of `protected_listener`.
-  void start(size_t count, bool controllers, std::string protected_listener);
+  // Not while one runs. It closes at most `count` of the connections that the filter accepts.
+  void start(size_t count, ShedFilter filter);
 
  private:
   struct Visit {
@@ -38,7 +38,7 @@ class Shedding {
     ShardId shard;
     bool closes = false;             // else it looks
     size_t count = 0;                // to close
-    std::vector<uint64_t> oldest;    // when the candidates were used last, the oldest first
+    std::vector<ShedRank> ranks;     // of the candidates, the lowest first
     Message go;
     Message come;
   };
@@ -55,8 +55,7 @@ class Shedding {
   bool closing_ = false;
   // Of this round; not changed while visits are away.
   size_t count_ = 0;
-  bool controllers_ = false;
-  std::string protected_listener_;
+  ShedFilter filter_;
 };
 
 }  // namespace pelton::broker

@@ -148,7 +148,6 @@ def more_than_the_helpers_keep(context):
     batches: it is answered, and whoever comes behind it too."""
     broker = context.own()
     with Connection(broker.port, timeout=60) as many, Connection(broker.port, timeout=60) as other:
-        other.call("ApiVersions", 0, {})  # Building the request can outlast the deadline for a first request.
         topic = many.create_topic(context.topic("anew"), 100, {"compression.type": "uncompressed"})
         batch = _mebibyte_of_records()
         many.send("Produce", 13, {
@@ -171,7 +170,6 @@ def helpers_in_turns(context):
     for the one at hand, not for all of its own."""
     broker = context.own()
     with Connection(broker.port, timeout=120) as greedy, Connection(broker.port, timeout=60) as other:
-        other.call("ApiVersions", 0, {})  # Building the request can outlast the deadline for a first request.
         name = context.topic("turns")
         topic = greedy.create_topic(name, 200, _UNSYNCED)
         batch = kafka_codec.batch([(None, b"x" * 1000)] * 10_000, codec="gzip", timestamp=int(time.time() * 1000))

@@ -97,7 +97,6 @@ def large_ones_give_way(context):
     between them. For a partition more there is no session."""
     broker = context.own({"pelton.shards": 1})
     with Connection(broker.port, timeout=60) as large, Connection(broker.port, timeout=60) as other:
-        other.call("ApiVersions", 0, {})  # The steps below can outlast the deadline for a first request.
         topic = large.call("CreateTopics", 7, {"timeoutMs": 60000, "Topics": [
             {"Name": "large", "NumPartitions": _MOST_PARTITIONS, "ReplicationFactor": 1}]})["Topics"][0]
         expect_equal(topic["ErrorCode"], 0, "creating the topic")

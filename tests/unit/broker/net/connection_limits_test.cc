@@ -162,7 +162,7 @@ TEST_F(ConnectionLimitsTest, ConnectionsBeyondTheDescriptorsWait) {
   EXPECT_GT(limits().most(), 0u);
   rlimit limit{};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &limit), 0);
-  EXPECT_LT(limits().most(), limit.rlim_cur * 3 / 4);
+  EXPECT_LT(limits().most(), limit.rlim_cur - limit.rlim_cur / 40);
 }
 
 TEST(RequestMemory, TellsWhoWaitsWhenThereIsRoomAgain) {

@@ -1,0 +1,43 @@
+// The part of Connection that measures whether its client has stalled. Progress is sampled only while a resource is
+// short, so a healthy broker pays nothing for it.
+#include <cstdint>
+#include <optional>
+
+#include "broker/net/connection.h"
+#include "broker/net/connection_set.h"
+#include "broker/net/socket_queues.h"
+#include "broker/net/stall.h"
+#include "broker/shard/broker_shard.h"
+
+namespace pelton::broker {
+
+void Connection::on_wait_for_buffer() {
+  progress_.reset();
+  set_.memory_shedding().on_shortage();
+}
+
+size_t Connection::held_frame_bytes() const { return reader_.pooled_bytes() + (requests() > 0 ? pooled_frames_ : 0); }
+
+std::optional<ShedRank> Connection::sample_stall() {
+  if (closed_) return std::nullopt;
+  // The kernel takes more bytes only when much of the send buffer is free, so its queue shows progress sooner.
+  const int64_t undelivered = sending_count_ > 0 ? unacknowledged_bytes(socket_) : 0;
+  const bool awaits_request = (!has_request_ || reader_.mid_frame()) && !reader_.paused() && !waits_for_buffer();
+  if (undelivered == 0 && !awaits_request) {
+    progress_.reset();
+    return std::nullopt;
+  }
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  const int64_t bytes = static_cast<int64_t>(reader_.bytes_received() + sent_bytes()) - undelivered;
+  if (!progress_) {
+    // Every receive updates last_active_ns_, but a partial send does not.
+    progress_ = {.bytes = bytes, .time_ns = undelivered == 0 ? last_active_ns_ : now_ns};
+  } else if (bytes - progress_->bytes >= kStallProgressBytes) {
+    progress_ = {.bytes = bytes, .time_ns = now_ns};
+  }
+  const uint64_t patience_ns = has_request_ ? kTransferPatienceNs : kFirstRequestPatienceNs;
+  if (now_ns - progress_->time_ns < patience_ns) return std::nullopt;
+  return ShedRank{.established = has_request_, .since_ns = progress_->time_ns};
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,44 @@
+// Closes stalled connections while other clients need the receive buffers or the request memory that they hold. The
+// connection that holds the most goes first. Nothing is scanned unless memory is short.
+//
+// The shard's ConnectionSet owns it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "broker/net/connection.h"
+#include "broker/request/request_memory.h"
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/buffer_pool.h"
+#include "reactor/core/loop.h"
+
+namespace pelton::broker {
+
+class MemoryShedding {
+ public:
+  using Connections = IntrusiveList<Connection, ConnectionTag>;
+
+  MemoryShedding(Loop& loop, Connections& connections, const BufferPool& frames, const RequestMemory& requests)
+      : loop_(loop), connections_(connections), frames_(frames), requests_(requests) {}
+
+  // Reports that a connection waits for a receive buffer or that the request memory is exhausted.
+  void on_shortage();
+  // Reports that a request did not fit into the remaining request memory. Its client will probably retry.
+  void on_rejected_request();
+
+ private:
+  using HeldBytes = size_t (Connection::*)() const;
+
+  void scan();
+  void close_stalled(HeldBytes held_bytes, size_t bytes_to_free);
+
+  Loop& loop_;
+  Connections& connections_;
+  const BufferPool& frames_;
+  const RequestMemory& requests_;
+  uint64_t retry_expected_until_ns_ = 0;
+  Timer timer_ = Timer::bind<&MemoryShedding::scan>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,39 @@
+// Describes connections that wait for their client. The broker tolerates them for as long as connections.max.idle.ms
+// allows, and closes them earlier only when another client needs a resource that they hold.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace pelton::broker {
+
+// A connection stalls if it has not completed its first request after this time.
+inline constexpr uint64_t kFirstRequestPatienceNs = 2'000'000'000;
+// An established connection stalls if it transfers less than kStallProgressBytes of a request or response in this time.
+inline constexpr uint64_t kTransferPatienceNs = 5'000'000'000;
+inline constexpr int64_t kStallProgressBytes = int64_t{128} * 1024;
+
+// Orders the connections that may be closed. The smallest rank goes first.
+struct ShedRank {
+  bool established = true;  // The client has sent a complete request.
+  uint64_t since_ns = 0;    // The time of its last activity or progress.
+
+  friend auto operator<=>(const ShedRank&, const ShedRank&) = default;
+};
+
+// Selects the connections that may be closed to free connection slots.
+struct ShedFilter {
+  bool stalled_only = false;  // Otherwise every connection qualifies, and the least recently used one goes first.
+  bool controllers = false;
+  std::string protected_listener;
+  std::optional<std::string> only_listener;
+
+  bool accepts(const std::string& listener, bool is_controller) const {
+    return is_controller == controllers && listener != protected_listener &&
+           (!only_listener || listener == *only_listener);
+  }
+};
+
+}  // namespace pelton::broker
