@@ -1,7 +1,11 @@
 #include "broker/coordinator/coordinator_partition.h"
 
 #include <algorithm>
+#include <utility>
 
+#include <fmt/format.h>
+
+#include "broker/common/limit_log.h"
 #include "reactor/base/check.h"
 #include "reactor/base/duration.h"
 
@@ -54,7 +58,10 @@ ErrorCode CoordinatorPartition::load_error() const {
 
 ErrorCode CoordinatorPartition::error() const {
   // Overload: the error that makes clients wait and try again here.
-  if (state_ == State::kActive && pending_ >= kMaxPending) return ErrorCode::kCoordinatorLoadInProgress;
+  if (state_ == State::kActive && pending_ >= kMaxPending) {
+    log_limit(Limit::kCoordinatorQueue, "for a group coordinator");
+    return ErrorCode::kCoordinatorLoadInProgress;
+  }
   return load_error();
 }
 
@@ -98,21 +105,24 @@ void CoordinatorPartition::write(const RecordBuffer& records, Replay replay, Con
     return;
   }
   host_.wants_flush(*this);
-  if (!fits(records)) {
+  if (!add(records, 0, records.count(), replay)) {
     if (then == nullptr) return;
     ++pending_;
     too_large_.push_back(then);
     return;
   }
-  make_room(records.batch_bytes());
-  for (size_t i = 0; i < records.count(); ++i) put(records, i, replay);
   if (then == nullptr) return;
   ++pending_;
   batch_waiting_.push_back(then);
 }
 
 bool CoordinatorPartition::fits(const RecordBuffer& records) const {
-  return proto::kBatchHeaderSize + records.batch_bytes() <= log_->max_batch_bytes();
+  return may_fit(records.payload_bytes());
+}
+
+bool CoordinatorPartition::may_fit(size_t payload_bytes) const {
+  if (options_.codec != proto::Codec::kNone && payload_bytes <= kMaxBytesToCompress) return true;
+  return proto::kBatchHeaderSize + payload_bytes <= log_->max_batch_bytes();
 }
 
 bool CoordinatorPartition::write_each(const RecordBuffer& records) {
@@ -120,20 +130,40 @@ bool CoordinatorPartition::write_each(const RecordBuffer& records) {
   if (records.empty()) return true;
   bool all = true;
   host_.wants_flush(*this);
-  for (size_t i = 0; i < records.count(); ++i) {
-    size_t bytes = records.batch_bytes(i);
-    if (proto::kBatchHeaderSize + bytes > log_->max_batch_bytes()) {
-      all = false;
-      continue;
-    }
-    make_room(bytes);
-    put(records, i, Replay::kYes);
-  }
+  for (size_t i = 0; i < records.count(); ++i) all = add(records, i, i + 1, Replay::kYes) && all;
   return all;
 }
 
+bool CoordinatorPartition::add(const RecordBuffer& records, size_t first, size_t end, Replay replay) {
+  size_t estimate = 0;
+  for (size_t i = first; i < end; ++i) estimate += records.batch_bytes(i);
+  std::vector<uint8_t> built;
+  if (proto::kBatchHeaderSize + estimate > log_->max_batch_bytes() && !build_alone(records, first, end, built)) {
+    log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a group coordinator", estimate));
+    return false;
+  }
+  make_room(estimate);
+  for (size_t i = first; i < end; ++i) put(records, i, replay);
+  built_batch_ = std::move(built);
+  return true;
+}
+
+// Only the encoded and compressed batch shows whether the records fit. Apache Kafka checks that size too.
+bool CoordinatorPartition::build_alone(const RecordBuffer& records, size_t first, size_t end,
+                                       std::vector<uint8_t>& bytes) const {
+  proto::BatchBuilder batch(proto::BatchOptions{.codec = options_.codec});
+  int64_t now_ms = environment_.wall_ms();
+  for (size_t i = first; i < end; ++i) {
+    batch.append(now_ms, records.key(i), records.value(i));
+    if (!may_fit(batch.uncompressed_size() - proto::kBatchHeaderSize)) return false;
+  }
+  build(batch, bytes);
+  return bytes.size() <= log_->max_batch_bytes();
+}
+
 void CoordinatorPartition::make_room(size_t bytes) {
-  if (batch_ && batch_->uncompressed_size() + bytes > log_->max_batch_bytes()) append_to_log();
+  if (batch_ && (!built_batch_.empty() || batch_->uncompressed_size() + bytes > log_->max_batch_bytes()))
+    append_to_log();
   if (batch_) return;
   batch_.emplace(proto::BatchOptions{.codec = options_.codec});
   batch_base_offset_ = log_->next_offset();
@@ -169,7 +199,11 @@ void CoordinatorPartition::flush() {
 
 void CoordinatorPartition::append_to_log() {
   std::unique_ptr<Write> write = take_write();
-  build(write->bytes);
+  if (built_batch_.empty()) {
+    build(*batch_, write->bytes);
+  } else {
+    write->bytes = std::exchange(built_batch_, {});
+  }
   batch_.reset();
   // After a failure nothing more goes to this log; flush() answers what waits and drops the state.
   // Not here: the machine may be the caller.
@@ -186,12 +220,13 @@ void CoordinatorPartition::append_to_log() {
   watch_for_timeout();
 }
 
-void CoordinatorPartition::build(std::vector<uint8_t>& bytes) {
-  // Compression may lack memory; the records come first.
-  if (batch_->build(bytes)) return;
+void CoordinatorPartition::build(proto::BatchBuilder& batch, std::vector<uint8_t>& bytes) const {
+  // Compression may lack memory, or make incompressible records too large; the records come first.
+  size_t limit = log_->max_batch_bytes();
+  if (batch.build(bytes) && (bytes.size() <= limit || batch.uncompressed_size() > limit)) return;
   bytes.clear();
-  batch_->set_codec(proto::Codec::kNone);
-  CHECK(batch_->build(bytes).has_value(), "a batch without compression can be built");
+  batch.set_codec(proto::Codec::kNone);
+  CHECK(batch.build(bytes).has_value(), "a batch without compression can be built");
 }
 
 uint64_t CoordinatorPartition::timeout_from_now() const {
@@ -268,6 +303,7 @@ void CoordinatorPartition::unload_with(ErrorCode error, std::vector<Continuation
   state_ = State::kNotLoaded;
   replay_.reset();
   batch_.reset();
+  built_batch_ = {};
   environment_.timers().cancel(timeout_);
   append_error_ = ErrorCode::kNone;
   // The machine forgets first: what the continuations look for in it is gone.

@@ -97,12 +97,19 @@ class CoordinatorPartition final : public RecordWriter {
     uint64_t deadline_ns = 0;
   };
 
+  // The shard compresses the records of one event itself, and loading has to decompress them.
+  static constexpr size_t kMaxBytesToCompress = size_t{64} << 20;
+
+  bool may_fit(size_t payload_bytes) const;
+  // Adds the records in [first, end) to one batch. Returns false, and changes nothing, if no batch can hold them.
+  bool add(const RecordBuffer& records, size_t first, size_t end, Replay replay);
+  bool build_alone(const RecordBuffer& records, size_t first, size_t end, std::vector<uint8_t>& bytes) const;
   // Closes the batch that is being filled when `bytes` more do not fit, and opens one if there is
   // none.
   void make_room(size_t bytes);
   void put(const RecordBuffer& records, size_t index, Replay replay);
   void append_to_log();
-  void build(std::vector<uint8_t>& bytes);
+  void build(proto::BatchBuilder& batch, std::vector<uint8_t>& bytes) const;
   uint64_t timeout_from_now() const;
   void watch_for_timeout();
   void on_timeout();
@@ -126,6 +133,7 @@ class CoordinatorPartition final : public RecordWriter {
 
   // The batch being filled in this turn.
   std::optional<proto::BatchBuilder> batch_;
+  std::vector<uint8_t> built_batch_;  // The encoding of batch_, if it was built to check its size. It takes no more.
   int64_t batch_base_offset_ = 0;
   std::vector<Continuation*> batch_waiting_;
   proto::ErrorCode append_error_ = proto::ErrorCode::kNone;  // of this turn

@@ -21,10 +21,6 @@ std::optional<Bytes> RecordBuffer::value(size_t index) const {
   return Bytes(bytes_).subspan(entry.at + entry.key_size, static_cast<size_t>(entry.value_size));
 }
 
-size_t RecordBuffer::batch_bytes() const {
-  return bytes_.size() + entries_.size() * kRecordOverhead;
-}
-
 size_t RecordBuffer::batch_bytes(size_t index) const {
   const Entry& entry = entries_[index];
   return entry.key_size + static_cast<size_t>(std::max(entry.value_size, 0)) + kRecordOverhead;

@@ -34,8 +34,9 @@ class RecordBuffer {
   size_t count() const { return entries_.size(); }
   Bytes key(size_t index) const;
   std::optional<Bytes> value(size_t index) const;  // nullopt: a tombstone
-  // At least what the records, or one of them, take in a batch.
-  size_t batch_bytes() const;
+  // The size of all keys and values.
+  size_t payload_bytes() const { return bytes_.size(); }
+  // At least what the record takes in an uncompressed batch.
   size_t batch_bytes(size_t index) const;
   void clear();
 

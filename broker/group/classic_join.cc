@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/common/limit_log.h"
 #include "broker/group/classic_groups.h"
 #include "broker/group/static_replacement.h"
 
@@ -38,7 +39,10 @@ std::string_view utf8_prefix(std::string_view text, size_t most) {
 
 ErrorCode ClassicGroups::check_join(const GroupConfig& config, const JoinGroupRequest& request) {
   if (request.group_id.empty()) return ErrorCode::kInvalidGroupId;
-  if (request.protocols.size() > kMostProtocols) return ErrorCode::kInconsistentGroupProtocol;
+  if (request.protocols.size() > kMostProtocols) {
+    log_limit(Limit::kGroupProtocols, request.group_id);
+    return ErrorCode::kInconsistentGroupProtocol;
+  }
   bool in_range = request.session_timeout_ms >= config.min_session_timeout_ms &&
                   request.session_timeout_ms <= config.max_session_timeout_ms;
   return in_range ? ErrorCode::kNone : ErrorCode::kInvalidSessionTimeout;

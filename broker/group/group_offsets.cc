@@ -1,6 +1,7 @@
 // Committing offsets.
 #include <algorithm>
 
+#include "broker/common/limit_log.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/java_string.h"
 
@@ -31,7 +32,10 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
   if (ClassicGroup* group = groups_.find(commit.group_id))
     groups_.keep_alive(*group, commit.member_id);
   if (!memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
-  if (!add_commit_records(commit)) return ErrorCode::kUnknownServerError;
+  if (!add_commit_records(commit)) {
+    log_limit(Limit::kCoordinatorBatch, commit.group_id);
+    return ErrorCode::kUnknownServerError;
+  }
   writer_.write(records_, coordinator::Replay::kYes, &then);
   return ErrorCode::kNone;
 }

@@ -13,6 +13,7 @@
 
 #include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
+#include "broker/common/limit_log.h"
 #include "broker/config/describe.h"
 #include "broker/config/loggers.h"
 #include "broker/controller/config_changes.h"
@@ -188,6 +189,7 @@ class Describing {
     if (full_) {
       refuse_full(result);
     } else if (resource.configuration_keys && resource.configuration_keys->size() > kMaxKeysAsked) {
+      log_limit(Limit::kNamesInRequest, "DescribeConfigs");
       fail(result, ErrorCode::kInvalidRequest,
            fmt::format("more than {} keys were requested for one resource", kMaxKeysAsked));
     } else {
@@ -233,8 +235,12 @@ class Describing {
   void fill(const DescribedConfigs& configs, Result& result) {
     cost_ += configs.size();
     encoded_ += encoded_bytes(configs);
-    full_ = encoded_ > kMaxEncodedBytes || !answer_has_room(arena_, answer_bytes(configs));
-    if (full_) return refuse_full(result);
+    size_t scale = response_scale(request_);
+    full_ = encoded_ > scale * kMaxEncodedBytes || arena_.used() + answer_bytes(configs) > scale * kMaxAnswerBytes;
+    if (full_) {
+      log_limit(Limit::kResponseSize, "DescribeConfigs");
+      return refuse_full(result);
+    }
     auto entries = arena_.array<Entry>(configs.size());
     for (size_t i = 0; i < entries.size(); ++i) fill(configs[i], entries[i]);
     result.configs = entries;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "broker/common/answer_limit.h"
+#include "broker/common/limit_log.h"
 #include "broker/controller/topic_changes.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
@@ -99,13 +100,14 @@ void stand_in_line(ProducersState& state) {
     slot.producers = {};
   }
   state.large = true;
-  state.room = static_cast<int64_t>(kMaxEncodedBytes);
+  state.room = static_cast<int64_t>(state.answer.scale() * kMaxEncodedBytes);
   state.answer.begin(&look_up_all);
 }
 
 void respond(BrokerShard&, Request& request) {
   auto& state = *static_cast<ProducersState*>(request.state);
   if (state.room < 0 && !state.large) return stand_in_line(state);
+  if (state.room < 0) log_limit(Limit::kResponseSize, "DescribeProducers");
   const auto& asked = state.asked->topics;
   auto topics = request.arena().array<DescribeProducersResponse::TopicResponse>(asked.size());
   size_t next = 0;

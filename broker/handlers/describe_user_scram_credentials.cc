@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/auth/authorize.h"
+#include "broker/common/limit_log.h"
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
 
@@ -49,6 +50,7 @@ void handle(BrokerShard&, Request& request) {
     response.error_code = proto::wire(ErrorCode::kClusterAuthorizationFailed);
     response.error_message = "not authorized to describe users";
   } else if (asked->users && asked->users->size() > kMaxUsers) {
+    log_limit(Limit::kNamesInRequest, "DescribeUserScramCredentials");
     response.error_code = proto::wire(ErrorCode::kInvalidRequest);
     response.error_message = "more than 10,000 users were requested";
   } else if (asked->users) {

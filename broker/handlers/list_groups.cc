@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "broker/auth/authorize.h"
-#include "broker/common/answer_limit.h"
 #include "broker/group/group_shard.h"
 #include "broker/handlers/handlers.h"
 #include "broker/net/large_answers.h"
@@ -63,7 +62,7 @@ void list_one(Request& request, Listing& listing, const group::ClassicGroup& gro
     return;
   proto::Arena& arena = request.arena();
   std::string_view type = group.protocol_type() ? std::string_view(*group.protocol_type()) : "";
-  if (!answer_has_room(arena, group.id().size() + type.size())) {
+  if (!listing.answer.has_room(group.id().size() + type.size())) {
     listing.error = ErrorCode::kInvalidRequest;
     return;
   }

@@ -22,8 +22,6 @@ using proto::ProduceRequest;
 constexpr int16_t kFirstVersionWithTopicIds = 13;
 // May write to internal topics: Apache Kafka's own tools use it.
 constexpr std::string_view kAdminClientId = "__admin_client";
-// A request of empty entries would otherwise take fifty times its size.
-constexpr size_t kMostPartitions = 100'000;
 
 void locate(BrokerShard& here, Request& request, const ProduceRequest::TopicProduceData& topic,
             ProduceSlot& slot) {
@@ -140,7 +138,6 @@ void handle(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   size_t count = 0;
   for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
-  if (count > kMostPartitions) return request.close_connection("too many partitions in one Produce request");
   auto slots = request.make_states<ProduceSlot>(count);
   auto& state = request.make_state<ProduceState>(here, request, *asked, slots);
   request.state = &state;

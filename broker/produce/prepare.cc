@@ -134,6 +134,7 @@ PreparedBatch prepare(MutableBytes bytes, const BatchRules& rules, const Prepare
   RecordFindings findings = check_records(batch, record_rules, limits.max_output, contexts);
   prepared.plain_bytes = findings.plain_bytes;
   if (findings.error != ErrorCode::kNone) {
+    prepared.exceeds_output = findings.too_large;
     prepared.needs_more = findings.too_large && !limits.final;
     prepared.error = findings.error;
     prepared.why = findings.why;

@@ -37,6 +37,7 @@ struct PreparedBatch {
   // The limit of output was too small, or the batch must be rebuilt and may not be: nothing was changed,
   // and it has to be prepared again with more.
   bool needs_more = false;
+  bool exceeds_output = false;  // The records decompress to more than PrepareLimits::max_output.
   uint64_t plain_bytes = 0;
 };
 
@@ -47,8 +48,8 @@ struct PrepareLimits {
   bool final = true;        // too much output is the client's fault, not a reason to ask again
 };
 
-// A client's batch of so many bytes may decompress to this. Generous for data that is worth compressing (16
-// KiB may grow 1,280 times), and bounds what a bomb costs: below 50 ms for each batch and each MiB of it.
+// A client's batch of so many bytes may decompress to this in any configuration. ProduceJob allows more if
+// socket.request.max.bytes is larger.
 inline constexpr size_t kLeastOutput = size_t{20} << 20;
 inline constexpr size_t kMostGrowth = 20;
 inline size_t output_limit(size_t batch_size) { return std::max(kLeastOutput, batch_size * kMostGrowth); }

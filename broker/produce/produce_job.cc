@@ -2,6 +2,7 @@
 
 #include "broker/common/helper_context.h"
 #include "broker/common/helper_turn.h"
+#include "broker/common/limit_log.h"
 #include "broker/produce/compression_cost.h"
 #include "broker/produce/produce_shard.h"
 #include "broker/request/request.h"
@@ -56,6 +57,14 @@ PrepareLimits inline_limits(BrokerShard& home, const BatchView& batch, const Bat
   return {.max_output = ProduceShard::kInlineOutput, .may_rebuild = plain, .final = false};
 }
 
+// Records that a client could send uncompressed may also be sent compressed. Snappy is the exception: it decompresses
+// whole blocks in memory, and it cannot compress by much more than the ratio that output_limit() allows.
+size_t max_decompressed(const BatchView& batch, const BrokerConfig& config) {
+  size_t limit = output_limit(batch.bytes().size());
+  if (batch.codec() == Codec::kSnappy) return limit;
+  return std::max(limit, static_cast<size_t>(config.socket_request_max_bytes));
+}
+
 // What a helper needs for it, about. How much is in a compressed batch is known when it has been opened.
 uint64_t cost_ns(const BatchView& batch, const BatchRules& rules) {
   constexpr uint64_t kEachNs = 100'000, kOpenNsPerByte = 5;
@@ -75,6 +84,7 @@ ProduceJob::ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules&
       rules_(rules),
       // What is only looked at needs no room.
       reserved_(rules.target(BatchView(slot.batch)) == BatchView(slot.batch).codec() ? 0 : rules.largest_batch),
+      max_output_(max_decompressed(BatchView(slot.batch), state.home.config)),
       job_(HelperJob::bind<&ProduceJob::work, &ProduceJob::done>(this)) {}
 
 void ProduceJob::submit() {
@@ -82,15 +92,17 @@ void ProduceJob::submit() {
   ++state_.pending_jobs;
   if (state_.home.helpers->submit(state_.home.shard, job_, turn, state_.loan, reserved_)) return;
   --state_.pending_jobs;
+  log_limit(Limit::kWorkerQueue, state_.request.connection().client.host);
   slot_.refuse(ErrorCode::kRequestTimedOut, "too many batches are waiting to be decompressed or compressed");
 }
 
 void ProduceJob::work(HelperContext& context) {
-  prepared_ = prepare(slot_.batch, rules_, {.max_output = output_limit(slot_.batch.size())},
+  prepared_ = prepare(slot_.batch, rules_, {.max_output = max_output_},
                       &static_cast<BrokerHelperContext&>(context).codecs);
 }
 
 void ProduceJob::done(Shard&) {
+  if (prepared_.exceeds_output) log_limit(Limit::kDecompressedBatch, state_.request.connection().client.host);
   size_t kept = std::min(reserved_, prepared_.rebuilt.capacity());
   bool fits = state_.rebuilt_bytes + kept <= kMostRebuilt;
   if (!fits) kept = 0;
@@ -100,6 +112,7 @@ void ProduceJob::done(Shard&) {
     take(slot_, std::move(prepared_), rules_, kept);
   } else {
     prepared_ = {};
+    log_limit(Limit::kRecompressedBatches, state_.request.connection().client.host);
     slot_.refuse(ErrorCode::kMessageTooLarge, "the recompressed batches of the request need too much memory");
   }
   if (--state_.pending_jobs == 0) state_.home.produce->order().ready(state_);

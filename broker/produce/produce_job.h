@@ -26,6 +26,7 @@ class ProduceJob {
   BatchRules rules_;
   size_t reserved_;
   PreparedBatch prepared_;
+  size_t max_output_;  // The limit on decompressed bytes.
   HelperJob job_;
 };
 

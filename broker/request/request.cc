@@ -1,5 +1,9 @@
 #include "broker/request/request.h"
 
+#include <algorithm>
+#include <memory>
+
+#include "broker/metadata/snapshot.h"
 #include "broker/request/request_memory.h"
 #include "broker/shard/broker_shard.h"
 
@@ -9,6 +13,20 @@ namespace {
 // Frames up to this size are copied, so that a request that waits does not keep a receive buffer.
 constexpr size_t kCopiedFrame = 2 * 1024;
 constexpr size_t kFirstArenaLimit = 64 * 1024;
+
+// A request may name every topic and partition of the broker twice, as a Fetch that replaces its partitions does.
+size_t max_elements(const std::shared_ptr<const CatalogSnapshot>& catalog, size_t frame_bytes) {
+  if (frame_bytes <= Request::kMostElements || catalog == nullptr) return Request::kMostElements;
+  // Counting takes time in proportion to the topics, so it is done once for each snapshot.
+  thread_local std::weak_ptr<const CatalogSnapshot> counted;
+  thread_local size_t count = 0;
+  if (counted.owner_before(catalog) || catalog.owner_before(counted)) {
+    counted = catalog;
+    count = 0;
+    for (const auto& [name, topic] : catalog->topics()) count += 1 + topic->partitions.size();
+  }
+  return std::max(Request::kMostElements, 2 * count);
+}
 
 }  // namespace
 
@@ -37,11 +55,12 @@ void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes fram
   set_on_end_wait(nullptr, nullptr);
   shelve_ = nullptr;
   state = nullptr;
-  size_t decode_limit = std::min(proto::Arena::limit_for(frame.size()), kMostDecoded);
+  size_t elements = max_elements(here_->catalog, frame.size());
+  size_t decode_limit = std::min(proto::Arena::limit_for(frame.size()), kMostDecoded * elements / kMostElements);
   size_t left = memory_.left();
   little_memory_ = left < decode_limit;
   arena_.reset(std::min(left, decode_limit) + 2 * kCopiedFrame);
-  arena_.set_element_limit(kMostElements);
+  arena_.set_element_limit(elements);
   std::string_view client = head.client_id.value_or(std::string_view());
   size_t body_at = static_cast<size_t>(head.body.data() - frame.data());
   if (frame.size() <= kCopiedFrame) {
@@ -103,7 +122,7 @@ bool Request::decoded(proto::DecodeError error) {
     close_connection("the request does not fit in the remaining request memory (queued.max.request.bytes)",
                      CloseReason::kMemory);
   } else if (error == proto::DecodeError::kTooLarge) {
-    close_connection("the request has too many elements");
+    close_connection("the request has too many array elements; the client must split it into several requests");
   } else {
     close_connection("malformed request");
   }

@@ -88,7 +88,7 @@ class Request : public InFlight {
   // them is several times as much.
   static constexpr size_t kMostDecoded = 16 * 1024 * 1024;
   // And in elements of arrays (topics, partitions, groups, ...), together: what most handlers do with one takes 0.1 to
-  // 0.4 us, and they do all of it in one turn.
+  // 0.4 us, and they do all of it in one turn. Both limits grow on a broker that has more topics and partitions.
   static constexpr size_t kMostElements = 100'000;
 
   // Decodes the body as T (in the arena). nullptr: malformed; the connection is being closed and the
