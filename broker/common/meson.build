@@ -1,6 +1,7 @@
 sources = files(
   'close_reason.cc',
   'descriptors.cc',
+  'limit_log.cc',
   'notices.cc',
   'request_metrics.cc',
   'tls_facts.cc',

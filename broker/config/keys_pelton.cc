@@ -10,7 +10,7 @@ constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.cluster.id", any(kString), kNull, kLow, kReadOnly,
          "Cluster id used to format an empty log directory. If set, formatted directories must have this id.",
          text<&B::cluster_id>),
-    acts("pelton.connection.setup.timeout.ms", at_least(kInt, 0), "10000", kLow, kReadOnly,
+    acts("pelton.connection.setup.timeout.ms", at_least(kInt, 0), "0", kLow, kReadOnly,
          "Time a new connection has to send its first request before it is closed; 0 = no limit.",
          number<&B::connection_setup_timeout_ms>),
     acts("pelton.direct.first.broker.id", at_least(kInt, 0), "1000000", kLow, kReadOnly,
@@ -49,7 +49,7 @@ constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.pin.shards", any(kBoolean), "true", kLow, kReadOnly,
          "Whether each shard's thread is pinned to one core.",
          flag<&B::pin_shards>),
-    acts("pelton.request.receive.timeout.ms", at_least(kInt, 0), "30000", kLow, kReadOnly,
+    acts("pelton.request.receive.timeout.ms", at_least(kInt, 0), "0", kLow, kReadOnly,
          "Time a client has to finish sending a request, or the next 1 MiB of it, before its connection is closed; 0 = "
          "no limit.",
          number<&B::request_receive_timeout_ms>),

@@ -1,6 +1,7 @@
 sources = files(
   'liveness.cc',
   'own_addresses.cc',
+  'shutdown_progress.cc',
   'start_signals.cc',
   'supervision.cc',
   'systemd_notify.cc',

@@ -8,7 +8,7 @@ namespace pelton::proto {
 
 RecordScanner::RecordScanner(Codec codec, Bytes records, int32_t count, size_t max_output,
                              CodecContexts* contexts)
-    : stream_(codec, records, max_output, contexts), count_(count) {}
+    : stream_(codec, records, max_output, contexts), max_output_(max_output), count_(count) {}
 
 bool RecordScanner::fail(RecordError error) {
   error_ = error;
@@ -42,6 +42,11 @@ bool RecordScanner::next(ScannedRecord& record) {
   int32_t length;
   if (!take_varint(ready_, length)) return fail(RecordError::kBadVarint);
   if (length <= 0) return fail(RecordError::kBadLength);
+  // The record cannot fit, so there is no need to decompress up to the limit first.
+  if (!at_end_ && static_cast<size_t>(length) > max_output_) {
+    compression_error_ = CompressionError::kTooLarge;
+    return fail(RecordError::kBadCompression);
+  }
   record.size = length;
   body_left_ = static_cast<size_t>(length);
   --count_;

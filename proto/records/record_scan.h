@@ -56,6 +56,7 @@ class RecordScanner {
   Bytes ready_;           // decompressed, not yet taken: a part of window_
   bool at_end_ = false;   // the stream has given its last byte
   size_t body_left_ = 0;  // of the current record
+  size_t max_output_;
   int32_t count_;
   std::optional<RecordError> error_;
   std::optional<CompressionError> compression_error_;

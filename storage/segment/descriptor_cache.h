@@ -51,6 +51,12 @@ class DescriptorCache {
   void count_pinned() { pinned_files_.fetch_add(1, std::memory_order_relaxed); }
   void count_released() { pinned_files_.fetch_sub(1, std::memory_order_relaxed); }
 
+  // Changes the limit and closes the files above it, except pinned ones.
+  void set_limit(size_t max_open_files) {
+    max_open_files_ = max_open_files;
+    make_room();
+  }
+
   size_t open_files() const { return open_files_; }
   FileSystem& files() { return files_; }
 

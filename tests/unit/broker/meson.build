@@ -30,6 +30,7 @@ unit_programs += {
     'metadata/kept_metadata_test.cc',
     'metadata/topology_test.cc',
     'metrics/http_listener_test.cc',
+    'metrics/label_values_test.cc',
     'metrics/metrics_test.cc',
     'metrics/tls_connections_test.cc',
     'net/connection_limits_test.cc',
@@ -47,6 +48,7 @@ unit_programs += {
     'server/server_stop_test.cc',
     'server/unclean_start_test.cc',
     'service/liveness_test.cc',
+    'service/shutdown_progress_test.cc',
     'service/systemd_notify_test.cc',
   ],
 }
