@@ -110,6 +110,11 @@ struct BrokerConfig {
   double log_cleaner_bytes_per_second = std::numeric_limits<double>::max();  // log.cleaner.io.max.bytes.per.second
   int64_t log_retention_check_interval_ms = 300'000;
   int64_t flush_offset_checkpoint_interval_ms = 60'000;
+  int64_t start_offset_checkpoint_interval_ms = 0;    // 0 or less: no interval of its own
+  int64_t high_watermark_checkpoint_interval_ms = 0;  // 0 or less: no interval of its own
+  int64_t producer_id_expiration_check_interval_ms = 600'000;
+  int64_t log_initial_task_delay_ms = -1;       // -1: not set
+  int64_t max_startup_time_ms = std::numeric_limits<int64_t>::max();  // server.max.startup.time.ms
   int64_t groups_max_bytes = -1;                // pelton.groups.max.bytes; -1 = a share of the machine's memory
   std::string send_path = "auto";               // pelton.fetch.send.path: auto, sendfile, splice, copy
   std::string cache_probe = "auto";             // pelton.page.cache.probe: auto, mincore

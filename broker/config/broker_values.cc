@@ -138,9 +138,9 @@ class Checker {
   void check_log_times() {
     for (std::string_view key : {"log.retention.ms", "log.retention.minutes", "log.retention.hours"}) {
       const ConfigValue* given = value(key);
-      if (given != nullptr && given->number == 0) {
-        fail(key, fmt::format("{}=0: must be -1 (no limit) or at least 1", key));
-      }
+      if (given == nullptr) continue;
+      if (given->number == 0) fail(key, fmt::format("{}=0: must be -1 (no limit) or at least 1", key));
+      break;  // The weaker spellings have no effect.
     }
     check_at_least("log.roll.ms", 1, "must be at least 1");
     check_at_least("log.roll.jitter.ms", 0, "must be at least 0");

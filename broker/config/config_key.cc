@@ -61,7 +61,15 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kMetrics: return "Ignored: Kafka's Java metrics are not supported.";
     case KeyUse::kQuotas: return "Ignored: quotas are not supported yet.";
     case KeyUse::kPlugins: return "Ignored: Java classes cannot be loaded.";
-    case KeyUse::kOther: return "Ignored by Pelton.";
+    case KeyUse::kPurgatory: return "Ignored: a completed request leaves its wait lists at once.";
+    case KeyUse::kOwnClients: return "Ignored: the broker opens no connections to other nodes.";
+    case KeyUse::kPreallocation: return "Ignored: preallocating segments would stall a shard on the disk.";
+    case KeyUse::kCleanerBuffers:
+      return "Ignored: compaction sizes its own buffers, and log.cleaner.dedupe.buffer.size limits its key map.";
+    case KeyUse::kGroupWrites:
+      return "Ignored: group records are batched in each event loop iteration, with no timer or cached buffer.";
+    case KeyUse::kRequestQueue:
+      return "Ignored: there is no request queue, and queued.max.request.bytes limits the requests in flight.";
   }
   return {};
 }

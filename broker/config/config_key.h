@@ -26,11 +26,15 @@ enum class KeyUse : uint8_t {
   kMetrics,
   kQuotas,
   kPlugins,
-  kOther,
+  kPurgatory,
+  kOwnClients,
+  kPreallocation,
+  kCleanerBuffers,
+  kGroupWrites,
+  kRequestQueue,
 };
-inline constexpr KeyUse kLastUse = KeyUse::kOther;
 
-// Why keys of this use do nothing: a clause. Empty for kActs and kOther.
+// Why keys of this use do nothing: a clause. Empty for kActs.
 std::string_view idle_reason(KeyUse use);
 // The same as DescribeConfigs tells it.
 std::string_view idle_documentation(KeyUse use);

@@ -57,6 +57,9 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
   if (is_listener_limit_key(base) && parse_value(key->rule, text)->number == 0) {
     return fail(fmt::format("{}={} would block all connections", name, text));
   }
+  if (name == "log.cleaner.threads" && parse_value(key->rule, text)->number == 0) {
+    return fail("log.cleaner.threads=0 cannot be set dynamically; set it in the file and restart the broker");
+  }
   bool for_one = key->mode == UpdateMode::kPerBroker || base != name;
   if (!per_broker && for_one) {
     return fail(fmt::format("{} can only be changed per broker, not as a cluster-wide default", name));

@@ -7,9 +7,9 @@ namespace {
 using namespace key_words;
 
 constexpr BrokerKey kGroupTable[] = {
-    idle(kOther, "group.coordinator.append.linger.ms", at_least(kInt, -1), "-1", kMedium, kReadOnly),
+    idle(kGroupWrites, "group.coordinator.append.linger.ms", at_least(kInt, -1), "-1", kMedium, kReadOnly),
     idle(kThreads, "group.coordinator.background.threads", at_least(kInt, 1), "2", kHigh, kReadOnly),
-    idle(kOther, "group.coordinator.cached.buffer.max.bytes", at_least(kInt, 524'288), "1048588", kMedium,
+    idle(kGroupWrites, "group.coordinator.cached.buffer.max.bytes", at_least(kInt, 524'288), "1048588", kMedium,
          kClusterWide),
     idle(kThreads, "group.coordinator.threads", at_least(kInt, 1), "4", kHigh, kReadOnly),
     acts("group.initial.rebalance.delay.ms", any(kInt), "3000", kMedium, kReadOnly,

@@ -22,6 +22,10 @@ void compression_type(BrokerConfig& config, const ConfigValue& value) {
   set_compression_type(config.log_defaults, value);
 }
 void cleaner_rate(BrokerConfig& config, const ConfigValue& value) { config.log_cleaner_bytes_per_second = value.real; }
+// Values are applied in the order of their keys, so this runs after log.cleaner.enable.
+void cleaner_threads(BrokerConfig& config, const ConfigValue& value) {
+  if (value.number == 0) config.log_cleaner_enable = false;
+}
 void cleanable_ratio(BrokerConfig& config, const ConfigValue& value) {
   config.log_defaults.min_cleanable_dirty_ratio = value.real;
 }
@@ -58,10 +62,10 @@ constexpr BrokerKey kLogTable[] = {
     acts("log.cleaner.enable", any(kBoolean), "true", kMedium, kReadOnly,
          "Whether topics with cleanup.policy=compact are compacted.",
          flag<&B::log_cleaner_enable>),
-    idle(kOther, "log.cleaner.io.buffer.load.factor", any(kDouble), "0.9", kMedium, kClusterWide),
-    idle(kOther, "log.cleaner.io.buffer.size", at_least(kInt, 0), "524288", kMedium, kClusterWide),
+    idle(kCleanerBuffers, "log.cleaner.io.buffer.load.factor", any(kDouble), "0.9", kMedium, kClusterWide),
+    idle(kCleanerBuffers, "log.cleaner.io.buffer.size", at_least(kInt, 0), "524288", kMedium, kClusterWide),
     acts("log.cleaner.io.max.bytes.per.second", any(kDouble), "1.7976931348623157E308", kMedium, kClusterWide,
-         "Maximum bytes per second that compaction reads and writes, per shard.", cleaner_rate),
+         "Maximum bytes per second that compaction reads and writes.", cleaner_rate),
     acts("log.cleaner.max.compaction.lag.ms", at_least(kLong, 1), kForever, kMedium, kClusterWide,
          "Default for the topic key max.compaction.lag.ms.",
          log_number<&LogConfig::max_compaction_lag_ms>),
@@ -70,12 +74,14 @@ constexpr BrokerKey kLogTable[] = {
     acts("log.cleaner.min.compaction.lag.ms", at_least(kLong, 0), "0", kMedium, kClusterWide,
          "Default for the topic key min.compaction.lag.ms.",
          log_number<&LogConfig::min_compaction_lag_ms>),
-    idle(kThreads, "log.cleaner.threads", at_least(kInt, 0), "1", kMedium, kClusterWide),
+    acts("log.cleaner.threads", at_least(kInt, 0), "1", kMedium, kClusterWide,
+         "0 disables compaction, and cannot be set dynamically. With any other value, one log is compacted at a time.",
+         cleaner_threads),
     acts("log.cleanup.policy", one_of(kList, "compact,delete"), "delete", kMedium, kClusterWide,
          "Default for the topic key cleanup.policy.",
          cleanup_policy),
     acts("log.dir", not_empty(kList), "pelton-data", kHigh, kReadOnly, "Log directories, if log.dirs is not set."),
-    idle(kOther, "log.dir.failure.timeout.ms", at_least(kLong, 1), "30000", kLow, kReadOnly),
+    idle(kQuorum, "log.dir.failure.timeout.ms", at_least(kLong, 1), "30000", kLow, kReadOnly),
     acts("log.dirs", not_empty(kList), kNull, kHigh, kReadOnly,
          "Log directories; overrides log.dir. A new partition goes to the directory with the fewest partitions."),
     acts("log.flush.interval.messages", at_least(kLong, 1), "1", kHigh, kClusterWide,
@@ -93,15 +99,20 @@ constexpr BrokerKey kLogTable[] = {
     acts("log.flush.scheduler.interval.ms", any(kLong), kForever, kHigh, kReadOnly,
          "Maximum time a record stays unsynced, if log.flush.interval.ms is not set.",
          log_number<&LogConfig::flush_ms>),
-    idle(kOther, "log.flush.start.offset.checkpoint.interval.ms", at_least(kInt, 0), "60000", kHigh,
-         kReadOnly),
+    acts("log.flush.start.offset.checkpoint.interval.ms", at_least(kInt, 0), "60000", kHigh, kReadOnly,
+         "Maximum interval between writes of the log start offset checkpoint. Applies only if set and positive; the "
+         "file is also written with the recovery point checkpoint.",
+         number<&B::start_offset_checkpoint_interval_ms>),
     acts("log.index.interval.bytes", at_least(kInt, 0), "4096", kMedium, kClusterWide,
          "Default for the topic key index.interval.bytes.",
          log_number<&LogConfig::index_interval_bytes>),
     acts("log.index.size.max.bytes", at_least(kInt, 4), "10485760", kMedium, kClusterWide,
          "Default for the topic key segment.index.bytes.",
          log_number<&LogConfig::segment_index_bytes>),
-    internal(idle(kOther, "log.initial.task.delay.ms", at_least(kLong, 0), "30000", kLow, kReadOnly)),
+    internal(acts("log.initial.task.delay.ms", at_least(kLong, 0), "30000", kLow, kReadOnly,
+                  "Delay between startup and the first retention check and checkpoint. If not set, a task with a "
+                  "shorter interval first runs after that interval.",
+                  number<&B::log_initial_task_delay_ms>)),
     acts("log.message.timestamp.after.max.ms", at_least(kLong, 0), "3600000", kMedium, kClusterWide,
          "Default for the topic key message.timestamp.after.max.ms.",
          log_number<&LogConfig::timestamp_after_max_ms>),
@@ -110,7 +121,7 @@ constexpr BrokerKey kLogTable[] = {
          log_number<&LogConfig::timestamp_before_max_ms>),
     acts("log.message.timestamp.type", one_of(kString, "CreateTime,LogAppendTime"), "CreateTime", kMedium,
          kClusterWide, "Default for the topic key message.timestamp.type.", timestamp_type),
-    idle(kOther, "log.preallocate", any(kBoolean), "false", kMedium, kClusterWide),
+    idle(kPreallocation, "log.preallocate", any(kBoolean), "false", kMedium, kClusterWide),
     acts("log.retention.bytes", any(kLong), "-1", kHigh, kClusterWide,
          "Default for the topic key retention.bytes.",
          log_number<&LogConfig::retention_bytes>),

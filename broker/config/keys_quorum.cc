@@ -70,7 +70,9 @@ constexpr BrokerKey kQuorumTable[] = {
          number<&B::metadata_retention_ms>),
     acts("node.id", at_least(kInt, 0), "1", kHigh, kReadOnly, "The broker's id in the cluster."),
     idle(kQuorum, "process.roles", some_of("broker,controller"), kNull, kHigh, kReadOnly),
-    internal(idle(kQuorum, "server.max.startup.time.ms", at_least(kLong, 0), kForever, kMedium, kReadOnly)),
+    internal(acts("server.max.startup.time.ms", at_least(kLong, 0), kForever, kMedium, kReadOnly,
+                  "Time after which a broker that is still starting exits with code 1.",
+                  number<&B::max_startup_time_ms>)),
     internal(idle(kQuorum, "unstable.api.versions.enable", any(kBoolean), "false", kHigh, kReadOnly)),
     internal(idle(kQuorum, "unstable.feature.versions.enable", any(kBoolean), "false", kHigh, kReadOnly)),
 };

@@ -27,8 +27,10 @@ constexpr BrokerKey kReplicationTable[] = {
     idle(kReplication, "replica.fetch.response.max.bytes", at_least(kInt, 0), "10485760", kMedium,
          kReadOnly),
     idle(kReplication, "replica.fetch.wait.max.ms", any(kInt), "500", kHigh, kReadOnly),
-    idle(kReplication, "replica.high.watermark.checkpoint.interval.ms", any(kLong), "5000", kHigh,
-         kReadOnly),
+    acts("replica.high.watermark.checkpoint.interval.ms", any(kLong), "5000", kHigh, kReadOnly,
+         "Maximum interval between writes of the high watermark checkpoint. Applies only if set and positive; the file "
+         "is also written with the recovery point checkpoint.",
+         number<&B::high_watermark_checkpoint_interval_ms>),
     idle(kReplication, "replica.lag.time.max.ms", any(kLong), "30000", kHigh, kReadOnly),
     idle(kReplication, "replica.selector.class", any(kString), kNull, kMedium, kReadOnly),
     idle(kReplication, "replica.socket.receive.buffer.bytes", any(kInt), "65536", kHigh, kReadOnly),

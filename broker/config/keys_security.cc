@@ -6,6 +6,10 @@ namespace {
 
 using namespace key_words;
 
+void inter_broker_protocol(BrokerConfig& config, const ConfigValue& value) {
+  if (!config.layers.from_files.contains("inter.broker.listener.name")) config.inter_broker_listener = value.text;
+}
+
 constexpr BrokerKey kSecurityTable[] = {
     internal(idle(kSecurity, "allow.everyone.if.no.acl.found", any(kString), kNull, kLow, kReadOnly)),
     idle(kSecurity, "authorizer.class.name", any(kString), "", kLow, kReadOnly),
@@ -16,7 +20,7 @@ constexpr BrokerKey kSecurityTable[] = {
     idle(kSecurity, "delegation.token.expiry.time.ms", at_least(kLong, 1), "86400000", kMedium, kReadOnly),
     idle(kSecurity, "delegation.token.max.lifetime.ms", at_least(kLong, 1), "604800000", kMedium, kReadOnly),
     idle(kSecurity, "delegation.token.secret.key", any(kPassword), kNull, kMedium, kReadOnly),
-    idle(kSecurity, "principal.builder.class", any(kClass),
+    idle(kPlugins, "principal.builder.class", any(kClass),
          "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", kMedium, kPerBroker),
     idle(kSecurity, "sasl.client.callback.handler.class", any(kClass), kNull, kMedium, kReadOnly),
     idle(kSecurity, "sasl.enabled.mechanisms", any(kList), "GSSAPI", kMedium, kPerBroker),
@@ -80,8 +84,9 @@ constexpr BrokerKey kSecurityTable[] = {
     idle(kSecurity, "sasl.oauthbearer.token.endpoint.url", any(kString), kNull, kMedium, kReadOnly),
     idle(kSecurity, "sasl.server.callback.handler.class", any(kClass), kNull, kMedium, kReadOnly),
     idle(kSecurity, "sasl.server.max.receive.size", any(kInt), "524288", kMedium, kReadOnly),
-    idle(kQuorum, "security.inter.broker.protocol", one_of(kString, "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"),
-         "PLAINTEXT", kMedium, kReadOnly),
+    acts("security.inter.broker.protocol", one_of(kString, "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"), "PLAINTEXT",
+         kMedium, kReadOnly, "Name of the inter-broker listener, if inter.broker.listener.name is not set.",
+         inter_broker_protocol),
     idle(kPlugins, "security.providers", any(kString), kNull, kLow, kReadOnly),
     acts("ssl.allow.dn.changes", any(kBoolean), "false", kLow, kReadOnly,
          "Whether a reloaded certificate may have a different subject (DN). If false, such a change needs a restart."),
@@ -95,7 +100,7 @@ constexpr BrokerKey kSecurityTable[] = {
          "User:ANONYMOUS) or required."),
     acts("ssl.enabled.protocols", any(kList), "TLSv1.2,TLSv1.3", kMedium, kPerBroker,
          "Enabled TLS versions: TLSv1.2, TLSv1.3."),
-    idle(kReplication, "ssl.endpoint.identification.algorithm", any(kString), "https", kLow, kPerBroker),
+    idle(kOwnClients, "ssl.endpoint.identification.algorithm", any(kString), "https", kLow, kPerBroker),
     idle(kPlugins, "ssl.engine.factory.class", any(kClass), kNull, kLow, kPerBroker),
     acts("ssl.key.password", any(kPassword), kNull, kMedium, kPerBroker,
          "Password of an encrypted PEM private key."),

@@ -1,12 +1,12 @@
 #include "broker/config/load_config.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
 #include <set>
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/config/broker_values.h"
 #include "broker/config/config_value.h"
@@ -14,21 +14,41 @@
 #include "broker/config/direct_listeners.h"
 #include "broker/config/listeners.h"
 #include "broker/config/log_dir_paths.h"
+#include "broker/config/placeholders.h"
 #include "broker/config/properties.h"
+#include "broker/config/settings.h"
+#include "broker/config/single_node.h"
+#include "broker/config/stored_data.h"
 #include "broker/config/topic_keys.h"
 #include "broker/config/ssl_texts.h"
 
 namespace pelton::broker {
 namespace {
 
+// Other programs define KAFKA_* variables too, so a variable that resembles a key usually gets only a warning. For
+// these keys, falling back to the default would delete records or admit clients.
+bool is_unsafe_to_miss(std::string_view key) {
+  return key.starts_with("log.retention.") || key == "log.cleanup.policy" || key == "authorizer.class.name" ||
+         key == "ssl.client.auth" || key == kProtocolMapKey;
+}
+
+// Keys that restrict clients in Apache Kafka through a Java class, and what happens without that class.
+constexpr std::pair<std::string_view, std::string_view> kIgnoredGuards[] = {
+    {"alter.config.policy.class.name", "the policy is not enforced, and every valid configuration change is accepted"},
+    {"client.quota.callback.class", "no quota is enforced"},
+    {"create.topic.policy.class.name", "the policy is not enforced, and every valid topic can be created"},
+    {"principal.builder.class", "principals come from ssl.principal.mapping.rules alone"},
+    {"ssl.engine.factory.class", "TLS uses only the other ssl.* keys, without the checks of that class"},
+    {"ssl.trustmanager.algorithm", "client certificates are checked only against the truststore"},
+};
+
 class Loader {
  public:
-  Loader(const ConfigSources& sources, std::vector<std::string>& notices)
-      : sources_(sources), notices_(notices) {}
+  explicit Loader(const ConfigSources& sources) : sources_(sources) {}
 
-  Result<BrokerConfig, std::vector<std::string>> load() {
-    collect();
-    for (const auto& [key, setting] : settings_) judge(setting);
+  Result<BrokerConfig, std::vector<std::string>> load(std::vector<std::string>& notices) {
+    merged_ = merge_settings(sources_, findings_);
+    for (const auto& [key, setting] : merged_.settings) judge(setting);
     set_values(values_, config_);
     set_node_id();
     set_listeners();
@@ -36,48 +56,20 @@ class Loader {
     set_metrics_listener();
     set_log_dirs();
     check_cordons();
-    check_single_node();
+    clamp_replication();
+    check_single_node(merged_.settings, config_, findings_);
+    check_unsupported();
+    check_listener_prefixes();
     for (const KeyProblem& problem : check_between_keys(values_)) fail(problem.key, problem.why);
+    check_stored_data(sources_, merged_, findings_);
     give_idle_notices();
+    notices.insert(notices.end(), notices_.begin(), notices_.end());
     if (!errors_.empty()) return std::unexpected(std::move(errors_));
     return std::move(config_);
   }
 
  private:
-  // --- the three sources, the stronger one later ---
-  void collect() {
-    if (auto parsed = parse_properties(sources_.file_text, sources_.file_name)) {
-      for (Setting& setting : *parsed) put(std::move(setting));
-    } else {
-      errors_.push_back(parsed.error());
-    }
-    for (const std::string& variable : sources_.environment) {
-      if (auto setting = parse_environment(variable)) put(std::move(*setting));
-      constexpr std::string_view kClusterId = "CLUSTER_ID=";
-      if (variable.starts_with(kClusterId)) config_.cluster_id = variable.substr(kClusterId.size());
-    }
-    for (const std::string& argument : sources_.overrides) {
-      if (auto setting = parse_override(argument)) {
-        put(std::move(*setting));
-      } else {
-        errors_.push_back(setting.error());
-      }
-    }
-  }
-
-  void put(Setting setting) {
-    std::string key = setting.key;
-    if (const Setting* earlier = given(key); earlier != nullptr && earlier->source == setting.source) {
-      notices_.push_back(fmt::format("{}: {} is already set ({}); the later value is used", setting.place,
-                                     key, earlier->place));
-    }
-    settings_.insert_or_assign(std::move(key), std::move(setting));
-  }
-
-  const Setting* given(std::string_view key) const {
-    auto found = settings_.find(key);
-    return found == settings_.end() ? nullptr : &found->second;
-  }
+  const Setting* given(std::string_view key) const { return find_setting(merged_.settings, key); }
 
   std::string text_of(std::string_view key) const {
     if (const Setting* setting = given(key)) return setting->value;
@@ -104,6 +96,7 @@ class Loader {
     config_.layers.from_files[setting.key] = value->text;
     config_.places[setting.key] = setting.place;
     if (!key->acts()) idle_[key->use].push_back(setting.key);
+    warn_of_lost_effect(*key, setting);
     if (key->name == setting.key) {
       values_.emplace(key->name, std::move(*value));
     } else if (key->acts() && !is_listener_limit_key(key->name) && !is_listener_ssl_key(key->name)) {
@@ -112,15 +105,37 @@ class Loader {
     }
   }
 
+  void warn_of_lost_effect(const BrokerKey& key, const Setting& setting) {
+    for (const auto& [name, consequence] : kIgnoredGuards) {
+      if (name != key.name || setting.value == key.default_value.value_or("")) continue;
+      notices_.push_back(fmt::format("{}: {}={}: Java classes cannot be loaded, so {}", setting.place, setting.key,
+                                     setting.value, consequence));
+    }
+    // Other values with a placeholder are rejected, by their type or by check_stored_data.
+    if (key.name != "broker.rack" && key.name != "super.users") return;
+    if (std::string_view placeholder = find_placeholder(setting.value); !placeholder.empty()) {
+      notices_.push_back(fmt::format("{}: {}={}: {} is used literally, because placeholders are not expanded",
+                                     setting.place, setting.key, setting.value, placeholder));
+    }
+  }
+
   void judge_unknown(const Setting& setting) {
-    if (const TopicKey* topic = find_topic_key(setting.key)) {
+    std::string spelling = standard_spelling(setting.key);
+    if (const TopicKey* topic = find_topic_key(spelling)) {
       std::string_view broker_key = topic->synonyms.substr(0, topic->synonyms.find(','));
       notices_.push_back(fmt::format("{}: {} is a topic key and is ignored in the broker configuration{}{}",
                                      setting.place, setting.key, broker_key.empty() ? "" : "; the broker key is ",
                                      broker_key));
       return;
     }
-    std::string_view near = suggest_key(without_listener(setting.key));
+    std::string_view near = suggest_key(without_listener(spelling));
+    bool is_variable = setting.source == SettingSource::kEnvironment || setting.key.starts_with("KAFKA_");
+    if (!near.empty() && is_variable && !is_unsafe_to_miss(near)) {
+      notices_.push_back(fmt::format("{}: unknown key {} is ignored as another program's variable; if {} was meant, "
+                                     "correct the name",
+                                     setting.place, setting.key, near));
+      return;
+    }
     if (!near.empty()) {
       std::string_view shown = find_broker_key(near)->sensitive() ? kHidden : setting.value;
       errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, setting.key,
@@ -203,7 +218,7 @@ class Loader {
     if (!wrong.empty()) fail(*given(kCordonsKey), wrong);
   }
 
-  void check_single_node() {
+  void clamp_replication() {
     for (std::string_view key :
          {"default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor",
           "share.coordinator.state.topic.min.isr", "share.coordinator.state.topic.replication.factor",
@@ -214,17 +229,23 @@ class Loader {
                                      given(key)->place, key, value->second.text));
       config_.layers.from_files.insert_or_assign(std::string(key), std::string("1"));
     }
-    if (const Setting* voters = given("controller.quorum.voters")) {
-      if (split_list(voters->value).size() > 1) {
-        fail(*voters, "a multi-node quorum is not supported yet; list only this node as a voter");
+  }
+
+  void check_listener_prefixes() {
+    if (config_.listeners.empty()) return;
+    for (const auto& [name, setting] : merged_.settings) {
+      std::string_view base = without_listener(name);
+      if (base == name || (!is_listener_limit_key(base) && !is_listener_ssl_key(base))) continue;
+      auto owns = [&](const ListenerConfig& listener) { return listener_key(listener.name, base) == setting.key; };
+      if (std::ranges::any_of(config_.listeners, owns) || std::ranges::any_of(config_.controller_listeners, owns)) {
+        continue;
       }
+      notices_.push_back(fmt::format("{}: {} has no effect until listeners contains a listener of that name",
+                                     setting.place, name));
     }
-    if (const Setting* roles = given("process.roles")) {
-      std::vector<std::string> list = split_list(roles->value);
-      if (std::ranges::count(list, "broker") == 0) {
-        fail(*roles, "the broker role is required; use broker or broker,controller");
-      }
-    }
+  }
+
+  void check_unsupported() {
     if (const Setting* authorizer = given("authorizer.class.name")) {
       if (!authorizer->value.empty()) {
         fail(*authorizer,
@@ -240,16 +261,15 @@ class Loader {
 
   void give_idle_notices() {
     for (const auto& [use, keys] : idle_) {
-      std::string_view reason = idle_reason(use);
-      notices_.push_back(fmt::format("{}{}these keys are ignored{}: {}", reason, reason.empty() ? "" : "; ",
-                                     reason.empty() ? " by Pelton" : "", fmt::join(keys, ", ")));
+      notices_.push_back(fmt::format("{}; these keys are ignored: {}", idle_reason(use), fmt::join(keys, ", ")));
     }
   }
 
   const ConfigSources& sources_;
-  std::vector<std::string>& notices_;
-  std::vector<std::string> errors_;
-  std::map<std::string, Setting, std::less<>> settings_;
+  ConfigFindings findings_;
+  std::vector<std::string>& notices_ = findings_.notices;
+  std::vector<std::string>& errors_ = findings_.errors;
+  MergedSettings merged_;
   BrokerValues values_;  // of known keys, sound ones only
   std::map<KeyUse, std::vector<std::string>> idle_;
   BrokerConfig config_;
@@ -259,7 +279,7 @@ class Loader {
 
 Result<BrokerConfig, std::vector<std::string>> load_config(const ConfigSources& sources,
                                                            std::vector<std::string>& notices) {
-  return Loader(sources, notices).load();
+  return Loader(sources).load(notices);
 }
 
 }  // namespace pelton::broker

@@ -15,20 +15,6 @@ namespace {
 
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\f'; }
 
-void append_utf8(std::string& out, uint32_t code) {
-  auto put = [&out](uint32_t byte) { out.push_back(static_cast<char>(byte)); };
-  if (code < 0x80) {
-    put(code);
-  } else if (code < 0x800) {
-    put(0xC0 | code >> 6), put(0x80 | (code & 0x3F));
-  } else if (code < 0x10000) {
-    put(0xE0 | code >> 12), put(0x80 | (code >> 6 & 0x3F)), put(0x80 | (code & 0x3F));
-  } else {
-    put(0xF0 | code >> 18), put(0x80 | (code >> 12 & 0x3F));
-    put(0x80 | (code >> 6 & 0x3F)), put(0x80 | (code & 0x3F));
-  }
-}
-
 // Joins continued lines: next() gives one logical line with its escapes still in it.
 class LogicalLines {
  public:
@@ -156,6 +142,20 @@ bool foreign(std::string_view name) {
 
 }  // namespace
 
+void append_utf8(std::string& out, uint32_t code) {
+  auto put = [&out](uint32_t byte) { out.push_back(static_cast<char>(byte)); };
+  if (code < 0x80) {
+    put(code);
+  } else if (code < 0x800) {
+    put(0xC0 | code >> 6), put(0x80 | (code & 0x3F));
+  } else if (code < 0x10000) {
+    put(0xE0 | code >> 12), put(0x80 | (code >> 6 & 0x3F)), put(0x80 | (code & 0x3F));
+  } else {
+    put(0xF0 | code >> 18), put(0x80 | (code >> 12 & 0x3F));
+    put(0x80 | (code >> 6 & 0x3F)), put(0x80 | (code & 0x3F));
+  }
+}
+
 Result<std::vector<Setting>, std::string> parse_properties(std::string_view text,
                                                            std::string_view file) {
   std::vector<Setting> settings;
@@ -176,6 +176,22 @@ Result<std::vector<Setting>, std::string> parse_properties(std::string_view text
   return settings;
 }
 
+std::string key_of_variable(std::string_view name) {
+  std::string key;
+  for (size_t i = 0; i < name.size();) {
+    size_t run = name.find_first_not_of('_', i);
+    run = (run == std::string_view::npos ? name.size() : run) - i;
+    if (run == 0) {
+      key.push_back(static_cast<char>(std::tolower(static_cast<unsigned char>(name[i++]))));
+    } else {
+      run = std::min<size_t>(run, 3);
+      key.push_back(run == 1 ? '.' : run == 2 ? '_' : '-');
+      i += run;
+    }
+  }
+  return key;
+}
+
 std::optional<Setting> parse_environment(std::string_view variable) {
   constexpr std::string_view kPrefix = "KAFKA_";
   size_t equals = variable.find('=');
@@ -186,17 +202,7 @@ std::optional<Setting> parse_environment(std::string_view variable) {
   setting.place = variable.substr(0, equals);
   setting.source = SettingSource::kEnvironment;
   setting.value = trimmed(variable.substr(equals + 1));
-  for (size_t i = 0; i < name.size();) {
-    size_t run = name.find_first_not_of('_', i);
-    run = (run == std::string_view::npos ? name.size() : run) - i;
-    if (run == 0) {
-      setting.key.push_back(static_cast<char>(std::tolower(static_cast<unsigned char>(name[i++]))));
-    } else {
-      run = std::min<size_t>(run, 3);
-      setting.key.push_back(run == 1 ? '.' : run == 2 ? '_' : '-');
-      i += run;
-    }
-  }
+  setting.key = key_of_variable(name);
   return setting;
 }
 

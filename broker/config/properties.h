@@ -2,6 +2,7 @@
 // environment variables, --override key=value. Nothing here knows what a key means.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,12 @@ Result<std::vector<Setting>, std::string> parse_properties(std::string_view text
 // KAFKA_LOG_SEGMENT_BYTES=1 -> log.segment.bytes=1 ("_" is ".", "__" is "_", "___" is "-"). nullopt: the
 // variable does not name a setting (another prefix, or one of the variables of Kafka's start scripts).
 std::optional<Setting> parse_environment(std::string_view variable);
+
+// Returns the key for a variable name without its prefix: LOG_DIRS becomes log.dirs.
+std::string key_of_variable(std::string_view name);
+
+// Appends the UTF-8 encoding of a Unicode code point.
+void append_utf8(std::string& out, uint32_t code);
 
 // "key=value".
 Result<Setting, std::string> parse_override(std::string_view argument);

@@ -159,7 +159,7 @@ constexpr TopicKey kTopicKeys[] = {
         "min.compaction.lag.ms", at_least(kLong, 0), "0", "log.cleaner.min.compaction.lag.ms",
         "Age below which records are not compacted."),
     stored(kReplication, "min.insync.replicas", at_least(kInt, 1), "1", "min.insync.replicas"),
-    stored(kOther, "preallocate", any(kBoolean), "false", "log.preallocate"),
+    stored(kPreallocation, "preallocate", any(kBoolean), "false", "log.preallocate"),
     stored(kRemote, "remote.copy.lag.bytes", at_least(kLong, -1), "-1", "log.remote.copy.lag.bytes"),
     stored(kRemote, "remote.copy.lag.ms", at_least(kLong, -1), "0", "log.remote.copy.lag.ms"),
     stored(kRemote, "remote.log.copy.disable", any(kBoolean), "false"),

@@ -13,12 +13,17 @@
 namespace pelton::broker {
 namespace {
 
+constexpr size_t kMaxFileBytes = 16 << 20;
+
 // A pipe too, as a shell gives it for <(...).
 Status read_file(const std::string& path, std::string& text) {
   std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "rb"), &std::fclose);
   if (file == nullptr) return std::unexpected(SysError{errno});
   char piece[4096];
-  while (size_t got = std::fread(piece, 1, sizeof piece, file.get())) text.append(piece, got);
+  while (size_t got = std::fread(piece, 1, sizeof piece, file.get())) {
+    text.append(piece, got);
+    if (text.size() > kMaxFileBytes) return std::unexpected(SysError{EFBIG});
+  }
   if (std::ferror(file.get()) != 0) return std::unexpected(SysError{errno});
   return {};
 }
@@ -35,7 +40,8 @@ std::expected<ConfigSources, int> read_command_line(int argc, char** argv, const
       ->allow_extra_args(false);
   app.footer(
       "Configuration is read from the file, then from KAFKA_* environment variables\n"
-      "(KAFKA_LOG_DIRS sets log.dirs), then from --override. Later sources take precedence.\n"
+      "(KAFKA_LOG_DIRS or KAFKA_CFG_LOG_DIRS sets log.dirs), then from --override.\n"
+      "Later sources take precedence.\n"
       "\n"
       "Defaults:\n"
       "  listeners=PLAINTEXT://:9092             port 9092 on all interfaces\n"
@@ -57,7 +63,12 @@ std::expected<ConfigSources, int> read_command_line(int argc, char** argv, const
     return std::unexpected(app.exit(error) == 0 ? 0 : kExitConfig);
   }
   for (char** each = environ; *each != nullptr; ++each) sources.environment.emplace_back(*each);
-  if (sources.file_name.empty()) return sources;
+  if (sources.file_name.empty()) {
+    // `pelton "$FILE"` passes an empty name if the variable is not set.
+    if (app.count("server.properties") > 0)
+      fmt::print(stderr, "pelton: warning: the name of the configuration file is empty, so no file is read\n");
+    return sources;
+  }
   if (Status read = read_file(sources.file_name, sources.file_text); !read) {
     fmt::print(stderr, "pelton: cannot read {}: {}\n", sources.file_name, to_string(read.error()));
     return std::unexpected(kExitConfig);

@@ -222,8 +222,8 @@ TEST(LoadConfig, SaysWhatIsWrongAndWhere) {
        "server.properties line 1: group.min.session.timeout.ms=10 must not be above "
        "group.max.session.timeout.ms=9"},
       {"process.roles=controller",
-       "server.properties line 1: process.roles=controller: the broker role is required; use broker or "
-       "broker,controller"},
+       "server.properties line 1: process.roles=controller: a node with one role belongs to a multi-node cluster, "
+       "which is not supported yet; to run a cluster of one node, set process.roles=broker,controller"},
       {"controller.quorum.voters=1@a:1,2@b:1,3@c:1",
        "server.properties line 1: controller.quorum.voters=1@a:1,2@b:1,3@c:1: a multi-node quorum is not supported "
        "yet; list only this node as a voter"},
