@@ -1,5 +1,7 @@
 #include "broker/maintenance/background.h"
 
+#include <algorithm>
+
 #include "broker/controller/writer.h"
 #include "broker/partition/checkpoints.h"
 #include "broker/partition/partition_set.h"
@@ -13,6 +15,22 @@ namespace {
 // Logs without anything to delete that are looked at in one turn.
 constexpr size_t kRetainedInATurn = 64;
 
+// Returns the delay before the first run of a periodic task. If log.initial.task.delay.ms is not set, its default does
+// not hold back a task whose interval is shorter.
+int64_t first_run_delay_ms(const BrokerConfig& config, int64_t interval_ms) {
+  constexpr int64_t kDefaultDelayMs = 30'000;
+  if (config.log_initial_task_delay_ms >= 0) return config.log_initial_task_delay_ms;
+  return std::min(kDefaultDelayMs, interval_ms);
+}
+
+int64_t shortened_to(int64_t ms, int64_t interval_ms) { return interval_ms > 0 ? std::min(ms, interval_ms) : ms; }
+
+// One round writes all checkpoint files, so rounds run at the shortest of the intervals.
+int64_t checkpoint_interval_ms(const BrokerConfig& config) {
+  int64_t ms = shortened_to(config.flush_offset_checkpoint_interval_ms, config.start_offset_checkpoint_interval_ms);
+  return shortened_to(ms, config.high_watermark_checkpoint_interval_ms);
+}
+
 }  // namespace
 
 Background::Background(BrokerShard& here, std::vector<Background*>& all, HelperThreads& disk_thread)
@@ -24,17 +42,22 @@ Background::Background(BrokerShard& here, std::vector<Background*>& all, HelperT
       checkpoint_(Timer::bind<&Background::on_checkpoint>(this)),
       collect_(Message::bind<&Background::collect>(this)),
       collected_(Message::bind<&Background::collected>(this)),
-      save_(HelperJob::bind<&Background::save, &Background::saved>(this)) {}
+      save_(HelperJob::bind<&Background::save, &Background::saved>(this)),
+      producer_expiry_(here) {}
 
 void Background::start() {
-  start_retention_timer();
-  if (here_.shard.id() == kCatalogShard) start_checkpoint_timer();
+  const BrokerConfig& config = here_.config;
+  start_retention_timer(first_run_delay_ms(config, config.log_retention_check_interval_ms));
+  producer_expiry_.start();
+  if (here_.shard.id() != kCatalogShard) return;
+  // As in Apache Kafka, the initial delay does not apply to the high watermark checkpoint.
+  int64_t delay_ms = first_run_delay_ms(config, checkpoint_interval_ms(config));
+  start_checkpoint_timer(shortened_to(delay_ms, config.high_watermark_checkpoint_interval_ms));
 }
 
-void Background::start_retention_timer() {
+void Background::start_retention_timer(int64_t delay_ms) {
   Loop& loop = here_.shard.loop();
-  loop.timers().start(retention_,
-                      loop.now_ns() + ns_of_ms(here_.config.log_retention_check_interval_ms));
+  loop.timers().start(retention_, loop.now_ns() + ns_of_ms(delay_ms));
 }
 
 void Background::on_retention() {
@@ -60,7 +83,7 @@ void Background::go_on() {
     if (partition != nullptr && partition->apply_retention(now_ms) > 0) break;
     to_retain_.pop_back();
   }
-  if (to_retain_.empty()) return start_retention_timer();
+  if (to_retain_.empty()) return start_retention_timer(here_.config.log_retention_check_interval_ms);
   here_.shard.send(here_.shard.id(), retain_some_);
 }
 
@@ -106,12 +129,12 @@ void Background::saved(Shard&) {
   if (here_.stopping) return;
   if (!saved_) log_error("Writing the checkpoints failed: {}", to_string(saved_.error()));
   here_.log_starts->write();
-  start_checkpoint_timer();
+  start_checkpoint_timer(checkpoint_interval_ms(here_.config));
 }
 
-void Background::start_checkpoint_timer() {
+void Background::start_checkpoint_timer(int64_t delay_ms) {
   Loop& loop = here_.shard.loop();
-  loop.timers().start(checkpoint_, loop.now_ns() + ns_of_ms(here_.config.flush_offset_checkpoint_interval_ms));
+  loop.timers().start(checkpoint_, loop.now_ns() + ns_of_ms(delay_ms));
 }
 
 }  // namespace pelton::broker

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/maintenance/producer_expiry.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
@@ -29,14 +30,14 @@ class Background {
   void on_retention();
   void retain_some(Shard&);
   void go_on();
-  void start_retention_timer();
+  void start_retention_timer(int64_t delay_ms);
   void on_checkpoint();
   void collect(Shard&);    // on each shard: copies its lines
   void collected(Shard&);  // back on the catalog's shard
   void write();
   void save(HelperContext&);
   void saved(Shard&);
-  void start_checkpoint_timer();
+  void start_checkpoint_timer(int64_t delay_ms);
 
   BrokerShard& here_;
   std::vector<Background*>& all_;
@@ -52,6 +53,7 @@ class Background {
   Status saved_;
   std::vector<storage::PartitionCheckpoint> lines_;
   size_t pending_ = 0;  // of the round, on the catalog's shard
+  ProducerExpiry producer_expiry_;
 };
 
 }  // namespace pelton::broker

@@ -1,0 +1,44 @@
+#include "broker/maintenance/producer_expiry.h"
+
+#include <cstddef>
+
+#include "broker/partition/partition_set.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+
+ProducerExpiry::ProducerExpiry(BrokerShard& here)
+    : here_(here),
+      timer_(Timer::bind<&ProducerExpiry::begin_check>(this)),
+      continue_check_(Message::bind<&ProducerExpiry::continue_check>(this)) {}
+
+void ProducerExpiry::start() {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(timer_, loop.now_ns() + ns_of_ms(here_.config.producer_id_expiration_check_interval_ms));
+}
+
+void ProducerExpiry::begin_check() {
+  if (here_.stopping) return;
+  here_.partitions->for_each(
+      [&](Partition& partition) { remaining_.emplace_back(partition.topic_id(), partition.id().partition); });
+  continue_check(here_.shard);
+}
+
+void ProducerExpiry::continue_check(Shard& shard) {
+  constexpr size_t kMaxLogsPerIteration = 64;
+  if (here_.stopping) return;
+  for (size_t i = 0; i < kMaxLogsPerIteration && !remaining_.empty(); ++i) {
+    auto [topic_id, index] = remaining_.back();
+    remaining_.pop_back();
+    if (Partition* partition = here_.partitions->find(topic_id, index)) {
+      partition->log().expire_producers(shard.loop().wall_ms());
+    }
+  }
+  if (remaining_.empty()) {
+    start();
+  } else {
+    shard.send(shard.id(), continue_check_);
+  }
+}
+
+}  // namespace pelton::broker

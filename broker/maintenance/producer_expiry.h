@@ -1,0 +1,35 @@
+// ProducerExpiry drops the state of idle producers from the logs of one shard, every
+// producer.id.expiration.check.interval.ms. It visits a bounded number of logs in each event loop iteration.
+//
+// Owner shard: one instance on each shard.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "broker/shard/broker_shard.h"
+#include "reactor/base/uuid.h"
+#include "reactor/core/shard.h"
+#include "reactor/core/timer_wheel.h"
+
+namespace pelton::broker {
+
+class ProducerExpiry {
+ public:
+  explicit ProducerExpiry(BrokerShard& here);
+
+  // Schedules the next check.
+  void start();
+
+ private:
+  void begin_check();
+  void continue_check(Shard& shard);
+
+  BrokerShard& here_;
+  Timer timer_;
+  Message continue_check_;
+  std::vector<std::pair<Uuid, int32_t>> remaining_;  // The partitions that the current check has yet to visit.
+};
+
+}  // namespace pelton::broker
