@@ -1,5 +1,6 @@
 sources = files(
   'background.cc',
   'compactor.cc',
+  'producer_expiry.cc',
   'strays.cc',
 )

@@ -24,6 +24,7 @@
 #include "broker/service/liveness.h"
 #include "broker/service/own_addresses.h"
 #include "broker/service/start_signals.h"
+#include "broker/service/startup_deadline.h"
 #include "broker/service/supervision.h"
 #include "broker/service/systemd_notify.h"
 #include "reactor/base/log.h"
@@ -107,6 +108,10 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   SystemdNotify manager = SystemdNotify::from_environment();
   log_start(level_of(config.log_level));
   for (const std::string& notice : notices) log_warn("{}", notice);
+  std::optional<StartupDeadline> startup_deadline(std::in_place, config.max_startup_time_ms, [] {
+    std::fputs("pelton: startup took longer than server.max.startup.time.ms; raise or remove that key\n", stderr);
+    _exit(kExitStart);
+  });
 
   check_shards(config);
   if (auto enough = raise_descriptor_limit(static_cast<size_t>(config.shards)); !enough) {
@@ -139,6 +144,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };
   if (auto listening = (*server)->listen(); !listening) give_up(listening.error());
   if (auto listening = (*server)->listen_metrics(PELTON_VERSION); !listening) give_up(listening.error());
+  startup_deadline.reset();
   start_signals.reset();  // who has had an answer may ask for an orderly stop
   std::unique_ptr<ShardThreads> threads;
   if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)

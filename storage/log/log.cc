@@ -87,6 +87,11 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transacti
 
 size_t Log::producer_count() const { return parts_->producers->size(); }
 
+void Log::expire_producers(int64_t now_ms) {
+  if (parts_->failed || parts_->closed || !parts_->producers) return;
+  parts_->producers->expire(now_ms, parts_->config.producer_id_expiration_ms);
+}
+
 std::vector<ActiveProducer> Log::active_producers() const {
   std::vector<ActiveProducer> all;
   all.reserve(producer_count());

@@ -137,6 +137,8 @@ class Log {
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(
       int64_t offset, const FileSlice& slice);
   size_t producer_count() const;
+  // Drops the state of producers that have been idle for producer.id.expiration.ms. Does no I/O.
+  void expire_producers(int64_t now_ms);
   // In no order.
   std::vector<ActiveProducer> active_producers() const;
   TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const;

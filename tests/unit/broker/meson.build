@@ -8,6 +8,7 @@ unit_programs += {
     'config/config_dynamic_test.cc',
     'config/config_load_test.cc',
     'config/config_properties_test.cc',
+    'config/config_reading_test.cc',
     'config/config_topic_test.cc',
     'controller/catalog_config_changes_test.cc',
     'controller/catalog_snapshot_test.cc',
