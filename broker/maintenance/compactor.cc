@@ -36,12 +36,15 @@ void Compactor::wait(uint64_t ns) {
 
 void Compactor::on_due() {
   if (here_.stopping || gave_up_) return;
+  // The directory of a deleted partition may belong to a new topic of the same name by now.
+  if (round_ && here_.partitions->find(partition_.first, partition_.second) == nullptr) end_round();
   if (round_) return submit();
   if (to_look_at_.empty()) {
     std::erase_if(resting_, [now_ns = here_.shard.loop().now_ns()](const auto& rest) { return rest.second <= now_ns; });
     here_.partitions->for_each([&](Partition& partition) {
       std::pair<Uuid, int32_t> key(partition.topic_id(), partition.id().partition);
-      if (partition.config().compact_policy && !resting_.contains(key)) to_look_at_.push_back(key);
+      bool has_work = partition.config().compact_policy || partition.log().has_unfinished_swap();
+      if (has_work && !resting_.contains(key)) to_look_at_.push_back(key);
     });
   }
   if (!to_look_at_.empty() && !has_turn()) return wait(kTurnNs);
@@ -97,11 +100,13 @@ void Compactor::worked(Shard&) {
   if (here_.stopping) return;
   uint64_t pause = pause_ns();
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
-  if (partition == nullptr || !take_step(*partition)) {
-    round_.reset();
-    end_turn();
-  }
+  if (partition == nullptr || !take_step(*partition)) end_round();
   wait(pause);
+}
+
+void Compactor::end_round() {
+  round_.reset();
+  end_turn();
 }
 
 bool Compactor::take_step(Partition& partition) {
@@ -115,11 +120,16 @@ bool Compactor::take_step(Partition& partition) {
       if (!placed && placed.error().code == ENOENT) return !partition.log().failed();
       if (!placed) log_warn("Compaction of {} failed: {}", partition.id().directory_name(), to_string(placed.error()));
       return placed.has_value();
+    case Step::kSwap:
+      placed = partition.log().advance_swap(round_->swap());
+      if (!placed && placed.error().code != ECANCELED) take_failure(partition, placed.error());
+      return placed.has_value();
     case Step::kDone:
-      partition.log().set_clean_end(round_->clean_end());
-      return false;
     case Step::kFailed:
-      take_failure(partition);
+      partition.log().set_clean_end(round_->clean_end());
+      warnings_.log_new(partition.topic_id(), partition.id(), round_->unreadable());
+      if (step_ == Step::kFailed) take_failure(partition, round_->error());
+      if (step_ == Step::kDone && round_->merges_everything()) partition.log().set_merge_done();
       return false;
   }
   return false;
@@ -127,20 +137,22 @@ bool Compactor::take_step(Partition& partition) {
 
 // What may soon be over is tried again with the next look. Of the rest retention may have deleted the cause in an hour,
 // or newer keys have made it smaller; but not what the disk does not give.
-void Compactor::take_failure(Partition& partition) {
-  SysError error = round_->error();
+void Compactor::take_failure(Partition& partition, SysError error) {
+  // With these errors the directory could not be opened, so no sync was attempted.
+  bool sync_failed = round_->sync_failed() && error.code != EMFILE && error.code != ENFILE;
   bool unread = round_->read_failed() && storage::says_disk_failed(error);
   const char* next = "";
-  if (round_->sync_failed() && error.code == EIO) {
+  if (sync_failed && error.code == EIO) {
     gave_up_ = true;  // the next one would prove nothing
     next = "; all compaction on this shard is disabled until the broker is restarted";
-  } else if (unread) {
+  } else if (unread || (sync_failed && partition.log().has_unfinished_swap())) {
     resting_[partition_] = UINT64_MAX;
     next = "; the partition will not be compacted until the broker is restarted";
   } else if (!storage::is_transient(error) && error.code != ENOENT) {
     resting_[partition_] = here_.shard.loop().now_ns() + kRestNs;
     next = "; retrying in 1 hour";
   }
+  if (error.code == EBADMSG && !round_->unreadable().empty()) return;  // The damage has its own warning.
   log_warn("Compaction of {} failed: {}{}", partition.id().directory_name(), to_string(error), next);
   if (unread) partition.on_read_failed(error);
 }

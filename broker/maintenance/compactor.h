@@ -7,7 +7,7 @@
 // first segment on, however few keys it has room for.
 //
 // Owner shard: one each. Lifetime: from the start until the helpers have ended; a round that a stop interrupts leaves
-// nothing behind that counts.
+// only files that the next startup removes or swaps in.
 #pragma once
 
 #include <atomic>
@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/maintenance/compaction_warnings.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
@@ -50,7 +51,8 @@ class Compactor {
   void worked(Shard&);
   // False: the round is over.
   bool take_step(Partition& partition);
-  void take_failure(Partition& partition);
+  void take_failure(Partition& partition, SysError error);
+  void end_round();
   void wait(uint64_t ns);
   uint64_t pause_ns();
 
@@ -66,6 +68,7 @@ class Compactor {
   std::unique_ptr<storage::Compaction> round_;
   storage::Compaction::Step step_ = storage::Compaction::Step::kMore;
   std::map<std::pair<Uuid, int32_t>, uint64_t> resting_;  // until when those that failed are passed over
+  CompactionWarnings warnings_;
   bool gave_up_ = false;      // a sync has failed
   uint64_t began_ns_ = 0;     // the step
   uint64_t bytes_before_ = 0;  // of the round, when it began

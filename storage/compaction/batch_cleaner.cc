@@ -6,27 +6,13 @@
 
 #include "proto/records/batch_builder.h"
 #include "proto/records/thinned_batch.h"
+#include "storage/compaction/source_reader.h"
 
 namespace pelton::storage {
 namespace {
 
 // What a batch may decompress to; one that needs more stays as it is.
 constexpr size_t kMostOutput = 128 << 20;
-
-bool is_sound(const proto::BatchView& batch) {
-  return proto::validate(batch.bytes(), {proto::BatchOrigin::kLog, true}).has_value();
-}
-
-// Whether it ends a transaction: there are other control batches.
-bool is_marker(const proto::BatchView& batch) {
-  if (!batch.transactional() || batch.codec() != proto::Codec::kNone) return false;
-  proto::RecordIterator records = batch.records();
-  proto::RecordView record;
-  if (!records.next(record) || !record.key) return false;
-  std::optional<int16_t> type = proto::control_type(*record.key);
-  return type == static_cast<int16_t>(proto::ControlType::kAbort) ||
-         type == static_cast<int16_t>(proto::ControlType::kCommit);
-}
 
 bool leave(const proto::BatchView& batch, std::vector<uint8_t>& out) {
   out.insert(out.end(), batch.bytes().begin(), batch.bytes().end());
@@ -44,7 +30,7 @@ BatchCleaner::BatchCleaner(const CompactionPlan& plan, std::vector<AbortedTransa
     : plan_(plan), keys_(plan.max_key_bytes, plan.secret), transactions_(std::move(aborted)), clean_end_(plan.end) {}
 
 Result<bool> BatchCleaner::index(const proto::BatchView& batch) {
-  if (batch.last_offset() < plan_.dirty_from || batch.control() || !is_sound(batch)) return true;
+  if (batch.last_offset() < plan_.dirty_from || batch.control() || !is_intact(batch)) return true;
   if (transactions_.is_aborted(batch)) return true;
   Result<std::optional<Bytes>> records = records_of(batch);
   if (!records) return std::unexpected(records.error());
@@ -75,15 +61,25 @@ Result<std::optional<Bytes>> BatchCleaner::records_of(const proto::BatchView& ba
 }
 
 Result<bool> BatchCleaner::clean(const proto::BatchView& batch, bool last, std::vector<uint8_t>& out) {
-  bool sound = is_sound(batch);
-  if (batch.control()) return sound ? clean_marker(batch, last, out) : leave(batch, out);
+  if (!is_intact(batch)) return leave_unreadable(batch, UnreadableData::Kind::kCorruptBatch, out);
+  if (batch.control()) return clean_marker(batch, last, out);
   transactions_.pass(batch);
-  if (sound && transactions_.is_aborted(batch)) return leave_header(batch, last, out);
-  Result<std::optional<Bytes>> records = std::nullopt;
-  if (sound) records = records_of(batch);
+  if (transactions_.is_aborted(batch)) return leave_header(batch, last, out);
+  Result<std::optional<Bytes>> records = records_of(batch);
   if (!records) return std::unexpected(records.error());
   if (*records) return clean_records(batch, **records, last, out);
+  return leave_unreadable(batch, UnreadableData::Kind::kBadRecords, out);
+}
+
+bool BatchCleaner::leave_unreadable(const proto::BatchView& batch, UnreadableData::Kind kind,
+                                    std::vector<uint8_t>& out) {
   anything_unknown_ = true;
+  unreadable_ = kind;
+  if (kind == UnreadableData::Kind::kCorruptBatch) {
+    anything_corrupt_ = true;
+    // The batch may be a damaged marker, and then only the index still knows the outcome of its transaction.
+    if (const AbortedTransaction* aborted = transactions_.aborted_by(batch.base_offset())) aborted_.push_back(*aborted);
+  }
   return leave(batch, out);
 }
 
@@ -128,9 +124,10 @@ int64_t BatchCleaner::new_horizon() const {
 // after the other, and a crash may leave either of them as it was.
 Result<bool> BatchCleaner::clean_marker(const proto::BatchView& marker, bool last, std::vector<uint8_t>& out) {
   if (marker.count() == 0) return leave_header(marker, last, out);
-  if (!is_marker(marker)) return leave(marker, out);
+  if (!marker_type(marker)) return leave(marker, out);
   CleanedTransactions::Ended ended = transactions_.pass_marker(marker);
-  if (ended.has_batches) {
+  // A corrupt batch may belong to any transaction, whatever its header specifies.
+  if (ended.has_batches || anything_corrupt_) {
     if (ended.aborted != nullptr) aborted_.push_back(*ended.aborted);
     return leave(marker, out);
   }

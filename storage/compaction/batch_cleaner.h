@@ -9,7 +9,7 @@
 // their batch (proto/records/thinned_batch.h).
 //
 // What stays whatever the keys say:
-// - Batches that cannot be read. Behind one of them tombstones stay as well: they may be needed.
+// - Batches that cannot be read. Tombstones after one of them stay as well, and so do markers after a corrupt one.
 // - Of a producer's newest batch the header: a recovery finds its sequence there.
 // - Of a segment's last batch the offsets, so that there is no gap between segments.
 // - The marker of an aborted transaction while an index tells of it: readers would drop what the producer wrote next.
@@ -26,6 +26,7 @@
 #include "storage/compaction/cleaned_transactions.h"
 #include "storage/compaction/compaction_plan.h"
 #include "storage/compaction/key_offsets.h"
+#include "storage/compaction/round_report.h"
 
 namespace pelton::storage {
 
@@ -45,6 +46,9 @@ class BatchCleaner {
   std::vector<AbortedTransaction> take_aborted() { return std::exchange(aborted_, {}); }
   // Whether markers went since the last call.
   bool take_markers_went() { return std::exchange(markers_went_, false); }
+  // Returns why the batch of the last clean() could not be read, if it could not.
+  std::optional<UnreadableData::Kind> take_unreadable() { return std::exchange(unreadable_, std::nullopt); }
+  const CleanedTransactions& transactions() const { return transactions_; }
 
  private:
   // The uncompressed records; nullopt: they cannot be read. Fails when there is no memory for them now.
@@ -56,6 +60,7 @@ class BatchCleaner {
   bool is_newest_of_producer(const proto::BatchView& batch) const;
   Result<bool> clean_records(const proto::BatchView& batch, Bytes records, bool last, std::vector<uint8_t>& out);
   Result<bool> clean_marker(const proto::BatchView& marker, bool last, std::vector<uint8_t>& out);
+  bool leave_unreadable(const proto::BatchView& batch, UnreadableData::Kind kind, std::vector<uint8_t>& out);
   Result<bool> leave_header(const proto::BatchView& batch, bool last, std::vector<uint8_t>& out) const;
 
   const CompactionPlan& plan_;
@@ -63,6 +68,8 @@ class BatchCleaner {
   CleanedTransactions transactions_;
   int64_t clean_end_;
   bool anything_unknown_ = false;  // was passed over: tombstones behind it stay
+  bool anything_corrupt_ = false;
+  std::optional<UnreadableData::Kind> unreadable_;
   std::vector<AbortedTransaction> aborted_;
   bool markers_went_ = false;
   std::vector<uint8_t> plain_;

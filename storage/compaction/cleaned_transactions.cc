@@ -11,6 +11,18 @@ auto place(const AbortedTransaction& aborted) { return std::tuple(aborted.produc
 
 }  // namespace
 
+std::optional<proto::ControlType> marker_type(const proto::BatchView& batch) {
+  if (!batch.transactional() || batch.codec() != proto::Codec::kNone) return std::nullopt;
+  proto::RecordIterator records = batch.records();
+  proto::RecordView record;
+  if (!records.next(record) || !record.key) return std::nullopt;
+  std::optional<int16_t> type = proto::control_type(*record.key);
+  for (proto::ControlType marker : {proto::ControlType::kAbort, proto::ControlType::kCommit}) {
+    if (type == static_cast<int16_t>(marker)) return marker;
+  }
+  return std::nullopt;
+}
+
 CleanedTransactions::CleanedTransactions(std::vector<AbortedTransaction> aborted) : aborted_(std::move(aborted)) {
   std::ranges::sort(aborted_, {}, place);
 }
@@ -24,6 +36,17 @@ const AbortedTransaction* CleanedTransactions::find(int64_t producer_id, int64_t
 
 bool CleanedTransactions::is_aborted(const proto::BatchView& batch) const {
   return batch.transactional() && find(batch.producer_id(), batch.base_offset()) != nullptr;
+}
+
+const AbortedTransaction* CleanedTransactions::aborted_by(int64_t marker_offset) const {
+  auto found = std::ranges::find(aborted_, marker_offset, &AbortedTransaction::last_offset);
+  return found == aborted_.end() ? nullptr : &*found;
+}
+
+int64_t CleanedTransactions::first_aborted_offset() const {
+  int64_t first = INT64_MAX;
+  for (const AbortedTransaction& aborted : aborted_) first = std::min(first, aborted.first_offset);
+  return first;
 }
 
 void CleanedTransactions::pass(const proto::BatchView& batch) {

@@ -6,13 +6,18 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <unordered_set>
 #include <vector>
 
 #include "proto/records/batch.h"
+#include "proto/records/batch_builder.h"
 #include "storage/format/transaction_index.h"
 
 namespace pelton::storage {
+
+// Returns whether a control batch commits or aborts a transaction, or nullopt for other control batches.
+std::optional<proto::ControlType> marker_type(const proto::BatchView& batch);
 
 class CleanedTransactions {
  public:
@@ -21,6 +26,10 @@ class CleanedTransactions {
 
   // Of a batch with records.
   bool is_aborted(const proto::BatchView& batch) const;
+  // Returns the transaction whose abort marker has this offset, or null.
+  const AbortedTransaction* aborted_by(int64_t marker_offset) const;
+  // Returns INT64_MAX when no transaction was aborted.
+  int64_t first_aborted_offset() const;
 
   // A pass over the log from its beginning tells of each batch with a producer, and of each marker.
   void pass(const proto::BatchView& batch);

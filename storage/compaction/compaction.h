@@ -4,39 +4,31 @@
 //
 // 1. The keys of what came since the last round, with their newest offsets (key_offsets.h). When there is no room for
 //    more of them the round ends there, and the next one goes on.
-// 2. Every closed segment up to there is written again without what is to go (batch_cleaner.h), as <name>.cleaned, and
-//    synced; so is its transaction index.
+// 2. If transactions are involved, their indexes are checked against the markers (transaction_audit.h).
+// 3. Every closed segment up to there is written again without what is to go (batch_cleaner.h), as <name>.cleaned, and
+//    synced; so are its indexes.
+// 4. Small clean segments are merged (segment_merge.h). Long runs of tiny segments are also merged before step 1.
 //
 // After a crash each segment, and each transaction index, is the old one or the new one; any mixture is sound. A
 // tombstone goes only when the segments before it, without what it deleted, have their names on stable storage; so does
 // a marker, and with it the snapshots of producers in which its transaction may be open.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "proto/records/batch.h"
 #include "storage/compaction/batch_cleaner.h"
+#include "storage/compaction/cleaned_segment.h"
 #include "storage/compaction/compaction_plan.h"
-#include "storage/file/batch_reader.h"
-#include "storage/file/open_file.h"
-#include "storage/format/index_file.h"
-#include "storage/format/offset_index.h"
-#include "storage/format/time_index.h"
-#include "storage/format/transaction_index.h"
-#include "storage/segment/segment.h"
+#include "storage/compaction/round_report.h"
+#include "storage/compaction/segment_merge.h"
+#include "storage/compaction/source_reader.h"
+#include "storage/compaction/transaction_audit.h"
 
 namespace pelton::storage {
-
-inline constexpr const char* kCleanedSuffix = ".cleaned";
-
-// The files of a segment that are written anew, the log first.
-inline constexpr std::array kCleanedFiles = {kLogSuffix, kOffsetIndexSuffix, kTimeIndexSuffix,
-                                             kTransactionIndexSuffix};
 
 class Compaction {
  public:
@@ -47,6 +39,7 @@ class Compaction {
   enum class Step {
     kMore,       // call again
     kRewritten,  // rewritten() is to be put in place, unless its segment was deleted meanwhile; then call again
+    kSwap,       // Pass swap() to Log::advance_swap, and call again unless that fails.
     kDone,
     kFailed,     // error(); what is in place is sound
   };
@@ -58,72 +51,52 @@ class Compaction {
     uint64_t size = 0;
   };
   const Rewritten& rewritten() const { return rewritten_; }
+  const std::shared_ptr<SegmentSwap>& swap() const { return merge_->swap(); }
   // Read and written so far.
-  uint64_t bytes_moved() const { return bytes_moved_; }
-  // Up to there each key is there once, after kDone.
-  int64_t clean_end() const { return cleaner_->clean_end(); }
+  uint64_t bytes_moved() const { return report_.bytes_moved; }
+  // Up to there each key is there once. It advances when merging begins, so it also holds after kFailed.
+  int64_t clean_end() const { return clean_end_; }
+  // Whether kDone means that nothing below clean_end() is left to merge.
+  bool merges_everything() const { return plan_.unfinished_swap == nullptr; }
   SysError error() const { return error_; }
   // What failed was to read the log, or a sync; else it was something else.
-  bool read_failed() const { return read_failed_; }
-  bool sync_failed() const { return sync_failed_; }
+  bool read_failed() const { return report_.read_failed; }
+  bool sync_failed() const { return report_.sync_failed; }
+  // The data that the round has left as it is. After a failure with EBADMSG, the last entry is the cause.
+  const std::vector<UnreadableData>& unreadable() const { return report_.unreadable; }
 
  private:
-  // A segment that is being read.
-  struct Reading {
-    Reading(FileSystem& files, OpenFile opened, uint64_t size)
-        : file(std::move(opened)), batches(files, file.fd(), 0, size) {}
-    OpenFile file;
-    BatchReader batches;
-  };
-  // The new file of a segment, and its indexes.
-  struct Writing {
-    Writing(FileSystem& files, OpenFile opened, int64_t base_offset);
-    void note(const proto::BatchView& batch, int32_t index_interval_bytes);
-    OpenFile file;
-    IndexBlockCache blocks;
-    OffsetIndex offsets;
-    TimeIndex times;
-    TransactionIndex aborted;
-    TimeIndexEntry largest;
-    TimeIndexEntry last_time;
-    uint64_t since_entry = 0;
-    uint64_t size = 0;     // with what is in the buffer
-    uint64_t written = 0;
-    bool changed = false;  // anything is not as it was
-    std::vector<uint8_t> buffer;
-  };
-
-  std::string path(int64_t base_offset, const char* suffix) const;
-  Step fail(SysError error);
-  Step fail_to_read(SysError error);
-  Status note_sync(Status outcome);
-  size_t count_moved(size_t bytes);
-  Step read_aborted();
-  Status open_source();
+  Result<Step> run_pass();
+  Result<Step> read_aborted();
+  Result<bool> open_source();
   Status sync_names();
-  Step index_some();
-  Step begin_segment();
-  Step rewrite_some();
-  Status rewrite_batch(Bytes bytes, bool last);
-  Status write(bool all);
-  Status write_indexes();
-  Status write_aborted();
+  Result<Step> index_some();
+  Result<Step> audit_some();
+  Result<Step> begin_segment();
+  Result<Step> rewrite_some();
+  Status rewrite_batch(const proto::BatchView& batch);
   Status forget_snapshots();
-  Step end_segment();
+  Result<Step> end_segment();
+  Result<Step> merge_some();
 
   CompactionPlan plan_;
   FileSystem& files_;
+  RoundReport report_;
+  int64_t clean_end_;
   std::optional<BatchCleaner> cleaner_;
+  std::optional<TransactionAudit> audit_;
+  std::optional<SegmentMerge> merge_;
   size_t at_ = 0;  // of the plan's segments
+  bool cleaning_due_ = false;  // The passes that clean have not finished yet.
   bool indexing_ = true;
+  bool has_transactions_ = false;
   bool names_synced_ = false;
-  std::unique_ptr<Reading> reading_;
-  std::unique_ptr<Writing> writing_;
-  uint64_t bytes_moved_ = 0;
+  std::unique_ptr<SourceReader> reading_;
+  std::unique_ptr<CleanedSegment> writing_;
+  bool changed_ = false;  // The segment that is being written differs from its source.
+  std::vector<uint8_t> cleaned_batch_;
   Rewritten rewritten_;
   SysError error_;
-  bool read_failed_ = false;
-  bool sync_failed_ = false;
 };
 
 }  // namespace pelton::storage

@@ -13,14 +13,32 @@
 #include "reactor/core/file_system.h"
 #include "storage/compaction/key_offsets.h"
 #include "storage/format/transaction_index.h"
+#include "storage/segment/segment.h"
 
 namespace pelton::storage {
 
+struct SegmentSwap;  // segment_swap.h
+
 struct CompactionPlan {
+  static constexpr int64_t kNeverMerged = -1;
   struct Source {
     int64_t base_offset = 0;
     uint64_t size = 0;
+    int64_t end = 0;          // The base offset of the next segment.
+    int64_t merge_class = 0;  // Only segments of the same class are merged.
   };
+
+  std::string path(int64_t base_offset, const char* suffix) const {
+    return *directory + "/" + segment_file_name(base_offset, suffix);
+  }
+  // Segments below the log start are left for retention to delete.
+  std::vector<Source> merge_candidates(int64_t clean_end) const {
+    std::vector<Source> candidates;
+    for (const Source& source : segments) {
+      if (source.end > log_start_offset && source.end <= clean_end) candidates.push_back(source);
+    }
+    return candidates;
+  }
 
   FileSystem* files = nullptr;
   std::shared_ptr<const std::string> directory;
@@ -36,6 +54,14 @@ struct CompactionPlan {
   size_t max_key_bytes = 0;
   uint64_t max_segment_bytes = std::numeric_limits<int32_t>::max();  // no start opens a larger one
   KeyOffsets::Secret secret{};
+
+  std::vector<Source> later_segments;  // They hold the markers of transactions that end after `end`.
+  bool merge_only = false;             // The log is not dirty enough to be cleaned.
+  std::shared_ptr<SegmentSwap> unfinished_swap;  // If it is set, the round only finishes this swap.
+  int64_t log_start_offset = 0;
+  int64_t retention_ms = -1;  // It is -1 unless retention deletes the log's segments by time.
+  uint32_t segment_bytes = 0;
+  uint32_t segment_index_bytes = 0;
 };
 
 }  // namespace pelton::storage

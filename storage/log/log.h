@@ -28,6 +28,7 @@ namespace pelton::storage {
 class LogDir;               // log_dir.h
 struct AbortedTransaction;  // transaction_index.h
 struct CompactionPlan;      // compaction_plan.h
+struct SegmentSwap;         // segment_swap.h
 struct ShardStorage;        // the shard's append queue, descriptor cache and io (shard_storage.h)
 struct TimestampSearch;     // timestamp_search.h
 
@@ -121,11 +122,11 @@ class Log {
 
   // Lookups by time, in steps: the owner finds what is to be searched, whoever has the time searches it
   // (timestamp_search.h). Errors: kKafkaStorageError.
-  // The next segment after `after_segment` that may hold the first record at or after `timestamp` and before
-  // `upper`; nullopt: there is none.
+  // The next segment that ends after offset `searched_to` and may hold the first record at or after `timestamp` and
+  // before `upper`; nullopt: there is none.
   Result<std::optional<TimestampSearch>, proto::ErrorCode> search_timestamp(int64_t timestamp,
                                                                             const LogPosition& upper,
-                                                                            int64_t after_segment = -1);
+                                                                            int64_t searched_to = -1);
   // For the record with the largest timestamp before `upper` (ListOffsets' -3): one batch.
   Result<std::optional<TimestampSearch>, proto::ErrorCode> search_max_timestamp(const LogPosition& upper);
 
@@ -169,6 +170,12 @@ class Log {
   // Up to where each key is there once; kept over clean stops.
   int64_t clean_end() const;
   void set_clean_end(int64_t offset);
+  // Performs the next stage of replacing several segments with their merged copy. The directory must have been synced
+  // since the previous stage. After an error the log stays readable, and the next plan resumes the swap.
+  Status advance_swap(const std::shared_ptr<SegmentSwap>& swap);
+  bool has_unfinished_swap() const;
+  // Records that nothing below clean_end() is left to merge.
+  void set_merge_done();
 
   // Reads whole batches one after another, for replay (metadata, coordinators). Calls
   // visit(Bytes batch) until it returns false or the end; blocking reads, start-up and loading only.

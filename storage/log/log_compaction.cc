@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/compaction/compaction.h"
+#include "storage/compaction/merge_groups.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 
@@ -17,11 +18,32 @@ bool too_young(Segment& segment, int64_t now_ms, int64_t lag_ms) {
   return newest > now_ms - std::min(lag_ms, now_ms);
 }
 
+// Returns a plan with the settings that every kind of round needs, and no segments.
+CompactionPlan empty_plan(const Log::Parts& log) {
+  CompactionPlan plan;
+  // Not the shard's own way to files, which knows of the shard's lookups: a helper thread uses these.
+  plan.files = &log.storage.loop.io().files();
+  plan.directory = log.directory;
+  plan.dirty_from = std::max(log.clean_end, log.segments.front()->base_offset());
+  plan.log_start_offset = log.log_start_offset;
+  plan.retention_ms = log.config.delete_policy ? log.config.retention_ms : -1;
+  plan.index_interval_bytes = log.config.index_interval_bytes;
+  plan.segment_bytes = static_cast<uint32_t>(log.config.segment_bytes);
+  plan.segment_index_bytes = static_cast<uint32_t>(log.config.segment_index_bytes);
+  plan.unfinished_swap = log.unfinished_swap;
+  plan.merge_only = true;
+  return plan;
+}
+
 }  // namespace
 
+void Log::set_merge_done() { parts_->merged_end = parts_->clean_end; }
+
 std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const LogPosition& stable) {
-  if (failed || closed || !config.compact_policy || segments.size() < 2) return std::nullopt;
-  CompactionPlan plan;
+  if (failed || closed) return std::nullopt;
+  if (unfinished_swap) return empty_plan(*this);
+  if (!config.compact_policy || segments.size() < 2) return std::nullopt;
+  CompactionPlan plan = empty_plan(*this);
   uint64_t clean = 0, dirty = 0;
   bool late = false;
   // What a crash has recovery look at is not touched: transaction indexes are not on stable storage before.
@@ -37,23 +59,29 @@ std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const 
       late = first && *first >= 0 && *first < now_ms - config.max_compaction_lag_ms;
     }
     (is_dirty ? dirty : clean) += segment.size();
-    if (segment.size() > 0) plan.segments.push_back({segment.base_offset(), segment.size()});
+    plan.segments.push_back({segment.base_offset(), segment.size(), end});
     plan.end = end;
   }
   double ratio = dirty == 0 ? 0 : static_cast<double>(dirty) / static_cast<double>(clean + dirty);
-  if (dirty == 0 || (!late && ratio <= config.min_cleanable_dirty_ratio)) return std::nullopt;
-  // Not the shard's own way to files, which knows of the shard's lookups: a helper thread uses these.
-  plan.files = &storage.loop.io().files();
-  plan.directory = directory;
-  plan.dirty_from = std::max(clean_end, segments.front()->base_offset());
+  if (dirty == 0 || (!late && ratio <= config.min_cleanable_dirty_ratio)) {
+    // A log that was loaded with small clean segments, or whose merge failed, does not wait for new records.
+    bool merge_due = merged_end < clean_end && !find_merge_groups(plan, plan.merge_candidates(clean_end)).empty();
+    return merge_due ? std::optional(std::move(plan)) : std::nullopt;
+  }
+  plan.merge_only = false;
+  for (size_t i = plan.segments.size(); i < segments.size(); ++i) {
+    int64_t end = i + 1 < segments.size() ? segments[i + 1]->base_offset() : next_offset;
+    plan.later_segments.push_back({segments[i]->base_offset(), segments[i]->written(), end});
+  }
   producers->for_each([&](int64_t id, const ProducerEntry& entry) {
     if (!entry.empty()) plan.newest_batches[id] = entry.last().last_offset;
   });
   plan.snapshots = snapshots;
-  if (!find_aborted_behind(plan.end, plan.aborted)) return std::nullopt;
+  // The round's audit reports a damaged index, if it has an entry that the round needs.
+  Status found = find_aborted_behind(plan.end, plan.aborted);
+  if (!found && found.error().code != EBADMSG) return std::nullopt;
   plan.now_ms = now_ms;
   plan.delete_retention_ms = config.delete_retention_ms;
-  plan.index_interval_bytes = config.index_interval_bytes;
   for (uint64_t& word : plan.secret) word = storage.loop.io().random();
   return plan;
 }

@@ -105,7 +105,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   // --- log_timestamps.cc ---
   Result<std::optional<TimestampSearch>, proto::ErrorCode> search_timestamp(int64_t timestamp,
                                                                             const LogPosition& upper,
-                                                                            int64_t after_segment);
+                                                                            int64_t searched_to);
   Result<std::optional<TimestampSearch>, proto::ErrorCode> search_max_timestamp(const LogPosition& upper);
   Result<TimestampSearch, proto::ErrorCode> make_search(Segment& segment, uint64_t position, uint64_t end,
                                                         int64_t timestamp);
@@ -155,6 +155,8 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   int64_t snapshot_offset = -1;              // of the one that was read or written last
 
   int64_t clean_end = 0;  // compaction: before it each key is there once
+  int64_t merged_end = 0;  // Below this offset, no segments are left to merge.
+  std::shared_ptr<SegmentSwap> unfinished_swap;
   int64_t log_start_offset = 0;
   int64_t next_offset = 0;
   LogPosition written_end;

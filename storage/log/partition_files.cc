@@ -5,7 +5,8 @@
 #include <set>
 #include <string_view>
 
-#include "storage/compaction/compaction.h"
+#include "reactor/base/log.h"
+#include "storage/compaction/cleaned_segment.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
@@ -14,7 +15,6 @@
 namespace pelton::storage {
 namespace {
 
-constexpr std::string_view kSwapSuffix = ".swap";
 constexpr std::string_view kTemporarySuffix = ".tmp";
 constexpr std::string_view kDeletedLogSuffix = ".log.deleted";
 constexpr size_t kOffsetDigits = 20;
@@ -31,7 +31,8 @@ bool is_deleted_log(std::string_view name) {
   return offset_of(name).has_value() && name.substr(kOffsetDigits) == kDeletedLogSuffix;
 }
 
-// Offset after the last whole batch of a file.
+// Returns the offset after the last batch of a .swap file. Both brokers sync the file before it gets that name, so one
+// that does not end with a whole batch is damaged and must not replace anything.
 Result<int64_t> end_offset(FileSystem& files, const std::string& path, int64_t base_offset) {
   Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
   if (!file) return std::unexpected(file.error());
@@ -42,11 +43,17 @@ Result<int64_t> end_offset(FileSystem& files, const std::string& path, int64_t b
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) next = headers.header().next_offset();
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  if (step == ReadStep::kBad) {
+    log_warn("Cannot finish an interrupted compaction: {} is damaged at offset {}. To continue with the segments that "
+             "remain, stop the broker and move the .swap files out of this directory", path, next);
+    return sys_error(EBADMSG);
+  }
   return next;
 }
 
 // Work in progress while a directory is cleared. Apache Kafka's cleaner writes .cleaned files, renames
-// them to .swap when all are whole, and then replaces the old segments.
+// them to .swap when all are whole, and then replaces the old segments. Pelton merges segments the same way
+// (segment_swap.h). The syncs here order the changes, so that a crash during this work leads to the same result.
 class Clearing {
  public:
   Clearing(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
@@ -87,33 +94,55 @@ class Clearing {
       std::optional<int64_t> offset = offset_of(name);
       if (cleaned && offset && (!first_cleaned || *offset < *first_cleaned)) first_cleaned = offset;
     }
+    std::vector<std::string> void_swaps;
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
       bool is_void = first_cleaned && offset && *offset >= *first_cleaned;
-      if (is_void && name.ends_with(kSwapSuffix)) doomed.push_back(name);
+      if (is_void && name.ends_with(kSwapSuffix)) void_swaps.push_back(name);
     }
-    for (const std::string& name : doomed) {
+    // The .swap files go first, because they would be valid without the .cleaned files. After a kill their removal
+    // may be in the page cache only, so the sync is needed even if none is left.
+    if (Status removed = remove_all(void_swaps); !removed) return removed;
+    if (first_cleaned) {
+      if (Status synced = files_.sync_directory(directory_); !synced) return synced;
+    }
+    return remove_all(doomed);
+  }
+
+  Status remove_all(const std::vector<std::string>& names) {
+    for (const std::string& name : names) {
       if (Status removed = remove(name); !removed) return removed;
     }
     return {};
   }
 
+  // The logs are renamed before the indexes, because a .log.swap file would replace the renamed indexes too.
   Status finish_swaps() {
-    std::vector<std::string> swaps;
+    std::vector<std::string> logs;
+    std::vector<std::string> indexes;
     for (const std::string& name : names_) {
-      if (name.ends_with(kSwapSuffix)) swaps.push_back(name);
+      if (name.ends_with(kSwapSuffix)) (without_swap(name).ends_with(kLogSuffix) ? logs : indexes).push_back(name);
     }
-    for (const std::string& name : swaps) {
-      std::string final_name = name.substr(0, name.size() - kSwapSuffix.size());
-      if (final_name.ends_with(kLogSuffix)) {
-        if (Status removed = remove_replaced(name); !removed) return removed;
-      }
+    if (logs.empty() && indexes.empty()) return {};
+    // After a kill the .swap names may be in the page cache only.
+    if (Status synced = files_.sync_directory(directory_); !synced) return synced;
+    for (const std::string& name : logs) {
+      if (Status removed = remove_replaced(name); !removed) return removed;
     }
+    if (Status synced = files_.sync_directory(directory_); !synced) return synced;
+    if (Status renamed = rename_swaps(logs); !renamed) return renamed;
+    return rename_swaps(indexes);
+  }
+
+  static std::string without_swap(const std::string& name) {
+    return name.substr(0, name.size() - std::string_view(kSwapSuffix).size());
+  }
+
+  Status rename_swaps(const std::vector<std::string>& swaps) {
     for (const std::string& name : swaps) {
-      std::string final_name = name.substr(0, name.size() - kSwapSuffix.size());
-      if (Status renamed = files_.rename(path(name), path(final_name)); !renamed) return renamed;
+      if (Status renamed = files_.rename(path(name), path(without_swap(name))); !renamed) return renamed;
       names_.erase(name);
-      names_.insert(final_name);
+      names_.insert(without_swap(name));
     }
     return swaps.empty() ? Status() : files_.sync_directory(directory_);
   }
@@ -131,10 +160,7 @@ class Clearing {
       if (is_deleted_log(name)) continue;
       if (*offset >= *base && *offset < std::max(*end, *base + 1)) doomed.push_back(name);
     }
-    for (const std::string& name : doomed) {
-      if (Status removed = remove(name); !removed) return removed;
-    }
-    return {};
+    return remove_all(doomed);
   }
 
   PartitionFiles collected() const {

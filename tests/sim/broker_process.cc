@@ -41,7 +41,7 @@ broker::BrokerConfig sim_config(World& world, int shards) {
   // Below what the configuration keys allow, so that segments roll all the time.
   config->log_defaults.segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(16, 19));
   config->log_defaults.index_interval_bytes = static_cast<int32_t>(world.between(256, 4096));
-  config->offsets_topic_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(13, 18));
+  config->offsets_topic_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(11, 14));
   config->metadata_small_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(12, 15));
   // Most answers here are small, and `auto` would seldom ask the disk for them.
   if (world.between(0, 3) == 0) config->send_path = "copy";

@@ -30,8 +30,12 @@ inline int64_t compact(Harness& h, int64_t now_ms, size_t room = kRoomForKeys, i
     if (step == Compaction::Step::kRewritten) {
       EXPECT_TRUE(h.log->put_in_place(round.rewritten().base_offset, round.rewritten().size));
     }
+    if (step == Compaction::Step::kSwap) {
+      EXPECT_TRUE(h.log->advance_swap(round.swap()));
+    }
     if (step != Compaction::Step::kDone) continue;
     h.log->set_clean_end(round.clean_end());
+    if (round.merges_everything()) h.log->set_merge_done();
     return round.clean_end();
   }
   return -1;

@@ -402,6 +402,7 @@ TEST_F(CompactionTest, RetentionMayDeleteSegmentsMeanwhile) {
   Compaction::Step step = run(round);
   for (; step == Compaction::Step::kRewritten; step = run(round))
     EXPECT_TRUE(h.log->put_in_place(round.rewritten().base_offset, round.rewritten().size));
+  for (; step == Compaction::Step::kSwap; step = run(round)) EXPECT_TRUE(h.log->advance_swap(round.swap()));
   ASSERT_EQ(step, Compaction::Step::kDone) << to_string(round.error());
   EXPECT_EQ(round.clean_end(), end);
   int left = 0;
