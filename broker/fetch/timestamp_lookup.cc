@@ -62,7 +62,7 @@ TimestampLookup::Next TimestampLookup::find_segment() {
     return Next::kEnd;
   }
   storage::Log& log = partition->log();
-  int64_t searched = search_ ? search_->segment_base : -1;
+  int64_t searched = search_ ? search_->segment_end : -1;
   Result<std::optional<TimestampSearch>, ErrorCode> next;
   bool there = run_lookup(here_.storage, cold_, this, &TimestampLookup::on_cold_read, [&] {
     next =

@@ -1,5 +1,6 @@
 sources = files(
   'background.cc',
+  'compaction_warnings.cc',
   'compactor.cc',
   'strays.cc',
 )

@@ -67,8 +67,8 @@ int64_t Log::recovery_point() const { return parts_->recovery_point(); }
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
                                                                                const LogPosition& upper,
-                                                                               int64_t after_segment) {
-  return parts_->search_timestamp(timestamp, upper, after_segment);
+                                                                               int64_t searched_to) {
+  return parts_->search_timestamp(timestamp, upper, searched_to);
 }
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(

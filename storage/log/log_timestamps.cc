@@ -101,6 +101,10 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
   return largest;
 }
 
+int64_t end_of_segment(const Log::Parts& parts, size_t index) {
+  return index + 1 < parts.segments.size() ? parts.segments[index + 1]->base_offset() : INT64_MAX;
+}
+
 }  // namespace
 
 Result<TimestampSearch, ErrorCode> Log::Parts::make_search(Segment& segment, uint64_t position,
@@ -111,7 +115,7 @@ Result<TimestampSearch, ErrorCode> Log::Parts::make_search(Segment& segment, uin
   search.files = &files;
   search.file = *file;
   search.pin = SegmentPin(&segment);
-  search.segment_base = segment.base_offset();
+  search.segment_end = end_of_segment(*this, segment_index(segment.base_offset()));
   search.position = position;
   search.end = end;
   search.timestamp = timestamp;
@@ -121,11 +125,11 @@ Result<TimestampSearch, ErrorCode> Log::Parts::make_search(Segment& segment, uin
 
 Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_timestamp(int64_t timestamp,
                                                                                const LogPosition& upper,
-                                                                               int64_t after_segment) {
+                                                                               int64_t searched_to) {
   for (size_t i = segment_index(log_start_offset); i < segments.size(); ++i) {
     Segment& segment = *segments[i];
     uint64_t end = readable_end(segment, upper);
-    if (end == 0 || segment.base_offset() <= after_segment) continue;
+    if (end == 0 || end_of_segment(*this, i) <= searched_to) continue;
     Result<TimeIndexEntry> largest = segment.largest_timestamp();
     if (!largest) return unreadable(largest.error());
     if (largest->timestamp < timestamp) continue;

@@ -8,6 +8,7 @@ sources = files(
   'log_deletion.cc',
   'log_producers.cc',
   'log_read.cc',
+  'log_swap.cc',
   'log_timestamps.cc',
   'partition_files.cc',
   'recovery.cc',

@@ -39,6 +39,7 @@ size_t Log::Parts::count_expired(int64_t now_ms, int64_t high_watermark) {
     bool last = count + 1 == segments.size();
     int64_t end = last ? next_offset : segments[count + 1]->base_offset();
     if (end > high_watermark || (last && segment.size() == 0)) break;
+    if (segment.has_swap_names()) break;  // A crash would bring back some of the segments that it replaces.
     bool old = config.delete_policy && config.retention_ms >= 0 &&
                expired(segment, now_ms, config.retention_ms);
     bool over = excess > 0 && excess >= segment.size();

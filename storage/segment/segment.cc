@@ -55,7 +55,14 @@ Segment::~Segment() {
 }
 
 std::string Segment::path(std::string_view suffix) const {
-  return *directory_ + "/" + segment_file_name(base_offset_, suffix);
+  bool is_swap = std::ranges::find(swap_names_, suffix) != swap_names_.end();
+  return *directory_ + "/" + segment_file_name(base_offset_, suffix) + (is_swap ? kSwapSuffix : "");
+}
+
+void Segment::set_swap_name(std::string_view suffix, bool is_swap) {
+  std::erase(swap_names_, suffix);
+  if (is_swap) swap_names_.push_back(suffix);
+  offset_index_path_.clear();
 }
 
 const std::string& Segment::offset_index_path() {

@@ -11,6 +11,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "proto/records/batch.h"
 #include "reactor/base/intrusive_list.h"
@@ -30,6 +32,7 @@ inline constexpr const char* kTimeIndexSuffix = ".timeindex";
 inline constexpr const char* kTransactionIndexSuffix = ".txnindex";
 inline constexpr const char* kSnapshotSuffix = ".snapshot";
 inline constexpr const char* kDeletedSuffix = ".deleted";
+inline constexpr const char* kSwapSuffix = ".swap";
 
 // "00000000000000000042" + suffix.
 std::string segment_file_name(int64_t base_offset, std::string_view suffix);
@@ -59,6 +62,9 @@ class Segment : public ListHook<DescriptorTag> {
   // The file's size, found at load.
   void set_size(uint64_t size) { size_ = written_ = size; }
   std::string path(std::string_view suffix) const;
+  // A merged segment is read under its .swap names until the segments that it replaces are gone (segment_swap.h).
+  void set_swap_name(std::string_view suffix, bool is_swap);
+  bool has_swap_names() const { return !swap_names_.empty(); }
 
   // Makes the empty file; fails when it is there.
   Status create();
@@ -147,6 +153,7 @@ class Segment : public ListHook<DescriptorTag> {
   DescriptorCache& descriptors_;
   FileSystem& files_;
   std::shared_ptr<const std::string> directory_;
+  std::vector<std::string_view> swap_names_;  // Holds suffix constants, such as kLogSuffix.
   int64_t base_offset_;
   uint64_t size_ = 0;
   uint64_t written_ = 0;

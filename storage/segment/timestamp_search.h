@@ -30,7 +30,7 @@ struct TimestampSearch {
   FileSystem* files = nullptr;
   FileFd file = -1;
   SegmentPin pin;
-  int64_t segment_base = -1;
+  int64_t segment_end = -1;  // The lookup resumes at this offset, because a merge may change the segments meanwhile.
   uint64_t position = 0;
   uint64_t end = 0;
   int64_t timestamp = 0;    // the first record at or after it,

@@ -39,11 +39,11 @@ sim_dep = declare_dependency(link_with : sim_libs, dependencies : broker_dep)
 
 sim_world_test = executable(
   'sim_world_test',
-  files('disk_test.cc', 'io_test.cc'),
+  files('disk_test.cc', 'io_test.cc', 'merge_crash_test.cc'),
   dependencies : [unit_main_dep, sim_dep],
   override_options : unoptimized,
 )
-test('simulated machine', sim_world_test, suite : 'sim')
+test('simulated machine', sim_world_test, suite : 'sim', timeout : 300)
 
 # By itself: it measures the heap, which is another one with sanitizers.
 if not sanitized

@@ -3,6 +3,7 @@
 import time
 
 from tests.e2e.case import await_equal, case, expect_equal
+from tests.e2e.merged_segments import QUICK_CLEANER, MergedTopics
 from tests.support import kafka_codec
 from tests.support.connection import Connection, batches
 
@@ -12,13 +13,18 @@ _PRODUCER = 7
 
 @case(brokers=("pelton",))
 def in_and_back(context):
-    """Each finds the records, the committed offset and the producer's sequence that the other has left."""
+    """Each finds the records, the committed offset and the producer's sequence that the other has left, and the
+    segments that Pelton has merged or has begun to merge."""
     kafka, pelton = context.own(kind="kafka"), context.own_unstarted()
     with Connection(kafka.port) as connection:
         topic_id = connection.create_topic(_TOPIC)
     stored = _go_on(kafka, topic_id, b"")
-    for broker in (pelton, kafka, pelton):
+    merged = MergedTopics(pelton.start(QUICK_CLEANER, data_dir=kafka.data_dir))
+    stored = _go_on(pelton, topic_id, stored)
+    merged.interrupt_merges(kafka.data_dir)
+    for broker in (kafka, pelton):
         broker.start(data_dir=kafka.data_dir)
+        merged.check(broker)
         stored = _go_on(broker, topic_id, stored)
 
 

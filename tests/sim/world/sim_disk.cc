@@ -199,6 +199,7 @@ Status SimDisk::rename(const std::string& from, const std::string& to) {
     return sys_error(ENOTEMPTY);
   if (target->file != nullptr) give_space_back(target->file->size());
   change(source->file, source->directory, source->name, target->directory, target->name);
+  if (to.ends_with(".log.swap")) world_.count(Fault::kSegmentMerge);
   world_.trace("rename", source->file->id());
   return {};
 }

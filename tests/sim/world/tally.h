@@ -28,6 +28,7 @@ enum class Fault : size_t {
   kMemberDied,        // of a group, without leaving it
   kMemberSlept,       // past its session
   kTopicMadeAgain,    // under the name of a deleted one
+  kSegmentMerge,      // It is no fault, but the other faults must be able to meet one.
   kCount
 };
 
@@ -36,6 +37,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "resets",        "silences",     "stalls",                  "slow syncs",
     "failed syncs",  "failed reads", "failed writes",           "writes without space",
     "failed starts", "dead members", "sleeping members",        "topics made again",
+    "segment merges",
 };
 
 struct Tally {

@@ -364,7 +364,7 @@ inline Result<TimestampOffset, proto::ErrorCode> offset_for_timestamp(Log& log, 
     auto found = (*search)->run(TimestampSearch::kNoLimits, nullptr);
     if (!found) return std::unexpected(code_of(found.error()));
     if ((*found)->offset >= 0) return **found;
-    segment = (*search)->segment_base;
+    segment = (*search)->segment_end;
   }
 }
 inline Result<TimestampOffset, proto::ErrorCode> max_timestamp(Log& log, const LogPosition& upper) {

@@ -5,6 +5,8 @@ unit_programs += {
   'files' : [
     'compaction/compacted_transactions_test.cc',
     'compaction/compaction_test.cc',
+    'compaction/merge_test.cc',
+    'compaction/unreadable_test.cc',
     'dir/log_dir_test.cc',
     'dir/log_dirs_test.cc',
     'dir/log_start_checkpoint_test.cc',

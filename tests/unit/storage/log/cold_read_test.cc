@@ -61,7 +61,7 @@ TEST_F(ColdReadTest, HundredsOfSegmentsAreLookedThroughWithoutWaiting) {
   int64_t segment = -1;
   run([&] {
     auto search = h_.log->search_timestamp(kTime + 599, h_.log->written_end());
-    if (search && *search) segment = (*search)->segment_base;
+    if (search && *search) segment = (*search)->segment_end;
   });
   EXPECT_GE(segment, 598);
   EXPECT_GT(h_.storage->counters.cold_lookups, 200u);
