@@ -1,11 +1,11 @@
 #include "broker/controller/metadata_log.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
 #include "broker/config/config_fault.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/metadata/snapshot_file.h"
 #include "broker/partition/partition_set.h"
 #include "proto/messages/control_records.h"
@@ -16,10 +16,6 @@
 namespace pelton::broker {
 namespace {
 
-// Apache Kafka's fixed id of the metadata topic, AAAAAAAAAAAAAAAAAAAAAQ.
-constexpr Uuid kMetadataTopicId{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}};
-constexpr size_t kMaxSnapshotBytes = size_t{1} << 30;
-constexpr size_t kMaxQuorumStateBytes = 64 * 1024;
 constexpr int32_t kFirstLeaderEpoch = 1;
 
 storage::LogConfig metadata_log_config(const BrokerConfig& broker) {
@@ -34,17 +30,6 @@ storage::LogConfig metadata_log_config(const BrokerConfig& broker) {
   config.flush_messages = 1;
   config.max_message_bytes = 64 << 20;
   return config;
-}
-
-template <class Visit>
-Result<void, std::string> for_each_batch(std::string_view bytes, Visit&& visit) {
-  proto::BatchIterator batches(as_bytes(bytes));
-  while (auto batch = batches.next()) {
-    if (auto done = visit(*batch); !done) return done;
-  }
-  if (batches.error()) return fail(std::string(proto::to_string(*batches.error())));
-  if (batches.partial()) return fail("the file ends inside a batch");
-  return {};
 }
 
 // The values of a bootstrap snapshot's records: not state yet, they are appended to the empty log.
@@ -64,7 +49,7 @@ Result<void, std::string> collect_values(const proto::BatchView& batch,
   return {};
 }
 
-// Replays the newest snapshot and the log behind it.
+// Replays the newest snapshot and the log behind it, or as much of them as the state does not have yet.
 class Reader {
  public:
   Reader(FileSystem& files, storage::Log& log, CatalogReplay& replay)
@@ -94,10 +79,12 @@ class Reader {
     if (!snapshots) return cannot_read(log_.directory(), snapshots.error());
     if (snapshots->empty()) return {};
     const SnapshotName& name = snapshots->back();
+    snapshot_end_ = name.end_offset;
+    if (replay_.end_offset() > 0) return {};
     std::string path = log_.directory() + "/" + name.file();
     auto text = read_file(files_, path, kMaxSnapshotBytes);
     if (!text) return cannot_read(path, text.error());
-    auto done = for_each_batch(*text, [&](const proto::BatchView& batch) {
+    auto done = for_each_snapshot_batch(*text, [&](const proto::BatchView& batch) {
       return name.end_offset == 0 ? collect_values(batch, bootstrap)
                                    : replay_.apply_batch(batch.bytes().first(batch.size()));
     });
@@ -114,16 +101,20 @@ class Reader {
                               log_.directory(), log_.log_start_offset()));
     }
     if (from > log_.next_offset()) {
-      return fail(fmt::format("{}: the log ends at offset {}, before its snapshot at {}",
-                              log_.directory(), log_.next_offset(), from));
+      return fail(fmt::format("{}: the log ends at offset {}, before {} at {}", log_.directory(), log_.next_offset(),
+                              from == snapshot_end_ ? "its snapshot" : "the end of its batches", from));
     }
     auto read = log_.for_each_batch(from, [&](Bytes batch) {
-      outcome = replay_.apply_batch(batch);
+      int64_t base = proto::BatchView(batch).base_offset();
+      outcome = base > replay_.end_offset()
+                    ? fail(fmt::format("offsets {} to {} are missing; restore the segment files from a copy",
+                                       replay_.end_offset(), base - 1))
+                    : replay_.apply_batch(batch);
       return outcome.has_value();
     });
     if (!read) return cannot_read(log_.directory(), read.error());
     if (!outcome) return fail(fmt::format("{}: {}", log_.directory(), outcome.error()));
-    auto behind_snapshot = log_.position_of(from);
+    auto behind_snapshot = log_.position_of(snapshot_end_);
     if (behind_snapshot) bytes_behind_snapshot = log_.bytes_between(*behind_snapshot, log_.written_end());
     return {};
   }
@@ -131,6 +122,7 @@ class Reader {
   FileSystem& files_;
   storage::Log& log_;
   CatalogReplay& replay_;
+  int64_t snapshot_end_ = 0;
 };
 
 class Opener {
@@ -138,7 +130,8 @@ class Opener {
   Opener(BrokerShard& here, CatalogReplay& replay) : here_(here), replay_(replay) {}
 
   Result<MetadataLog, std::string> open() {
-    opened_.leader_epoch = std::max(kFirstLeaderEpoch, quorum_epoch());
+    int32_t elected = quorum_epoch();
+    opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
     if (auto done = open_log(); !done) return fail(done.error());
     log().keep_open();
     Reader reader(files(), log(), replay_);
@@ -178,19 +171,10 @@ class Opener {
     return {};
   }
 
-  std::string quorum_path() const { return directory() + "/quorum-state"; }
+  std::string quorum_path() const { return directory() + "/" + kQuorumStateFile; }
 
   // The leader epoch that quorum-state names; 0 when there is none.
-  int32_t quorum_epoch() {
-    auto text = read_file(files(), quorum_path(), kMaxQuorumStateBytes);
-    if (!text) return 0;
-    constexpr std::string_view kField = "\"leaderEpoch\":";
-    size_t at = text->find(kField);
-    if (at == std::string::npos) return 0;
-    int32_t epoch = 0;
-    std::from_chars(text->data() + at + kField.size(), text->data() + text->size(), epoch);
-    return epoch;
-  }
+  int32_t quorum_epoch() { return read_quorum_state(files(), directory()).leader_epoch; }
 
   // Not synced: a start that finds it missing or cut short writes it again.
   Result<void, std::string> write_quorum_state() {

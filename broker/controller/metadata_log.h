@@ -25,8 +25,8 @@ struct MetadataLog {
   std::vector<std::vector<uint8_t>> bootstrap;
 };
 
-// Opens or creates the log and replays the newest snapshot and everything after it. Blocking. The error is
-// one sentence for the user.
+// Opens or creates the log and replays the newest snapshot and everything after it. If `replay` already has
+// a part of the log, only the rest is read. Blocking. The error is one sentence for the user.
 Result<MetadataLog, std::string> open_metadata_log(BrokerShard& here, CatalogReplay& replay);
 
 struct ReplayFault {

@@ -25,10 +25,19 @@ std::vector<Address> addresses(const BrokerConfig& config) {
 bool up_to_date(const BrokerRegistration& registered, const BrokerShard& here,
                 const std::vector<Address>& now) {
   return !registered.fenced && registered.endpoints == now && registered.log_dirs == here.log_dirs.ids() &&
-         registered.rack.value_or("") == here.config.rack;
+         registered.rack.value_or("") == here.config.rack && is_pelton_registration(registered);
 }
 
 }  // namespace
+
+bool is_pelton_registration(const BrokerRegistration& registration) {
+  proto::Arena arena(proto::Arena::limit_for(registration.record.size()));
+  std::vector<uint8_t> bytes = registration.record;
+  proto::WireReader in(bytes, arena);
+  proto::RegisterBrokerRecord record;
+  record.decode(in, registration.version);
+  return in.ok() && record.features.size() == 1 && record.features[0].min_supported_version == kMinMetadataVersion;
+}
 
 void plan_registration(const CatalogReplay& state, const BrokerShard& here, int64_t epoch,
                        MetadataRecords& records) {

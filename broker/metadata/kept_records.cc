@@ -73,6 +73,13 @@ void KeptRecords::apply(const proto::UnregisterControllerRecord& record, Bytes) 
   records_.erase({proto::RegisterControllerRecord::kRecordType, std::to_string(record.controller_id)});
 }
 
+std::vector<Bytes> KeptRecords::values(int16_t type) const {
+  std::vector<Bytes> found;
+  for (auto at = records_.lower_bound({type, {}}); at != records_.end() && at->first.first == type; ++at)
+    found.emplace_back(at->second);
+  return found;
+}
+
 void KeptRecords::add_all(MetadataRecords& records) const {
   for (const auto& [key, value] : records_) records.add_value(value);
 }

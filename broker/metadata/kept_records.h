@@ -42,6 +42,8 @@ class KeptRecords {
   void apply(const proto::RemoveUserScramCredentialRecord& record, Bytes);
   void apply(const proto::UnregisterControllerRecord& record, Bytes);
 
+  // Returns the records of one type, with their frames.
+  std::vector<Bytes> values(int16_t type) const;
   // Adds all of them, those of one type together.
   void add_all(MetadataRecords& records) const;
 

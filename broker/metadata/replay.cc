@@ -57,6 +57,8 @@ const TopicInfo* CatalogReplay::find(Uuid topic) const {
   return found == names_.end() ? nullptr : find(found->second);
 }
 
+bool CatalogReplay::was_removed(Uuid topic) const { return std::ranges::find(removed_, topic) != removed_.end(); }
+
 const TopicInfo* CatalogReplay::find_alike(std::string_view topic) const {
   std::string text = with_underscores(topic);
   for (auto next = alike_.lower_bound({text, Uuid{}}); next != alike_.end() && next->first == text; ++next) {

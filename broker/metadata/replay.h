@@ -68,6 +68,7 @@ class CatalogReplay {
   std::shared_ptr<const CatalogSnapshot> snapshot();
   // Topics removed since the last snapshot.
   size_t topics_removed() const { return removed_.size(); }
+  bool was_removed(Uuid topic) const;
 
   const TopicInfo* find(std::string_view topic) const;
   const TopicInfo* find(Uuid topic) const;

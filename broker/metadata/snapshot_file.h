@@ -20,6 +20,7 @@
 namespace pelton::broker {
 
 inline constexpr std::string_view kUnfinishedSnapshotSuffix = ".part";
+inline constexpr size_t kMaxSnapshotBytes = size_t{1} << 30;
 
 struct SnapshotName {
   int64_t end_offset = -1;
@@ -35,6 +36,18 @@ std::optional<SnapshotName> parse_snapshot_name(std::string_view file);
 Result<std::vector<SnapshotName>> list_snapshots(FileSystem& files, const std::string& directory);
 // Removes what a crash left of snapshots that were being written.
 void remove_unfinished_snapshots(FileSystem& files, const std::string& directory);
+
+// Calls `visit` with each batch of a snapshot's bytes, until it fails.
+template <class Visit>
+Result<void, std::string> for_each_snapshot_batch(std::string_view bytes, Visit&& visit) {
+  proto::BatchIterator batches(as_bytes(bytes));
+  while (auto batch = batches.next()) {
+    if (auto done = visit(*batch); !done) return done;
+  }
+  if (batches.error()) return std::unexpected(std::string(proto::to_string(*batches.error())));
+  if (batches.partial()) return std::unexpected("the file ends inside a batch");
+  return {};
+}
 
 // Batches of a file, made one after another.
 class SnapshotBatches {

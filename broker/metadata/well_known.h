@@ -4,9 +4,13 @@
 #include <cstdint>
 #include <string_view>
 
+#include "reactor/base/uuid.h"
+
 namespace pelton::broker {
 
 inline constexpr std::string_view kMetadataTopic = "__cluster_metadata";
+// This is Apache Kafka's fixed ID of the metadata topic, AAAAAAAAAAAAAAAAAAAAAQ.
+inline constexpr Uuid kMetadataTopicId{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}};
 inline constexpr std::string_view kOffsetsTopic = "__consumer_offsets";
 inline constexpr std::string_view kTransactionsTopic = "__transaction_state";
 inline constexpr std::string_view kShareStateTopic = "__share_group_state";

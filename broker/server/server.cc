@@ -8,6 +8,7 @@
 #include "broker/common/helper_context.h"
 #include "broker/controller/log_dir_failures.h"
 #include "broker/controller/metadata_log.h"
+#include "broker/controller/takeover.h"
 #include "broker/controller/writer.h"
 #include "broker/listener/listening.h"
 #include "broker/listener/tls_watch.h"
@@ -53,8 +54,15 @@ Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& co
 }
 
 Result<void, std::string> Server::start_up(const Options& options) {
+  std::unique_ptr<CatalogReplay> replayed;
+  auto inspect = [&](std::span<storage::LogDirSurvey> directories) -> Result<void, std::string> {
+    auto accepted = inspect_log_dirs(shards_[0]->io().files(), config_, shards_[0]->count(), directories);
+    if (!accepted) return std::unexpected(accepted.error());
+    replayed = std::move(*accepted);
+    return {};
+  };
   auto log_dirs = storage::LogDirs::open(
-      shards_[0]->io(), {config_.log_dirs, config_.metadata_log_dir, config_.node_id, config_.cluster_id});
+      shards_[0]->io(), {config_.log_dirs, config_.metadata_log_dir, config_.node_id, config_.cluster_id, inspect});
   if (!log_dirs) return std::unexpected("cannot use the data directory (log.dirs): " + log_dirs.error());
   log_dirs_ = std::move(*log_dirs);
   config_.cluster_id = log_dirs_->cluster_id();
@@ -74,7 +82,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
   broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
 
-  auto writer = CatalogWriter::open(*broker_shards_[kCatalogShard]);
+  auto writer = CatalogWriter::open(*broker_shards_[kCatalogShard], std::move(replayed));
   if (!writer) return std::unexpected(writer.error());
   catalog_writer_ = std::move(*writer);
   broker_shards_[kCatalogShard]->catalog_writer = catalog_writer_.get();

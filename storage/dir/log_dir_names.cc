@@ -12,7 +12,18 @@ namespace {
 constexpr size_t kMaxNameBytes = 255;
 constexpr std::string_view kDeleteMark = "-delete";
 constexpr std::string_view kStrayMark = "-stray";
+constexpr std::string_view kFutureMark = "-future";
 constexpr size_t kHexDigits = 32;
+
+// Returns the part of the name before ".<32 hex digits><mark>".
+std::optional<std::string_view> unmarked_name(std::string_view name, std::string_view mark) {
+  if (!name.ends_with(mark)) return std::nullopt;
+  name.remove_suffix(mark.size());
+  if (name.size() <= kHexDigits || name[name.size() - kHexDigits - 1] != '.') return std::nullopt;
+  std::string_view hex = name.substr(name.size() - kHexDigits);
+  if (hex.find_first_not_of("0123456789abcdef") != std::string_view::npos) return std::nullopt;
+  return name.substr(0, name.size() - kHexDigits - 1);
+}
 
 std::string marked_name(const TopicPartition& id, const Uuid& unique, std::string_view mark) {
   std::string suffix = fmt::format("-{}.", id.partition);
@@ -33,13 +44,18 @@ std::optional<TopicPartition> parse_partition_directory(std::string_view name) {
   return TopicPartition{std::string(name.substr(0, dash)), *partition};
 }
 
-bool is_deleted_directory(std::string_view name) {
-  if (!name.ends_with(kDeleteMark)) return false;
-  name.remove_suffix(kDeleteMark.size());
-  if (name.size() <= kHexDigits || name[name.size() - kHexDigits - 1] != '.') return false;
-  std::string_view hex = name.substr(name.size() - kHexDigits);
-  return hex.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+std::optional<TopicPartition> parse_future_directory(std::string_view name) {
+  std::optional<std::string_view> partition = unmarked_name(name, kFutureMark);
+  return partition ? parse_partition_directory(*partition) : std::nullopt;
 }
+
+bool is_partition_file(std::string_view name) {
+  constexpr size_t kOffsetDigits = 20;
+  return name.find_first_not_of("0123456789") == kOffsetDigits || name.starts_with(kPartitionMetadata) ||
+         name.starts_with(kLeaderEpochCheckpoint);
+}
+
+bool is_deleted_directory(std::string_view name) { return unmarked_name(name, kDeleteMark).has_value(); }
 
 std::string deleted_directory_name(const TopicPartition& id, const Uuid& unique) {
   return marked_name(id, unique, kDeleteMark);

@@ -14,6 +14,10 @@ namespace pelton::storage {
 inline constexpr const char* kMetadataLog = "__cluster_metadata-0";
 
 std::optional<TopicPartition> parse_partition_directory(std::string_view name);
+// Parses the name of the copy that Apache Kafka builds while it moves a replica. A long topic name is shortened in it.
+std::optional<TopicPartition> parse_future_directory(std::string_view name);
+// Returns whether a broker stores files of this name in a partition's directory.
+bool is_partition_file(std::string_view name);
 // A directory whose deletion had begun.
 bool is_deleted_directory(std::string_view name);
 // At most 255 bytes, what file systems allow: a long topic name is cut.

@@ -6,16 +6,16 @@
 #include <fmt/format.h>
 
 #include "reactor/base/log.h"
+#include "reactor/base/printable.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
+#include "storage/dir/log_dir_survey.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
 namespace {
-
-constexpr const char* kLockFile = ".lock";
 
 using Failure = std::unexpected<std::string>;
 
@@ -75,11 +75,7 @@ Result<void, std::string> LogDir::State::take_lock() {
     lock = *fd;
     return {};
   }
-  if (fd.error().code == EWOULDBLOCK) {
-    return refuse(fmt::format("{}: another process uses this directory (it holds {}); stop it, or "
-                              "choose another log.dirs",
-                              options.path, kLockFile));
-  }
+  if (fd.error().code == EWOULDBLOCK) return refuse(directory_in_use(options.path));
   return Failure(sentence(path(kLockFile), fd.error()));
 }
 
@@ -97,6 +93,12 @@ Result<void, std::string> LogDir::State::scan() {
     FoundPartition found{std::move(*id), {}};
     std::string metadata = path(entry.name) + "/" + kPartitionMetadata;
     Result<std::string> text = read_file(files, metadata, kMaxSmallFileBytes);
+    if (!text && entry.name != kMetadataLog && holds_only_foreign_files(files, path(entry.name))) {
+      log_warn("{} is named like a partition but has no partition files, so it is ignored; move it out of the log "
+               "directory",
+               printable(path(entry.name)));
+      continue;
+    }
     if (text) found.topic_id = parse_partition_metadata(*text).value_or(Uuid{});
     if (is_unreadable(text)) {
       found.unreadable = true;
@@ -120,17 +122,7 @@ Result<void, std::string> LogDir::State::load_properties() {
   Result<MetaProperties, std::string> parsed = parse_meta_properties(*text);
   if (!parsed) return Failure(fmt::format("{}: {}", file, parsed.error()));
   properties = *parsed;
-  if (properties.node_id != options.node_id) {
-    return refuse(fmt::format("{}: the directory belongs to node.id {}, this broker is node.id {}; set "
-                              "node.id to {} or choose another log.dirs",
-                              file, properties.node_id, options.node_id, properties.node_id));
-  }
-  if (!options.cluster_id.empty() && properties.cluster_id != options.cluster_id) {
-    return refuse(fmt::format("{}: the directory belongs to cluster {}, not to {}; the expected id comes from "
-                              "pelton.cluster.id or the metadata log directory: correct that, or choose another "
-                              "log.dirs",
-                              file, properties.cluster_id, options.cluster_id));
-  }
+  if (auto owned = check_owner(file, properties, options); !owned) return refuse(owned.error());
   if (!properties.directory_id.is_zero()) return {};
   properties.directory_id = random_uuid(io);
   Status wrote = write_file_atomically(files, file, format_meta_properties(properties));
@@ -189,41 +181,49 @@ Result<void, std::string> LogDir::State::take_marker() {
 }
 
 template <class Set>
-Result<void, std::string> LogDir::State::read_checkpoint(const char* name, Set set) {
+Result<bool, std::string> LogDir::State::read_checkpoint(const char* name, std::string_view effect, Set set) {
   Result<std::string> text = read_file(files, path(name), kMaxCheckpointBytes);
   if (is_unreadable(text)) return Failure(sentence(path(name), text.error()));
-  if (!text) return {};
-  auto entries = parse_offset_checkpoint(*text);
-  if (!entries) return {};
+  // Apache Kafka creates these files empty, and fills them when it has entries.
+  if (text ? text->empty() : text.error().code == ENOENT) return false;
+  auto entries = text ? parse_offset_checkpoint(*text) : std::nullopt;
+  bool damaged = !entries;
+  if (damaged) {
+    // A compacted offset that is too high would let compaction drop a tombstone before the records that it deletes.
+    bool salvage = text && std::string_view(name) != kCleanerCheckpoint;
+    entries = salvage_offset_checkpoint(salvage ? *text : std::string_view());
+    log_warn("{} is damaged and will be rewritten; {} of its entries are used. For any other partition, {}", path(name),
+             entries->size(), effect);
+  }
   for (OffsetCheckpointEntry& entry : *entries) {
     TopicPartition id{std::move(entry.topic), entry.partition};
     PartitionCheckpoint& checkpoint = checkpoints[id.directory_name()];
     checkpoint.id = std::move(id);
     set(checkpoint, std::max<int64_t>(entry.offset, 0));
   }
-  return {};
+  return damaged;
 }
 
-// A checkpoint that is missing or damaged counts as 0 for its partitions: more is recovered than needed.
+// An entry that is missing or damaged counts as 0: more is recovered than needed.
 Result<void, std::string> LogDir::State::read_checkpoints() {
-  auto read = read_checkpoint(kRecoveryPointCheckpoint, [](PartitionCheckpoint& checkpoint, int64_t offset) {
-    checkpoint.recovery_point = offset;
-  });
-  if (!read) return read;
-  read = read_checkpoint(kLogStartOffsetCheckpoint, [](PartitionCheckpoint& checkpoint, int64_t offset) {
-    checkpoint.log_start_offset = offset;
-  });
-  if (!read) return read;
-  read = read_checkpoint(kHighWatermarkCheckpoint, [](PartitionCheckpoint& checkpoint, int64_t offset) {
-    checkpoint.high_watermark = offset;
-  });
-  if (!read) return read;
-  read = read_checkpoint(kCleanerCheckpoint, [](PartitionCheckpoint& checkpoint, int64_t offset) {
-    checkpoint.clean_end = offset;
-  });
-  if (!read) return read;
+  auto read = read_checkpoint(kRecoveryPointCheckpoint,
+                              "recovery scans the whole log and truncates it at damage that no durable mark covers",
+                              [](PartitionCheckpoint& line, int64_t offset) { line.recovery_point = offset; });
+  if (!read) return Failure(read.error());
+  read = read_checkpoint(kHighWatermarkCheckpoint, "the high watermark is the end of the log",
+                         [](PartitionCheckpoint& line, int64_t offset) { line.high_watermark = offset; });
+  if (!read) return Failure(read.error());
+  read = read_checkpoint(kCleanerCheckpoint, "compaction starts again at the beginning of the log",
+                         [](PartitionCheckpoint& line, int64_t offset) { line.clean_end = offset; });
+  if (!read) return Failure(read.error());
+  read = read_checkpoint(kLogStartOffsetCheckpoint,
+                         "the log starts at its oldest segment, so deleted records may be readable again; repeat any "
+                         "DeleteRecords request",
+                         [](PartitionCheckpoint& line, int64_t offset) { line.log_start_offset = offset; });
+  if (!read) return Failure(read.error());
   find_log_starts();
-  starts.version = 0;
+  // This file is only written when its version differs, so a damaged one needs a new version.
+  starts.version = *read ? 1 : 0;
   return {};
 }
 
@@ -329,7 +329,7 @@ Status LogDir::State::clear_unfinished(const std::string& partition) {
   if (!entries) return std::unexpected(entries.error());
   for (const DirectoryEntry& entry : *entries) {
     std::string name = partition + "/" + entry.name;
-    if (entry.is_directory) return sys_error(EEXIST);
+    if (entry.is_directory || !is_partition_file(entry.name)) return sys_error(EEXIST);
     if (!entry.name.ends_with(kLogSuffix)) continue;
     Result<OpenFile> file = OpenFile::open(files, name, OpenMode::kRead);
     if (!file) return std::unexpected(file.error());

@@ -47,8 +47,9 @@ struct LogDir::State {
   void open_marks(DirectorySync& sync);
   // For the next start, when no shard has marks yet.
   void note_failed_sync();
+  // Returns whether the file is damaged. `effect` tells the operator what the loss of an entry means.
   template <class Set>
-  Result<void, std::string> read_checkpoint(const char* name, Set set);
+  Result<bool, std::string> read_checkpoint(const char* name, std::string_view effect, Set set);
   // With both mutexes held; that of `lines` is given up while the files are written.
   Status save_checkpoints(std::unique_lock<std::mutex>& lines);
   // The line has left `checkpoints`.

@@ -8,6 +8,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/dir/log_dir_names.h"
+#include "storage/dir/log_dir_survey.h"
 #include "storage/format/meta_properties.h"
 #include "storage/log/log_parts.h"
 
@@ -47,20 +48,39 @@ Result<void, std::string> check_metadata_place(FileSystem& files, const std::vec
 Result<std::unique_ptr<LogDirs>, std::string> LogDirs::open(Io& io, const LogDirsOptions& options) {
   std::unique_ptr<LogDirs> all(new LogDirs());
   for (const std::string& path : options.paths) all->places_.push_back({.path = path, .directory = nullptr});
-  if (auto opened = all->open_metadata(io, options); !opened) return Failure(opened.error());
+  const std::string& metadata = options.metadata_path.empty() ? options.paths.front() : options.metadata_path;
+  if (std::ranges::find(options.paths, metadata) == options.paths.end())
+    all->places_.push_back({.path = metadata, .directory = nullptr, .for_partitions = false});
+  if (auto accepted = all->survey(io.files(), options, metadata); !accepted) return Failure(accepted.error());
+  if (auto opened = all->open_metadata(io, options, metadata); !opened) return Failure(opened.error());
   if (auto opened = all->open_others(io, options); !opened) return Failure(opened.error());
   if (auto found = all->check_partitions(); !found) return Failure(found.error());
   return all;
 }
 
-Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& options) {
-  const std::string& path = options.metadata_path.empty() ? options.paths.front() : options.metadata_path;
-  auto place = std::ranges::find(places_, path, &Place::path);
-  if (place == places_.end()) {
-    places_.push_back({.path = path, .directory = nullptr, .for_partitions = false});
-    place = std::prev(places_.end());
+Result<void, std::string> LogDirs::survey(FileSystem& files, const LogDirsOptions& options,
+                                          const std::string& metadata_path) {
+  if (auto right = check_metadata_place(files, places_, metadata_path); !right) return right;
+  std::vector<Place*> order;
+  for (Place& place : places_) order.insert(place.path == metadata_path ? order.begin() : order.end(), &place);
+  std::vector<LogDirSurvey> surveys;
+  std::string cluster = options.cluster_id;
+  for (const Place* place : order) {
+    auto found = survey_log_dir(files, {place->path, options.node_id, cluster});
+    if (!found) return Failure(found.error());
+    if (surveys.empty() && found->properties) cluster = found->properties->cluster_id;
+    surveys.push_back(std::move(*found));
   }
-  if (auto right = check_metadata_place(io.files(), places_, path); !right) return right;
+  if (!options.inspect) return {};
+  if (auto accepted = options.inspect(surveys); !accepted) return accepted;
+  for (size_t i = 0; i < order.size(); ++i) order[i]->withheld = surveys[i].withheld;
+  auto is_usable = [](const Place& place) { return place.for_partitions && place.withheld.empty(); };
+  if (std::ranges::any_of(places_, is_usable)) return {};
+  return Failure(fmt::format("{}: {}", places_.front().path, places_.front().withheld));
+}
+
+Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& options, const std::string& path) {
+  auto place = std::ranges::find(places_, path, &Place::path);
   auto opened = LogDir::open(io, {path, options.node_id, options.cluster_id});
   if (!opened) return Failure(opened.error().text);
   place->directory = std::move(*opened);
@@ -71,7 +91,8 @@ Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& o
 Result<void, std::string> LogDirs::open_others(Io& io, const LogDirsOptions& options) {
   for (Place& place : places_) {
     if (place.directory != nullptr) continue;
-    auto opened = LogDir::open(io, {place.path, options.node_id, cluster_id()});
+    auto opened = place.withheld.empty() ? LogDir::open(io, {place.path, options.node_id, cluster_id()})
+                                         : std::unexpected(LogDirFault{place.withheld, /*of_disk=*/true});
     if (!opened && !opened.error().of_disk) return Failure(opened.error().text);
     if (!opened) {
       log_error("Log directory {} and its partitions are offline: {}", place.path, opened.error().text);

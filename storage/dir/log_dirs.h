@@ -9,7 +9,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -20,11 +22,15 @@
 
 namespace pelton::storage {
 
+struct LogDirSurvey;  // log_dir_survey.h
+
 struct LogDirsOptions {
   std::vector<std::string> paths;  // of partitions
   std::string metadata_path;       // empty: the first of them
   int32_t node_id = 1;
   std::string cluster_id;          // as in LogDirOptions
+  // If set, this sees all directories, the metadata log's first, before any file is changed. It may refuse them.
+  std::function<Result<void, std::string>(std::span<LogDirSurvey>)> inspect;
 };
 
 class LogDirs {
@@ -33,6 +39,7 @@ class LogDirs {
     std::string path;
     std::unique_ptr<LogDir> directory;  // null: it could not be opened
     bool for_partitions = true;         // false: it has the metadata log alone
+    std::string withheld;               // If this is set, it says why the directory is not opened.
     bool online() const { return directory != nullptr && !directory->offline(); }
     bool serves_partitions() const { return for_partitions && online(); }
   };
@@ -80,7 +87,8 @@ class LogDirs {
 
  private:
   LogDirs() = default;
-  Result<void, std::string> open_metadata(Io& io, const LogDirsOptions& options);
+  Result<void, std::string> survey(FileSystem& files, const LogDirsOptions& options, const std::string& metadata_path);
+  Result<void, std::string> open_metadata(Io& io, const LogDirsOptions& options, const std::string& path);
   Result<void, std::string> open_others(Io& io, const LogDirsOptions& options);
   Result<void, std::string> check_partitions() const;
 

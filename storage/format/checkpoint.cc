@@ -14,6 +14,8 @@ std::string_view take_until(std::string_view& text, char separator) {
   size_t end = text.find(separator);
   std::string_view taken = text.substr(0, end);
   text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+  // Apache Kafka on Windows ends its lines with CR LF.
+  if (separator == '\n' && taken.ends_with('\r')) taken.remove_suffix(1);
   return taken;
 }
 
@@ -67,6 +69,17 @@ std::optional<std::vector<OffsetCheckpointEntry>> parse_offset_checkpoint(std::s
     entries.push_back(std::move(*entry));
   }
   if (!text.empty()) return std::nullopt;
+  return entries;
+}
+
+std::vector<OffsetCheckpointEntry> salvage_offset_checkpoint(std::string_view text) {
+  std::vector<OffsetCheckpointEntry> entries;
+  if (take_until(text, '\n') != "0") return entries;
+  // A line without its line feed may have lost digits. A power loss leaves zeros, which can join two lines.
+  while (text.find('\n') != std::string_view::npos) {
+    std::optional<OffsetCheckpointEntry> entry = parse_offset_line(take_until(text, '\n'));
+    if (entry && entry->topic.find('\0') == std::string::npos) entries.push_back(std::move(*entry));
+  }
   return entries;
 }
 

@@ -43,6 +43,8 @@ struct OffsetCheckpointEntry {
 
 std::string format_offset_checkpoint(const std::vector<OffsetCheckpointEntry>& entries);
 std::optional<std::vector<OffsetCheckpointEntry>> parse_offset_checkpoint(std::string_view text);
+// Returns the complete, well-formed entries of a damaged offset checkpoint of version 0, whatever its count says.
+std::vector<OffsetCheckpointEntry> salvage_offset_checkpoint(std::string_view text);
 
 std::string format_leader_epochs(const std::vector<LeaderEpochEntry>& entries);
 std::optional<std::vector<LeaderEpochEntry>> parse_leader_epochs(std::string_view text);

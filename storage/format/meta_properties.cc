@@ -27,7 +27,7 @@ std::string unescaped(std::string_view text) {
 }
 
 struct RawProperties {
-  std::optional<std::string> version, node_id, cluster_id, directory_id;
+  std::optional<std::string> version, node_id, broker_id, cluster_id, directory_id;
 };
 
 void take_line(std::string_view line, RawProperties& raw) {
@@ -39,8 +39,19 @@ void take_line(std::string_view line, RawProperties& raw) {
   std::string value = unescaped(trimmed(line.substr(equals + 1)));
   if (key == "version") raw.version = value;
   if (key == "node.id") raw.node_id = value;
+  if (key == "broker.id") raw.broker_id = value;
   if (key == "cluster.id") raw.cluster_id = value;
   if (key == "directory.id") raw.directory_id = value;
+}
+
+RawProperties take_lines(std::string_view text) {
+  RawProperties raw;
+  while (!text.empty()) {
+    size_t end = text.find('\n');
+    take_line(text.substr(0, end), raw);
+    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+  }
+  return raw;
 }
 
 }  // namespace
@@ -50,13 +61,13 @@ std::string format_meta_properties(const MetaProperties& properties) {
                      properties.cluster_id, properties.directory_id.to_string(), properties.node_id);
 }
 
+bool is_zookeeper_mode(std::string_view text) {
+  RawProperties raw = take_lines(text);
+  return raw.version ? *raw.version == "0" : raw.broker_id.has_value();
+}
+
 Result<MetaProperties, std::string> parse_meta_properties(std::string_view text) {
-  RawProperties raw;
-  while (!text.empty()) {
-    size_t end = text.find('\n');
-    take_line(text.substr(0, end), raw);
-    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
-  }
+  RawProperties raw = take_lines(text);
   if (!raw.version) return std::unexpected("version is missing");
   if (*raw.version != "1") {
     return std::unexpected(fmt::format("version {} is not supported, only version 1", *raw.version));

@@ -22,6 +22,8 @@ struct MetaProperties {
 };
 
 std::string format_meta_properties(const MetaProperties& properties);
+// Returns whether a broker in ZooKeeper mode wrote the text.
+bool is_zookeeper_mode(std::string_view text);
 // The error says what is wrong, without the path.
 Result<MetaProperties, std::string> parse_meta_properties(std::string_view text);
 

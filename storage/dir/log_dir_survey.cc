@@ -1,0 +1,119 @@
+#include "storage/dir/log_dir_survey.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "storage/dir/log_dir_names.h"
+#include "storage/format/checkpoint.h"
+#include "storage/format/durable_marks.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+namespace {
+
+Result<void, std::string> survey_properties(FileSystem& files, const LogDirOptions& options, LogDirSurvey& survey) {
+  std::string file = options.path + "/" + kMetaPropertiesFile;
+  Result<std::string> text = read_file(files, file, kMaxSmallFileBytes);
+  if (!text) {
+    auto is_partition = [](const std::string& name) { return parse_partition_directory(name).has_value(); };
+    survey.blank = text.error().code == ENOENT && std::ranges::none_of(survey.subdirectories, is_partition);
+    return {};
+  }
+  if (is_zookeeper_mode(*text)) {
+    return std::unexpected(
+        fmt::format("{}: the directory belongs to a broker in ZooKeeper mode (version 0); migrate it to KRaft with "
+                    "Apache Kafka 3.9 first, or start Pelton on an empty directory and copy the records with a client",
+                    file));
+  }
+  Result<MetaProperties, std::string> parsed = parse_meta_properties(*text);
+  if (!parsed) return {};
+  survey.properties = *parsed;
+  return check_owner(file, *parsed, options);
+}
+
+}  // namespace
+
+Result<LogDirSurvey, std::string> survey_log_dir(FileSystem& files, const LogDirOptions& options) {
+  LogDirSurvey survey;
+  survey.path = options.path;
+  if (std::string lock_file = options.path + "/" + kLockFile; files.exists(lock_file)) {
+    Result<FileFd> lock = files.lock(lock_file);
+    if (!lock && lock.error().code == EWOULDBLOCK) return std::unexpected(directory_in_use(options.path));
+    if (lock) survey.lock.emplace(files, *lock);
+  }
+  Result<std::vector<DirectoryEntry>> entries = files.list(options.path);
+  if (!entries) {
+    survey.blank = entries.error().code == ENOENT;
+    return survey;
+  }
+  for (DirectoryEntry& entry : *entries) {
+    if (entry.is_directory) {
+      survey.subdirectories.push_back(std::move(entry.name));
+    } else if (entry.name.starts_with(kDurableMarks)) {
+      survey.marks_files.push_back(options.path + "/" + entry.name);
+    }
+  }
+  if (auto owned = survey_properties(files, options, survey); !owned) return std::unexpected(owned.error());
+  return survey;
+}
+
+std::string directory_in_use(const std::string& path) {
+  return fmt::format("{}: another process uses this directory (it holds {}); stop it, or choose another log.dirs", path,
+                     kLockFile);
+}
+
+Result<void, std::string> check_owner(const std::string& file, const MetaProperties& properties,
+                                      const LogDirOptions& options) {
+  if (properties.node_id != options.node_id) {
+    return std::unexpected(
+        fmt::format("{}: the directory belongs to node.id {}, this broker is node.id {}; set node.id to {} or choose "
+                    "another log.dirs",
+                    file, properties.node_id, options.node_id, properties.node_id));
+  }
+  if (!options.cluster_id.empty() && properties.cluster_id != options.cluster_id) {
+    return std::unexpected(
+        fmt::format("{}: the directory belongs to cluster {}, not to {}; the expected id comes from pelton.cluster.id "
+                    "or the metadata log directory: correct that, or choose another log.dirs",
+                    file, properties.cluster_id, options.cluster_id));
+  }
+  return {};
+}
+
+bool holds_records(FileSystem& files, const std::string& partition) {
+  Result<std::vector<DirectoryEntry>> entries = files.list(partition);
+  return entries && std::ranges::any_of(*entries, [&](const DirectoryEntry& entry) {
+           if (!is_partition_file(entry.name) || !entry.name.ends_with(kLogSuffix)) return false;
+           Result<OpenFile> file = OpenFile::open(files, partition + "/" + entry.name, OpenMode::kRead);
+           // A segment that cannot be read may have records.
+           return !file || files.size(file->fd()).value_or(1) > 0;
+         });
+}
+
+bool holds_only_foreign_files(FileSystem& files, const std::string& directory) {
+  Result<std::vector<DirectoryEntry>> entries = files.list(directory);
+  return entries && !entries->empty() && std::ranges::none_of(*entries, is_partition_file, &DirectoryEntry::name);
+}
+
+Uuid stored_topic_id(FileSystem& files, const std::string& partition) {
+  Result<std::string> text = read_file(files, partition + "/" + kPartitionMetadata, kMaxSmallFileBytes);
+  return text ? parse_partition_metadata(*text).value_or(Uuid{}) : Uuid{};
+}
+
+int64_t synced_offset(FileSystem& files, const LogDirSurvey& survey, const TopicPartition& id, Uuid topic_id) {
+  int64_t offset = 0;
+  for (const std::string& file : survey.marks_files) {
+    for (const DurableMark& mark : DurableMarks::read(files, file).value_or(std::vector<DurableMark>())) {
+      if (mark.topic_id == topic_id && mark.partition == id.partition) offset = std::max(offset, mark.offset);
+    }
+  }
+  Result<std::string> text = read_file(files, survey.path + "/" + kRecoveryPointCheckpoint, kMaxCheckpointBytes);
+  for (const OffsetCheckpointEntry& entry : salvage_offset_checkpoint(text.value_or(""))) {
+    if (entry.topic == id.topic && entry.partition == id.partition) offset = std::max(offset, entry.offset);
+  }
+  return offset;
+}
+
+}  // namespace pelton::storage
