@@ -65,7 +65,7 @@ def _other_broker():
     return record("RegisterBrokerRecord", BrokerId=2)
 
 
-@case(brokers=("pelton",), long=True)
+@case(brokers=("pelton",))
 def tiered_storage_of_apache_kafka(context):
     """The directory is refused while the topic is tiered, and also while remote segments may be left."""
     plugin = context.folder("plugin")
@@ -84,14 +84,22 @@ def tiered_storage_of_apache_kafka(context):
         },
         kind="kafka",
     )
-    remote_metadata = kafka.data_dir / "__remote_log_metadata-0" / FIRST_SEGMENT
+    last_tiered = {
+        "ReplicaId": -1,
+        "TimeoutMs": 10000,
+        "Topics": [{"Name": "tiered", "Partitions": [{"Timestamp": -5}]}],
+    }
     with Connection(kafka.port) as connection:
         topic_id = connection.create_topic("tiered", configs={"remote.storage.enable": "true", "segment.ms": 1})
         for timestamp in (int(time.time() * 1000) + 10 * step for step in range(3)):
             expect_equal(
                 connection.produce(topic_id, 0, batch([(b"k", b"v")], timestamp=timestamp))["ErrorCode"], 0, ""
             )
-    await_that(lambda: remote_metadata.exists() and remote_metadata.stat().st_size > 0, "no segment was copied")
+        # A shutdown during a copy would take 30 s.
+        await_that(
+            lambda: connection.call("ListOffsets", 10, last_tiered)["Topics"][0]["Partitions"][0]["Offset"] == 1,
+            "the two closed segments were not copied",
+        )
     kafka.stop()
     _expect_refusal(context, [kafka.data_dir, context.folder("empty")], _TIERED, "topic tiered has remote.storage")
     MetadataSegment(kafka.data_dir).append(_tiering("tiered", "false"))
