@@ -31,6 +31,8 @@ broker_lib = static_library(
   'broker',
   broker_sources,
   dependencies : [storage_dep, dependency('re2')],
+  # ccache has to see the headers inside the precompiled one, or it returns stale objects after one of them changes.
+  cpp_args : compiler.get_supported_arguments('-fpch-deps'),
   cpp_pch : folder_units ? 'server/precompiled.h' : [],
 )
 broker_dep = declare_dependency(link_with : broker_lib, dependencies : storage_dep)

@@ -13,6 +13,7 @@ sources = files(
   'removed_topics.cc',
   'request_change.cc',
   'snapshot_records.cc',
+  'takeover.cc',
   'topic_changes.cc',
   'writer.cc',
 )

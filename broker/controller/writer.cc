@@ -83,9 +83,11 @@ CatalogWriter::~CatalogWriter() {
   if (log_ != nullptr) log_->retire(ErrorCode::kNotLeaderOrFollower);
 }
 
-Result<std::unique_ptr<CatalogWriter>, std::string> CatalogWriter::open(BrokerShard& here) {
+Result<std::unique_ptr<CatalogWriter>, std::string> CatalogWriter::open(BrokerShard& here,
+                                                                        std::unique_ptr<CatalogReplay> replayed) {
   CHECK(here.shard.id() == kCatalogShard);
   std::unique_ptr<CatalogWriter> writer(new CatalogWriter(here));
+  if (replayed != nullptr) writer->replay_ = std::move(replayed);
   if (auto done = writer->load(); !done) return std::unexpected(done.error());
   return writer;
 }

@@ -61,7 +61,9 @@ class CatalogWriter {
   static constexpr size_t kMaxWaiting = 1'000;
 
   // Opens or creates the metadata log and replays it. The error is one sentence for the user.
-  static Result<std::unique_ptr<CatalogWriter>, std::string> open(BrokerShard& here);
+  // `replayed` is the state that startup has already read from the log, or null.
+  static Result<std::unique_ptr<CatalogWriter>, std::string> open(BrokerShard& here,
+                                                                  std::unique_ptr<CatalogReplay> replayed);
   ~CatalogWriter();
 
   std::shared_ptr<const CatalogSnapshot> snapshot() const { return snapshot_; }

@@ -1,12 +1,15 @@
 sources = files(
   'kept_metadata.cc',
   'kept_records.cc',
+  'metadata_files.cc',
   'metadata_record.cc',
   'partition_state.cc',
   'placement.cc',
+  'quorum_state.cc',
   'replay.cc',
   'replay_records.cc',
   'snapshot.cc',
   'snapshot_file.cc',
   'topology.cc',
+  'unsupported_state.cc',
 )
