@@ -51,7 +51,7 @@ void RemovedTopics::sync(storage::LogDir& directory) {
     auto& synced = *static_cast<DirectorySynced*>(self);
     synced.topics->one_synced(*synced.directory, result < 0 ? Status(sys_error(-result)) : Status());
   };
-  here_.storage.syncs->want(**shared, waiter);
+  here_.storage.syncs->want(**shared, directory.checkpoint_paths(), waiter);
 }
 
 // Where the disk has failed nothing is made any more before the next start.

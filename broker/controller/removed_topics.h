@@ -31,7 +31,7 @@ class RemovedTopics {
 
  private:
   void on_starts_forgotten(Status outcome);
-  struct DirectorySynced : storage::FileSystemWaiter {
+  struct DirectorySynced : storage::SyncWaiter {
     RemovedTopics* topics;
     storage::LogDir* directory;
   };

@@ -38,6 +38,24 @@ Status write_and_sync(FileSystem& files, const std::string& path, std::string_vi
 
 }  // namespace
 
+Status FileSystem::sync_paths(std::span<const SyncPath> paths) {
+  for (const SyncPath& each : paths) {
+    if (Status synced = sync_path(*this, each); !synced) return synced;
+  }
+  return {};
+}
+
+Status sync_path(FileSystem& files, const SyncPath& path) {
+  if (path.is_directory) {
+    Status synced = files.sync_directory(path.path);
+    return !synced && synced.error().code == ENOENT ? Status() : synced;
+  }
+  Result<FileFd> fd = files.open(path.path, OpenMode::kRead);
+  if (!fd) return fd.error().code == ENOENT ? Status() : std::unexpected(fd.error());
+  OpenFile file(files, *fd);
+  return files.sync(file.fd());
+}
+
 Result<std::string> read_file(FileSystem& files, const std::string& path, size_t max_bytes) {
   Result<FileFd> fd = files.open(path, OpenMode::kRead);
   if (!fd) return std::unexpected(fd.error());

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,11 +27,17 @@ enum class OpenMode {
   kReadWrite,     // must exist
   kCreate,        // create or open, read and write
   kCreateNew,     // fails with EEXIST
-  kDirectory,     // for sync_directory and syncfs
+  kDirectory,     // for Io::sync_directory
 };
 
 struct DirectoryEntry {
   std::string name;
+  bool is_directory = false;
+};
+
+// A file whose contents, or a directory whose entries, have to reach stable storage.
+struct SyncPath {
+  std::string path;
   bool is_directory = false;
 };
 
@@ -64,10 +71,9 @@ class FileSystem {
   virtual Status make_directory(const std::string& path) = 0;    // EEXIST is success
   virtual Status remove_directory(const std::string& path) = 0;  // must be empty
   virtual Status sync_directory(const std::string& path) = 0;
-  // Blocking syncfs of the file system that holds `directory`: everything written, created and renamed so
-  // far is durable. For start-up and shutdown, where it stands for thousands of single syncs. Reports
-  // write-back errors since the descriptor was opened.
-  virtual Status sync_file_system(FileFd directory) = 0;
+  // Calls sync_path for each path, in any order and possibly in parallel, and fails if any call fails. It blocks, so it
+  // is meant for startup and shutdown.
+  virtual Status sync_paths(std::span<const SyncPath> paths);
   virtual bool exists(const std::string& path) = 0;
   virtual Result<std::vector<DirectoryEntry>> list(const std::string& path) = 0;
   // Modification time in ms since the epoch.
@@ -77,6 +83,9 @@ class FileSystem {
   // Takes an exclusive advisory lock that dies with the process; EWOULDBLOCK when held by another.
   virtual Result<FileFd> lock(const std::string& path) = 0;
 };
+
+// Blocking fdatasync of a file or fsync of a directory. It succeeds if the path no longer exists.
+Status sync_path(FileSystem& files, const SyncPath& path);
 
 // Whole small files (checkpoints, meta.properties). read_file refuses more than max_bytes (EFBIG).
 Result<std::string> read_file(FileSystem& files, const std::string& path, size_t max_bytes);

@@ -196,9 +196,8 @@ class Io {
   }
   // fdatasync: covers the writes that had returned before it was started.
   virtual void sync(FileFd file, Op& op) = 0;
-  // syncfs on the file system that holds `directory`: one call for many dirty files. Reports write-back
-  // errors since the descriptor was opened (Linux 5.8).
-  virtual void sync_file_system(FileFd directory, Op& op) = 0;
+  // fsync of a directory: covers the names that had been created, renamed and removed in it before it was started.
+  virtual void sync_directory(FileFd directory, Op& op) = 0;
   // `path` must stay until the end.
   virtual void unlink(const char* path, Op& op) = 0;
   // Of an empty one; as unlink.

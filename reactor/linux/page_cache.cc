@@ -12,8 +12,7 @@ namespace pelton {
 namespace {
 
 constexpr long kCachestat = 451;  // the same number on every architecture
-constexpr uint64_t kPage = 4096;
-// Asked of mincore at once: 1 MiB, and what a range's begin and end add.
+// Asked of mincore at once: 256 pages, and what a range's begin and end add.
 constexpr size_t kPagesAtOnce = 258;
 
 struct Range {
@@ -29,6 +28,11 @@ struct Counts {
   uint64_t recently_evicted;
 };
 
+uint64_t page_size() {
+  static const auto size = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  return size;
+}
+
 long cachestat(int file, Range range, Counts& counts) {
   return ::syscall(kCachestat, file, &range, &counts, 0);
 }
@@ -43,10 +47,10 @@ bool has_cachestat() {
 // Pages that the disk is still filling do not count.
 bool resident(uint8_t* mapped, size_t size) {
   std::array<unsigned char, kPagesAtOnce> pages;
-  for (size_t at = 0; at < size; at += kPagesAtOnce * kPage) {
-    size_t here = std::min(size - at, kPagesAtOnce * kPage);
+  for (size_t at = 0; at < size; at += kPagesAtOnce * page_size()) {
+    size_t here = std::min(size - at, kPagesAtOnce * page_size());
     if (::mincore(mapped + at, here, pages.data()) != 0) return false;
-    auto asked = static_cast<ptrdiff_t>((here + kPage - 1) / kPage);
+    auto asked = static_cast<ptrdiff_t>((here + page_size() - 1) / page_size());
     if (!std::all_of(pages.begin(), pages.begin() + asked, [](unsigned char page) { return (page & 1) != 0; }))
       return false;
   }
@@ -54,7 +58,7 @@ bool resident(uint8_t* mapped, size_t size) {
 }
 
 bool map_and_ask(int file, uint64_t position, size_t length) {
-  uint64_t begin = position / kPage * kPage;
+  uint64_t begin = position / page_size() * page_size();
   size_t size = static_cast<size_t>(position - begin) + length;
   void* mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, file, static_cast<off_t>(begin));
   if (mapped == MAP_FAILED) return false;
@@ -71,8 +75,11 @@ bool PageCache::cached(int file, uint64_t position, size_t length) {
   if (length == 0) return true;
   if (!cachestat_) return map_and_ask(file, position, length);
   Counts counts;
-  if (cachestat(file, {position, length}, counts) != 0) return false;
-  uint64_t pages = (position + length - 1) / kPage - position / kPage + 1;
+  // A stacked file system (overlayfs, FUSE passthrough) keeps its pages in the file below. cachestat finds none of
+  // them, but a mapping leads there. cachestat may also be refused for one file.
+  if (cachestat(file, {position, length}, counts) != 0 || counts.cached == 0)
+    return map_and_ask(file, position, length);
+  uint64_t pages = (position + length - 1) / page_size() - position / page_size() + 1;
   // Pages that the disk is still filling count as cached; who sends them waits. They are filled in their order, so
   // the last one tells.
   uint8_t last;

@@ -8,13 +8,14 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "reactor/base/check.h"
+#include "reactor/linux/bulk_sync.h"
+#include "reactor/linux/file_lock.h"
 
 namespace pelton {
 namespace {
@@ -25,7 +26,7 @@ constexpr int kMaxPieces = IOV_MAX;
 
 int open_flags(OpenMode mode) {
   switch (mode) {
-    // O_NONBLOCK means nothing to a file; a FIFO in its place would be waited for.
+    // Without O_NONBLOCK, the open would wait for ever if a FIFO had the file's name. See made_blocking().
     case OpenMode::kRead: return O_RDONLY | O_NONBLOCK;
     case OpenMode::kReadWrite: return O_RDWR;
     case OpenMode::kCreate: return O_RDWR | O_CREAT;
@@ -33,6 +34,13 @@ int open_flags(OpenMode mode) {
     case OpenMode::kDirectory: return O_RDONLY | O_DIRECTORY;
   }
   return O_RDONLY;
+}
+
+// Linux 6.1 lets an io_uring read of a file with O_NONBLOCK fail with EAGAIN instead of waiting for the disk. Clearing
+// the status flags of a descriptor that was just opened cannot fail.
+FileFd made_blocking(FileFd fd, OpenMode mode) {
+  if ((open_flags(mode) & O_NONBLOCK) != 0) (void)::fcntl(fd, F_SETFL, 0);
+  return fd;
 }
 
 Status status_of(int result) {
@@ -81,7 +89,7 @@ bool is_directory(DIR* directory, const dirent* entry) {
 Result<FileFd> PosixFiles::open(const std::string& path, OpenMode mode) {
   int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, kFileMode); });
   if (fd < 0) return last_sys_error();
-  return fd;
+  return made_blocking(fd, mode);
 }
 
 int64_t PosixFiles::try_open(const std::string& path, OpenMode mode) {
@@ -89,7 +97,7 @@ int64_t PosixFiles::try_open(const std::string& path, OpenMode mode) {
   how.flags = static_cast<uint64_t>(open_flags(mode) | O_CLOEXEC);
   how.resolve = RESOLVE_CACHED;
   long fd = retrying([&] { return ::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how); });
-  if (fd >= 0) return fd;
+  if (fd >= 0) return made_blocking(static_cast<FileFd>(fd), mode);
   // A filter of system calls may refuse this one and allow openat: then nobody can say whether the file is cached.
   return errno == ENOSYS || errno == EPERM ? -EAGAIN : -errno;
 }
@@ -178,7 +186,7 @@ Status PosixFiles::sync_directory(const std::string& path) {
   return synced;
 }
 
-Status PosixFiles::sync_file_system(FileFd directory) { return status_of(::syncfs(directory)); }
+Status PosixFiles::sync_paths(std::span<const SyncPath> paths) { return posix::sync_in_parallel(*this, paths); }
 
 bool PosixFiles::exists(const std::string& path) {
   struct stat info;
@@ -216,13 +224,6 @@ Result<FileSystemSpace> PosixFiles::space(const std::string& path) {
   return FileSystemSpace{uint64_t{info.f_blocks} * info.f_frsize, uint64_t{info.f_bavail} * info.f_frsize};
 }
 
-Result<FileFd> PosixFiles::lock(const std::string& path) {
-  Result<FileFd> fd = open(path, OpenMode::kCreate);
-  if (!fd) return fd;
-  if (::flock(*fd, LOCK_EX | LOCK_NB) == 0) return fd;
-  int error = errno;
-  close(*fd);
-  return sys_error(error);
-}
+Result<FileFd> PosixFiles::lock(const std::string& path) { return posix::lock_file(*this, path); }
 
 }  // namespace pelton

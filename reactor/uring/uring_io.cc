@@ -44,13 +44,10 @@ Result<void, std::string> UringIo::set_up() {
     return std::unexpected(explain_ring_error(given.error().code, facts));
   wake_fd_ = ::eventfd(0, EFD_CLOEXEC);
   if (wake_fd_ < 0) return std::unexpected("eventfd: " + to_string(SysError{errno}));
-  if (Status started = syncer_.emplace(*this).start(); !started)
-    return std::unexpected("cannot start the sync thread: " + to_string(started.error()));
   return {};
 }
 
 UringIo::~UringIo() {
-  syncer_.reset();
   if (wake_fd_ >= 0) ::close(wake_fd_);
 }
 
@@ -106,7 +103,7 @@ void UringIo::on_entry(const io_uring_cqe& entry) {
       return acceptors_.on_ended(entry);
     case UringKind::kWake:
       wake_armed_ = false;
-      return syncer_->take_ended(ended_);
+      return;
     case UringKind::kIgnored:
       return;
     case UringKind::kWriteBack:
@@ -125,7 +122,7 @@ void UringIo::end(Completion& completion, int32_t result) {
   ended_.push_back(completion);
 }
 
-// ---------------------------------------------------------------- wake and syncfs
+// ---------------------------------------------------------------- wake
 
 void UringIo::wake() {
   uint64_t one = 1;
@@ -138,11 +135,6 @@ void UringIo::arm_wake() {
   io_uring_prep_read(&sqe, wake_fd_, &wake_count_, sizeof wake_count_, 0);
   io_uring_sqe_set_data64(&sqe, static_cast<uint64_t>(UringKind::kWake));
   wake_armed_ = true;
-}
-
-void UringIo::sync_file_system(FileFd directory, Op& op) {
-  op.done.mark_started();
-  syncer_->request(directory, op);
 }
 
 // ---------------------------------------------------------------- sockets
@@ -282,6 +274,14 @@ void UringIo::sync(FileFd file, Op& op) {
   op.done.mark_started();
   io_uring_sqe& sqe = ring_.next();
   io_uring_prep_fsync(&sqe, file, IORING_FSYNC_DATASYNC);
+  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
+}
+
+// fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
+void UringIo::sync_directory(FileFd directory, Op& op) {
+  op.done.mark_started();
+  io_uring_sqe& sqe = ring_.next();
+  io_uring_prep_fsync(&sqe, directory, 0);
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
 }
 

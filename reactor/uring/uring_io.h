@@ -15,7 +15,6 @@
 #include <string>
 
 #include "reactor/core/io.h"
-#include "reactor/linux/file_system_syncer.h"
 #include "reactor/linux/held_receives.h"
 #include "reactor/linux/page_cache.h"
 #include "reactor/linux/pipe_pool.h"
@@ -94,7 +93,7 @@ class UringIo final : public Io {
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
   bool write_back(FileRange range) override;
   void sync(FileFd file, Op& op) override;
-  void sync_file_system(FileFd directory, Op& op) override;
+  void sync_directory(FileFd directory, Op& op) override;
   void unlink(const char* path, Op& op) override;
   void remove_directory(const char* path, Op& op) override;
   bool cached(FileFd file, uint64_t position, size_t length) override;
@@ -125,7 +124,6 @@ class UringIo final : public Io {
   bool wake_armed_ = false;
   bool writes_back_ = false;
   uint64_t random_state_;
-  std::optional<FileSystemSyncer> syncer_;  // goes before wake_fd_
 };
 
 }  // namespace pelton

@@ -1,10 +1,12 @@
 #include "storage/dir/log_dir.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
+#include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_creation.h"
@@ -34,6 +36,36 @@ bool is_of_empty_log(const PartitionCheckpoint& line) {
   return line.recovery_point == 0 && line.log_start_offset == 0 && line.high_watermark == 0 && line.clean_end == 0;
 }
 
+std::vector<SyncPath> checkpoint_paths_in(const std::string& directory) {
+  return {{.path = directory + "/" + kRecoveryPointCheckpoint},
+          {.path = directory + "/" + kHighWatermarkCheckpoint},
+          {.path = directory + "/" + kCleanerCheckpoint},
+          {.path = directory, .is_directory = true}};
+}
+
+// Returns what has to be durable before the loaded log is served. That is nothing if it was closed cleanly and loading
+// has changed no file. The files that every recovery writes again can wait for the next roll or the shutdown.
+std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LoadOptions& load) {
+  UnsyncedFiles& unsynced = log.storage.files->unsynced();
+  if (!load.clean) unsynced.add({.path = *log.directory, .is_directory = true});
+  std::vector<SyncPath> changed = unsynced.take(*log.directory);
+  std::vector<SyncPath> paths;
+  if (changed.empty()) return paths;
+  for (size_t i = log.segment_index(load.recovery_point); i < log.segments.size(); ++i)
+    paths.push_back({.path = log.segments[i]->path(kLogSuffix)});
+  if (load.durable_offset == 0 || load.sync_failed) paths.push_back({.path = log.path(kPartitionMetadata)});
+  const std::string can_wait[] = {log.active().path(kOffsetIndexSuffix), log.active().path(kTimeIndexSuffix),
+                                  log.active().path(kTransactionIndexSuffix), log.path(kLeaderEpochCheckpoint)};
+  for (SyncPath& each : changed) {
+    if (std::ranges::find(can_wait, each.path) != std::end(can_wait)) {
+      unsynced.add(each);
+    } else {
+      paths.push_back(std::move(each));
+    }
+  }
+  return paths;
+}
+
 }  // namespace
 
 LogDir::LogDir(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -54,6 +86,27 @@ Uuid LogDir::directory_id() const { return state_->properties.directory_id; }
 bool LogDir::clean_start() const { return state_->clean; }
 bool LogDir::offline() const { return state_->offline.load(std::memory_order_acquire); }
 bool LogDir::take_offline() { return !state_->offline.exchange(true); }
+
+void LogDir::sync_later(std::vector<SyncPath> paths) {
+  std::lock_guard guard(pending_mutex_);
+  std::ranges::move(paths, std::back_inserter(pending_));
+}
+
+std::vector<SyncPath> LogDir::checkpoint_paths() const { return checkpoint_paths_in(path()); }
+
+// Syncs the pending paths, the checkpoints, the durable marks and the log directory itself.
+Status LogDir::sync_pending() {
+  Result<std::vector<DirectoryEntry>> entries = state_->files.list(path());
+  if (!entries) return std::unexpected(entries.error());
+  sync_later(checkpoint_paths());
+  std::unique_lock guard(pending_mutex_);
+  std::vector<SyncPath> paths = std::exchange(pending_, {});
+  guard.unlock();
+  for (const DirectoryEntry& entry : *entries) {
+    if (!entry.is_directory && entry.name.starts_with(kDurableMarks)) paths.push_back({state_->path(entry.name)});
+  }
+  return state_->files.sync_paths(paths);
+}
 
 void LogDir::note_steady_syncs(uint64_t now_ns) {
   // Shards that tell it all the time do not take the line from each other.
@@ -80,7 +133,7 @@ Status LogDir::State::forget_earlier(const std::string& name) {
   guard.lock();
   Status gone = save_log_starts();
   if (gone) gone = save_checkpoints(guard);
-  if (gone) gone = files.sync_file_system(directory);
+  if (gone) gone = files.sync_paths(checkpoint_paths_in(options.path));
   if (!gone) stale_lines.insert(name);  // saved, maybe, but not synced
   return gone;
 }
@@ -148,6 +201,10 @@ Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage
     if (!wrote) return Failure(sentence(metadata, wrote.error()));
   }
   if (auto loaded = load_log_parts(*parts, load); !loaded) return Failure(loaded.error());
+  if (std::vector<SyncPath> paths = paths_to_settle(*parts, load); !paths.empty()) {
+    sync_later(std::move(paths));
+    state_->unsettled = true;
+  }
   // After any other stop new segments may be the old ones again.
   if (clean) parts->clean_end = std::min(checkpoint.clean_end, parts->next_offset);
   // After any other stop than a clean one the end may be in the page cache only; a sync will tell.
@@ -194,8 +251,9 @@ void LogDir::delete_log(ShardStorage& storage, std::unique_ptr<Log> log, const T
   std::string from = log->directory();
   std::string to = state_->path(deleted_directory_name(id, random_uuid(storage.loop.io())));
   int64_t delay_ms = log->file_delete_delay_ms();
-  Status renamed = storage.descriptors->files().rename(from, to);
+  Status renamed = storage.loop.io().files().rename(from, to);
   log.reset();
+  storage.files->unsynced().forget(from);
   {
     std::lock_guard guard(state_->checkpoints_mutex);
     state_->offline_logs.erase(id.directory_name());
@@ -235,7 +293,7 @@ Status LogDir::settle() {
     std::lock_guard guard(state_->checkpoints_mutex);
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }
-  Status synced = state_->files.sync_file_system(state_->directory);
+  Status synced = sync_pending();
   if (!synced) state_->note_failed_sync();
   return synced;
 }
@@ -335,8 +393,8 @@ Status LogDir::mark_clean_shutdown() {
     text = format_clean_shutdown(kNoBrokerEpoch, state_->offline_logs);
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }
-  // One sync for the indexes, snapshots and checkpoints of all partitions; the marker vouches for them.
-  if (Status synced = state_->files.sync_file_system(state_->directory); !synced) return synced;
+  // The marker vouches for the indexes, snapshots and checkpoints of all partitions.
+  if (Status synced = sync_pending(); !synced) return synced;
   return write_file_atomically(state_->files, state_->path(kCleanShutdownMarker), text);
 }
 

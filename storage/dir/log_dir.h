@@ -7,7 +7,7 @@
 //
 // What is on stable storage, and when:
 // - meta.properties, before open() returns.
-// - What a start reads, repairs and makes at once, when settle() returns; nobody is answered before.
+// - What a start reads and repairs, when settle() returns; nobody is answered before.
 // - A new partition's names, with the first sync of its log (sync_queue.h), so before anything in it counts
 //   as synced. Until then a power loss may take the directory; the next start makes it again, since the
 //   catalog names it.
@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -85,6 +86,7 @@ class LogDir final : public LogHome {
   // that says it first.
   bool offline() const;
   bool take_offline();
+  void sync_later(std::vector<SyncPath> paths) override;
   void note_steady_syncs(uint64_t now_ns) override;
   bool has_steady_syncs(uint64_t now_ns) const override;
   LogDir& log_dir() override { return *this; }
@@ -126,7 +128,7 @@ class LogDir final : public LogHome {
   // creation. Empties it and takes it out of what was found, so that it is made again. False: it is
   // something else. Start-up only.
   bool discard_unfinished(const FoundPartition& found);
-  // Brings to stable storage what was changed, or read after an unclean stop, by one sync if any. Start-up
+  // Brings to stable storage what was changed, or read after an unclean stop, file by file. Start-up
   // only: after directories were set aside, and after every log was loaded.
   Status settle();
 
@@ -153,15 +155,22 @@ class LogDir final : public LogHome {
   // The partitions that have lines.
   std::vector<TopicPartition> in_checkpoints() const;
   // The partitions were deleted: their lines leave the checkpoints. On stable storage when log_starts() are, and
-  // the file system was synced after this.
+  // checkpoint_paths() were synced after this.
   Status forget(const std::vector<TopicPartition>& deleted);
-  // Writes .kafka_cleanshutdown. Call after every log is closed and the checkpoints are written.
+  // Returns the files that save_checkpoints() writes, and the directory that holds them.
+  std::vector<SyncPath> checkpoint_paths() const;
+  // Syncs the files that have changed and then writes .kafka_cleanshutdown. Call after every log is closed and the
+  // checkpoints are written.
   Status mark_clean_shutdown();
 
  private:
   struct State;
   explicit LogDir(std::unique_ptr<State> state);
+  Status sync_pending();
+
   std::unique_ptr<State> state_;
+  std::mutex pending_mutex_;  // Shards load and close their logs at the same time.
+  std::vector<SyncPath> pending_;  // The paths given to sync_later().
 };
 
 }  // namespace pelton::storage

@@ -78,7 +78,7 @@ void LogStartCheckpoint::on_synced(int32_t result) {
     return end({});
   }
   Status placed = put_in_place();
-  if (placed && step_ == Step::kName) return io_.sync_file_system(parent_, sync_);
+  if (placed && step_ == Step::kName) return io_.sync_directory(parent_, sync_);
   if (!placed) return end(placed);
   begin();
 }

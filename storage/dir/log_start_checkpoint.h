@@ -1,7 +1,7 @@
 // LogStartCheckpoint: brings raised log starts into log-start-offset-checkpoint, on stable storage, off the
 // shard's path. One writing is under way at a time; what is raised meanwhile goes with the next.
 //
-//   write the new file under another name, sync it -> rename it over the old one, sync the file system
+//   write the new file under another name, sync it -> rename it over the old one, sync the directory
 //
 // Owner shard: the one that writes the checkpoints. Lifetime: outlived by the data directory.
 #pragma once

@@ -20,11 +20,24 @@ size_t LookupFiles::name_of(FileFd file) const {
 }
 
 Result<FileFd> LookupFiles::open(const std::string& path, OpenMode mode) {
-  if (scope_ == nullptr) return files_.open(path, mode);
-  if (scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
-  Result<FileFd> file = open_at_once(path, mode);
-  if (file) opened_.push_back({*file, std::hash<std::string>{}(path)});
+  if (scope_ != nullptr && scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
+  Result<FileFd> file = scope_ == nullptr ? files_.open(path, mode) : open_at_once(path, mode);
+  if (!file) return file;
+  if (scope_ != nullptr) opened_.push_back({*file, std::hash<std::string>{}(path)});
+  unsynced_.note_opened(path, mode);
   return file;
+}
+
+Status LookupFiles::rename(const std::string& from, const std::string& to) {
+  Status renamed = files_.rename(from, to);
+  if (renamed) unsynced_.note_renamed(from, to);
+  return renamed;
+}
+
+Status LookupFiles::unlink(const std::string& path) {
+  Status unlinked = files_.unlink(path);
+  if (unlinked) unsynced_.note_unlinked(path);
+  return unlinked;
 }
 
 Result<FileFd> LookupFiles::open_at_once(const std::string& path, OpenMode mode) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "reactor/core/io.h"
+#include "storage/file/unsynced_files.h"
 
 namespace pelton::storage {
 
@@ -47,6 +48,10 @@ class LookupFiles final : public FileSystem {
   // Later, while a piece of it is being read.
   void close(FileFd fd) override;
   void give_back(FileFd fd);
+  Status rename(const std::string& from, const std::string& to) override;
+  Status unlink(const std::string& path) override;
+  // Returns the record of what has been changed through this object and not synced since.
+  UnsyncedFiles& unsynced() { return unsynced_; }
 
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override {
     return files_.pwritev(fd, pieces, count, position);
@@ -57,12 +62,10 @@ class LookupFiles final : public FileSystem {
   void start_writeback(FileFd fd, uint64_t position, uint64_t length) override {
     files_.start_writeback(fd, position, length);
   }
-  Status rename(const std::string& from, const std::string& to) override { return files_.rename(from, to); }
-  Status unlink(const std::string& path) override { return files_.unlink(path); }
   Status make_directory(const std::string& path) override { return files_.make_directory(path); }
   Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
   Status sync_directory(const std::string& path) override { return files_.sync_directory(path); }
-  Status sync_file_system(FileFd directory) override { return files_.sync_file_system(directory); }
+  Status sync_paths(std::span<const SyncPath> paths) override { return files_.sync_paths(paths); }
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
   Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
   Result<FileFd> lock(const std::string& path) override { return files_.lock(path); }
@@ -83,6 +86,7 @@ class LookupFiles final : public FileSystem {
 
   Io& io_;
   FileSystem& files_;
+  UnsyncedFiles unsynced_;
   class ReadsAtOnce* scope_ = nullptr;
   struct Opened {
     FileFd file;

@@ -1,6 +1,7 @@
 // Log::Parts, the writing half: append, roll, close, failure.
 #include <algorithm>
 
+#include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_parts.h"
 
@@ -191,11 +192,11 @@ Status Log::Parts::roll() {
 
 // Behind the active one, which takes nothing more.
 Status Log::Parts::begin_segment() {
-  bool aborts = active().transaction_index().file().entries() > 0;
   auto segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory,
                                            next_offset);
   if (Status created = segment->create(); !created) return created;
-  if (aborts && unsynced_aborts_from < 0) unsynced_aborts_from = active().base_offset();
+  // The recovery point stays at the old segment until its indexes and the producer snapshot are durable.
+  if (unsynced_aborts_from < 0) unsynced_aborts_from = active().base_offset();
   segments.push_back(std::move(segment));
   if (kept_open) kept_open = SegmentPin(&active());
   draw_roll_jitter();
@@ -236,7 +237,12 @@ Status Log::Parts::sync_all() {
     if (Status synced = files.sync(*fd); !synced) return synced;
     names_durable &= segments[i]->name_durable();
   }
-  return names_durable ? Status() : files.sync_directory(*directory);
+  if (names_durable && directory_durable) return {};
+  std::vector<SyncPath> paths = storage.syncs->take_unsynced_paths(*this);
+  if (!directory_durable) paths.push_back({.path = directory_sync->path, .is_directory = true});
+  Status synced = files.sync_paths(paths);
+  if (synced) directory_durable = true;
+  return synced;
 }
 
 Status Log::Parts::close() {
@@ -244,13 +250,14 @@ Status Log::Parts::close() {
   if (offline || unmade) return {};  // nothing was done with it, and its files stay as they are
   if (failed) return std::unexpected(failure);
   if (closed) return {};
+  if (int32_t result = storage.files->unsynced().failure_of(*directory); result < 0) return sys_error(-result);
   if (Status wrote = storage.appends->write(*this); !wrote) return wrote;
   if (Status synced = sync_all(); !synced) {
     if (directory_sync->marks) directory_sync->marks->note_failed_sync();
     return synced;
   }
   synced_end = written_end;
-  // A new log has its names with the sync of the clean stop.
+  // An empty new log has its names with the sync of the clean stop.
   if (directory_durable) set_mark();
   if (mark) directory_sync->marks->flush();
   // The closed ones are finished, but for one that a full disk kept from that and then from being deleted.
@@ -258,9 +265,10 @@ Status Log::Parts::close() {
     if (Status finished = segment->finish(); !finished) return finished;
   }
   if (Status flushed = flush_epochs(); !flushed) return flushed;
-  if (snapshot_offset != next_offset) {
+  if (snapshot_offset != next_offset && next_offset > 0) {
     if (Status wrote = write_snapshot(next_offset); !wrote) return wrote;
   }
+  home->sync_later(storage.syncs->take_unsynced_paths(*this));
   closed = true;
   kept_open.reset();
   // A slice, or a sync still in flight, keeps its file until it is done.

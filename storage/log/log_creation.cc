@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_parts.h"
 
@@ -55,6 +56,7 @@ Status Log::Parts::make_files() {
     return filled;
   }
   storage.descriptors->close(active());  // an idle partition holds none
+  storage.files->unsynced().forget(*directory);  // directory_durable stands for these files.
   add_mark(unmade->partition, 0);
   unmade.reset();
   return {};

@@ -1,12 +1,19 @@
 #include "storage/log/sync_queue.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "storage/file/drain.h"
+#include "storage/format/checkpoint.h"
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
 namespace {
+
+// The upper limit is the number of kernel workers that a ring has for files.
+constexpr size_t kMinRunning = 4;
+constexpr size_t kMaxRunning = 12;
+constexpr uint64_t kPostponeNs = 100'000'000;
 
 // The first segment with bytes that are not synced. A synced end at the end of a closed segment is the
 // beginning of the next.
@@ -15,19 +22,19 @@ size_t first_unsynced(Log::Parts& log) {
   return std::min(at, log.segments.size() - 1);
 }
 
-// A log needs its directory's name on disk as well, and that of the segment; a synced one whose end lies
-// behind a new name that name, and everything between. So does one that is compacted: that waits for the name behind a
-// closed segment.
-bool needs_directory_sync(Log::Parts& log) {
-  if (!log.directory_durable) return true;
-  if (log.unsynced_aborts_from >= 0) return true;
-  size_t first = first_unsynced(log);
-  if (!log.segments[first]->name_durable()) return true;
-  if (!log.config.synced() && !log.config.compact_policy) return false;
-  for (size_t i = first; i < log.segments.size(); ++i) {
-    if (!log.segments[i]->name_durable()) return true;
+// Returns whether the log is new or has rolled, so that a sync of its active segment is not enough.
+bool has_new_files(Log::Parts& log) {
+  return !log.directory_durable || log.unsynced_aborts_from >= 0 || !log.active().name_durable();
+}
+
+// The files that the log had when the sync started are durable, and so are their names.
+void note_files_durable(Log::Parts& log, const LogPosition& covers) {
+  log.directory_durable = true;
+  for (auto& segment : log.segments) {
+    if (segment->base_offset() <= covers.segment_base) segment->set_name_durable();
   }
-  return first + 1 != log.segments.size();
+  bool rolled_meanwhile = log.active().base_offset() > covers.segment_base;
+  log.unsynced_aborts_from = rolled_meanwhile ? covers.segment_base : -1;
 }
 
 }  // namespace
@@ -40,10 +47,17 @@ DirectorySync::DirectorySync(SyncQueue& queue_, std::string path_)
 
 DirectorySync::~DirectorySync() = default;
 
-SyncQueue::SyncQueue(Io& io, StorageCounters& counters) : io_(io), counters_(counters) {}
+SyncQueue::SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& counters, size_t max_open_files)
+    : loop_(loop),
+      io_(loop.io()),
+      unsynced_(unsynced),
+      counters_(counters),
+      max_running_(std::clamp(max_open_files / 4, kMinRunning, kMaxRunning)),
+      retry_(Timer::bind<&SyncQueue::on_retry_due>(this)) {}
 
 SyncQueue::~SyncQueue() {
   drain(io_, [this] { return busy(); });
+  loop_.timers().cancel(retry_);
   for (auto& directory : directories_) io_.files().close(directory->directory);
 }
 
@@ -53,7 +67,7 @@ bool SyncQueue::busy() const {
   return running;
 }
 
-bool SyncQueue::idle() const { return wanted_.empty() && !busy(); }
+bool SyncQueue::idle() const { return wanted_.empty() && postponed_.empty() && !busy(); }
 
 Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
   for (auto& known : directories_) {
@@ -72,149 +86,212 @@ void SyncQueue::want(Log::Parts& log, int64_t offset) {
   if (!log.sync_in_flight && !log.ListHook<SyncTag>::is_linked()) wanted_.push_back(log);
 }
 
+void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter) {
+  waiter.within = &within;
+  waiter.paths = std::move(paths);
+  waiters_.push_back(waiter);
+}
+
 void SyncQueue::forget(Log::Parts& log) {
   if (log.file_sync != nullptr) log.file_sync->log = nullptr;
   log.file_sync = nullptr;
   if (log.ListHook<SyncTag>::is_linked()) log.ListHook<SyncTag>::unlink();
 }
 
-// Sends each wanted log on its way: to its directory's next sync, or to `single`.
-void SyncQueue::sort_wanted(SyncList& single) {
-  size_t count = running_file_syncs_.size();
-  while (!wanted_.empty()) {
-    Log::Parts& log = wanted_.front();
-    wanted_.pop_front();
-    bool all_synced = log.written_end.offset <= log.synced_end.offset && log.unsynced_aborts_from < 0 &&
-                      log.directory_durable;
-    if (log.failed || all_synced) continue;
-    if (needs_directory_sync(log)) {
-      log.directory_sync->waiting.push_back(log);
-    } else {
-      single.push_back(log);
-      ++count;
-    }
+std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
+  // A new log has no entry for the files that it was created with, so that an idle one takes no memory.
+  if (!log.directory_durable) unsynced_.add({.path = log.path(kPartitionMetadata)});
+  if (log.file_sync != nullptr) {
+    for (const SyncPath& in_flight : log.file_sync->paths) unsynced_.add(in_flight);
   }
-  if (count <= kMaxFileSyncs) return;
-  while (!single.empty()) {
-    Log::Parts& log = single.front();
-    single.pop_front();
-    log.directory_sync->waiting.push_back(log);
-  }
+  return unsynced_.take(*log.directory);
 }
 
+// A sync can end before it has started an operation, and its observer may then call start() again.
 void SyncQueue::start() {
-  SyncList single;
-  sort_wanted(single);
-  while (!single.empty()) {
-    Log::Parts& log = single.front();
-    single.pop_front();
-    start_file_sync(log);
+  if (std::exchange(starting_, true)) return;
+  while (running_file_syncs_.size() < max_running_ && !(waiters_.empty() && wanted_.empty())) {
+    if (!waiters_.empty()) {
+      SyncWaiter& waiter = waiters_.front();
+      waiters_.pop_front();
+      start_waiter(waiter);
+    } else {
+      Log::Parts& log = wanted_.front();
+      wanted_.pop_front();
+      start_log(log);
+    }
   }
   for (auto& directory : directories_) {
-    bool wanted = !directory->waiting.empty() || !directory->waiting_waiters.empty();
-    if (directory->running || !wanted) continue;
-    if (directory->error < 0) {
-      fail_waiting(*directory);
-    } else {
-      start_directory_sync(*directory);
-    }
+    if (!directory->running && !directory->waiting.empty()) start_directory_sync(*directory);
   }
+  starting_ = false;
 }
 
-void SyncQueue::start_file_sync(Log::Parts& log) {
-  size_t at = first_unsynced(log);
-  Segment& segment = *log.segments[at];
-  Result<FileFd> fd = segment.file();
-  // The directory's sync takes no file of its own.
-  if (!fd && is_transient(fd.error())) return log.directory_sync->waiting.push_back(log);
-  if (!fd) {
-    log.fail(fd.error());
-    log.storage.appends->mark_dirty(log);
-    return;
-  }
+FileSync& SyncQueue::take_slot(DirectorySync& within) {
   if (idle_file_syncs_.empty()) idle_file_syncs_.push_back(std::make_unique<FileSync>(*this));
   running_file_syncs_.push_back(std::move(idle_file_syncs_.back()));
   idle_file_syncs_.pop_back();
   FileSync& sync = *running_file_syncs_.back();
+  sync.within = &within;
+  return sync;
+}
+
+void SyncQueue::release_slot(FileSync& sync) {
+  if (sync.log != nullptr) std::exchange(sync.log, nullptr)->file_sync = nullptr;
+  sync.waiter.clear();
+  sync.paths.clear();
+  sync.next_path = 0;
+  auto slot = std::ranges::find(running_file_syncs_, &sync, &std::unique_ptr<FileSync>::get);
+  idle_file_syncs_.push_back(std::move(*slot));
+  running_file_syncs_.erase(slot);
+}
+
+void SyncQueue::start_log(Log::Parts& log) {
+  bool new_files = has_new_files(log);
+  bool goal_reached = std::min(log.sync_goal, log.written_end.offset) <= log.synced_end.offset;
+  if (log.failed || log.closed || (goal_reached && !new_files)) return;
+  FileSync& sync = take_slot(*log.directory_sync);
+  if (new_files) {
+    unsynced_.add({.path = *log.directory, .is_directory = true});
+    sync.paths = take_unsynced_paths(log);
+  }
+  // The roll of a log that is not synced after every write does not ask for the records in the new segment.
+  int64_t active = log.active().base_offset();
+  bool closed_only = !log.config.synced() && log.sync_goal <= active;
+  sync.covers = closed_only ? LogPosition{active, active, 0} : log.written_end;
+  sync.next_segment = log.segments[first_unsynced(log)]->base_offset();
+  sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
-  sync.pin = SegmentPin(&segment);
-  bool last = at + 1 == log.segments.size();
-  int64_t next_base = last ? 0 : log.segments[at + 1]->base_offset();
-  sync.covers = last ? log.written_end : LogPosition{next_base, next_base, 0};
   log.file_sync = &sync;
   log.sync_in_flight = true;
-  log.unsynced_records = 0;
+  if (!closed_only) log.unsynced_records = 0;
+  step(sync);
+}
+
+void SyncQueue::start_waiter(SyncWaiter& waiter) {
+  FileSync& sync = take_slot(*waiter.within);
+  sync.waiter.push_back(waiter);
+  sync.paths = waiter.paths;
+  step(sync);
+}
+
+void SyncQueue::step(FileSync& sync) {
+  bool wanted = sync.log != nullptr ? !sync.log->failed && !sync.log->closed : !sync.waiter.empty();
+  if (!wanted) return end(sync, -ECANCELED);
+  Result<bool> started = sync_next_segment(sync);
+  if (started && !*started) started = sync_next_path(sync);
+  if (!started) return is_transient(started.error()) ? postpone(sync) : end(sync, -started.error().code);
+  if (*started) return;
+  int32_t result = 0;
+  for (const SyncPath& each : sync.paths) {
+    if (each.is_directory) result = std::min(result, unsynced_.failure_of(each.path));
+  }
+  end(sync, result);
+}
+
+// Retention may delete segments between two steps, so each one is looked up by its offset.
+Result<bool> SyncQueue::sync_next_segment(FileSync& sync) {
+  if (sync.log == nullptr) return false;
+  auto& segments = sync.log->segments;
+  auto next = std::ranges::lower_bound(segments, sync.next_segment, {}, &Segment::base_offset);
+  if (next == segments.end() || (*next)->base_offset() > sync.last_segment) return false;
+  Segment& segment = **next;
+  Result<FileFd> fd = segment.file();
+  if (!fd) return std::unexpected(fd.error());
+  sync.next_segment = segment.base_offset() + 1;
+  sync.pin = SegmentPin(&segment);
   ++counters_.syncs;
   sync.begun_ns = io_.now_ns();
   io_.sync(*fd, sync.op);
+  return true;
+}
+
+Result<bool> SyncQueue::sync_next_path(FileSync& sync) {
+  for (; sync.next_path < sync.paths.size(); ++sync.next_path) {
+    const SyncPath& next = sync.paths[sync.next_path];
+    Result<OpenFile> file =
+        OpenFile::open(io_.files(), next.path, next.is_directory ? OpenMode::kDirectory : OpenMode::kRead);
+    // A file that has been deleted needs no sync, but the records of a log are lost with its directory.
+    if (!file && file.error().code == ENOENT && (!next.is_directory || sync.log == nullptr)) continue;
+    if (!file) return std::unexpected(file.error());
+    FileFd fd = sync.file.emplace(std::move(*file)).fd();
+    if (next.is_directory) {
+      io_.sync_directory(fd, sync.op);
+    } else {
+      io_.sync(fd, sync.op);
+    }
+    return true;
+  }
+  return false;
+}
+
+void FileSync::on_done(int32_t result) {
+  if (file) {
+    file.reset();
+    const SyncPath& synced = paths[next_path++];
+    if (result < 0 && synced.is_directory) queue.unsynced_.note_failed_sync(synced.path, result);
+  } else {
+    pin.reset();
+    queue.counters_.sync_times.add(queue.io_.now_ns() - begun_ns);
+  }
+  if (result < 0) {
+    if (within->marks) within->marks->note_failed_sync();
+    queue.end(*this, result);
+  } else {
+    queue.step(*this);
+  }
+  queue.start();
+}
+
+void SyncQueue::postpone(FileSync& sync) {
+  if (sync.log != nullptr) {
+    for (const SyncPath& each : sync.paths) unsynced_.add(each);
+    sync.log->sync_in_flight = false;
+    postponed_.push_back(*sync.log);
+  }
+  postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
+  release_slot(sync);
+  if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
+}
+
+void SyncQueue::on_retry_due() {
+  wanted_.splice(wanted_.begin(), postponed_);
+  waiters_.splice(waiters_.begin(), postponed_waiters_);
+  start();
+}
+
+void SyncQueue::end(FileSync& sync, int32_t result) {
+  Log::Parts* log = sync.log;
+  SyncWaiter* waiter = sync.waiter.empty() ? nullptr : &sync.waiter.front();
+  LogPosition covers = sync.covers;
+  bool new_files = !sync.paths.empty();
+  release_slot(sync);
+  if (waiter != nullptr) return waiter->done(waiter->owner, result);
+  if (log == nullptr) return;
+  if (result < 0) return finish(*log, result);
+  if (!log->directory_durable) {
+    log->sync_covers = covers;
+    return log->directory_sync->waiting.push_back(*log);
+  }
+  if (new_files) note_files_durable(*log, covers);
+  advance(*log, covers);
+  if (log->directory_sync->marks) log->directory_sync->marks->flush();
+  finish(*log, result);
 }
 
 void SyncQueue::start_directory_sync(DirectorySync& directory) {
   directory.covered.swap(directory.waiting);
-  directory.covered_waiters.swap(directory.waiting_waiters);
-  for (Log::Parts& log : directory.covered) {
-    log.sync_covers = log.written_end;
-    log.sync_in_flight = true;
-    log.unsynced_records = 0;
-  }
   directory.running = true;
-  ++counters_.file_system_syncs;
-  directory.begun_ns = io_.now_ns();
-  io_.sync_file_system(directory.directory, directory.op);
-}
-
-void SyncQueue::fail_waiting(DirectorySync& directory) {
-  while (!directory.waiting.empty()) {
-    Log::Parts& log = directory.waiting.front();
-    directory.waiting.pop_front();
-    log.fail({-directory.error});
-  }
-  DirectorySync::tell_waiters(directory.waiting_waiters, directory.error);
-}
-
-void DirectorySync::tell_waiters(FileSystemWaiters& waiters, int32_t result) {
-  FileSystemWaiters now;
-  now.swap(waiters);
-  while (!now.empty()) {
-    FileSystemWaiter& waiter = now.front();
-    now.pop_front();
-    waiter.done(waiter.owner, result);
-  }
-}
-
-void FileSync::on_done(int32_t result) {
-  queue.counters_.sync_times.add(queue.io_.now_ns() - begun_ns);
-  Log::Parts* done = std::exchange(log, nullptr);
-  pin.reset();
-  auto& running = queue.running_file_syncs_;
-  auto self = std::find_if(running.begin(), running.end(),
-                           [this](const auto& sync) { return sync.get() == this; });
-  queue.idle_file_syncs_.push_back(std::move(*self));
-  running.erase(self);
-  SyncQueue& syncs = queue;
-  if (done != nullptr) {
-    done->file_sync = nullptr;
-    if (result >= 0) {
-      SyncQueue::advance(*done, covers);
-      if (done->directory_sync->marks) done->directory_sync->marks->flush();
-    }
-    syncs.finish(*done, result);
-  }
-  syncs.start();
+  io_.sync_directory(directory.directory, directory.op);
 }
 
 void DirectorySync::on_done(int32_t result) {
-  queue.counters_.file_system_sync_times.add(queue.io_.now_ns() - begun_ns);
-  running = false;
-  error = std::min(error, result);
+  if (result < 0) queue.unsynced_.note_failed_sync(path, result);
+  result = queue.unsynced_.failure_of(path);
   if (result < 0 && marks) marks->note_failed_sync();
-  if (result >= 0) {
+  if (result == 0) {
     for (Log::Parts& log : covered) {
-      log.directory_durable = true;
-      for (auto& segment : log.segments) {
-        if (segment->base_offset() <= log.sync_covers.segment_base) segment->set_name_durable();
-      }
-      log.find_unsynced_aborts(log.sync_covers.segment_base);
+      note_files_durable(log, log.sync_covers);
       SyncQueue::advance(log, log.sync_covers);
     }
     if (marks) marks->flush();
@@ -224,7 +301,8 @@ void DirectorySync::on_done(int32_t result) {
     covered.pop_front();
     queue.finish(log, result);
   }
-  tell_waiters(covered_waiters, std::min(result, 0));
+  // An observer may call start(), which must not reuse `covered` before it is empty.
+  running = false;
   queue.start();
 }
 
@@ -237,14 +315,14 @@ void SyncQueue::advance(Log::Parts& log, const LogPosition& covers) {
 // The observer may do anything to the log, even destroy it: it is told last.
 void SyncQueue::finish(Log::Parts& log, int32_t result) {
   log.sync_in_flight = false;
-  if (result < 0 && log.directory_sync->marks) log.directory_sync->marks->note_failed_sync();
   if (log.failed || log.closed) return;
   if (result < 0) {
     log.fail({-result});
-    log.tell_failure();
+    // start() can run inside a call of the observer, so the end of the iteration reports that failure.
+    if (!starting_) log.tell_failure();
     return;
   }
-  if (log.synced_end.offset < log.sync_goal) want(log, log.sync_goal);
+  if (log.synced_end.offset < log.sync_goal || has_new_files(log)) want(log, log.sync_goal);
   log.observer.on_synced();
 }
 

@@ -1,80 +1,91 @@
 // SyncQueue: brings written bytes of one shard's logs to stable storage, off the shard's path.
 //
-// A log has at most one sync in flight, and that covers exactly the bytes whose write had returned when it
-// was started. Few dirty logs: a sync of each file. Many, or a log whose new segment's name is not on
-// disk yet: one sync of the whole file system, at most one in flight for each data directory; what comes
-// meanwhile waits for the next. A failed sync is never retried: its logs fail, and after a failed one of the file
-// system everything that needs another one.
+// Every file gets its own fdatasync and every directory its own fsync, so nothing depends on the file system that holds
+// them. A log has at most one sync in flight, which covers the writes that had returned when it started. Usually that
+// is one fdatasync of the active segment. The first sync of a new log, and the first after a roll, go on to the other
+// files that have changed and to the partition directory. A new log finally waits for an fsync of the log directory.
+//
+// A bounded number of syncs run in parallel, and the others wait in order of arrival. A failed sync is never retried.
+// A sync that finds no free descriptor has not reached the disk, so it starts again after a pause.
 //
 // Owner shard: one. Lifetime: outlives the logs; a log may be destroyed while its sync is in flight.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/io.h"
+#include "reactor/core/loop.h"
 #include "storage/file/file_slice.h"
+#include "storage/file/open_file.h"
+#include "storage/file/unsynced_files.h"
 #include "storage/format/durable_marks.h"
 #include "storage/log/log.h"
 
 namespace pelton::storage {
 
 class SyncQueue;
+struct DirectorySync;
 struct StorageCounters;
 struct SyncTag;
 using SyncList = IntrusiveList<Log::Parts, SyncTag>;
 
-// One fdatasync in flight.
+// Waits for a sync of `paths` that starts after want(). A path that no longer exists is skipped. `done` is called once,
+// with 0 or a negative errno. The waiter unlinks itself when it is destroyed.
+struct SyncWaiterTag;
+struct SyncWaiter : ListHook<SyncWaiterTag> {
+  void* owner = nullptr;
+  void (*done)(void* owner, int32_t result) = nullptr;
+  // SyncQueue::want sets these two.
+  DirectorySync* within = nullptr;
+  std::vector<SyncPath> paths;
+};
+using SyncWaiters = IntrusiveList<SyncWaiter, SyncWaiterTag>;
+
+// The sync of one log or one waiter. It syncs the log's segments and then `paths`, one at a time.
 struct FileSync {
   explicit FileSync(SyncQueue& queue);
   void on_done(int32_t result);
 
   SyncQueue& queue;
-  Log::Parts* log = nullptr;  // null: destroyed meanwhile
+  DirectorySync* within = nullptr;
+  Log::Parts* log = nullptr;  // Null for a waiter, and after the log has been destroyed.
+  SyncWaiters waiter;         // Holds at most one.
   LogPosition covers;
-  SegmentPin pin;
+  int64_t next_segment = 0;  // The segments with base offsets from here to last_segment are still to be synced.
+  int64_t last_segment = -1;
+  std::vector<SyncPath> paths;
+  size_t next_path = 0;
+  SegmentPin pin;                // Set while a segment is being synced.
+  std::optional<OpenFile> file;  // Set while a path is being synced.
   uint64_t begun_ns = 0;
   Op op;
 };
 
-// Waits for a sync of the file system that begins after want(): everything written, created, renamed and
-// removed until then is on stable storage. Called once: 0, or a negative errno. Unlinks itself when
-// destroyed.
-struct FileSystemTag;
-struct FileSystemWaiter : ListHook<FileSystemTag> {
-  void* owner = nullptr;
-  void (*done)(void* owner, int32_t result) = nullptr;
-};
-using FileSystemWaiters = IntrusiveList<FileSystemWaiter, FileSystemTag>;
-
-// The sync of the file system that holds one data directory.
+// What the logs of one shard share of a log directory. One fsync of it makes the names of many new logs durable.
 struct DirectorySync {
   DirectorySync(SyncQueue& queue, std::string path);
   ~DirectorySync();
   void on_done(int32_t result);
-  static void tell_waiters(FileSystemWaiters& waiters, int32_t result);
 
   SyncQueue& queue;
   std::string path;
   std::unique_ptr<DurableMarks> marks;  // null when they cannot be written
   FileFd directory = -1;
-  uint64_t begun_ns = 0;
   bool running = false;
-  // Of the sync that failed: what it lost may belong to any log, and the kernel will not tell again.
-  int32_t error = 0;
   SyncList covered;  // by the one in flight
   SyncList waiting;  // for the next one
-  FileSystemWaiters covered_waiters;
-  FileSystemWaiters waiting_waiters;
   Op op;
 };
 
 class SyncQueue {
  public:
-  SyncQueue(Io& io, StorageCounters& counters);
+  // A sync in flight holds a descriptor, so a low `max_open_files` lowers the number that run in parallel.
+  SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& counters, size_t max_open_files);
   ~SyncQueue();
 
   // What logs in this data directory share. Opened when first asked for, kept open: the kernel reports
@@ -83,33 +94,47 @@ class SyncQueue {
 
   // Asks for syncs of `log` until `offset` is covered; start() begins them.
   void want(Log::Parts& log, int64_t offset);
-  void want(DirectorySync& directory, FileSystemWaiter& waiter) {
-    directory.waiting_waiters.push_back(waiter);
-  }
+  // Asks for a sync of `paths`, which belong to the log directory `within`; start() begins it.
+  void want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter);
   void start();
   // No sync is in flight, and none waits for one.
   bool idle() const;
   // The log is being destroyed.
   void forget(Log::Parts& log);
+  // Returns what is not durable of the log, apart from the records in its segments. The caller must sync these paths.
+  std::vector<SyncPath> take_unsynced_paths(Log::Parts& log);
 
  private:
   friend struct FileSync;
   friend struct DirectorySync;
 
-  // Syncs of single files at the same time; above that the whole file system is cheaper.
-  static constexpr size_t kMaxFileSyncs = 4;
-
-  void sort_wanted(SyncList& single);
-  void start_file_sync(Log::Parts& log);
+  FileSync& take_slot(DirectorySync& within);
+  void release_slot(FileSync& sync);
+  void start_log(Log::Parts& log);
+  void start_waiter(SyncWaiter& waiter);
+  void step(FileSync& sync);
+  // These two return whether they have started an operation.
+  Result<bool> sync_next_segment(FileSync& sync);
+  Result<bool> sync_next_path(FileSync& sync);
+  void postpone(FileSync& sync);
+  void on_retry_due();
+  void end(FileSync& sync, int32_t result);
   void start_directory_sync(DirectorySync& directory);
-  void fail_waiting(DirectorySync& directory);
   static void advance(Log::Parts& log, const LogPosition& covers);
   void finish(Log::Parts& log, int32_t result);
   bool busy() const;
 
+  Loop& loop_;
   Io& io_;
+  UnsyncedFiles& unsynced_;
   StorageCounters& counters_;
+  size_t max_running_;
+  bool starting_ = false;  // start() is on the stack.
   SyncList wanted_;
+  SyncWaiters waiters_;
+  SyncList postponed_;
+  SyncWaiters postponed_waiters_;
+  Timer retry_;
   std::vector<std::unique_ptr<DirectorySync>> directories_;
   std::vector<std::unique_ptr<FileSync>> idle_file_syncs_;
   std::vector<std::unique_ptr<FileSync>> running_file_syncs_;

@@ -153,7 +153,7 @@ TEST(SimDisk, SyncsThatEndInAnotherOrderDoNotBringOldBytesBack) {
   SimDisk disk(world);
   FileFd fd = durable_file(disk, "/a", "");
   write(disk, fd, "old", 0);
-  SimDisk::Sync first = disk.begin_file_system_sync(*disk.open("/", OpenMode::kDirectory));
+  SimDisk::Sync first = disk.begin_sync(fd);
   write(disk, fd, "newer", 0);
   SimDisk::Sync second = disk.begin_sync(fd);
   disk.finish_sync(second);
@@ -180,33 +180,30 @@ TEST(SimDisk, EveryDescriptorIsToldOnceOfAFailedSync) {
   FileFd fd = durable_file(disk, "/a", "");
   FileFd other = *disk.open("/a", OpenMode::kReadWrite);
   FileFd unconcerned = durable_file(disk, "/b", "");
-  FileFd directory = *disk.open("/", OpenMode::kDirectory);
+  FileFd first = *disk.open("/a", OpenMode::kReadWrite);
   write(disk, fd, "gone", 0);
-  disk.fail_sync(disk.begin_file_system_sync(directory));
+  disk.fail_sync(disk.begin_sync(first));
   EXPECT_TRUE(disk.sync(unconcerned));
-  EXPECT_TRUE(disk.sync_file_system(directory)) << "told by the failure";
-  // Nobody's sync of the file has told it yet: who opens it now is told too.
-  FileFd late = *disk.open("/a", OpenMode::kReadWrite);
-  for (FileFd each : {fd, other, late}) {
+  EXPECT_TRUE(disk.sync(first)) << "told by the failure";
+  for (FileFd each : {fd, other}) {
     EXPECT_FALSE(disk.sync(each));
     EXPECT_TRUE(disk.sync(each));
   }
   EXPECT_TRUE(disk.sync(*disk.open("/a", OpenMode::kReadWrite)));
-  EXPECT_TRUE(disk.sync_file_system(*disk.open("/", OpenMode::kDirectory)));
 }
 
 TEST(SimDisk, BlockingSyncsFailToo) {
   World world(1);
   SimDisk disk(world);
   FileFd fd = durable_file(disk, "/a", "");
-  FileFd directory = *disk.open("/", OpenMode::kDirectory);
   write(disk, fd, "gone", 0);
   disk.faults.sync_error = 1.0;
   EXPECT_EQ(disk.sync(fd).error().code, EIO);
   EXPECT_EQ(disk.sync_directory("/").error().code, EIO);
-  EXPECT_EQ(disk.sync_file_system(directory).error().code, EIO);
+  EXPECT_EQ(disk.sync_paths(std::vector<SyncPath>{{"/a"}}).error().code, EIO);
   EXPECT_EQ(disk.io_errors(), 3u);
   disk.faults.sync_error = 0.0;
+  EXPECT_FALSE(disk.sync(fd)) << "the failure through the other descriptor is reported once";
   ASSERT_TRUE(disk.sync(fd));
   disk.crash(CrashKind::kPowerLoss);
   EXPECT_EQ(content(disk, "/a"), "") << "a failed sync is not made good by the next";
@@ -274,14 +271,14 @@ TEST(SimDisk, FailedReadsGiveNothing) {
   EXPECT_EQ(content(disk, "/a"), "text");
 }
 
-TEST(SimDisk, FileSystemSyncCoversNamesAndBytes) {
+TEST(SimDisk, SyncsOfAFileAndItsDirectoriesCoverNamesAndBytes) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     World world(seed);
     SimDisk disk(world);
     ASSERT_TRUE(disk.make_directory("/d"));
     FileFd fd = *disk.open("/d/a", OpenMode::kCreate);
     write(disk, fd, "kept", 0);
-    disk.finish_sync(disk.begin_file_system_sync(*disk.open("/d", OpenMode::kDirectory)));
+    ASSERT_TRUE(disk.sync_paths(std::vector<SyncPath>{{"/d/a"}, {"/d", true}, {"/", true}}));
     disk.crash(CrashKind::kPowerLoss);
     EXPECT_EQ(content(disk, "/d/a"), "kept");
   }

@@ -5,11 +5,12 @@ Orders are words of the control file: `eio-read`, `eio-write`, `eio-sync` let th
 makes every read of file data wait, and the first look at each name: what the kernel knew of names before is forgotten.
 `held-read`, `held-sync` and `held-rename` let no read of file data, no sync, and no rename end until they are taken
 back. Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
-them."""
+them. `eio-sync=PATTERN` fails only the syncs of the files and directories whose paths match that glob pattern."""
 
 import contextlib
 import ctypes
 import errno
+import fnmatch
 import os
 import pathlib
 import struct
@@ -201,9 +202,12 @@ class _Server:
         os.close(struct.unpack_from("<Q", body)[0])
         return b""
 
-    def fsync(self, _, __):
+    def fsync(self, node, _):
         self.hold("held-sync")
-        self.fail("eio-sync")
+        if fnmatch.fnmatch(self.path(node), self.orders().get("eio-sync") or "*"):
+            self.fail("eio-sync")
+        with open(self.control + ".synced", "a") as synced:
+            print(os.path.relpath(self.path(node), self.below), file=synced)
         return b""
 
     def nothing(self, _, __):
@@ -264,6 +268,13 @@ class BadDisk:
         new = self.control.with_suffix(".new")
         new.write_text(" ".join(words))
         new.rename(self.control)
+
+    def take_synced(self):
+        """Returns the relative paths of the files and directories that have been synced since the last call."""
+        record = self.control.with_suffix(".synced")
+        paths = set(record.read_text().splitlines()) if record.exists() else set()
+        record.unlink(missing_ok=True)
+        return paths
 
     def drop_cache(self, pattern):
         """Takes the files of that name out of the page cache."""

@@ -132,7 +132,7 @@ void PollIo::do_file(const Pending& pending) {
       Pipe pipe{.in = pending.pipe};
       return end(done, posix::fill_pipe(pipe, pending.fd, pending.position, pending.length));
     }
-    case What::kSyncFileSystem: return end(done, result_of(::syncfs(pending.fd)));
+    case What::kSyncDirectory: return end(done, result_of(::fsync(pending.fd)));
     case What::kRemoveDirectory: return end(done, result_of(::rmdir(pending.path)));
     case What::kLookUp: return end(done, result_of(::access(pending.path, F_OK)));
     default: return end(done, result_of(::unlink(pending.path)));
@@ -219,9 +219,7 @@ void PollIo::read(FileFd file, uint64_t position, ReadOp& op) {
   start(What::kRead, file, &op, op.done, position);
 }
 void PollIo::sync(FileFd file, Op& op) { start(What::kSync, file, &op, op.done); }
-void PollIo::sync_file_system(FileFd directory, Op& op) {
-  start(What::kSyncFileSystem, directory, &op, op.done);
-}
+void PollIo::sync_directory(FileFd directory, Op& op) { start(What::kSyncDirectory, directory, &op, op.done); }
 void PollIo::unlink(const char* path, Op& op) {
   start(What::kUnlink, -1, &op, op.done, 0, path);
 }

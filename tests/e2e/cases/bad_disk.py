@@ -153,7 +153,6 @@ def stop_before_a_sync_has_ended(context):
         broker = _start(context, disk, {})
         with Connection(broker.port) as connection:
             topic_id = connection.create_topic("stop")
-            # The first sync of a partition is one of the whole file system.
             expect_equal(connection.produce(topic_id, 0, batch([(b"k", b"1")]))["ErrorCode"], 0, "the first record")
             (segment,) = broker.data_dir.glob("stop-0/*.log")
             before = segment.stat().st_size

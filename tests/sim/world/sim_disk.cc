@@ -89,7 +89,7 @@ Result<SimDisk::Place> SimDisk::find(const std::string& path) const {
 FileFd SimDisk::open_file(const FilePtr& file) {
   FileFd fd = next_fd_++;
   uint64_t known = file->error_told ? file->errors : file->errors - 1;
-  open_[fd] = {file, std::make_shared<Told>(Told{known, errors_})};
+  open_[fd] = {file, std::make_shared<Told>(Told{known})};
   return fd;
 }
 
@@ -293,37 +293,33 @@ SimDisk::Sync SimDisk::begin_sync(FileFd fd) {
   FilePtr synced = file(fd);
   sync.told = open_.at(fd).told;
   sync.of = synced;
-  sync.files.emplace_back(synced, synced->begin_sync());
+  sync.contents = synced->begin_sync();
   return sync;
 }
 
-SimDisk::Sync SimDisk::begin_file_system_sync(FileFd directory) {
-  Sync sync;
-  sync.told = open_.at(directory).told;
-  std::vector<FilePtr> files;
-  collect(root_, false, files);
-  for (const auto& [fd, open] : open_) files.push_back(open.file);
-  std::set<uint64_t> seen;
-  for (const FilePtr& file : files)
-    if (file->dirty() && seen.insert(file->id()).second)
-      sync.files.emplace_back(file, file->begin_sync());
-  sync.changes_before = next_change_;
-  return sync;
+SimDisk::Sync SimDisk::begin_directory_sync(FileFd directory) {
+  CHECK(file(directory)->is_directory());
+  return {.told = open_.at(directory).told, .of = file(directory), .contents = {}, .changes_before = next_change_};
+}
+
+bool SimDisk::lies_about(const SimFile& file) const {
+  if (!faults.sync_lies || file.is_directory()) return false;
+  Result<Place> metadata = find("/data/__cluster_metadata-0");
+  if (!metadata || metadata->file == nullptr) return true;
+  return std::ranges::none_of(metadata->file->entries, [&](const auto& entry) { return entry.second.get() == &file; });
 }
 
 void SimDisk::finish_sync(const Sync& sync) {
-  for (const auto& [file, promise] : sync.files) file->finish_sync(promise);
-  make_durable([&](const Change& change) { return change.number < sync.changes_before; });
+  if (sync.contents) sync.of->finish_sync(*sync.contents);
+  make_durable([&](const Change& change) {
+    return change.number < sync.changes_before && (change.from == sync.of || change.to == sync.of);
+  });
 }
 
 bool SimDisk::tells_error(const Sync& sync) {
-  bool news = sync.of != nullptr ? sync.told->of_file < sync.of->errors : sync.told->of_disk < errors_;
+  bool news = sync.told->of_file < sync.of->errors;
   // What failed before a kill, and nobody was told of, is an error for this process too.
   if (news && io_errors_ == 0) ++io_errors_;
-  if (sync.of == nullptr) {
-    sync.told->of_disk = errors_;
-    return news;
-  }
   sync.told->of_file = sync.of->errors;
   sync.of->error_told = true;
   return news;
@@ -331,13 +327,9 @@ bool SimDisk::tells_error(const Sync& sync) {
 
 void SimDisk::fail_sync(const Sync& sync) {
   ++io_errors_;
-  ++errors_;
   world_.count(Fault::kSyncError);
-  for (const auto& [file, promise] : sync.files) {
-    file->drop_sync(promise);
-    ++file->errors;
-    file->error_told = false;
-  }
+  if (sync.contents) sync.of->drop_sync(*sync.contents);
+  ++sync.of->errors;
   (void)tells_error(sync);
 }
 
@@ -375,12 +367,20 @@ Status SimDisk::sync_directory(const std::string& path) {
   return {};
 }
 
-Status SimDisk::sync_file_system(FileFd directory) {
+// The syncs run in parallel, so together they take the time of one.
+Status SimDisk::sync_paths(std::span<const SyncPath> paths) {
   if (!powered()) return sys_error(EIO);
-  CHECK(file(directory)->is_directory());
   world_.spend(kBlockingSyncNs);
-  world_.trace("sync file system");
-  return finish_blocking(begin_file_system_sync(directory));
+  world_.trace("sync paths", paths.size());
+  for (const SyncPath& each : paths) {
+    Result<FileFd> fd = open(each.path, each.is_directory ? OpenMode::kDirectory : OpenMode::kRead);
+    if (!fd && fd.error().code == ENOENT) continue;
+    if (!fd) return std::unexpected(fd.error());
+    Status synced = finish_blocking(each.is_directory ? begin_directory_sync(*fd) : begin_sync(*fd));
+    close(*fd);
+    if (!synced) return synced;
+  }
+  return {};
 }
 
 // ---------------------------------------------------------------- crash

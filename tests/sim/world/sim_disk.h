@@ -46,6 +46,9 @@ class SimDisk : public FileSystem {
   explicit SimDisk(World& world);
 
   Faults faults;
+  // Returns whether faults.sync_lies applies. Directories and the metadata log are spared: a broker that has lost them
+  // does not start, so no client would get to see the loss.
+  bool lies_about(const SimFile& file) const;
 
   // The power goes away in the middle of something: after so many more changes each further one fails and
   // has no effect, until crash(). nullopt: it stays.
@@ -80,7 +83,7 @@ class SimDisk : public FileSystem {
   Status make_directory(const std::string& path) override;
   Status remove_directory(const std::string& path) override;
   Status sync_directory(const std::string& path) override;
-  Status sync_file_system(FileFd directory) override;
+  Status sync_paths(std::span<const SyncPath> paths) override;
   bool exists(const std::string& path) override;
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override;
   Result<int64_t> modified_ms(const std::string& path) override;
@@ -92,17 +95,16 @@ class SimDisk : public FileSystem {
   // The errors of write-back that a descriptor was told of, or that were there before it.
   struct Told {
     uint64_t of_file = 0;
-    uint64_t of_disk = 0;
   };
-  // A sync of some files, and of the changes of directories before it.
+  // A sync of one file, or of the changes that one directory has had so far.
   struct Sync {
     std::shared_ptr<Told> told;  // of its descriptor
-    FilePtr of;                  // null: the whole disk
-    std::vector<std::pair<std::shared_ptr<SimFile>, SyncPromise>> files;
+    FilePtr of;
+    std::optional<SyncPromise> contents;  // Empty for a directory.
     uint64_t changes_before = 0;  // 0: none
   };
   Sync begin_sync(FileFd fd);
-  Sync begin_file_system_sync(FileFd directory);
+  Sync begin_directory_sync(FileFd directory);
   // Whether there was an error that the sync's descriptor was not told of: it is now.
   bool tells_error(const Sync& sync);
   void finish_sync(const Sync& sync);
@@ -159,7 +161,6 @@ class SimDisk : public FileSystem {
   std::optional<uint64_t> space_;
   uint64_t io_errors_ = 0;
   uint64_t refusals_ = 0;
-  uint64_t errors_ = 0;  // of write-back, ever
 };
 
 }  // namespace pelton::sim

@@ -346,7 +346,7 @@ void SimIo::start_sync(SimDisk::Sync sync, Op& op, uint64_t id) {
                 disk_.fail_sync(promise);
                 return -EIO;
               }
-              if (!disk_.faults.sync_lies) disk_.finish_sync(promise);
+              if (!disk_.lies_about(*promise.of)) disk_.finish_sync(promise);
               // What another sync lost, the kernel tells this one too.
               return disk_.tells_error(promise) ? -EIO : 0;
             });
@@ -359,8 +359,8 @@ void SimIo::sync(FileFd file, Op& op) {
   start_sync(disk_.begin_sync(file), op, disk_.file(file)->id());
 }
 
-void SimIo::sync_file_system(FileFd directory, Op& op) {
-  start_sync(disk_.begin_file_system_sync(directory), op, 0);
+void SimIo::sync_directory(FileFd directory, Op& op) {
+  start_sync(disk_.begin_directory_sync(directory), op, disk_.file(directory)->id());
 }
 
 void SimIo::unlink(const char* path, Op& op) {

@@ -552,7 +552,7 @@ TEST_P(IoTest, SyncsAndUnlinks) {
   Results synced, whole, unlinked, missing;
   Op sync(synced.completion()), whole_sync(whole.completion()), unlink(unlinked.completion());
   io_->sync(file, sync);
-  io_->sync_file_system(directory, whole_sync);
+  io_->sync_directory(directory, whole_sync);
   EXPECT_TRUE(sync.done.pending());
   turn_until([&] { return !synced.empty() && !whole.empty(); });
   EXPECT_EQ(synced.last(), 0);
@@ -578,19 +578,19 @@ TEST_P(IoTest, SyncsAndUnlinks) {
   turn_until([&] { return unlinked.list.size() == 3; });
   EXPECT_EQ(unlinked.last(), 0);
   EXPECT_FALSE(io_->files().exists(path));
-  io_->sync_file_system(-1, whole_sync);
+  io_->sync_directory(-1, whole_sync);
   turn_until([&] { return whole.list.size() == 2; });
   EXPECT_EQ(whole.last(), -EBADF);
 }
 
-TEST_P(IoTest, SyncsOfSeveralFileSystemsEachHaveTheirOwnResult) {
+TEST_P(IoTest, SyncsOfSeveralDirectoriesEachHaveTheirOwnResult) {
   FileFd directory = io_->files().open(dir_.path(), OpenMode::kDirectory).value();
   fds_.push_back(directory);
   Results good, bad;
   Op first(good.completion()), second(bad.completion());
   for (size_t round = 1; round <= 3; ++round) {
-    io_->sync_file_system(directory, first);
-    io_->sync_file_system(-1, second);
+    io_->sync_directory(directory, first);
+    io_->sync_directory(-1, second);
     turn_until([&] { return good.list.size() == round && bad.list.size() == round; });
     EXPECT_EQ(good.last(), 0);
     EXPECT_EQ(bad.last(), -EBADF);

@@ -42,7 +42,7 @@ class PageCacheTest : public testing::TestWithParam<bool> {
   size_t resident_pages() {
     void* mapped = ::mmap(nullptr, kSize, PROT_READ, MAP_SHARED, fd_, 0);
     CHECK(mapped != MAP_FAILED);
-    std::vector<unsigned char> pages(kSize / 4096);
+    std::vector<unsigned char> pages(kSize / static_cast<size_t>(::sysconf(_SC_PAGESIZE)));
     CHECK(::mincore(mapped, kSize, pages.data()) == 0);
     CHECK(::munmap(mapped, kSize) == 0);
     return static_cast<size_t>(std::ranges::count_if(pages, [](unsigned char page) { return page & 1; }));

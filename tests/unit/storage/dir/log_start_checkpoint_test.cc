@@ -51,12 +51,12 @@ TEST_F(LogStartCheckpointTest, FirstTheFileThenItsNameThenTheAnswer) {
   raise(0, 5);
   checkpoint_.wait(waiting);
   ASSERT_EQ(h_.io.started.size(), 1u);
-  EXPECT_FALSE(h_.io.started.front().file_system);
+  EXPECT_FALSE(h_.io.started.front().directory);
   EXPECT_EQ(file(), "") << "the old file stays until the new one is on disk";
   end_sync();
   EXPECT_EQ(file(), "0\n1\nt 0 5\n");
   EXPECT_EQ(waiting.told, 0);
-  EXPECT_TRUE(h_.io.started.front().file_system);
+  EXPECT_TRUE(h_.io.started.front().directory);
   end_sync();
   EXPECT_EQ(waiting.told, 1);
   EXPECT_EQ(waiting.error, 0);

@@ -84,7 +84,7 @@ TEST(FewFiles, AnAppendThatFindsNoneFailsOnce) {
   EXPECT_EQ(h.append({}).base_offset, 1);
 }
 
-TEST(FewFiles, ASyncThatFindsNoneIsOneOfTheFileSystem) {
+TEST(FewFiles, ASyncThatFindsNoneStartsAgainLater) {
   LogConfig config;
   config.flush_messages = kFlushNever;
   Harness h(config);
@@ -104,8 +104,11 @@ TEST(FewFiles, ASyncThatFindsNoneIsOneOfTheFileSystem) {
   h.log->request_sync();
   h.settle();
   EXPECT_EQ(h.observer.failures, 0);
-  EXPECT_EQ(h.log->synced_end().offset, 2);
+  EXPECT_EQ(h.log->synced_end().offset, 1);
   h.io.fs.no_descriptors = false;
+  h.io.time_ns += 200'000'000;
+  h.settle();
+  EXPECT_EQ(h.log->synced_end().offset, 2);
 }
 
 }  // namespace

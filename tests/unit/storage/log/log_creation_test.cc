@@ -59,11 +59,17 @@ TEST_F(LogCreationTest, FilesComeAFewAtATime) {
 TEST_F(LogCreationTest, TheFirstAppendMakesThemAndItsSyncCoversTheirNames) {
   h.log->request_sync();  // of nothing: it vouches for no name
   h.settle();
-  uint64_t before = counters(*h.storage).file_system_syncs;
   ASSERT_EQ(h.append({}).error, ErrorCode::kNone);
-  a_second_passes();
+  h.io.auto_complete = false;
+  h.turn();
+  std::vector<std::string> directories;
+  for (; !h.io.started.empty(); h.turn()) {
+    if (h.io.started.front().directory) directories.push_back(h.io.fs.paths[h.io.started.front().file]);
+    h.io.end(0);
+  }
+  h.io.auto_complete = true;
   EXPECT_EQ(h.log->synced_end().offset, 1);
-  EXPECT_EQ(counters(*h.storage).file_system_syncs, before + 1);
+  EXPECT_EQ(directories, (std::vector<std::string>{directory, h.dir / "data"}));
   h.crash();
   h.start();
   EXPECT_EQ(h.log->next_offset(), 1);
@@ -114,11 +120,11 @@ TEST_F(LogCreationTest, OneThatIsDeletedGetsNone) {
 TEST_F(LogCreationTest, AStopLeavesThemToAStartThatNeedsNoSyncForIt) {
   h.restart();
   EXPECT_FALSE(fs::exists(directory));
-  int syncs = h.io.fs.file_system_syncs;
+  int syncs = h.io.fs.bulk_syncs;
   h.log = begin(h.id).value();
   a_second_passes();
   EXPECT_TRUE(fs::exists(segment()));
-  EXPECT_EQ(h.io.fs.file_system_syncs, syncs);
+  EXPECT_EQ(h.io.fs.bulk_syncs, syncs);
 }
 
 }  // namespace

@@ -24,6 +24,14 @@ struct ManualHarness : Harness {
     io.auto_complete = true;
     settle();
   }
+  // Ends the syncs of a roll: those of the files, and then that of the partition directory.
+  void end_roll_syncs() {
+    for (bool directory = false; !directory; turn()) {
+      ASSERT_EQ(io.started.size(), 1u);
+      directory = io.started[0].directory;
+      io.end(0);
+    }
+  }
 };
 
 TEST(Sync, CoversOnlyWhatWasWrittenWhenItStarted) {
@@ -31,7 +39,7 @@ TEST(Sync, CoversOnlyWhatWasWrittenWhenItStarted) {
   h.append({});
   h.turn();
   ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_FALSE(h.io.started[0].file_system);
+  EXPECT_FALSE(h.io.started[0].directory);
   h.append({});
   h.turn();
   EXPECT_EQ(h.io.started.size(), 1u) << "one in flight for a file";
@@ -45,99 +53,6 @@ TEST(Sync, CoversOnlyWhatWasWrittenWhenItStarted) {
   h.turn();
   EXPECT_EQ(h.log->synced_end().offset, 2);
   EXPECT_TRUE(h.io.started.empty());
-}
-
-TEST(Sync, TheFirstOneOfANewLogBringsItsNamesToDiskToo) {
-  for (int64_t flush_messages : {int64_t{1}, kFlushNever}) {
-    LogConfig config;
-    config.flush_messages = flush_messages;
-    Harness h(config);
-    h.io.auto_complete = false;
-    EXPECT_TRUE(h.io.started.empty()) << "a creation does not wait for the disk";
-    h.append({});
-    h.turn();
-    if (flush_messages != 1) h.log->request_sync();
-    ASSERT_EQ(h.io.started.size(), 1u);
-    EXPECT_TRUE(h.io.started[0].file_system);
-    h.io.end(0);
-    h.turn();
-    EXPECT_EQ(h.log->synced_end().offset, 1);
-    h.append({});
-    h.turn();
-    if (flush_messages != 1) h.log->request_sync();
-    ASSERT_EQ(h.io.started.size(), 1u);
-    EXPECT_FALSE(h.io.started[0].file_system);
-    h.io.auto_complete = true;
-    h.settle();
-  }
-}
-
-TEST(Sync, WhoWaitsForTheFileSystemIsToldByASyncThatBeganAfter) {
-  ManualHarness h;
-  struct Waiter : FileSystemWaiter {
-    Waiter() {
-      owner = this;
-      done = [](void* self, int32_t got) { static_cast<Waiter*>(self)->results.push_back(got); };
-    }
-    std::vector<int32_t> results;
-  };
-  Waiter first, second;
-  DirectorySync& directory = **h.storage->syncs->directory(h.dir / "data");
-  h.storage->syncs->want(directory, first);
-  h.storage->syncs->start();
-  ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_TRUE(h.io.started[0].file_system);
-  h.storage->syncs->want(directory, second);
-  {
-    Waiter leaves;
-    h.storage->syncs->want(directory, leaves);
-  }
-  h.storage->syncs->start();
-  EXPECT_EQ(h.io.started.size(), 1u) << "one at a time";
-  h.io.end(0);
-  h.turn();
-  EXPECT_EQ(first.results, std::vector<int32_t>{0});
-  EXPECT_TRUE(second.results.empty());
-  ASSERT_EQ(h.io.started.size(), 1u);
-  h.io.end(-EIO);
-  h.turn();
-  EXPECT_EQ(second.results, std::vector<int32_t>{-EIO});
-  EXPECT_TRUE(h.io.started.empty());
-  Waiter late;
-  h.storage->syncs->want(directory, late);
-  h.storage->syncs->start();
-  EXPECT_EQ(late.results, std::vector<int32_t>{-EIO}) << "another one would say that all is well";
-  EXPECT_TRUE(h.io.started.empty());
-}
-
-TEST(Sync, AfterAFailureOfTheFileSystemOnlyFilesOfTheirOwnAreSynced) {
-  ManualHarness h;
-  Observer first_observer, second_observer;
-  auto first = h.log_dir->create_log(*h.storage, first_observer, {"first", 0}, h.topic_id, h.config);
-  auto second = h.log_dir->create_log(*h.storage, second_observer, {"second", 0}, h.topic_id, h.config);
-  ASSERT_TRUE(first && second);
-  auto append = [&](Log& log) {
-    h.batches.push_back(test::make_batch({}));
-    return log.append(h.batches.back(), 0, AppendOrigin::kClient, 0).error;
-  };
-  append(**first);
-  h.turn();
-  append(**second);
-  h.turn();
-  h.io.end(-EIO);
-  h.turn();
-  EXPECT_EQ(first_observer.failures, 1);
-  // What was lost may be the second one's: its names, or records.
-  EXPECT_EQ(second_observer.failures, 1);
-  EXPECT_EQ(append(**second), proto::ErrorCode::kKafkaStorageError);
-  // A log whose names are on disk is told by the kernel if it lost anything.
-  h.append({});
-  h.turn();
-  ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_FALSE(h.io.started[0].file_system);
-  h.io.end(0);
-  h.turn();
-  EXPECT_EQ(h.log->synced_end().offset, 1);
 }
 
 TEST(Sync, AFailureIsFinal) {
@@ -167,15 +82,14 @@ TEST(Sync, ARollWaitsForOldSegmentAndNewName) {
   h.io.end(0);
   h.turn();
   EXPECT_EQ(h.log->synced_end().offset, 1);
-  ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_TRUE(h.io.started[0].file_system);
-  h.io.end(0);
-  h.turn();
+  h.end_roll_syncs();
   EXPECT_EQ(h.log->synced_end().offset, 2);
   h.append({.value_bytes = 20});
   h.turn();
   ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_FALSE(h.io.started[0].file_system) << "the name is on disk now";
+  h.io.end(0);
+  h.turn();
+  EXPECT_EQ(h.log->synced_end().offset, 3) << "the name is on disk now";
 }
 
 TEST(Sync, UnsyncedTopicsSyncAtTheRollOnly) {
@@ -188,10 +102,7 @@ TEST(Sync, UnsyncedTopicsSyncAtTheRollOnly) {
   EXPECT_TRUE(h.io.started.empty());
   h.append({.value_bytes = 150});
   h.turn();
-  ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_FALSE(h.io.started[0].file_system);
-  h.io.end(0);
-  h.turn();
+  h.end_roll_syncs();
   EXPECT_EQ(h.log->synced_end().offset, 1) << "the segment that was rolled";
   EXPECT_TRUE(h.io.started.empty());
   h.log->request_sync();
@@ -293,49 +204,6 @@ TEST(Sync, ANewConfigurationCountsForWhatLiesUnsynced) {
   EXPECT_EQ(h.log->synced_end().offset, 5);
 }
 
-TEST(Sync, ManyDirtyLogsShareOneSyncOfTheFileSystem) {
-  constexpr int kLogs = 12;
-  ManualHarness h;
-  std::vector<std::unique_ptr<Observer>> observers;
-  std::vector<std::unique_ptr<Log>> logs;
-  std::vector<std::vector<uint8_t>> batches;
-  for (int i = 0; i < kLogs; ++i) {
-    observers.push_back(std::make_unique<Observer>());
-    auto log = h.log_dir->create_log(*h.storage, *observers.back(), {"many", i}, h.topic_id, h.config);
-    ASSERT_TRUE(log.has_value());
-    logs.push_back(std::move(*log));
-  }
-  auto append_all = [&] {
-    for (auto& log : logs) {
-      batches.push_back(test::make_batch({}));
-      log->append(batches.back(), 0, AppendOrigin::kClient, 0);
-    }
-    h.turn();
-  };
-  append_all();
-  ASSERT_EQ(h.io.started.size(), 1u);
-  EXPECT_TRUE(h.io.started[0].file_system);
-  append_all();
-  EXPECT_EQ(h.io.started.size(), 1u);
-  // One log goes while the sync that covers it is in flight.
-  logs.pop_back();
-  h.io.end(0);
-  h.turn();
-  for (auto& log : logs) EXPECT_EQ(log->synced_end().offset, 1);
-  EXPECT_EQ(observers.back()->synced, 0);
-  ASSERT_EQ(h.io.started.size(), 1u) << "the next one for what came meanwhile";
-  h.io.end(0);
-  h.turn();
-  for (auto& log : logs) EXPECT_EQ(log->synced_end().offset, 2);
-  EXPECT_EQ(counters(*h.storage).file_system_syncs, 2u);
-  EXPECT_EQ(counters(*h.storage).syncs, 0u);
-  // A failed one fails all it covered.
-  append_all();
-  h.io.end(-EIO);
-  h.turn();
-  for (size_t i = 0; i < logs.size(); ++i) EXPECT_EQ(observers[i]->failures, 1);
-}
-
 TEST(Sync, ALogMayGoWhileItsSyncIsInFlight) {
   ManualHarness h;
   h.append({});
@@ -382,7 +250,7 @@ TEST(Sync, TheRecoveryPointWaitsForARolledTransactionIndex) {
     config.flush_messages = flush_messages;
     ManualHarness h(config);
     auto end_syncs = [&] {
-      for (int i = 0; i < 4; ++i) {
+      for (int i = 0; i < 20; ++i) {
         while (!h.io.started.empty()) h.io.end(0);
         h.turn();
       }
@@ -398,10 +266,9 @@ TEST(Sync, TheRecoveryPointWaitsForARolledTransactionIndex) {
     ASSERT_TRUE(std::filesystem::exists(h.partition("00000000000000000002.log")));
     EXPECT_EQ(h.log->recovery_point(), 0);
     ASSERT_FALSE(h.io.started.empty());
-    EXPECT_TRUE(h.io.started[0].file_system);
     end_syncs();
     EXPECT_GE(h.log->recovery_point(), 2);
-    // Without aborted transactions there is nothing to wait for.
+    // The next roll holds it back no further than the segment that it closes.
     h.append({.value_bytes = 300});
     h.turn();
     EXPECT_GE(h.log->recovery_point(), 2);
