@@ -31,6 +31,8 @@ broker_lib = static_library(
   'broker',
   broker_sources,
   dependencies : [storage_dep, dependency('re2')],
+  # Without this, g++ leaves the precompiled headers out of an object's dependencies, and ccache returns stale objects.
+  cpp_args : compiler.get_id() == 'gcc' ? ['-fpch-deps'] : [],
   cpp_pch : folder_units ? 'server/precompiled.h' : [],
 )
 broker_dep = declare_dependency(link_with : broker_lib, dependencies : storage_dep)

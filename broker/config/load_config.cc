@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/config/broker_values.h"
 #include "broker/config/config_value.h"

@@ -6,6 +6,7 @@
 #include <unordered_set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/config/client_metrics_keys.h"
 #include "broker/config/config_size.h"

@@ -12,6 +12,7 @@
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"
 #include "proto/wire/wire.h"
+#include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -192,14 +193,14 @@ class Opener {
     return epoch;
   }
 
-  // Not synced: a start that finds it missing or cut short writes it again.
+  // Synced only with the log's other changed files: a start that finds it missing or cut short writes it again.
   Result<void, std::string> write_quorum_state() {
     if (quorum_epoch() > 0) return {};
     std::string text = fmt::format(
         R"({{"clusterId":"","leaderId":{0},"leaderEpoch":{1},"votedId":-1,"appliedOffset":0,)"
         R"("currentVoters":[{{"voterId":{0}}}],"data_version":0}})",
         here_.config.node_id, opened_.leader_epoch);
-    auto file = files().open(quorum_path(), OpenMode::kCreate);
+    auto file = here_.storage.files->open(quorum_path(), OpenMode::kCreate);
     Status written = file ? Status() : std::unexpected(file.error());
     if (file) {
       iovec bytes{text.data(), text.size()};

@@ -123,7 +123,7 @@ void MetadataSnapshots::name_file() {
   if (!directory) return give_up(directory.error());
   directory_ = *directory;
   step_ = Step::kNaming;
-  here_.shard.io().sync_file_system(directory_, sync_);
+  here_.shard.io().sync_directory(directory_, sync_);
 }
 
 void MetadataSnapshots::written() {

@@ -209,16 +209,13 @@ void write_storage(MetricText& out, Shards shards) {
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.bytes_written; });
   out.counter("kafka_log_flushes_total", "Syncs of segment files.");
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.syncs; });
-  LatencyHistogram files, file_systems;
-  for (const ShardSample* shard : shards) {
-    files.add(shard->storage.sync_times);
-    file_systems.add(shard->storage.file_system_sync_times);
-  }
-  out.histogram("kafka_log_flush_seconds", "Duration of a sync of one segment file or of the whole file system.");
+  LatencyHistogram files;
+  for (const ShardSample* shard : shards) files.add(shard->storage.sync_times);
+  out.histogram("kafka_log_flush_seconds", "Duration of a sync of one segment file.");
   out.sample({{"covers", "file"}}, files);
-  out.sample({{"covers", "file_system"}}, file_systems);
-  out.counter("pelton_file_system_syncs_total", "Syncs of the whole file system, each covering many segment files.");
-  per_shard(out, shards, [](const ShardSample& s) { return s.storage.file_system_syncs; });
+  out.sample({{"covers", "file_system"}}, LatencyHistogram());
+  out.counter("pelton_file_system_syncs_total", "Always 0: a running broker syncs each file by itself.");
+  per_shard(out, shards, [](const ShardSample&) { return uint64_t{0}; });
   out.gauge("kafka_fetch_sessions", "Incremental fetch sessions.");
   per_shard(out, shards, [](const ShardSample& s) { return s.fetch_sessions; });
   out.gauge("kafka_fetch_session_partitions", "Partitions in all fetch sessions.");

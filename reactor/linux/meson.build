@@ -1,6 +1,7 @@
 sources = files(
+  'bulk_sync.cc',
   'doorbell.cc',
-  'file_system_syncer.cc',
+  'file_lock.cc',
   'held_receives.cc',
   'page_cache.cc',
   'pipe_pool.cc',

@@ -1,4 +1,5 @@
 sources = files(
   'batch_reader.cc',
   'lookup_files.cc',
+  'unsynced_files.cc',
 )

@@ -104,7 +104,7 @@ void LogDeletion::on_due() {
   if (busy() || waiting_.empty()) return;
   take_due();
   if (current_.renamed_in == nullptr) return begin();
-  syncs_.want(*current_.renamed_in, synced_);
+  syncs_.want(*current_.renamed_in, directories_of(current_.files), synced_);
   syncs_.start();
 }
 

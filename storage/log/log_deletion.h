@@ -91,7 +91,7 @@ class LogDeletion {
   int renames_left_ = 0;  // until they are given up
   Timer timer_;
   Timer rename_timer_;
-  FileSystemWaiter synced_;
+  SyncWaiter synced_;
   Op unlink_;
   Op remove_;
 };

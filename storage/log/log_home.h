@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "reactor/base/result.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/file_system.h"
 #include "storage/file/log_types.h"
 
 namespace pelton::storage {
@@ -19,6 +21,9 @@ class LogHome {
   // Creates the empty directory of a log whose files were deferred (log_creation.h). Returns EEXIST if something that
   // is not known to belong to an earlier topic has its name. That error does not indicate a disk failure.
   virtual Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) = 0;
+
+  // Takes over paths that have to be synced before startup ends, or before the clean-shutdown marker is written.
+  virtual void sync_later(std::vector<SyncPath> paths) = 0;
 
   // Records that a log in this directory is synced after every batch and receives batches steadily.
   virtual void note_steady_syncs(uint64_t now_ns) = 0;

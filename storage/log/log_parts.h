@@ -79,8 +79,6 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   Result<std::optional<CompletedTransaction>> apply_to_producers(const proto::BatchView& batch,
                                                                  Segment& segment, uint64_t position);
   Status write_snapshot(int64_t offset);
-  // Of the segments from `base_offset` on that were rolled: their transaction indexes count as not synced.
-  void find_unsynced_aborts(int64_t base_offset);
   std::optional<LogPosition> first_unstable(int64_t high_watermark);
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(
       int64_t offset, const FileSlice& slice);
@@ -189,7 +187,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   DirectorySync* directory_sync = nullptr;
   FileSync* file_sync = nullptr;  // in flight
   std::optional<DurableMarks::Slot> mark;
-  // Base offset of the first rolled segment whose transaction index may not be on stable storage; -1: none.
+  // Base offset of the first rolled segment whose indexes may not be on stable storage; -1: none.
   int64_t unsynced_aborts_from = -1;
   bool sync_in_flight = false;
   int64_t sync_goal = 0;    // syncs go on until synced_end reaches it

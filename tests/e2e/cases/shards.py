@@ -146,8 +146,8 @@ def _wait_for_group(broker, name):
 
 @case(brokers=("pelton",))
 def no_locks_under_load(context):
-    """Under producers and consumers no shard thread makes a futex or epoll call, nor for syncs of the whole file
-    system, which new segments need, nor for batches that it hands to the helper threads."""
+    """Under producers and consumers no shard thread makes a futex or epoll call, nor for syncs of
+    directories, which new segments need, nor for batches that it hands to the helper threads."""
     if not shutil.which("strace"):
         raise Skip("strace is not installed")
     broker = context.own({"pelton.shards": 2})

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/config/client_metrics_keys.h"
 #include "broker/config/group_keys.h"

@@ -10,6 +10,7 @@ unit_programs += {
     'core/mailbox_test.cc',
     'core/shard_test.cc',
     'core/timer_wheel_test.cc',
+    'linux/file_calls_test.cc',
     'linux/page_cache_test.cc',
     'linux/posix_files_test.cc',
     'linux/posix_sockets_test.cc',

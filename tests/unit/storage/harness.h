@@ -22,6 +22,7 @@
 #include "storage/dir/log_dir.h"
 #include "storage/format/durable_marks.h"
 #include "storage/log/shard_storage.h"
+#include "storage/log/sync_queue.h"
 #include "storage/segment/timestamp_search.h"
 #include "tests/unit/reactor/temp_dir.h"
 
@@ -97,8 +98,9 @@ class FaultyFiles final : public FileSystem {
     synced_directories.push_back(path);
     return {};
   }
-  Status sync_file_system(FileFd) override {
-    ++file_system_syncs;
+  Status sync_paths(std::span<const SyncPath> all) override {
+    ++bulk_syncs;
+    for (const SyncPath& each : all) bulk_synced.insert(each.path);
     return sync_error == 0 ? Status() : sys_error(sync_error);
   }
   bool exists(const std::string& path) override { return files_.exists(path); }
@@ -134,7 +136,8 @@ class FaultyFiles final : public FileSystem {
   int reads = 0;
   int open_files = 0;
   int syncs = 0;
-  int file_system_syncs = 0;
+  int bulk_syncs = 0;
+  std::set<std::string> bulk_synced;
   int writebacks = 0;
   std::vector<std::string> synced_directories;
   std::map<FileFd, std::string> paths;
@@ -159,7 +162,7 @@ class FaultyFiles final : public FileSystem {
 struct Started {
   Op* op = nullptr;
   FileFd file = -1;
-  bool file_system = false;
+  bool directory = false;
 };
 
 class TestIo final : public Io {
@@ -182,7 +185,7 @@ class TestIo final : public Io {
     return takes_write_back;
   }
   void sync(FileFd file, Op& op) override { start({&op, file, false}); }
-  void sync_file_system(FileFd directory, Op& op) override { start({&op, directory, true}); }
+  void sync_directory(FileFd directory, Op& op) override { start({&op, directory, true}); }
   void unlink(const char* path, Op& op) override {
     op.done.mark_started();
     op.done.set_result(fs.unlink(path) ? 0 : -ENOENT);
@@ -451,6 +454,7 @@ class Harness {
   // Until nothing happens: syncs end by themselves.
   void settle() {
     for (int i = 0; i < 6; ++i) turn();
+    for (int i = 0; i < 1000 && io.auto_complete && storage && !storage->syncs->idle(); ++i) turn();
   }
   std::string partition(const std::string& name) const { return dir / ("data/t-0/" + name); }
 

@@ -19,6 +19,7 @@ unit_programs += {
     'log/log_test.cc',
     'log/recovery_test.cc',
     'log/retention_test.cc',
+    'log/sync_coverage_test.cc',
     'log/sync_test.cc',
     'log/timestamps_test.cc',
     'log/transactions_test.cc',

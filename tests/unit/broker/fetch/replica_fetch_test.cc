@@ -29,8 +29,8 @@ class HeldSyncs final : public pelton::test::PollIo {
  public:
   explicit HeldSyncs(const bool& held) : held_(held) {}
   void sync(FileFd file, Op& op) override { hold([this, file, &op] { PollIo::sync(file, op); }); }
-  void sync_file_system(FileFd file, Op& op) override {
-    hold([this, file, &op] { PollIo::sync_file_system(file, op); });
+  void sync_directory(FileFd file, Op& op) override {
+    hold([this, file, &op] { PollIo::sync_directory(file, op); });
   }
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override {
     if (!held_)

@@ -48,7 +48,7 @@ TEST(LogDir, FormatsAnEmptyDirectory) {
                 "\nnode.id=3\nversion=1\n");
   EXPECT_EQ(io.fs.syncs, 1) << "the file";
   EXPECT_EQ(io.fs.synced_directories, (std::vector<std::string>{path, temp.path(), temp / "a", temp / "a/b"}));
-  EXPECT_EQ(io.fs.file_system_syncs, 0);
+  EXPECT_EQ(io.fs.bulk_syncs, 0);
   Uuid directory_id = first.dir->directory_id();
   first.dir.reset();
   Opened again = open(io, path, 3);
@@ -83,16 +83,16 @@ TEST(LogDir, AStartSettlesByOneSync) {
   h.append({});
   h.settle();
   h.restart();
-  int before = h.io.fs.file_system_syncs;
+  int before = h.io.fs.bulk_syncs;
   ASSERT_TRUE(h.log_dir->settle());
-  EXPECT_EQ(h.io.fs.file_system_syncs, before) << "a clean stop has synced everything";
+  EXPECT_EQ(h.io.fs.bulk_syncs, before) << "a clean stop has synced everything";
   h.crash();
   h.start();
-  before = h.io.fs.file_system_syncs;
+  before = h.io.fs.bulk_syncs;
   int files = h.io.fs.syncs;
   ASSERT_TRUE(h.log_dir->settle());
   ASSERT_TRUE(h.log_dir->settle());
-  EXPECT_EQ(h.io.fs.file_system_syncs, before + 1);
+  EXPECT_EQ(h.io.fs.bulk_syncs, before + 1);
   EXPECT_EQ(h.io.fs.syncs, files);
 }
 
@@ -121,7 +121,7 @@ TEST(LogDir, CleanShutdownMarkerIsTaken) {
   h.stop();
   std::string marker = h.dir / "data/.kafka_cleanshutdown";
   EXPECT_EQ(read_all(marker), "{\"version\":0,\"brokerEpoch\":-1}");
-  EXPECT_EQ(h.io.fs.file_system_syncs, 1) << "before the marker vouches for the files";
+  EXPECT_EQ(h.io.fs.bulk_syncs, 1) << "before the marker vouches for the files";
   h.start();
   EXPECT_TRUE(h.log_dir->clean_start());
   EXPECT_FALSE(fs::exists(marker));
@@ -423,9 +423,9 @@ TEST(LogDir, ForgottenLinesLeaveTheCheckpoints) {
   ASSERT_TRUE(h.log_dir->forget({h.id, {"never", 0}}));
   EXPECT_EQ(h.log_dir->checkpoint_of(h.id), std::nullopt);
   EXPECT_EQ(read_all(h.dir / "data/recovery-point-offset-checkpoint"), "0\n1\nother 3 1\n");
-  int syncs = h.io.fs.file_system_syncs;
+  int syncs = h.io.fs.bulk_syncs;
   EXPECT_TRUE(h.log_dir->create_log(*h.storage, h.observer, {"new", 0}, h.topic_id, h.config));
-  EXPECT_EQ(h.io.fs.file_system_syncs, syncs) << "nothing stale to wait for";
+  EXPECT_EQ(h.io.fs.bulk_syncs, syncs) << "nothing stale to wait for";
   ASSERT_EQ(h.log_dir->in_checkpoints().size(), 1u);
   EXPECT_EQ(h.log_dir->in_checkpoints()[0].topic, "other");
 }
