@@ -50,33 +50,55 @@ Status IndexFile::open(const std::string& path) {
   if (!file) {
     if (file.error().code != ENOENT) return std::unexpected(file.error());
     entries_in_file_ = 0;
+    missing_ = true;
     return {};
   }
   Result<uint64_t> size = files_.size(file->fd());
   if (!size) return std::unexpected(size.error());
   entries_in_file_ = static_cast<uint32_t>(std::min<uint64_t>(*size / entry_size_, INT32_MAX));
+  damaged_ = *size % entry_size_ != 0;
   return {};
 }
 
 Status IndexFile::flush(const std::string& path, bool create) {
   CHECK(opened());
-  if (tail_.empty() && (!create || *entries_in_file_ > 0)) return {};
+  if (tail_.empty() && !stale_ && (!create || *entries_in_file_ > 0)) return {};
   Result<OpenFile> file = OpenFile::open(files_, path, OpenMode::kCreate);
   if (!file) return std::unexpected(file.error());
-  if (tail_.empty()) return {};
-  iovec piece{tail_.data(), tail_.size()};
   uint64_t position = uint64_t{*entries_in_file_} * entry_size_;
-  if (Status wrote = files_.pwritev(file->fd(), &piece, 1, position); !wrote) return wrote;
+  if (stale_) {
+    if (Status cut = files_.truncate(file->fd(), 0); !cut) return cut;
+  } else if (position > 0 && files_.size(file->fd()).value_or(position) < position) {
+    damaged_ = true;
+  }
+  if (!tail_.empty()) {
+    iovec piece{tail_.data(), tail_.size()};
+    if (Status wrote = files_.pwritev(file->fd(), &piece, 1, position); !wrote) return wrote;
+  }
   *entries_in_file_ += static_cast<uint32_t>(tail_.size() / entry_size_);
   tail_.clear();
+  if (stale_) tail_.shrink_to_fit();
+  stale_ = false;
   return {};
 }
 
-Status IndexFile::reset(const std::string& path) {
+void IndexFile::start_over() {
   cache_.forget(*this);
   tail_.clear();
   entries_in_file_ = 0;
   last_block_ = 0;
+  missing_ = damaged_ = false;
+  stale_ = true;
+}
+
+void IndexFile::rewritten(uint32_t entries) {
+  start_over();
+  stale_ = false;
+  entries_in_file_ = entries;
+}
+
+Status IndexFile::reset(const std::string& path) {
+  rewritten(0);
   Result<OpenFile> file = OpenFile::open(files_, path, OpenMode::kReadWrite);
   if (!file) {
     if (file.error().code == ENOENT) return {};
@@ -114,7 +136,8 @@ Bytes IndexFile::Reader::load(uint32_t block) {
   if (fd_ < 0) {
     Result<FileFd> fd = index_.files_.open(path_, OpenMode::kRead);
     if (!fd) {
-      error_ = fd.error();
+      error_ = fd.error().code == ENOENT ? SysError{EBADMSG} : fd.error();
+      if (error_->code == EBADMSG) index_.damaged_ = true;
       return {};
     }
     fd_ = *fd;
@@ -125,6 +148,7 @@ Bytes IndexFile::Reader::load(uint32_t block) {
     index_.cache_.forget(index_);
     // A file that is shorter than it was is damaged; the disk has not failed.
     error_ = got ? SysError{EBADMSG} : got.error();
+    if (got) index_.damaged_ = true;
     return {};
   }
   return into;

@@ -76,6 +76,15 @@ class IndexFile {
   Status flush(const std::string& path, bool create = false);
   // Empties the file and the tail.
   Status reset(const std::string& path);
+  // Forgets all entries without touching the file. The next flush() replaces the file's content.
+  void start_over();
+  // Somebody else has written the file again, with this many entries.
+  void rewritten(uint32_t entries);
+  bool stale() const { return stale_; }
+  // Whether open() found no file.
+  bool missing() const { return missing_; }
+  // Whether the file ends inside an entry, or was shortened or removed after open().
+  bool damaged() const { return damaged_; }
 
   // Reads entries one after another or by binary search; holds the file open for its own lifetime only. One at a
   // time on a shard.
@@ -98,9 +107,9 @@ class IndexFile {
     std::optional<SysError> error_;
   };
 
-  // Whether every entry comes before the next, for which before(entry, next) holds. Reads the whole file.
+  // Whether every entry comes before the next, for which before(entry, next) holds. Reads the last `count`.
   template <class Before>
-  Result<bool> ascends(const std::string& path, Before before);
+  Result<bool> ascends(const std::string& path, uint32_t count, Before before);
 
   // The number of entries for which below(entry) holds; they all come before the others.
   template <class Below>
@@ -119,17 +128,21 @@ class IndexFile {
   uint32_t entry_size_;
   std::optional<uint32_t> entries_in_file_;
   uint32_t last_block_ = 0;  // where the last search ended: sequential readers come back to it
+  bool stale_ = false;
+  bool missing_ = false;
+  bool damaged_ = false;
   std::vector<uint8_t> tail_;
 };
 
 template <class Before>
-Result<bool> IndexFile::ascends(const std::string& path, Before before) {
+Result<bool> IndexFile::ascends(const std::string& path, uint32_t count, Before before) {
   Reader reader(*this, path);
   std::array<uint8_t, kLargestEntry> last;
-  for (uint32_t at = 0; at < entries(); ++at) {
+  uint32_t first = entries() - std::min(count, entries());
+  for (uint32_t at = first; at < entries(); ++at) {
     const uint8_t* entry = reader.entry(at);
     if (entry == nullptr) return std::unexpected(*reader.error());
-    if (at > 0 && !before(last.data(), entry)) return false;
+    if (at > first && !before(last.data(), entry)) return false;
     std::copy_n(entry, entry_size_, last.data());
   }
   return true;

@@ -73,8 +73,8 @@ Result<std::optional<OffsetIndexEntry>> OffsetIndex::last_before(const std::stri
   return at(path, *before - 1);
 }
 
-Result<bool> OffsetIndex::ascends(const std::string& path) {
-  return file_.ascends(path, [&](const uint8_t* entry, const uint8_t* next) {
+Result<bool> OffsetIndex::ascends(const std::string& path, uint32_t last_entries) {
+  return file_.ascends(path, last_entries, [&](const uint8_t* entry, const uint8_t* next) {
     OffsetIndexEntry a = decode(entry), b = decode(next);
     return a.offset < b.offset && a.position < b.position;
   });

@@ -40,8 +40,8 @@ Result<TimeIndexEntry> TimeIndex::last_up_to(const std::string& path, int64_t of
   return last_where(path, [&](const TimeIndexEntry& entry) { return entry.offset <= offset; });
 }
 
-Result<bool> TimeIndex::ascends(const std::string& path) {
-  return file_.ascends(path, [&](const uint8_t* entry, const uint8_t* next) {
+Result<bool> TimeIndex::ascends(const std::string& path, uint32_t last_entries) {
+  return file_.ascends(path, last_entries, [&](const uint8_t* entry, const uint8_t* next) {
     TimeIndexEntry a = decode(entry), b = decode(next);
     return a.timestamp < b.timestamp && a.offset <= b.offset;
   });

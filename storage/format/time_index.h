@@ -40,7 +40,7 @@ class TimeIndex {
   // The last entry whose offset is not above `offset`; (-1, base offset) when there is none.
   Result<TimeIndexEntry> last_up_to(const std::string& path, int64_t offset);
   // Whether timestamps and offsets ascend; the file was opened.
-  Result<bool> ascends(const std::string& path);
+  Result<bool> ascends(const std::string& path, uint32_t last_entries = UINT32_MAX);
   // (-1, base offset) when empty.
   Result<TimeIndexEntry> last(const std::string& path);
 

@@ -9,14 +9,13 @@
 namespace pelton::storage {
 namespace {
 
-constexpr int16_t kVersion = 0;
 constexpr size_t kMaxIndexBytes = size_t{1} << 30;
 
 using Entry = std::array<uint8_t, TransactionIndex::kEntrySize>;
 
 Entry encode(const AbortedTransaction& aborted) {
   Entry bytes;
-  store_be<int16_t>(bytes.data(), kVersion);
+  store_be<int16_t>(bytes.data(), TransactionIndex::kVersion);
   store_be<int64_t>(bytes.data() + 2, aborted.producer_id);
   store_be<int64_t>(bytes.data() + 10, aborted.first_offset);
   store_be<int64_t>(bytes.data() + 18, aborted.last_offset);
@@ -24,7 +23,7 @@ Entry encode(const AbortedTransaction& aborted) {
   return bytes;
 }
 
-bool sound(const uint8_t* bytes) { return load_be<int16_t>(bytes) == kVersion; }
+bool sound(const uint8_t* bytes) { return load_be<int16_t>(bytes) == TransactionIndex::kVersion; }
 
 AbortedTransaction decode(const uint8_t* bytes) {
   return {load_be<int64_t>(bytes + 2), load_be<int64_t>(bytes + 10), load_be<int64_t>(bytes + 18),
@@ -54,6 +53,20 @@ Result<bool> TransactionIndex::collect(const std::string& path, int64_t from, in
     if (aborted.last_stable_offset >= upper) return true;
   }
   return false;
+}
+
+Result<std::vector<AbortedTransaction>> TransactionIndex::all(const std::string& path) {
+  if (Status opened = file_.open(path); !opened) return std::unexpected(opened.error());
+  if (file_.damaged()) return sys_error(EBADMSG);
+  std::vector<AbortedTransaction> entries;
+  IndexFile::Reader reader(file_, path);
+  for (uint32_t at = 0; at < file_.entries(); ++at) {
+    const uint8_t* entry = reader.entry(at);
+    if (entry == nullptr) return std::unexpected(*reader.error());
+    if (!sound(entry)) return sys_error(EBADMSG);
+    entries.push_back(decode(entry));
+  }
+  return entries;
 }
 
 Result<std::vector<AbortedTransaction>> read_transaction_index(FileSystem& files,

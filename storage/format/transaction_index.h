@@ -26,6 +26,7 @@ struct AbortedTransaction {
 class TransactionIndex {
  public:
   static constexpr uint32_t kEntrySize = 34;
+  static constexpr int16_t kVersion = 0;
 
   TransactionIndex(FileSystem& files, IndexBlockCache& cache) : file_(files, cache, kEntrySize) {}
 
@@ -38,6 +39,8 @@ class TransactionIndex {
   // index can concern it. Fails with EBADMSG on a damaged entry.
   Result<bool> collect(const std::string& path, int64_t from, int64_t upper,
                        std::vector<AbortedTransaction>& into);
+  // Every entry, written or not. Fails with EBADMSG on a damaged entry or file.
+  Result<std::vector<AbortedTransaction>> all(const std::string& path);
 
  private:
   IndexFile file_;

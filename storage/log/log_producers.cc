@@ -1,101 +1,36 @@
 // Log::Parts, the producers' half: loading, snapshots, transactions.
 #include <algorithm>
 
+#include "reactor/base/log.h"
 #include "storage/file/open_file.h"
 #include "storage/format/transaction_index.h"
+#include "storage/log/kept_files.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
 
 namespace pelton::storage {
-namespace {
 
-// What the transaction index has to hold of a transaction that `state` has just seen end.
-AbortedTransaction index_entry(const CompletedTransaction& completed, const ProducerState& state) {
-  std::optional<LogPosition> open = state.first_open_transaction();
-  return {completed.producer_id, completed.first.offset, completed.last_offset,
-          open ? open->offset : completed.last_offset + 1};
-}
-
-// Replays batches of a log into a producer state. Headers are enough but for control batches, whose record
-// says how a transaction ended. A segment that is replayed from its beginning has its transaction index
-// checked on the way, and made again when it is not what the batches say: it may have been lost.
-class Replay {
- public:
-  Replay(FileSystem& files, ProducerState& state) : files_(files), state_(state) {}
-
-  // The batches that begin at or after the state's end.
-  Status segment(Segment& segment) {
-    Result<std::optional<BatchPlace>> start = segment.locate(state_.end_offset(), segment.written());
-    if (!start) return std::unexpected(start.error());
-    if (!*start) return {};
-    Result<FileFd> fd = segment.file();
-    if (!fd) return std::unexpected(fd.error());
-    bool whole = (*start)->position == 0 && state_.end_offset() <= (*start)->base_offset;
-    aborted_.clear();
-    HeaderReader headers(files_, *fd, (*start)->position, segment.written());
-    ReadStep step = headers.next();
-    for (; step == ReadStep::kBatch; step = headers.next()) {
-      if (Status taken = take(headers, *fd, segment); !taken) return taken;
-    }
-    if (step == ReadStep::kFailed) return std::unexpected(headers.error());
-    if (step != ReadStep::kEnd) return sys_error(EBADMSG);
-    return whole ? check_index(segment) : Status();
-  }
-
- private:
-  Status take(HeaderReader& headers, FileFd fd, const Segment& segment) {
-    proto::BatchView view = headers.header();
-    if (view.base_offset() < state_.end_offset() || !view.has_producer_id()) return {};
-    if (view.control()) {
-      control_.resize(headers.size());
-      Result<size_t> got = files_.pread(fd, control_, headers.position());
-      if (!got) return std::unexpected(got.error());
-      if (*got < control_.size()) return sys_error(EIO);
-      view = proto::BatchView(control_);
-    }
-    auto completed =
-        state_.apply(view, {view.base_offset(), segment.base_offset(), headers.position()});
-    if (completed && completed->aborted) aborted_.push_back(index_entry(*completed, state_));
-    return {};
-  }
-
-  Status check_index(Segment& segment) {
-    std::string path = segment.path(kTransactionIndexSuffix);
-    Result<std::vector<AbortedTransaction>> found = read_transaction_index(files_, path);
-    if (found && *found == aborted_) return {};
-    if (!found && found.error().code != EBADMSG) return std::unexpected(found.error());
-    return write_transaction_index(files_, path, aborted_);
-  }
-
-  FileSystem& files_;
-  ProducerState& state_;
-  std::vector<uint8_t> control_;
-  std::vector<AbortedTransaction> aborted_;  // in the segment that is being replayed
-};
-
-}  // namespace
-
+// Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
 Status Log::Parts::load_producers() {
-  auto state = std::make_unique<ProducerState>();
-  state->set_end_offset(log_start_offset);
-  snapshot_offset = -1;
-  for (size_t i = snapshots.size(); i-- > 0;) {
-    if (snapshots[i] > written_end.offset) continue;
-    Result<std::string> text =
-        read_file(files, path(segment_file_name(snapshots[i], kSnapshotSuffix)), kMaxSnapshotBytes);
-    if (!text) continue;
-    std::optional<ProducerState> loaded = decode_producer_snapshot(as_bytes(*text));
-    if (!loaded) continue;
-    *state = std::move(*loaded);
-    state->set_end_offset(snapshots[i]);
-    snapshot_offset = snapshots[i];
-    break;
-  }
-  Replay replay(files, *state);
+  Result<SnapshotChoice> choice = newest_snapshot(*this, written_end.offset);
+  if (!choice) return std::unexpected(choice.error());
+  auto state = std::make_unique<ProducerState>(std::move(choice->state));
+  snapshot_offset = choice->offset;
+  std::vector<std::pair<Segment*, SegmentAborts>> replayed;
   for (size_t i = segment_index(state->end_offset()); i < segments.size(); ++i) {
     // Recovery has not looked at what is behind the end yet: it may be torn.
     if (std::max(state->end_offset(), segments[i]->base_offset()) >= written_end.offset) break;
-    if (Status replayed = replay.segment(*segments[i]); !replayed) return replayed;
+    Result<SegmentAborts> aborts = replay_segment(files, *segments[i], *state);
+    if (!aborts) return std::unexpected(aborts.error());
+    if (aborts->whole) replayed.emplace_back(segments[i].get(), std::move(*aborts));
+  }
+  for (const auto& [segment, aborts] : replayed) {
+    if (Status repaired = repair_transaction_index(files, *segment, aborts.entries); !repaired) return repaired;
+  }
+  for (const std::string& unusable : choice->unusable) {
+    log_warn("{} is not a valid producer snapshot; the producer state was rebuilt from the batches", unusable);
+    if (Status kept = keep_if_newer(files, unusable, kSnapshotVersion); !kept) return kept;
   }
   state->set_end_offset(next_offset);
   state->expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
@@ -108,7 +43,7 @@ Result<std::optional<CompletedTransaction>> Log::Parts::apply_to_producers(
   std::optional<CompletedTransaction> completed =
       producers->apply(batch, {batch.base_offset(), segment.base_offset(), position});
   if (completed && completed->aborted) {
-    Status noted = segment.note_aborted(index_entry(*completed, *producers));
+    Status noted = segment.note_aborted(abort_entry(*completed, *producers));
     if (!noted) return std::unexpected(noted.error());
   }
   return completed;
@@ -166,12 +101,22 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::Parts::aborted_tr
     int64_t offset, const FileSlice& slice) {
   std::vector<AbortedTransaction> aborted;
   size_t at = segment_index(slice.segment_base);
-  Result<int64_t> upper = upper_bound_of(at, slice.position + slice.length);
-  if (!upper) return unreadable(upper.error());
-  for (; at < segments.size(); ++at) {
-    Segment& segment = *segments[at];
+  std::optional<int64_t> upper;  // Most logs have no aborted transaction and never need it.
+  for (size_t i = at; i < segments.size(); ++i) {
+    Segment& segment = *segments[i];
+    // Looking for a lost file in every later segment would read the whole log for one fetch.
+    if (Status checked = check_transaction_index(*this, i, i <= at + 1); !checked) return unreadable(checked.error());
+    if (segment.transaction_index().file().entries() == 0) continue;
+    if (!upper) {
+      Result<int64_t> bound = upper_bound_of(at, slice.position + slice.length);
+      if (!bound) return unreadable(bound.error());
+      upper = *bound;
+    }
     Result<bool> complete = segment.transaction_index().collect(
         segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
+    if (!complete && complete.error().code == EBADMSG) {
+      segment.transactions_checked = false;  // The client's retry rebuilds the index.
+    }
     if (!complete) return unreadable(complete.error());
     if (*complete) break;
   }
@@ -184,8 +129,12 @@ Result<int64_t> Log::Parts::upper_bound_of(size_t index, uint64_t position) {
   Segment& segment = *segments[index];
   Result<std::optional<OffsetIndexEntry>> entry =
       segment.offset_index().first_from(segment.path(kOffsetIndexSuffix), position);
-  if (!entry) return std::unexpected(entry.error());
-  if (*entry) return (*entry)->offset;
+  if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+  if (entry && *entry) {
+    Result<bool> right = segment.verify(**entry);
+    if (!right) return std::unexpected(right.error());
+    if (*right) return (*entry)->offset;
+  }
   return index + 1 < segments.size() ? segments[index + 1]->base_offset() : next_offset;
 }
 

@@ -37,9 +37,11 @@ Result<Log::Parts::Found> Log::Parts::find_batch(int64_t offset) {
     const BatchPlace& place = entry.place;
     if (entry.segment_base < 0 || offset < place.base_offset || offset > place.last_offset) continue;
     if (place.last_offset >= written_end.offset) continue;
-    return Found{segments[segment_index(place.base_offset)].get(), place};
+    Segment* segment = segments[segment_index(place.base_offset)].get();
+    if (segment == &active() || !segment->removed()) return Found{segment, place};
   }
   for (size_t i = segment_index(offset); i < segments.size(); ++i) {
+    if (i + 1 < segments.size() && segments[i]->removed()) continue;
     Result<std::optional<BatchPlace>> place = segments[i]->locate(offset, segments[i]->written());
     if (!place) return std::unexpected(place.error());
     if (*place) return Found{segments[i].get(), **place};

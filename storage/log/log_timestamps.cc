@@ -10,23 +10,50 @@ using proto::ErrorCode;
 
 namespace {
 
+// The last entry of the offset index before a position, and the largest timestamp up to that entry's batch.
+struct IndexedPrefix {
+  OffsetIndexEntry last;
+  TimeIndexEntry largest;
+};
+
+// nullopt: there is no such entry or the indexes are wrong, so the caller has to read from the segment's beginning.
+Result<std::optional<IndexedPrefix>> indexed_prefix(Segment& segment, uint64_t end) {
+  auto unless_damage = [](SysError error) -> Result<std::optional<IndexedPrefix>> {
+    if (error.code == EBADMSG) return std::nullopt;
+    return std::unexpected(error);
+  };
+  Result<std::optional<OffsetIndexEntry>> last =
+      segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), end);
+  if (!last) return unless_damage(last.error());
+  if (!*last) return std::nullopt;
+  Result<TimeIndexEntry> largest = segment.time_index().last_up_to(segment.path(kTimeIndexSuffix), (*last)->offset);
+  if (!largest) return unless_damage(largest.error());
+  Result<bool> right = segment.verify(**last);
+  if (right && *right && largest->timestamp >= 0) right = segment.verify(*largest);
+  if (!right) return unless_damage(right.error());
+  if (!*right || segment.indexes_suspect()) return std::nullopt;
+  return IndexedPrefix{**last, *largest};
+}
+
+// Where the batch that holds the log start begins.
+Result<uint64_t> position_of_start(Segment& segment, int64_t log_start, uint64_t end) {
+  if (log_start <= segment.base_offset()) return 0;
+  Result<std::optional<BatchPlace>> place = segment.locate(log_start, end);
+  if (!place) return std::unexpected(place.error());
+  return *place ? (*place)->position : end;
+}
+
 // Largest timestamp among the batches of a segment below `end`, and its batch's last offset. The time index
 // says it up to the last entry of the offset index before `end`; only what follows is read.
 Result<TimeIndexEntry> largest_below(FileSystem& files, Segment& segment, uint64_t end) {
-  if (end == segment.size()) return segment.largest_timestamp();
-  Result<std::optional<OffsetIndexEntry>> indexed =
-      segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), end);
+  Result<TimeIndexEntry> of_all = segment.largest_timestamp();
+  if (!of_all || end == segment.size()) return of_all;
+  Result<std::optional<IndexedPrefix>> indexed = indexed_prefix(segment, end);
   if (!indexed) return std::unexpected(indexed.error());
-  TimeIndexEntry largest{-1, segment.base_offset()};
-  if (*indexed) {
-    Result<TimeIndexEntry> entry =
-        segment.time_index().last_up_to(segment.path(kTimeIndexSuffix), (*indexed)->offset);
-    if (!entry) return entry;
-    largest = *entry;
-  }
+  TimeIndexEntry largest = *indexed ? (*indexed)->largest : TimeIndexEntry{-1, segment.base_offset()};
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
-  HeaderReader headers(files, *file, *indexed ? (*indexed)->position : 0, end);
+  HeaderReader headers(files, *file, *indexed ? (*indexed)->last.position : 0, end);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
     proto::BatchView header = headers.header();
@@ -41,13 +68,12 @@ Result<TimeIndexEntry> largest_below(FileSystem& files, Segment& segment, uint64
 // The same of what is left behind a log start, a bounded number of batches.
 Result<TimeIndexEntry> largest_from(FileSystem& files, Segment& segment, int64_t log_start, uint64_t end) {
   constexpr int kMostBatches = 4096;
-  Result<OffsetIndexEntry> from =
-      segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), log_start);
+  Result<uint64_t> from = position_of_start(segment, log_start, end);
   if (!from) return std::unexpected(from.error());
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
   TimeIndexEntry largest{-1, segment.base_offset()};
-  HeaderReader headers(files, *file, from->position, end);
+  HeaderReader headers(files, *file, *from, end);
   ReadStep step = headers.next();
   for (int seen = 0; step == ReadStep::kBatch && seen < kMostBatches; step = headers.next(), ++seen) {
     proto::BatchView header = headers.header();
@@ -75,12 +101,11 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
   constexpr int kMostEntries = 64;
   TimeIndexEntry largest{-1, segment.base_offset()};
   for (int seen = 0; end > 0 && seen < kMostEntries; ++seen) {
-    Result<std::optional<OffsetIndexEntry>> indexed =
-        segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), end);
+    Result<std::optional<IndexedPrefix>> indexed = indexed_prefix(segment, end);
     if (!indexed) return std::unexpected(indexed.error());
     Result<FileFd> file = segment.file();
     if (!file) return std::unexpected(file.error());
-    uint64_t begin = *indexed ? (*indexed)->position : 0;
+    uint64_t begin = *indexed ? (*indexed)->last.position : 0;
     HeaderReader headers(files, *file, begin, end);
     ReadStep step = headers.next();
     for (; step == ReadStep::kBatch; step = headers.next()) {
@@ -91,11 +116,8 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
       }
     }
     if (step == ReadStep::kFailed) return std::unexpected(headers.error());
-    if (!*indexed || (*indexed)->offset < log_start) break;
-    Result<TimeIndexEntry> before =
-        segment.time_index().last_up_to(segment.path(kTimeIndexSuffix), (*indexed)->offset);
-    if (!before) return before;
-    if (before->timestamp <= largest.timestamp) break;
+    if (!*indexed || (*indexed)->last.offset < log_start) break;
+    if ((*indexed)->largest.timestamp <= largest.timestamp) break;
     end = begin;
   }
   return largest;
@@ -127,14 +149,14 @@ Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_timestamp(i
     uint64_t end = readable_end(segment, upper);
     if (end == 0 || segment.base_offset() <= after_segment) continue;
     Result<TimeIndexEntry> largest = segment.largest_timestamp();
+    if (largest && largest->timestamp < timestamp) continue;
+    if (i + 1 < segments.size() && segment.removed()) continue;
     if (!largest) return unreadable(largest.error());
-    if (largest->timestamp < timestamp) continue;
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
-    Result<OffsetIndexEntry> start =
-        segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), log_start_offset);
+    Result<uint64_t> start = position_of_start(segment, log_start_offset, end);
     if (!by_time) return unreadable(by_time.error());
     if (!start) return unreadable(start.error());
-    auto search = make_search(segment, std::max(*by_time, start->position), end, timestamp);
+    auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);
     if (!search) return std::unexpected(search.error());
     return std::move(*search);
   }
@@ -156,6 +178,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_max_timesta
     Result<TimeIndexEntry> entry = largest_below(files, *segments[i], end);
     bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_start_offset;
     if (deleted) entry = largest_from(files, *segments[i], log_start_offset, end);
+    if (!entry && i + 1 < segments.size() && segments[i]->removed()) continue;
     if (!entry) return unreadable(entry.error());
     candidates.push_back({segments[i].get(), end, *entry, false});
   }
@@ -163,6 +186,10 @@ Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_max_timesta
     auto holder = std::ranges::max_element(candidates, {}, [](const Candidate& it) { return it.largest.timestamp; });
     if (holder == candidates.end() || holder->largest.timestamp < 0) return std::nullopt;
     Segment& segment = *holder->segment;
+    if (&segment != &active() && segment.removed()) {
+      candidates.erase(holder);
+      continue;
+    }
     Result<std::optional<BatchPlace>> place = segment.locate(holder->largest.offset, holder->end);
     if (!place) return unreadable(place.error());
     if (!*place) return std::nullopt;

@@ -5,10 +5,14 @@
 
 #include <fmt/format.h>
 
+#include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/kept_files.h"
 #include "storage/log/log_deletion.h"
+#include "storage/log/log_inspection.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/segment_scan.h"
+#include "storage/producer/producer_snapshot.h"
 #include "storage/segment/segment_rewrite.h"
 
 namespace pelton::storage {
@@ -21,17 +25,19 @@ class Loader {
   Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
 
   Loaded run() {
+    accept_loss_ = parts_.files.exists(parts_.path(kAcceptLossMarker));
     if (Loaded opened = open_segments(); !opened) return opened;
-    bool clean = options_.clean && !epochs_missing_;
-    if (clean) {
-      Result<bool, std::string> trusted = trust_files();
-      if (!trusted) return std::unexpected(trusted.error());
-      clean = *trusted;
-    }
-    if (!clean) {
-      if (Loaded recovered = recover(); !recovered) return recovered;
-    }
+    if (Loaded read = load_epochs(); !read) return read;
+    InspectionRequest request{.load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_};
+    Result<Inspection> found = inspect_log(parts_, files_, request);
+    if (!found) return failed(found.error());
+    if (found->refusal && !accept_loss_) return refused(*found->refusal);
+    parts_.next_offset = found->next_offset;
+    if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
+    Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
+    if (!repaired) return repaired;
     if (Loaded settled = settle(); !settled) return settled;
+    if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     delete_leftovers();
     for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
     return {};
@@ -39,12 +45,25 @@ class Loader {
 
  private:
   std::unexpected<std::string> failed(SysError error) const {
+    if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
+    parts_.failure = error;
     return std::unexpected(sentence(*parts_.directory, error));
   }
 
+  std::unexpected<std::string> refused(const std::string& reason) const {
+    parts_.failure = {EBADMSG};
+    return std::unexpected(fmt::format(
+        "{}. No file was modified. Put readable files in place, for example from a copy, and restart the broker. To "
+        "continue without these records and all later ones of this partition, create the empty file {} and restart "
+        "the broker; the removed bytes are then kept in files named *{}",
+        reason, parts_.path(kAcceptLossMarker), kCutSuffix));
+  }
+
   std::unique_ptr<Segment> make_segment(int64_t base_offset) {
-    return std::make_unique<Segment>(*parts_.storage.descriptors, *parts_.storage.index_blocks,
-                                     parts_.directory, base_offset);
+    auto segment = std::make_unique<Segment>(*parts_.storage.descriptors, *parts_.storage.index_blocks,
+                                             parts_.directory, base_offset);
+    segment->set_index_interval(parts_.config.index_interval_bytes);
+    return segment;
   }
 
   Loaded open_segments() {
@@ -66,13 +85,14 @@ class Loader {
       segment->set_name_durable();  // LogDir::settle() sees to it
       parts_.segments.push_back(std::move(segment));
     }
-    if (parts_.segments.empty()) {
-      int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-      if (options_.durable_offset > start) return lost(start);
-      return start_empty(start);
-    }
-    load_epochs();
-    return {};
+    if (!parts_.segments.empty()) return {};
+    int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    if (options_.durable_offset <= start) return start_empty(start);
+    std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
+                                     *parts_.directory, start, options_.durable_offset);
+    if (!accept_loss_) return refused(reason);
+    log_warn("{}; the log continues at offset {}", reason, options_.durable_offset);
+    return start_empty(options_.durable_offset);
   }
 
   // Everything was deleted, and the name of the empty segment behind it is lost: the last one says where the log
@@ -95,90 +115,153 @@ class Loader {
     parts_.storage.deletions->delete_files(std::move(doomed), 0, parts_.directory_sync);
   }
 
-  std::unexpected<std::string> lost(int64_t start) const {
-    return std::unexpected(
-        fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage; {}",
-                    *parts_.directory, start, options_.durable_offset, ways_out("restore the files")));
-  }
-
-  static std::string ways_out(const char* better) {
-    return fmt::format("{}, or, to continue without these records, stop the broker, set the partition's offset in "
-                       "{} to 0 and delete the files {}* in the log directory. Copy that directory first, because "
-                       "this can also truncate its other damaged partitions",
-                       better, kRecoveryPointCheckpoint, kDurableMarks);
-  }
-
   Loaded start_empty(int64_t offset) {
     auto segment = make_segment(offset);
+    // Indexes may be left from a segment of this name that was removed.
+    if (Status removed = remove_indexes(*segment); !removed) return failed(removed.error());
     if (Status created = segment->create(); !created) return failed(created.error());
     parts_.segments.push_back(std::move(segment));
-    load_epochs();
     return {};
   }
 
   // A partition that has records has leader epochs, and Apache Kafka and we write them: a missing or
   // damaged file is made again from the batches.
-  void load_epochs() {
-    Result<std::string> text =
-        read_file(parts_.files, parts_.path(kLeaderEpochCheckpoint), kMaxCheckpointBytes);
+  Loaded load_epochs() {
+    std::string path = parts_.path(kLeaderEpochCheckpoint);
+    Result<std::string> text = read_file(parts_.files, path, kMaxCheckpointBytes);
+    if (!text && text.error().code != ENOENT && text.error().code != EFBIG) {
+      parts_.failure = text.error();
+      return std::unexpected(sentence(path, text.error()));
+    }
     std::optional<std::vector<LeaderEpochEntry>> entries;
     if (text) entries = parse_leader_epochs(*text);
     if (entries) parts_.epochs.load(*entries);
     bool has_records = parts_.segments.size() > 1 || parts_.segments.back()->size() > 0;
     epochs_missing_ = !entries && has_records;
-  }
-
-  // Clean stop: only the end of the last segment is read. False: it is not what a clean stop leaves.
-  Result<bool, std::string> trust_files() {
-    if (Loaded rebuilt = rebuild_missing_indexes(parts_.segments.size()); !rebuilt) {
-      return std::unexpected(rebuilt.error());
-    }
-    Result<std::optional<int64_t>> next = parts_.active().next_offset();
-    if (!next) return failed(next.error());
-    if (!*next || **next < options_.durable_offset) return false;
-    parts_.next_offset = **next;
-    return true;
-  }
-
-  // Of the first `count` segments. The records themselves are as good as the stop was.
-  Loaded rebuild_missing_indexes(size_t count) {
-    for (size_t i = 0; i < count && i < files_.segments.size(); ++i) {
-      const SegmentFiles& names = files_.segments[i];
-      Segment& segment = *parts_.segments[i];
-      bool missing = !names.has_offset_index || !names.has_time_index;
-      if (segment.size() == 0 || (!missing && (options_.clean || indexes_sound(parts_.files, segment)))) continue;
-      uint64_t size = segment.size();
-      Result<ScanEnd> end = scan_segment(parts_, segment, segment.base_offset(), ScanFor::kIndexes);
-      if (!end) return failed(end.error());
-      if (!end->whole) return damaged(segment, *end, size);
-      if (Status finished = segment.finish(); !finished) return failed(finished.error());
+    if (text && !entries) {
+      newer_epochs_ = parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))).value_or(0) > 0;
     }
     return {};
   }
 
-  std::unexpected<std::string> damaged(Segment& segment, const ScanEnd& end, uint64_t size) const {
-    return std::unexpected(fmt::format(
-        "{}: bytes {} to {} (from offset {}) are not valid batches, although everything before offset {} was on stable "
-        "storage; the file was not modified: {}",
-        segment.path(kLogSuffix), end.position, size, end.next_offset, options_.durable_offset,
-        ways_out("restore the file from a copy")));
+  Status remove_padding(const Inspection& found) {
+    for (const auto& [index, size] : found.padded) {
+      Segment& segment = *parts_.segments[index];
+      log_warn("{}: removing {} bytes of zero padding from position {}; no record is affected",
+               segment.path(kLogSuffix), segment.size() - size, size);
+      if (Status cut = segment.truncate(size); !cut) return cut;
+    }
+    return {};
   }
 
-  Loaded recover() {
-    size_t first = parts_.segment_index(options_.recovery_point);
+  Loaded rebuild_indexes(const Inspection& found) {
+    for (size_t index : found.reindex) {
+      Segment& segment = *parts_.segments[index];
+      Status rebuilt = scan_segment(parts_, segment, ScanFor::kIndexes);
+      if (rebuilt) rebuilt = segment.finish();
+      if (!rebuilt) return failed(rebuilt.error());
+      log_warn("Rebuilt the indexes of {}, which were missing or damaged", segment.path(kLogSuffix));
+    }
+    return {};
+  }
+
+  Loaded recover(const Inspection& found) {
+    size_t first = *found.recover_from;
     int64_t first_base = parts_.segments[first]->base_offset();
-    if (Loaded rebuilt = rebuild_missing_indexes(first); !rebuilt) return rebuilt;
-    if (Loaded found = find_old_epochs(first); !found) return found;
+    if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
     parts_.epochs.truncate_from_end(first_base);
     parts_.epochs_dirty = true;
     // The state before the first segment that is scanned.
     parts_.written_end = {first_base, first_base, 0};
     parts_.next_offset = first_base;
     parts_.log_start_offset = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
+    // This reads batches that the inspection has not seen, so it comes before the other repairs.
     if (Status loaded = parts_.load_producers(); !loaded) return failed(loaded.error());
-    if (Loaded scanned = scan_from(first); !scanned) return scanned;
+    if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
+    if (Status kept = keep_newer_files(first); !kept) return failed(kept.error());
+    if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
+      return failed(done.error());
+    }
+    parts_.next_offset = found.next_offset;
+    if (found.refusal) {
+      if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
+    }
+    if (Status scanned = scan_from(first); !scanned) return failed(scanned.error());
     note_aborts(first);
     return finish_from(first);
+  }
+
+  // Recovery is about to replace the snapshots and transaction indexes from this segment on.
+  Status keep_newer_files(size_t first) {
+    for (int64_t offset : parts_.snapshots) {
+      if (offset <= parts_.segments[first]->base_offset()) continue;
+      std::string path = parts_.path(segment_file_name(offset, kSnapshotSuffix));
+      if (Status kept = keep_if_newer(parts_.files, path, kSnapshotVersion); !kept) return kept;
+    }
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      std::string path = parts_.segments[i]->path(kTransactionIndexSuffix);
+      if (Status kept = keep_if_newer(parts_.files, path, TransactionIndex::kVersion); !kept) return kept;
+    }
+    return {};
+  }
+
+  // Later segments go first, so that a load that fails in between leaves the damage to be found again.
+  Status cut_log(const LogCut& at, int64_t next_offset) {
+    Segment& segment = *parts_.segments[at.segment];
+    std::string path = segment.path(kLogSuffix);
+    while (parts_.segments.size() > at.segment + 1) {
+      Segment& later = parts_.active();
+      std::string name = later.path(kLogSuffix);
+      log_warn("{} segment {} ({} bytes from offset {}), because the log is cut at offset {} in {}",
+               accept_loss_ ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset, path);
+      Status removed = accept_loss_ ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+      if (removed) removed = remove_indexes(later);
+      if (!removed) return removed;
+      parts_.segments.pop_back();
+    }
+    if (at.position >= segment.size()) return {};
+    if (Status kept = accept_loss_ ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
+    log_warn("Truncating {} at position {}: {} bytes from offset {} on are not valid batches. {}", path, at.position,
+             segment.size() - at.position, next_offset,
+             accept_loss_ ? fmt::format("They are kept in a file named *{}", kCutSuffix)
+                          : fmt::format("They lie above the recovery point {}", options_.durable_offset));
+    return segment.truncate(at.position);
+  }
+
+  Status remove_indexes(const Segment& segment) {
+    for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
+      Status removed = parts_.files.unlink(segment.path(suffix));
+      if (!removed && removed.error().code != ENOENT) return removed;
+    }
+    return {};
+  }
+
+  // Offsets that were acknowledged are not given to other records. The checkpoints and the consumers' committed
+  // offsets therefore stay true.
+  Loaded skip_lost_offsets(const std::string& reason) {
+    bool skips = options_.durable_offset > parts_.next_offset;
+    log_warn("Accepting a loss of records: {}. The log keeps the records before offset {} and continues at offset {}",
+             reason, parts_.next_offset, std::max(options_.durable_offset, parts_.next_offset));
+    if (!skips) return {};
+    Result<FileFd> fd = parts_.active().file();
+    if (Status synced = fd ? parts_.files.sync(*fd) : std::unexpected(fd.error()); !synced) {
+      return failed(synced.error());
+    }
+    parts_.next_offset = options_.durable_offset;
+    left_gap_ = true;
+    return start_empty(parts_.next_offset);
+  }
+
+  // The marker counts for one load. After a gap it becomes the note that explains the gap to later loads.
+  Status consume_marker() {
+    std::string marker = parts_.path(kAcceptLossMarker);
+    Status done = parts_.files.sync_directory(*parts_.directory);
+    if (!done) return done;
+    done = left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix))
+                     : parts_.files.unlink(marker);
+    if (!done) return done;
+    log_info("Removed {} after checking every batch of the partition", marker);
+    return parts_.files.sync_directory(*parts_.directory);
   }
 
   // The transaction indexes that were made again are in the page cache only.
@@ -210,64 +293,14 @@ class Loader {
     return {};
   }
 
-  // Whether the end of the log before this segment is gone, cut between two batches. Compaction leaves gaps
-  // too, and so does deletion when a power loss takes the first of its renames back and not the others; what lies
-  // before the log's start does not matter.
-  bool lost_before(const Segment& segment, int64_t next) {
-    if (parts_.config.compact_policy) return false;
-    if (segment.base_offset() <= std::max(next, options_.log_start_offset)) return false;
-    size_t deleted = std::erase_if(
-        files_.deleted, [&](int64_t base) { return base >= next && base < segment.base_offset(); });
-    return deleted == 0;
-  }
-
-  Loaded scan_from(size_t first) {
-    int64_t next = parts_.segments[first]->base_offset();
+  Status scan_from(size_t first) {
     for (size_t i = first; i < parts_.segments.size(); ++i) {
       Segment& segment = *parts_.segments[i];
-      uint64_t size = segment.size();
-      if (i > first && lost_before(segment, next)) {
-        if (next < options_.durable_offset) break;
-        if (Loaded dropped = drop_segments_after(i - 1); !dropped) return dropped;
-        break;
-      }
       if (i > first) {
         parts_.producers->set_end_offset(segment.base_offset());
-        if (Status wrote = parts_.write_snapshot(segment.base_offset()); !wrote) {
-          return failed(wrote.error());
-        }
+        if (Status wrote = parts_.write_snapshot(segment.base_offset()); !wrote) return wrote;
       }
-      int64_t expected = std::max(next, segment.base_offset());
-      Result<ScanEnd> end = scan_segment(parts_, segment, expected, ScanFor::kEverything);
-      if (!end) return failed(end.error());
-      next = end->next_offset;
-      if (end->whole) continue;
-      if (next < options_.durable_offset) return damaged(segment, *end, size);
-      if (Status cut = segment.truncate(end->position); !cut) return failed(cut.error());
-      if (Loaded dropped = drop_segments_after(i); !dropped) return dropped;
-    }
-    // What lies before the log's start may be gone: that was deleted.
-    if (std::max(next, options_.log_start_offset) < options_.durable_offset) {
-      return std::unexpected(
-          fmt::format("{}: the log ends at offset {}, although everything before offset {} was on stable "
-                      "storage; {}",
-                      *parts_.directory, next, options_.durable_offset,
-                      ways_out("restore the missing segment files")));
-    }
-    for (auto& segment : parts_.segments) segment->set_written(segment->size());
-    parts_.next_offset = next;
-    return {};
-  }
-
-  Loaded drop_segments_after(size_t last) {
-    while (parts_.segments.size() > last + 1) {
-      Segment& segment = parts_.active();
-      for (const char* suffix :
-           {kLogSuffix, kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
-        Status removed = parts_.files.unlink(segment.path(suffix));
-        if (!removed && removed.error().code != ENOENT) return failed(removed.error());
-      }
-      parts_.segments.pop_back();
+      if (Status scanned = scan_segment(parts_, segment, ScanFor::kEverything); !scanned) return scanned;
     }
     return {};
   }
@@ -291,15 +324,15 @@ class Loader {
     if (start > parts_.next_offset) {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
+      log_warn("{}: deleting all {} segments, because they end at offset {} and the log start offset is {}",
+               *parts_.directory, parts_.segments.size(), parts_.next_offset, start);
       for (int64_t offset : std::exchange(parts_.snapshots, {})) {
         (void)parts_.files.unlink(parts_.path(segment_file_name(offset, kSnapshotSuffix)));
       }
       parts_.producers.reset();
       for (auto& segment : parts_.segments) {
         (void)parts_.files.unlink(segment->path(kLogSuffix));
-        (void)parts_.files.unlink(segment->path(kOffsetIndexSuffix));
-        (void)parts_.files.unlink(segment->path(kTimeIndexSuffix));
-        (void)parts_.files.unlink(segment->path(kTransactionIndexSuffix));
+        (void)remove_indexes(*segment);
       }
       parts_.segments.clear();
       if (Loaded empty = start_empty(start); !empty) return empty;
@@ -310,10 +343,15 @@ class Loader {
     parts_.synced_end = parts_.written_end;
     if (parts_.epochs.truncate_from_end(parts_.next_offset)) parts_.epochs_dirty = true;
     if (parts_.epochs.truncate_from_start(start)) parts_.epochs_dirty = true;
-    if (Status flushed = parts_.flush_epochs(); !flushed) return failed(flushed.error());
     if (!parts_.producers) {
       if (Status loaded = parts_.load_producers(); !loaded) return failed(loaded.error());
     }
+    if (newer_epochs_) {
+      if (Status kept = keep_newer(parts_.files, parts_.path(kLeaderEpochCheckpoint)); !kept) {
+        return failed(kept.error());
+      }
+    }
+    if (Status flushed = parts_.flush_epochs(); !flushed) return failed(flushed.error());
     parts_.draw_roll_jitter();
     return drop_stray_snapshots();
   }
@@ -342,6 +380,9 @@ class Loader {
   const LoadOptions& options_;
   PartitionFiles files_;
   bool epochs_missing_ = false;
+  bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
+  bool accept_loss_ = false;
+  bool left_gap_ = false;
 };
 
 }  // namespace

@@ -1,15 +1,15 @@
 // Recovery: from the files of a partition directory to a log that can be read and appended.
 //
-// After a clean stop the files are trusted and only the last segment's end is looked at; the rest is
-// opened when it is needed. After any other stop every batch from the recovery point on is checked (size,
-// magic, CRC, ascending offsets), a torn tail is cut off, and what is missing or doubtful is made again:
-// indexes, producer state, leader epochs. Damage in what was on stable storage is never cut away, and lost
-// segment files are not taken for none: the log does not open and the error says which offsets.
+// Loading has two steps. The inspection (log_inspection.h) only reads. If it finds damage in data that was on stable
+// storage, or a batch in an unknown format, the log does not open and keeps its files. Otherwise a torn tail is
+// truncated and logged, and indexes, producer state and leader epochs are rebuilt where they are in doubt.
+//
+// A file named kAcceptLossMarker in the partition's directory lets one load go ahead despite such damage.
 //
 // Nothing is synced here: what was read may be in the page cache only. It counts as synced all the same, since
 // LogDir::settle() syncs it before anybody is answered.
 //
-// Owner shard: the log's. Blocking; start-up only.
+// Owner shard: the log's. Blocking.
 #pragma once
 
 #include <memory>
@@ -19,6 +19,8 @@
 
 namespace pelton::storage {
 
+inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
+
 struct LoadOptions {
   bool clean = false;
   int64_t recovery_point = 0;
@@ -27,7 +29,9 @@ struct LoadOptions {
   bool sync_failed = false;    // in the run before: what is after the durable offset has to be written again
 };
 
-// Fills `parts`, which has its directory and config and nothing else. The error is one sentence.
+// Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the
+// operator, the load may be repeated with new `parts`, and `parts.failure` has the cause: EBADMSG for damage, or the
+// errno of a failed call (see is_transient).
 Result<void, std::string> load_log_parts(Log::Parts& parts, const LoadOptions& options);
 
 }  // namespace pelton::storage

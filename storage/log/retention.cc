@@ -1,7 +1,10 @@
 // Log::Parts, what ages: retention by time and size, the log start, deletion of segments.
 #include <algorithm>
 #include <iterator>
+#include <optional>
+#include <utility>
 
+#include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/cold_read.h"
 #include "storage/log/log_deletion.h"
@@ -15,18 +18,55 @@ constexpr size_t kMostAtOnce = 12;
 constexpr const char* kSuffixes[] = {kLogSuffix, kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix};
 static_assert(kMostAtOnce * std::size(kSuffixes) < ColdRead::kMost);
 
-// A segment's age counts from its newest record; without timestamps, from its file's last change.
-bool expired(Segment& segment, int64_t now_ms, int64_t retention_ms) {
-  Result<TimeIndexEntry> largest = segment.largest_timestamp();
-  int64_t newest = largest ? largest->timestamp : -1;
-  if (newest < 0) newest = segment.modified_ms().value_or(now_ms);
-  return now_ms - newest > retention_ms;
+// Bytes that one call reads to check segments and indexes. Other work of the shard runs before the next call.
+constexpr uint64_t kRetentionReadBudget = uint64_t{4} << 20;
+// A producer's clock that is ahead by less than this is not worth a message.
+constexpr int64_t kClockSkewMs = 1000;
+
+void warn_of_future_timestamp(Log::Parts& log, Segment& segment, int64_t newest_ms, int64_t now_ms) {
+  thread_local LogLimiter limiter;
+  uint64_t suppressed = 0;
+  if (segment.future_timestamp_logged || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
+  segment.future_timestamp_logged = true;
+  log_warn("{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
+           "nor later ones until that time has expired. Check the producers' clocks, limit "
+           "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
+           segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
+}
+
+void warn_of_unknown_age(Log::Parts& log, const Segment& segment, SysError error) {
+  thread_local LogLimiter limiter;
+  uint64_t suppressed = 0;
+  if (!says_disk_failed(error) || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
+  log_warn("Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
+           "disk, or use retention.bytes or DeleteRecords to free the space",
+           segment.path(kLogSuffix), to_string(error));
+}
+
+enum class SegmentAge : uint8_t { kKept, kExpired, kFileRemoved };
+
+// A segment's age counts from its newest record; without timestamps, from its file's last change. The time index is
+// enough to keep a segment, but only the batches can show that it has expired.
+SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& budget) {
+  auto expired = [&](const Result<std::optional<int64_t>>& newest) {
+    return newest && *newest && now_ms - **newest > log.config.retention_ms;
+  };
+  Result<std::optional<int64_t>> newest = segment.indexed_newest_ms(budget);
+  if (expired(newest)) newest = segment.confirmed_newest_ms(budget);
+  if (expired(newest)) return SegmentAge::kExpired;
+  if (!newest) {
+    if (newest.error().code == ENOENT && segment.removed()) return SegmentAge::kFileRemoved;
+    warn_of_unknown_age(log, segment, newest.error());
+  } else if (*newest && **newest > now_ms + kClockSkewMs) {
+    warn_of_future_timestamp(log, segment, **newest, now_ms);
+  }
+  return SegmentAge::kKept;
 }
 
 }  // namespace
 
 // The order of the rules is Kafka's: time, size, log start.
-size_t Log::Parts::count_expired(int64_t now_ms, int64_t high_watermark) {
+size_t Log::Parts::count_expired(int64_t now_ms, int64_t high_watermark, uint64_t& read_budget) {
   uint64_t excess = 0;
   if (config.delete_policy && config.retention_bytes >= 0) {
     uint64_t size = size_bytes();
@@ -34,24 +74,37 @@ size_t Log::Parts::count_expired(int64_t now_ms, int64_t high_watermark) {
     excess = size > keep ? size - keep : 0;
   }
   size_t count = 0;
-  for (; count < segments.size() && count < kMostAtOnce; ++count) {
-    Segment& segment = *segments[count];
-    bool last = count + 1 == segments.size();
-    int64_t end = last ? next_offset : segments[count + 1]->base_offset();
+  for (size_t i = 0; i < segments.size() && count < kMostAtOnce; ++i) {
+    Segment& segment = *segments[i];
+    bool last = i + 1 == segments.size();
+    int64_t end = last ? next_offset : segments[i + 1]->base_offset();
     if (end > high_watermark || (last && segment.size() == 0)) break;
-    bool old = config.delete_policy && config.retention_ms >= 0 &&
-               expired(segment, now_ms, config.retention_ms);
     bool over = excess > 0 && excess >= segment.size();
     bool before_start = !last && end <= log_start_offset;
-    if (!old && !over && !before_start) break;
     excess -= std::min(excess, segment.size());
+    if (!over && !before_start) {
+      if (!config.delete_policy || config.retention_ms < 0) break;
+      SegmentAge age = age_of(*this, segment, now_ms, read_budget);
+      if (age == SegmentAge::kKept) break;
+      // The file may be put back, so the log start passes it only when a later segment is deleted.
+      if (age == SegmentAge::kFileRemoved) continue;
+    }
+    count = i + 1;
   }
-  return count;
+  return std::min(count, kMostAtOnce);
 }
 
+// Indexes are checked here because this visits every log in the background, which keeps the check out of startup.
 void Log::Parts::look_at_retention(int64_t now_ms, int64_t high_watermark) {
-  if (failed || closed) return;
-  size_t count = count_expired(now_ms, high_watermark);
+  if (failed || closed || unmade) return;
+  uint64_t budget = kRetentionReadBudget;
+  size_t count = count_expired(now_ms, high_watermark, budget);
+  for (size_t i = count; i < segments.size() && count == 0; ++i) {
+    Status checked = segments[i]->check_indexes(budget);
+    if (checked) checked = segments[i]->save_rebuilt_indexes();
+    if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.
+  }
+  retention_unfinished = budget == 0;
   for (size_t i = 0; i < count; ++i) {
     for (const char* suffix : kSuffixes) (void)files.exists(segments[i]->path(suffix));
   }
@@ -72,7 +125,11 @@ Status Log::Parts::roll_to_delete() {
 int Log::Parts::apply_retention(int64_t now_ms, int64_t high_watermark) {
   if (failed || closed) return 0;
   if (producers) producers->expire(now_ms, config.producer_id_expiration_ms);
-  size_t count = count_expired(now_ms, high_watermark);
+  // After look_at_retention(), reading more would make the shard wait for the disk.
+  std::optional<bool> unfinished = std::exchange(retention_unfinished, std::nullopt);
+  uint64_t budget = unfinished.has_value() ? 0 : UINT64_MAX;
+  size_t count = count_expired(now_ms, high_watermark, budget);
+  if (count == 0) return unfinished.value_or(false) ? 1 : 0;
   // There is always an active segment.
   if (count == segments.size()) {
     if (Status rolled = roll_to_delete(); !rolled) {
@@ -94,7 +151,7 @@ Result<size_t> Log::Parts::rename_front(size_t count, std::vector<std::string>& 
     for (const char* suffix : kSuffixes) {
       std::string name = segments[i]->path(suffix);
       Status renamed = files.rename(name, name + kDeletedSuffix);
-      if (!renamed && suffix == kLogSuffix) {
+      if (!renamed && suffix == kLogSuffix && renamed.error().code != ENOENT) {
         if (i == 0) return std::unexpected(renamed.error());
         return i;
       }

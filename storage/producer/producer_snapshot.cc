@@ -5,7 +5,6 @@
 namespace pelton::storage {
 namespace {
 
-constexpr int16_t kVersion = 1;
 constexpr size_t kHeaderSize = 2 + 4;  // version, CRC
 constexpr size_t kCountSize = 4;
 constexpr size_t kEntrySize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
@@ -40,7 +39,7 @@ ProducerEntry decode_entry(const uint8_t* from) {
 
 std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state) {
   std::vector<uint8_t> bytes(kHeaderSize + kCountSize + state.size() * kEntrySize);
-  store_be<int16_t>(bytes.data(), kVersion);
+  store_be<int16_t>(bytes.data(), kSnapshotVersion);
   store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(state.size()));
   uint8_t* to = bytes.data() + kHeaderSize + kCountSize;
   for (const auto& [id, entry] : state.sorted()) {
@@ -53,7 +52,7 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state) {
 
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
   if (bytes.size() < kHeaderSize + kCountSize) return std::nullopt;
-  if (load_be<int16_t>(bytes.data()) != kVersion) return std::nullopt;
+  if (load_be<int16_t>(bytes.data()) != kSnapshotVersion) return std::nullopt;
   Bytes checked = bytes.subspan(kHeaderSize);
   if (load_be<uint32_t>(bytes.data() + 2) != proto::crc32c(checked)) return std::nullopt;
   int32_t count = load_be<int32_t>(checked.data());

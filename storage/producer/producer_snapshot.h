@@ -13,6 +13,7 @@
 
 namespace pelton::storage {
 
+inline constexpr int16_t kSnapshotVersion = 1;
 inline constexpr size_t kMaxSnapshotBytes = 1 << 30;
 
 std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state);

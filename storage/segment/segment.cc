@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/check.h"
+#include "reactor/base/log.h"
 #include "storage/segment/read_windows.h"
 
 namespace pelton::storage {
@@ -70,8 +71,18 @@ Status Segment::create() {
   offset_index_.file().start_empty();
   time_index_.file().start_empty();
   transaction_index_.file().start_empty();
-  timestamps_loaded_ = true;
+  timestamps_loaded_ = timestamps_confirmed_ = transactions_checked = true;
   return {};
+}
+
+bool Segment::removed() {
+  Result<FileFd> fd = file();
+  if (fd || fd.error().code != ENOENT || !files_.exists(*directory_)) return false;
+  if (!std::exchange(removal_logged_, true)) {
+    log_warn("{} was removed while the broker was running. Consumers skip its records unless the file is put back",
+             path(kLogSuffix));
+  }
+  return true;
 }
 
 // Roll rules: the batch would make the segment longer than segment.bytes; the first batch is older than
@@ -80,6 +91,8 @@ Status Segment::create() {
 Result<bool> Segment::must_roll(const proto::BatchView& batch, int64_t last_offset,
                                 const LogConfig& config, int64_t now_ms) {
   // An empty segment takes any batch: segment.index.bytes may be too small for a single entry.
+  // The indexes are checked first, because they cannot be rebuilt while an append is queued.
+  if (Status loaded = load_timestamps(); !loaded) return std::unexpected(loaded.error());
   if (size_ == 0) return false;
   uint64_t limit = static_cast<uint64_t>(config.segment_bytes);
   if (size_ + batch.size() > limit) return true;
@@ -108,18 +121,6 @@ Result<int64_t> Segment::first_batch_timestamp() {
   return *first_batch_timestamp_;
 }
 
-// The time index is only ahead of what was read from it at load; the newest entry of a segment that was
-// closed in order is its largest timestamp.
-Status Segment::load_timestamps() {
-  if (timestamps_loaded_) return {};
-  Result<TimeIndexEntry> last = time_index_.last(path(kTimeIndexSuffix));
-  if (!last) return std::unexpected(last.error());
-  last_time_entry_ = *last;
-  largest_ = *last;
-  timestamps_loaded_ = true;
-  return {};
-}
-
 Status Segment::look_at_end() {
   if (Status loaded = load_timestamps(); !loaded) return loaded;
   if (Status opened = offset_index_.file().open(offset_index_path()); !opened) return opened;
@@ -140,6 +141,7 @@ Status Segment::note_append(const proto::BatchView& batch, int32_t index_interva
     if (Status opened = offset_index_.file().open(offset_index_path()); !opened) return opened;
   }
   touched_ = true;
+  index_interval_bytes_ = index_interval_bytes;
   if (size_ == 0) first_batch_timestamp_ = batch.max_timestamp();
   if (batch.max_timestamp() > largest_.timestamp) {
     largest_ = {batch.max_timestamp(), batch.last_offset()};
@@ -210,12 +212,14 @@ Status Segment::reset_for_scan(bool transactions) {
     // There is none where nothing was aborted.
     if (done) done = files_.unlink(path(kTransactionIndexSuffix));
     if (!done && done.error().code != ENOENT) return done;
+    transactions_checked = true;
   }
   if (Status done = offset_index_.file().reset(path(kOffsetIndexSuffix)); !done) return done;
   if (Status done = time_index_.file().reset(path(kTimeIndexSuffix)); !done) return done;
   size_ = 0;
   largest_ = last_time_entry_ = {-1, base_offset_};
-  timestamps_loaded_ = true;
+  timestamps_loaded_ = timestamps_confirmed_ = true;
+  index_misled_ = false;
   bytes_since_index_entry_ = 0;
   return {};
 }
@@ -248,7 +252,10 @@ Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) 
   }
   auto found = locate_from(*fd, floor, offset, end);
   bool misled = !found && found.error().code == EBADMSG && floor.position > 0;
-  return misled ? locate_from(*fd, {base_offset_, 0}, offset, end) : found;
+  if (!misled) return found;
+  // An entry of a batch that lies after `end` may well be right.
+  if (floor.position < end || floor.position >= size_) index_misled_ = true;
+  return locate_from(*fd, {base_offset_, 0}, offset, end);
 }
 
 // The entry's own batch, if that begins with `offset`.
@@ -270,8 +277,9 @@ Result<std::optional<BatchPlace>> Segment::locate_from(FileFd fd, const OffsetIn
   // An entry has the position of the first batch of an append and, as Apache Kafka wrote it before 4.0, the last
   // offset of its last batch.
   bool other = from.position > 0 && step == ReadStep::kBatch &&
-               (headers.header().base_offset() > offset || headers.header().last_offset() > from.offset);
-  if (other) return sys_error(EBADMSG);
+               (headers.header().base_offset() > offset || headers.header().last_offset() > from.offset ||
+                headers.header().base_offset() < base_offset_);
+  if (other || (from.position > 0 && step == ReadStep::kEnd)) return sys_error(EBADMSG);
   for (; step == ReadStep::kBatch; step = headers.next()) {
     proto::BatchView header = headers.header();
     if (header.last_offset() >= offset) {
@@ -287,14 +295,6 @@ Result<std::optional<BatchPlace>> Segment::locate_from(FileFd fd, const OffsetIn
 Result<TimeIndexEntry> Segment::largest_timestamp() {
   if (Status loaded = load_timestamps(); !loaded) return std::unexpected(loaded.error());
   return largest_;
-}
-
-Result<uint64_t> Segment::position_for_timestamp(int64_t timestamp) {
-  Result<TimeIndexEntry> from = time_index_.lookup(path(kTimeIndexSuffix), timestamp);
-  if (!from) return std::unexpected(from.error());
-  Result<OffsetIndexEntry> at = offset_index_.lookup(path(kOffsetIndexSuffix), from->offset);
-  if (!at) return std::unexpected(at.error());
-  return at->position;
 }
 
 Result<std::optional<int64_t>> Segment::next_offset() {

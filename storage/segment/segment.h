@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "proto/records/batch.h"
 #include "reactor/base/intrusive_list.h"
@@ -111,6 +112,31 @@ class Segment : public ListHook<DescriptorTag> {
   // batch.
   Result<std::optional<int64_t>> next_offset();
 
+  // --- segment_indexes.cc: the batches decide, and an index only saves time. All of these are lookups. ---
+  // A `budget` is the number of bytes that a call may still read. The call subtracts what it reads, stops at 0, and
+  // continues from there the next time.
+
+  // Compares the ends of indexes that this process did not write with the batches, once, and rebuilds indexes that
+  // this check or any lookup has found wrong.
+  Status check_indexes(uint64_t& budget);
+  // The time from which the segment's age counts, according to the time index. nullopt: the budget was too small.
+  Result<std::optional<int64_t>> indexed_newest_ms(uint64_t& budget);
+  // The same time according to all batch headers. Use this one to decide that records may be removed.
+  Result<std::optional<int64_t>> confirmed_newest_ms(uint64_t& budget);
+  // Writes rebuilt indexes that are still only in memory.
+  Status save_rebuilt_indexes();
+  // Whether the batches agree with an index entry. If they do not, the next check_indexes() rebuilds the indexes.
+  Result<bool> verify(const OffsetIndexEntry& entry);
+  Result<bool> verify(const TimeIndexEntry& entry);
+  bool indexes_suspect() const;
+  void set_index_interval(int32_t bytes) { index_interval_bytes_ = bytes; }
+
+  // Whether somebody has removed the .log file from a directory that still exists. Logs the first time.
+  bool removed();
+  // The transaction index was built from the batches or compared with them (transaction_check.h).
+  bool transactions_checked = false;
+  bool future_timestamp_logged = false;
+
   OffsetIndex& offset_index() { return offset_index_; }
   TimeIndex& time_index() { return time_index_; }
   TransactionIndex& transaction_index() { return transaction_index_; }
@@ -138,6 +164,25 @@ class Segment : public ListHook<DescriptorTag> {
     uint32_t transaction_entries = 0;
   };
 
+  // A pass over all batch headers that is in progress, and the index entries that follow from them.
+  struct Walk {
+    uint64_t position = 0;
+    uint64_t bytes_since_index_entry = 0;
+    TimeIndexEntry largest;
+    std::vector<OffsetIndexEntry> offsets;
+    std::vector<TimeIndexEntry> times;
+
+    void add(const proto::BatchView& batch, int32_t index_interval_bytes);
+    void add_time_entry();
+  };
+
+  Result<bool> indexes_plausible();
+  Result<bool> none_newer(uint64_t position, int64_t timestamp);
+  Result<std::optional<uint64_t>> position_of(const TimeIndexEntry& entry);
+  Status walk_headers(uint64_t& budget);
+  void replace_indexes(Walk& walk);
+  Status stop_at_damage(const Walk& walk);
+  Result<std::optional<int64_t>> newest_ms() const;
   Status load_timestamps();
   const std::string& offset_index_path();
   Result<std::optional<BatchPlace>> locate_at(FileFd fd, const OffsetIndexEntry& entry, int64_t offset, uint64_t end);
@@ -158,6 +203,12 @@ class Segment : public ListHook<DescriptorTag> {
   TimeIndexEntry largest_;          // so far
   TimeIndexEntry last_time_entry_;  // the newest entry of the time index
   bool timestamps_loaded_ = false;
+  bool timestamps_confirmed_ = false;  // largest_ comes from the batches, not from the time index.
+  bool index_misled_ = false;          // An entry disagreed with the batches.
+  bool has_damage_ = false;            // The headers cannot be followed to the end, so no index can be rebuilt.
+  bool removal_logged_ = false;
+  int32_t index_interval_bytes_ = LogConfig{}.index_interval_bytes;
+  std::unique_ptr<Walk> walk_;
   bool touched_ = false;  // since it was opened: the indexes end with the last append
   bool name_durable_ = false;
   std::optional<int64_t> first_batch_timestamp_;

@@ -312,17 +312,17 @@ def advice_to_accept_a_loss(context):
     for segment in segments:
         segment.write_bytes(damaged)
     broker.start()
-    await_log(broker, "advice-0 is offline", "set the partition's offset in recovery-point-offset-checkpoint to 0")
+    marker = broker.data_dir / "advice-0" / "accept-data-loss"
+    await_log(broker, "advice-0 is offline", f"create the empty file {marker}")
     broker.stop()
 
-    checkpoint = broker.data_dir / "recovery-point-offset-checkpoint"
-    expect("advice 0 5\n" in checkpoint.read_text(), checkpoint.read_text())
-    checkpoint.write_text(checkpoint.read_text().replace("advice 0 5\n", "advice 0 0\n"))
-    for marks in broker.data_dir.glob(".durable-offsets-*"):
-        marks.unlink()
+    marker.touch()
     broker.start()
     with Connection(broker.port) as connection:
         expect_equal(_count(connection, topic_id, 0), 2, "batches before the damage")
         _write(connection, topic_id, 0, 1)
         expect_equal(_error_of(connection, topic_id, 1), _STORAGE_ERROR, "the other damaged partition")
     expect_equal(segments[1].read_bytes(), damaged, "the other partition's segment")
+    expect(not marker.exists(), "the marker was not consumed")
+    kept = b"".join(path.read_bytes() for path in marker.parent.glob("*.cut"))
+    expect_equal(segments[0].read_bytes() + kept, damaged, "the remaining and the cut bytes")

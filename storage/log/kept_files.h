@@ -1,0 +1,31 @@
+// Keeps files that recovery would otherwise destroy, under names that Pelton and Apache Kafka both ignore. An existing
+// file is never replaced, and only the operator deletes these files.
+//
+// Owner shard: the log's. Blocking.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "reactor/core/file_system.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+
+inline constexpr const char* kCutSuffix = ".cut";
+inline constexpr const char* kUnknownVersionSuffix = ".unknown-version";
+
+// A version number that is further than this above a known one is taken for damage, not for a future format.
+inline constexpr int kMaxVersionsAhead = 13;
+
+// Renames a segment's .log file.
+Status keep_segment(FileSystem& files, const std::string& path);
+// Copies the segment's bytes from `position` on to a new file, and makes that file durable.
+Status keep_tail(FileSystem& files, Segment& segment, uint64_t position);
+
+// Renames a file that Pelton is about to rebuild although newer software wrote it, and logs that.
+Status keep_newer(FileSystem& files, const std::string& path);
+// Calls keep_newer() if the file exists and begins with a 16-bit version above `known_version`.
+Status keep_if_newer(FileSystem& files, const std::string& path, int16_t known_version);
+
+}  // namespace pelton::storage

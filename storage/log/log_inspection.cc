@@ -1,0 +1,291 @@
+#include "storage/log/log_inspection.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <unordered_map>
+
+#include <fmt/format.h>
+#include <zlib.h>
+
+#include "reactor/base/log.h"
+#include "storage/log/kept_files.h"
+#include "storage/log/segment_scan.h"
+
+namespace pelton::storage {
+namespace {
+
+// Every message format begins with an offset and a length, and has its magic byte at the same position.
+constexpr size_t kMagicPosition = proto::kBatchMagicEnd - 1;
+// A v0 message has a CRC, a magic byte, attributes and the lengths of its key and value.
+constexpr int32_t kMinMessageLength = 14;
+constexpr size_t kInspectedBytes = size_t{256} << 10;
+
+// Where the valid batches of a segment end.
+struct ValidPrefix {
+  uint64_t position = 0;
+  int64_t next_offset = 0;
+  std::string unknown_format;  // Describes the intact batch at `position`. Empty if there is damage or nothing.
+};
+
+// Calls visit(Bytes) for consecutive pieces of a file until it returns false. Returns whether it never did.
+template <class Visit>
+Result<bool> all_pieces(FileSystem& files, FileFd file, uint64_t position, uint64_t end, Visit visit) {
+  std::vector<uint8_t> buffer(std::min<uint64_t>(end - position, kInspectedBytes));
+  while (position < end) {
+    MutableBytes piece = MutableBytes(buffer).first(std::min<uint64_t>(end - position, buffer.size()));
+    Result<size_t> got = files.pread(file, piece, position);
+    if (!got) return std::unexpected(got.error());
+    if (*got < piece.size() || !visit(Bytes(piece))) return false;
+    position += piece.size();
+  }
+  return true;
+}
+
+bool offset_fits(const Segment& segment, int64_t offset) {
+  return offset < std::numeric_limits<int64_t>::max() &&
+         offset - segment.base_offset() <= std::numeric_limits<int32_t>::max();
+}
+
+// Describes the batch at `at` if it is intact and its magic is not 2. The checksum of a future format is unknown, so
+// such a batch counts as intact if its offset and length are plausible.
+Result<std::string> other_magic(FileSystem& files, Segment& segment, const ValidPrefix& at) {
+  std::array<uint8_t, proto::kBatchMagicEnd> front{};
+  if (segment.size() - at.position < front.size()) return std::string();
+  Result<FileFd> fd = segment.file();
+  if (!fd) return std::unexpected(fd.error());
+  if (Result<size_t> got = files.pread(*fd, front, at.position); !got) return std::unexpected(got.error());
+  auto offset = load_be<int64_t>(front.data());
+  auto length = load_be<int32_t>(front.data() + sizeof(offset));
+  int magic = front[kMagicPosition];
+  if (magic == proto::kBatchMagic || length < kMinMessageLength) return std::string();
+  uint64_t end = at.position + proto::kBatchLengthEnd + static_cast<uint64_t>(length);
+  if (end > segment.size()) return std::string();
+  if (magic > proto::kBatchMagic) {
+    bool plausible =
+        magic <= proto::kBatchMagic + kMaxVersionsAhead && offset >= at.next_offset && offset_fits(segment, offset);
+    return plausible ? fmt::format("the unknown message format v{}", magic) : std::string();
+  }
+  uLong crc = 0;
+  Result<bool> read = all_pieces(files, *fd, at.position + kMagicPosition, end, [&](Bytes piece) {
+    crc = crc32_z(crc, piece.data(), piece.size());
+    return true;
+  });
+  if (!read) return std::unexpected(read.error());
+  bool intact = *read && crc == load_be<uint32_t>(front.data() + proto::kBatchLengthEnd);
+  return intact ? fmt::format("message format v{}", magic) : std::string();
+}
+
+// Follows the valid batches from `prefix` on, but no more than `max_batches`.
+Result<ValidPrefix> follow_batches(FileSystem& files, Segment& segment, ValidPrefix prefix,
+                                   size_t max_batches = SIZE_MAX) {
+  Result<FileFd> fd = segment.file();
+  if (!fd) return std::unexpected(fd.error());
+  BatchReader batches(files, *fd, prefix.position, segment.size());
+  ReadStep step = batches.next();
+  for (; step == ReadStep::kBatch; step = batches.next()) {
+    proto::BatchView batch(batches.batch());
+    if (batch.crc() != batch.computed_crc()) break;
+    if (auto valid = proto::validate(batches.batch(), {proto::BatchOrigin::kLog, false}); !valid) {
+      prefix.unknown_format = fmt::format("an unknown variant of message format v2 ({})", to_string(valid.error()));
+      break;
+    }
+    // The CRC does not cover the base offset.
+    if (batch.base_offset() < prefix.next_offset || batch.last_offset() < batch.base_offset()) break;
+    if (!offset_fits(segment, batch.last_offset())) {
+      if (batch.base_offset() == prefix.next_offset) prefix.unknown_format = "a segment of more than 2^31 offsets";
+      break;
+    }
+    prefix.position = batches.position() + batch.size();
+    prefix.next_offset = batch.next_offset();
+    if (--max_batches == 0) break;
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
+  if (step != ReadStep::kBad) return prefix;
+  Result<std::string> format = other_magic(files, segment, prefix);
+  if (!format) return std::unexpected(format.error());
+  prefix.unknown_format = std::move(*format);
+  return prefix;
+}
+
+// The place at which an earlier load of a segment was refused. If the file is unchanged and still invalid there, a
+// repeated load does not read the batches before that place again.
+struct RefusedPlace {
+  uint64_t size = 0;
+  int64_t modified_ms = 0;
+  ValidPrefix prefix;
+};
+constexpr size_t kMaxRefusedPlaces = 4096;
+
+// The key is the segment's path.
+std::unordered_map<std::string, RefusedPlace>& refused_places() {
+  thread_local std::unordered_map<std::string, RefusedPlace> places;
+  return places;
+}
+
+class Inspector {
+ public:
+  Inspector(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request)
+      : log_(log), files_(files), request_(request), load_(request.load) {}
+
+  Result<Inspection> run() {
+    Status done = request_.accept_loss ? check_from(0) : check_as_needed();
+    if (!done) return std::unexpected(done.error());
+    return std::move(found_);
+  }
+
+ private:
+  Status check_as_needed() {
+    if (Status checked = check_formats(); !checked || found_.refusal) return checked;
+    bool clean = load_.clean && !request_.epochs_missing;
+    if (clean) {
+      Result<std::optional<int64_t>> next = log_.active().next_offset();
+      if (!next) return std::unexpected(next.error());
+      clean = *next && **next >= load_.durable_offset;
+      if (!*next) damaged_end_ = true;
+      found_.next_offset = next->value_or(0);
+    }
+    size_t first = clean ? log_.segments.size() : log_.segment_index(load_.recovery_point);
+    if (Status checked = check_indexes_before(first); !checked || found_.refusal || clean) return checked;
+    if (Status checked = check_from(first); !checked) return checked;
+    if (damaged_end_ && !found_.refusal && !found_.cut) {
+      log_warn("Rebuilding the indexes of {}, which do not lead to its end", log_.active().path(kLogSuffix));
+    }
+    return {};
+  }
+
+  Status check_formats() {
+    for (const auto& segment : log_.segments) {
+      ValidPrefix front{0, segment->base_offset(), {}};
+      Result<std::string> format = other_magic(log_.files, *segment, front);
+      if (!format) return std::unexpected(format.error());
+      if (format->empty()) continue;
+      front.unknown_format = std::move(*format);
+      refuse(*segment, front);
+      break;
+    }
+    return {};
+  }
+
+  // These segments were on stable storage as a whole.
+  Status check_indexes_before(size_t end) {
+    for (size_t i = 0; i < end && i < files_.segments.size() && !found_.refusal; ++i) {
+      Segment& segment = *log_.segments[i];
+      bool missing = !files_.segments[i].has_offset_index || !files_.segments[i].has_time_index;
+      if (segment.size() == 0 || (!missing && (load_.clean || indexes_sound(log_.files, segment)))) continue;
+      Result<bool> whole = check_segment(i, segment.base_offset());
+      if (!whole) return std::unexpected(whole.error());
+      if (!*whole) refuse(segment, prefix_);
+      found_.reindex.push_back(i);
+    }
+    return {};
+  }
+
+  Status check_from(size_t first) {
+    found_.recover_from = first;
+    int64_t& next = found_.next_offset;
+    next = log_.segments[first]->base_offset();
+    for (size_t i = first; i < log_.segments.size() && !found_.cut; ++i) {
+      Segment& segment = *log_.segments[i];
+      if (i > first && lost_before(i, next)) {
+        found_.cut = LogCut{i - 1, prefix_.position};
+        break;
+      }
+      Result<bool> whole = check_segment(i, std::max(next, segment.base_offset()));
+      if (!whole) return std::unexpected(whole.error());
+      next = prefix_.next_offset;
+      if (*whole) continue;
+      found_.cut = LogCut{i, prefix_.position};
+      if (next < load_.durable_offset || !prefix_.unknown_format.empty()) refuse(segment, prefix_);
+    }
+    // Records before the log start offset may be gone, because they were deleted.
+    if (!found_.refusal && std::max(next, load_.log_start_offset) < load_.durable_offset) {
+      found_.refusal =
+          fmt::format("{}: the log ends at offset {}, although everything before offset {} was on stable storage",
+                      *log_.directory, next, load_.durable_offset);
+    }
+    return {};
+  }
+
+  // Sets prefix_, and returns whether the segment holds nothing but valid batches and padding.
+  Result<bool> check_segment(size_t index, int64_t first_offset) {
+    Segment& segment = *log_.segments[index];
+    Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
+    if (!prefix) return std::unexpected(prefix.error());
+    prefix_ = std::move(*prefix);
+    if (prefix_.position == segment.size()) return true;
+    // With log.preallocate, Apache Kafka trims a segment when it rolls, and a crash can undo that. No record is missing
+    // if the next segment continues at the next offset.
+    bool continued = index + 1 < log_.segments.size() && log_.segments[index + 1]->base_offset() == prefix_.next_offset;
+    if (!continued) return false;
+    Result<FileFd> fd = segment.file();
+    if (!fd) return std::unexpected(fd.error());
+    Result<bool> zeros = all_pieces(log_.files, *fd, prefix_.position, segment.size(), [](Bytes piece) {
+      return std::ranges::all_of(piece, [](uint8_t byte) { return byte == 0; });
+    });
+    if (zeros && *zeros) found_.padded.emplace_back(index, prefix_.position);
+    return zeros;
+  }
+
+  Result<ValidPrefix> valid_prefix(Segment& segment, int64_t first_offset) {
+    auto& places = refused_places();
+    if (auto known = places.empty() ? places.end() : places.find(segment.path(kLogSuffix)); known != places.end()) {
+      RefusedPlace place = std::move(known->second);
+      places.erase(known);
+      // The result may only repeat a refusal. A cut always rests on a full check.
+      bool repeats = !request_.accept_loss && place.prefix.next_offset < load_.durable_offset &&
+                     place.size == segment.size() && segment.modified_ms().value_or(-1) == place.modified_ms;
+      if (repeats) {
+        Result<ValidPrefix> again = follow_batches(log_.files, segment, place.prefix, 1);
+        if (!again || again->position == place.prefix.position) return again;
+      }
+    }
+    return follow_batches(log_.files, segment, {0, first_offset, {}});
+  }
+
+  // Whether records are missing before this segment. Compaction leaves gaps too, and so does deletion when a power loss
+  // undoes only the first of its renames. Gaps before the log start offset or the recovery point do not matter.
+  bool lost_before(size_t index, int64_t next) {
+    const Segment& segment = *log_.segments[index];
+    if (log_.config.compact_policy || index <= log_.segment_index(load_.recovery_point)) return false;
+    if (segment.base_offset() <= std::max(next, load_.log_start_offset)) return false;
+    size_t deleted =
+        std::erase_if(files_.deleted, [&](int64_t base) { return base >= next && base < segment.base_offset(); });
+    return deleted == 0 && !log_.files.exists(segment.path(kAcceptedGapSuffix));
+  }
+
+  void refuse(Segment& segment, const ValidPrefix& at) {
+    std::string path = segment.path(kLogSuffix);
+    if (at.unknown_format.empty()) {
+      found_.refusal = fmt::format(
+          "{}: bytes {} to {} (from offset {}) are not valid batches, although everything before offset {} was on "
+          "stable storage",
+          path, at.position, segment.size(), at.next_offset, load_.durable_offset);
+    } else {
+      found_.refusal = fmt::format(
+          "{}: the batch at position {} (from offset {}) is intact, but Pelton cannot read {}. The broker that wrote "
+          "it can copy the records to a new topic in message format v2",
+          path, at.position, at.next_offset, at.unknown_format);
+    }
+    Result<int64_t> modified = segment.modified_ms();
+    if (!modified || at.position == 0) return;
+    if (refused_places().size() >= kMaxRefusedPlaces) refused_places().clear();
+    refused_places()[path] = {segment.size(), *modified, {at.position, at.next_offset, {}}};
+  }
+
+  Log::Parts& log_;
+  PartitionFiles& files_;
+  const InspectionRequest& request_;
+  const LoadOptions& load_;
+  Inspection found_;
+  ValidPrefix prefix_;        // The result for the segment that was checked last.
+  bool damaged_end_ = false;  // After a clean shutdown, the offset index did not lead to the end of the log.
+};
+
+}  // namespace
+
+Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request) {
+  return Inspector(log, files, request).run();
+}
+
+}  // namespace pelton::storage

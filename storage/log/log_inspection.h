@@ -1,0 +1,49 @@
+// The first step of loading a log: finds out whether the log can be opened and what needs repair. It changes no file.
+//
+// The first batch of every segment is checked for its format. After a clean shutdown, only the end of the last segment
+// is read besides. Otherwise every batch from the recovery point on is checked for size, magic, CRC and ascending
+// offsets, and so is every earlier segment whose indexes need rebuilding.
+//
+// Owner shard: the log's. Blocking.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/log/log_parts.h"
+#include "storage/log/partition_files.h"
+#include "storage/log/recovery.h"
+
+namespace pelton::storage {
+
+// An empty file with a segment's name and this suffix records that the operator accepted the gap before the segment.
+inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
+
+struct InspectionRequest {
+  LoadOptions load;
+  bool epochs_missing = false;  // A clean shutdown is not trusted then.
+  bool accept_loss = false;     // Every segment is checked, and a refusal comes with the place to cut at.
+};
+
+struct LogCut {
+  size_t segment = 0;  // An index into Log::Parts::segments, as are the other size_t values here.
+  uint64_t position = 0;
+};
+
+struct Inspection {
+  std::optional<std::string> refusal;  // Why the log must stay offline, unless the operator accepts the loss.
+  std::optional<size_t> recover_from;  // nullopt: the files are as a clean shutdown leaves them.
+  std::optional<LogCut> cut;           // The valid part of the log ends here, and something follows it.
+  int64_t next_offset = 0;
+  std::vector<size_t> reindex;                      // Segments before recover_from that need new indexes.
+  std::vector<std::pair<size_t, uint64_t>> padded;  // Closed segments that end in zeros, and their sizes without those.
+};
+
+// Removes from `files.deleted` the segments that explain a gap, because their files have to stay.
+Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request);
+
+}  // namespace pelton::storage
