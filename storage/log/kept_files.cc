@@ -1,10 +1,11 @@
 #include "storage/log/kept_files.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <tuple>
 #include <vector>
-
-#include <fmt/format.h>
 
 #include "reactor/base/log.h"
 #include "storage/file/open_file.h"
@@ -47,7 +48,7 @@ Status keep_tail(FileSystem& files, Segment& segment, uint64_t position) {
   if (!to) return std::unexpected(to.error());
   Status copied = copy_and_sync(files, *from, position, segment.size(), to->fd());
   if (copied) copied = files.sync_directory(name.substr(0, name.rfind('/')));
-  if (!copied) (void)files.unlink(name);
+  if (!copied) std::ignore = files.unlink(name);
   return copied;
 }
 

@@ -1,12 +1,12 @@
 #include "storage/log/log_inspection.h"
 
+#include <fmt/format.h>
+#include <zlib.h>
+
 #include <algorithm>
 #include <array>
 #include <limits>
 #include <unordered_map>
-
-#include <fmt/format.h>
-#include <zlib.h>
 
 #include "reactor/base/log.h"
 #include "storage/log/kept_files.h"

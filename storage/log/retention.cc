@@ -54,8 +54,8 @@ SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& b
   Result<std::optional<int64_t>> newest = segment.indexed_newest_ms(budget);
   if (expired(newest)) newest = segment.confirmed_newest_ms(budget);
   if (expired(newest)) return SegmentAge::kExpired;
+  if ((!newest || !*newest) && segment.removed()) return SegmentAge::kFileRemoved;
   if (!newest) {
-    if (newest.error().code == ENOENT && segment.removed()) return SegmentAge::kFileRemoved;
     warn_of_unknown_age(log, segment, newest.error());
   } else if (*newest && **newest > now_ms + kClockSkewMs) {
     warn_of_future_timestamp(log, segment, **newest, now_ms);

@@ -41,6 +41,28 @@ bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentA
   return expected == replayed.entries.end();
 }
 
+// Compaction drops an entry once the transaction's batches are gone, although a snapshot may still show the transaction
+// as open. Such a marker may or may not have an entry.
+Status excuse_compacted(Log::Parts& log, const Segment& segment, SegmentAborts& aborts) {
+  std::vector<AbortedTransaction> required;
+  for (const AbortedTransaction& entry : aborts.entries) {
+    bool has_batches = entry.first_offset >= segment.base_offset();
+    if (!has_batches) {
+      Result<Log::Parts::Found> first = log.find_batch(entry.first_offset);
+      if (!first) return std::unexpected(first.error());
+      has_batches = first->segment != nullptr && first->place.base_offset == entry.first_offset;
+    }
+    if (has_batches) {
+      required.push_back(entry);
+    } else {
+      aborts.other_markers.emplace_back(entry.last_offset, entry.producer_id);
+    }
+  }
+  aborts.entries = std::move(required);
+  std::ranges::sort(aborts.other_markers);
+  return {};
+}
+
 // Replays from the state's end offset through the segment at `index`, and returns that segment's result.
 Result<SegmentAborts> replay_through(Log::Parts& log, size_t index, ProducerState& state) {
   for (size_t i = log.segment_index(state.end_offset()); i < index; ++i) {
@@ -62,7 +84,12 @@ Status compare_with_batches(Log::Parts& log, size_t index) {
   bool known = before->offset == segment.base_offset() || segment.base_offset() == 0;
   ProducerState empty;
   Result<SegmentAborts> replayed = replay_segment(log.files, segment, known ? before->state : empty);
-  if (replayed && indexed && index_agrees(*indexed, *replayed, known && !log.config.compact_policy)) return {};
+  if (replayed && indexed) {
+    SegmentAborts expected = *replayed;
+    bool compacted = log.config.compact_policy;
+    if (Status excused = compacted ? excuse_compacted(log, segment, expected) : Status(); !excused) return excused;
+    if (index_agrees(*indexed, expected, known && !compacted)) return {};
+  }
   if (replayed && !known) replayed = replay_through(log, index, before->state);
   if (replayed) return repair_transaction_index(log.files, segment, replayed->entries);
   // If the batches are damaged, a well-formed index is the best information there is.

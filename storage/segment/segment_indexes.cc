@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <tuple>
 
 #include "reactor/base/log.h"
 #include "storage/segment/segment.h"
@@ -185,7 +186,7 @@ void Segment::replace_indexes(Walk& walk) {
   touched_ = true;
   log_warn("Rebuilt the indexes of {}, which were missing or damaged", path(kLogSuffix));
   // After an error, lookups use the entries in memory until a retention check or the shutdown writes them.
-  (void)save_rebuilt_indexes();
+  std::ignore = save_rebuilt_indexes();
 }
 
 // The indexes stay as they are, because only they lead to the batches after the damage.

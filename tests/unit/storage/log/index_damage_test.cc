@@ -1,10 +1,10 @@
 // Damaged and removed index files change no result and delete no record, and they are rebuilt.
+#include <gtest/gtest.h>
+
+#include <chrono>
 #include <filesystem>
-#include <functional>
 #include <map>
 #include <string>
-
-#include <gtest/gtest.h>
 
 #include "storage/compaction/compaction_plan.h"
 #include "tests/unit/storage/log/damaged_logs.h"

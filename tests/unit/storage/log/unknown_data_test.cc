@@ -1,10 +1,10 @@
 // Loading a log never destroys what it does not understand, logs what it cuts, and lets the operator accept a loss.
+#include <gtest/gtest.h>
+#include <zlib.h>
+
 #include <filesystem>
 #include <string>
 #include <vector>
-
-#include <gtest/gtest.h>
-#include <zlib.h>
 
 #include "proto/records/crc32c.h"
 #include "storage/log/recovery.h"
@@ -209,7 +209,8 @@ TEST(AcceptedLoss, OpensALogAfterEveryKindOfRefusal) {
     Harness h(test::ten_batches_per_segment());
     fill_and_stop(h, Stop::kClean);
     if (kind == 0) write_all(file_of(h, 0, ".log"), legacy_message(0, 1));
-    for (int64_t base = kind == 1 ? 30 : 0; kind > 0 && base < kLogEnd; base += 10) fs::remove(file_of(h, base, ".log"));
+    for (int64_t base = kind == 1 ? 30 : 0; kind > 0 && base < kLogEnd; base += 10)
+      fs::remove(file_of(h, base, ".log"));
     expect_refusal(h, "No file was modified");
     write_all(h.partition(kAcceptLossMarker), "");
     h.start();
