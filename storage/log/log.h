@@ -152,6 +152,7 @@ class Log {
   void set_config(const LogConfig& config);
   // Deletes whole segments past the size and time limits or before the log start (never beyond
   // `high_watermark`), a bounded number of them; returns how many: when there were any, there may be more.
+  // Also returns 1 when look_at_retention() stopped at its read budget and both have to be called again.
   int apply_retention(int64_t now_ms, int64_t high_watermark);
   // Looks at all that the next apply_retention() needs: a lookup (cold_read.h).
   void look_at_retention(int64_t now_ms, int64_t high_watermark);

@@ -4,6 +4,7 @@
 #include "storage/compaction/compaction.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/transaction_check.h"
 
 namespace pelton::storage {
 namespace {
@@ -11,10 +12,12 @@ namespace {
 // Its newest record, or its file, is younger than min.compaction.lag.ms.
 bool too_young(Segment& segment, int64_t now_ms, int64_t lag_ms) {
   if (lag_ms == 0) return false;
-  Result<TimeIndexEntry> largest = segment.largest_timestamp();
-  int64_t newest = largest ? largest->timestamp : now_ms;
-  if (newest < 0) newest = segment.modified_ms().value_or(now_ms);
-  return newest > now_ms - std::min(lag_ms, now_ms);
+  auto young = [&](const Result<std::optional<int64_t>>& newest) {
+    return !newest || !*newest || **newest > now_ms - std::min(lag_ms, now_ms);
+  };
+  // A segment that takes more reading than this is left to a later plan.
+  uint64_t budget = uint64_t{32} << 20;
+  return young(segment.indexed_newest_ms(budget)) || young(segment.confirmed_newest_ms(budget));
 }
 
 }  // namespace
@@ -32,6 +35,7 @@ std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const 
     if (end > limit || !segments[i + 1]->name_durable()) break;
     bool is_dirty = end > clean_end;
     if (is_dirty && too_young(segment, now_ms, config.min_compaction_lag_ms)) break;
+    if (!check_transaction_index(*this, i, true)) break;
     if (is_dirty && dirty == 0 && config.max_compaction_lag_ms < now_ms) {
       Result<int64_t> first = segment.first_batch_timestamp();
       late = first && *first >= 0 && *first < now_ms - config.max_compaction_lag_ms;

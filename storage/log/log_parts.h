@@ -114,7 +114,9 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   int apply_retention(int64_t now_ms, int64_t high_watermark);
   void look_at_retention(int64_t now_ms, int64_t high_watermark);
   // How many segments, from the first on, are past the limits and below the high watermark.
-  size_t count_expired(int64_t now_ms, int64_t high_watermark);
+  size_t count_expired(int64_t now_ms, int64_t high_watermark, uint64_t& read_budget);
+  // Set by look_at_retention() for the next apply_retention(): whether it stopped at its read budget.
+  std::optional<bool> retention_unfinished;
   // Ends the active segment, which is deleted next.
   Status roll_to_delete();
   void set_log_start_offset(int64_t offset);

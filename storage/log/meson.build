@@ -1,11 +1,13 @@
 sources = files(
   'append_queue.cc',
   'cold_read.cc',
+  'kept_files.cc',
   'log.cc',
   'log_append.cc',
   'log_compaction.cc',
   'log_creation.cc',
   'log_deletion.cc',
+  'log_inspection.cc',
   'log_producers.cc',
   'log_read.cc',
   'log_timestamps.cc',
@@ -15,4 +17,5 @@ sources = files(
   'segment_scan.cc',
   'shard_storage.cc',
   'sync_queue.cc',
+  'transaction_check.cc',
 )

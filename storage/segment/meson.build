@@ -2,6 +2,7 @@ sources = files(
   'descriptor_cache.cc',
   'read_windows.cc',
   'segment.cc',
+  'segment_indexes.cc',
   'segment_rewrite.cc',
   'timestamp_search.cc',
 )
