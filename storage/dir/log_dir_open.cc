@@ -51,7 +51,6 @@ Result<void, std::string> LogDir::State::open() {
     return Failure(sentence(options.path, made.error()));
   }
   if (auto locked = take_lock(); !locked) return locked;
-  if (auto opened = open_directory(); !opened) return opened;
   if (auto scanned = scan(); !scanned) return scanned;
   if (auto loaded = load_properties(); !loaded) return loaded;
   if (auto read = read_checkpoints(); !read) return read;
@@ -59,13 +58,6 @@ Result<void, std::string> LogDir::State::open() {
   if (auto taken = take_marker(); !taken) return taken;
   if (sync_failed) clean = false;
   unsettled = !clean;
-  return {};
-}
-
-Result<void, std::string> LogDir::State::open_directory() {
-  Result<FileFd> fd = files.open(options.path, OpenMode::kDirectory);
-  if (!fd) return Failure(sentence(options.path, fd.error()));
-  directory = *fd;
   return {};
 }
 

@@ -22,7 +22,6 @@ std::string mark_name(Uuid topic_id, int32_t partition);
 struct LogDir::State {
   State(Io& io_, const LogDirOptions& options_) : io(io_), files(io_.files()), options(options_) {}
   ~State() {
-    if (directory >= 0) files.close(directory);
     if (lock >= 0) files.close(lock);
   }
 
@@ -34,7 +33,6 @@ struct LogDir::State {
     refused = true;
     return std::unexpected(std::move(why));
   }
-  Result<void, std::string> open_directory();
   Result<void, std::string> take_lock();
   Result<void, std::string> scan();
   Result<void, std::string> load_properties();
@@ -70,7 +68,6 @@ struct LogDir::State {
   LogDirOptions options;
   MetaProperties properties;
   FileFd lock = -1;
-  FileFd directory = -1;  // for syncs: the kernel reports write-back errors since it was opened
   std::vector<std::string> extended;  // directories in which open() made one
   bool clean = false;
   std::set<std::string> left_offline;  // partitions that the last clean stop did not vouch for, by directory name

@@ -8,7 +8,7 @@
 namespace pelton::storage {
 
 int64_t Log::Parts::recovery_point() const {
-  return unsynced_aborts_from >= 0 ? std::min(synced_end.offset, unsynced_aborts_from) : synced_end.offset;
+  return unsynced_roll_from >= 0 ? std::min(synced_end.offset, unsynced_roll_from) : synced_end.offset;
 }
 
 void Log::Parts::begin_empty(int64_t end) {

@@ -196,7 +196,7 @@ Status Log::Parts::begin_segment() {
                                            next_offset);
   if (Status created = segment->create(); !created) return created;
   // The recovery point stays at the old segment until its indexes and the producer snapshot are durable.
-  if (unsynced_aborts_from < 0) unsynced_aborts_from = active().base_offset();
+  if (unsynced_roll_from < 0) unsynced_roll_from = active().base_offset();
   segments.push_back(std::move(segment));
   if (kept_open) kept_open = SegmentPin(&active());
   draw_roll_jitter();

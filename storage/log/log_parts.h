@@ -192,7 +192,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   FileSync* file_sync = nullptr;  // in flight
   std::optional<DurableMarks::Slot> mark;
   // Base offset of the first rolled segment whose indexes may not be on stable storage; -1: none.
-  int64_t unsynced_aborts_from = -1;
+  int64_t unsynced_roll_from = -1;
   bool sync_in_flight = false;
   int64_t sync_goal = 0;    // syncs go on until synced_end reaches it
   LogPosition sync_covers;  // of the directory sync in flight

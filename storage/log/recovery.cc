@@ -266,9 +266,9 @@ class Loader {
 
   // The transaction indexes that were made again are in the page cache only.
   void note_aborts(size_t first) {
-    for (size_t i = first; i + 1 < parts_.segments.size() && parts_.unsynced_aborts_from < 0; ++i) {
+    for (size_t i = first; i + 1 < parts_.segments.size() && parts_.unsynced_roll_from < 0; ++i) {
       bool aborts = parts_.segments[i]->transaction_index().file().entries() > 0;
-      if (aborts) parts_.unsynced_aborts_from = parts_.segments[i]->base_offset();
+      if (aborts) parts_.unsynced_roll_from = parts_.segments[i]->base_offset();
     }
   }
 

@@ -24,7 +24,7 @@ size_t first_unsynced(Log::Parts& log) {
 
 // Returns whether the log is new or has rolled, so that a sync of its active segment is not enough.
 bool has_new_files(Log::Parts& log) {
-  return !log.directory_durable || log.unsynced_aborts_from >= 0 || !log.active().name_durable();
+  return !log.directory_durable || log.unsynced_roll_from >= 0 || !log.active().name_durable();
 }
 
 // The files that the log had when the sync started are durable, and so are their names.
@@ -34,7 +34,7 @@ void note_files_durable(Log::Parts& log, const LogPosition& covers) {
     if (segment->base_offset() <= covers.segment_base) segment->set_name_durable();
   }
   bool rolled_meanwhile = log.active().base_offset() > covers.segment_base;
-  log.unsynced_aborts_from = rolled_meanwhile ? covers.segment_base : -1;
+  log.unsynced_roll_from = rolled_meanwhile ? covers.segment_base : -1;
 }
 
 }  // namespace
