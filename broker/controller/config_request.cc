@@ -116,10 +116,22 @@ size_t bytes_to_plan(const CatalogReplay& state, const ConfigChange& change) {
   return bytes;
 }
 
+// Returns whether the change can make retention delete more, or sooner. Replacing a configuration can reset a limit.
+bool affects_retention(const ConfigChange& change) {
+  auto type = static_cast<ConfigResourceType>(change.type);
+  if (type != kTopic && type != kBroker) return false;
+  return change.replaces || std::ranges::any_of(change.alterations, [](const ConfigAlteration& alteration) {
+           std::string_view name = alteration.name;
+           return name.contains("retention.") || name.ends_with("cleanup.policy") || name.ends_with("delete.delay.ms");
+         });
+}
+
 class AlterConfigs final : public RequestChange {
  public:
   AlterConfigs(BrokerShard& here, Request& request)
       : RequestChange(here, request), asked_(*static_cast<ConfigRequest*>(request.state)) {}
+
+  bool frees_space() const override { return std::ranges::any_of(asked_.changes, affects_retention); }
 
   void plan(const CatalogReplay& state, MetadataRecords& records) override {
     size_t bytes = 0;

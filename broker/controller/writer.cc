@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/controller/disk_space.h"
 #include "broker/controller/leaders.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/metadata_snapshots.h"
@@ -176,7 +177,16 @@ void CatalogWriter::wake_when_idle() {
 }
 
 void CatalogWriter::on_turn(int32_t) {
-  if (!busy_ && !waiting_.empty()) plan_round();
+  if (busy_ || waiting_.empty()) return;
+  bool frees_space = std::ranges::any_of(waiting_, [](const CatalogChange& change) { return change.frees_space(); });
+  if (!frees_space || here_.disk_space == nullptr) return plan_round();
+  busy_ = true;
+  here_.disk_space->borrow_reserve([this] {
+    holds_reserve_ = true;
+    // An earlier change may have found the disk full a moment ago.
+    log_->log().resume();
+    plan_round();
+  });
 }
 
 void CatalogWriter::plan_round() {
@@ -206,16 +216,19 @@ bool CatalogWriter::take(CatalogChange& change) {
   MetadataRecords records;
   change.plan(*replay_, records);
   if (records.empty()) return true;
-  if (records.bytes() > kMaxChangeBytes) return refuse(change);
+  if (here_.log_dirs.metadata().short_of_space() && !change.frees_space() && !change.makes_nothing())
+    return refuse(change, ErrorCode::kKafkaStorageError);
+  if (records.bytes() > kMaxChangeBytes) return refuse(change, ErrorCode::kPolicyViolation);
   std::vector<uint8_t> batch = records.batch(here_.shard.io().wall_ms(), log_->leader_epoch());
-  if (batch.size() > static_cast<size_t>(log_->config().segment_bytes)) return refuse(change);
+  if (batch.size() > static_cast<size_t>(log_->config().segment_bytes))
+    return refuse(change, ErrorCode::kPolicyViolation);
   append(std::move(batch));
   return !refused_;
 }
 
-bool CatalogWriter::refuse(CatalogChange& change) {
+bool CatalogWriter::refuse(CatalogChange& change, ErrorCode error) {
   change.unlink();
-  change.done(ErrorCode::kPolicyViolation);
+  change.done(error);
   delete &change;
   return true;
 }
@@ -299,6 +312,8 @@ void CatalogWriter::on_forgotten(Status outcome) {
 }
 
 void CatalogWriter::finish_round(ErrorCode error) {
+  if (std::exchange(holds_reserve_, false))
+    return here_.disk_space->return_reserve([this, error] { finish_round(error); });
   Changes round;
   round.swap(round_);
   busy_ = false;

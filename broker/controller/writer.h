@@ -45,6 +45,8 @@ class CatalogChange : public ListHook<ChangeTag> {
   virtual ~CatalogChange() = default;
   // Makes no topic and no partition: may go in one round with changes that remove topics.
   virtual bool makes_nothing() const { return false; }
+  // Returns whether the change can free disk space. Such a change may use the reserve of a full disk.
+  virtual bool frees_space() const { return false; }
   // Puts the records that make the change into `records`, or none. `state` has all earlier changes.
   virtual void plan(const CatalogReplay& state, MetadataRecords& records) = 0;
   // The records are in the log for good, whatever done() will say: a shard may not be able to follow.
@@ -95,7 +97,7 @@ class CatalogWriter {
   void on_turn(int32_t);
   void plan_round();
   bool take(CatalogChange& change);
-  bool refuse(CatalogChange& change);
+  bool refuse(CatalogChange& change, proto::ErrorCode error);
   void append(std::vector<uint8_t> batch);
   void commit();
   void on_committed(proto::ErrorCode error);
@@ -126,6 +128,7 @@ class CatalogWriter {
   Timer read_again_ = Timer::bind<&CatalogWriter::give_up_round>(this);
   bool refused_ = false;  // the metadata log did not take a batch of this round, or a shard did not follow
   bool removes_topics_ = false;  // this round
+  bool holds_reserve_ = false;  // This round has borrowed the disk reserve.
   bool started_ = false;
   bool busy_ = false;    // a round is under way
   bool stopped_ = false;

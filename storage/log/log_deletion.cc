@@ -69,6 +69,22 @@ Status LogDeletion::make_way(const std::string& path) {
   return renamed;
 }
 
+void LogDeletion::expedite(const std::string& log_directory) {
+  std::string prefix = log_directory + "/";
+  std::erase_if(unrenamed_, [&](const Unrenamed& each) { return each.path.starts_with(prefix) && rename(each); });
+  uint64_t now_ns = loop_.now_ns();
+  for (auto at = waiting_.upper_bound(now_ns); at != waiting_.end();) {
+    const Doomed& doomed = at->second;
+    const std::string& path = doomed.files.empty() ? doomed.directories.front().path : doomed.files.front();
+    auto entry = at++;
+    if (!path.starts_with(prefix)) continue;
+    auto node = waiting_.extract(entry);
+    node.key() = now_ns;
+    waiting_.insert(std::move(node));
+  }
+  start_timer();
+}
+
 Status LogDeletion::rename(const Unrenamed& directory) {
   Status renamed = loop_.io().files().rename(directory.path, directory.to);
   if (renamed) delete_directory(directory.to, directory.delay_ms);

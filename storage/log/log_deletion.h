@@ -46,6 +46,9 @@ class LogDeletion {
   // A partition is to be made in `path`: what waits there for its new name gets it now, or nothing can be made.
   Status make_way(const std::string& path);
 
+  // The disk of this log directory is full, so its deleted files and directories are removed without further delay.
+  void expedite(const std::string& log_directory);
+
   // Nothing waits and nothing is being unlinked.
   bool idle() const { return waiting_.empty() && unrenamed_.empty() && !busy(); }
 

@@ -1,0 +1,235 @@
+#include "broker/controller/disk_space.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "reactor/base/log.h"
+#include "storage/dir/disk_reserve.h"
+#include "storage/log/log_deletion.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int kMinReleasedFiles = 4;
+constexpr int kFilesKeptFromRetention = 4;
+// A cleaning job may remove the reserve, so it is checked on a healthy disk too.
+constexpr uint64_t kReserveCheckNs = 60'000'000'000;
+// Right after an operation, the reserve is quick to take its share of the space that becomes free.
+constexpr uint64_t kFirstUrgentCheckNs = 2'000'000;
+constexpr uint64_t kUrgentCheckNs = 250'000'000;
+constexpr uint64_t kRetentionWindowNs = 500'000'000;
+constexpr uint64_t kUrgentForNs = 5'000'000'000;
+
+void release_half(FileSystem& files, const std::string& directory, int min_kept) {
+  const int count = storage::count_reserve(files, directory);
+  storage::release_reserve(files, directory, std::max(min_kept, std::min(count / 2, count - kMinReleasedFiles)));
+}
+
+}  // namespace
+
+DiskSpace::DiskSpace(BrokerShard& here, std::function<void(ShardId)> run_retention)
+    : here_(here), run_retention_(std::move(run_retention)) {
+  FileSystem& files = here.shard.io().files();
+  // Directories may share a file system, so all of them are probed before any reserve is released. A directory without
+  // a reserve is not touched, because the startup may still refuse it.
+  for (storage::LogDir* directory : here.log_dirs.online()) {
+    disks_.emplace_back().directory = directory;
+    const std::string& path = directory->path();
+    directory->set_short_of_space(storage::count_reserve(files, path) > 0 && storage::is_disk_full(files, path));
+  }
+  for (const Disk& disk : disks_) {
+    if (disk.directory->short_of_space()) release_half(files, disk.directory->path(), 0);
+  }
+}
+
+void DiskSpace::start() { schedule_refill(0); }
+
+void DiskSpace::borrow_reserve(std::function<void()> ready) {
+  waiting_.push_back(std::move(ready));
+  advance();
+}
+
+void DiskSpace::return_reserve(std::function<void()> returned) {
+  --borrowers_;
+  if (any_short()) {
+    refill_due_ = retention_due_ = true;
+    urgent_delay_ns_ = 0;
+    returning_.push_back(std::move(returned));
+  } else {
+    returned();
+  }
+  advance();
+}
+
+void DiskSpace::report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) {
+  for (Disk& disk : disks_) {
+    if (disk.directory == &directory) disk.reported = true;
+  }
+  if (blocks_retention) retention_blocked_ = true;
+  if (!report_in_flight_.exchange(true)) here.shard.send(kCatalogShard, report_);
+}
+
+void DiskSpace::on_reported(Shard& /*shard*/) {
+  report_in_flight_ = false;
+  for (Disk& disk : disks_) {
+    if (disk.reported.exchange(false)) disk.urgent_until_ns = here_.shard.loop().now_ns() + kUrgentForNs;
+  }
+  if (!std::exchange(urgent_, true)) refill_due_ = true;
+  advance();
+}
+
+void DiskSpace::on_refill_due() {
+  refill_due_ = true;
+  advance();
+}
+
+void DiskSpace::advance() {
+  if (step_ != Step::kIdle || borrowers_ > 0) return;
+  if (refill_due_ && (waiting_.empty() || !returning_.empty())) {
+    refill_due_ = false;
+    // Retention that failed even with its part of the reserve waits for its next regular check.
+    if (std::exchange(retention_has_room_, false)) retention_blocked_ = false;
+    run_job(Step::kRefill);
+  } else if (!waiting_.empty()) {
+    for_retention_ = false;
+    run_job(Step::kProbe);
+  } else if (!retention_has_room_ && retention_blocked_.exchange(false)) {
+    for_retention_ = true;
+    run_job(Step::kProbe);
+  }
+}
+
+void DiskSpace::run_job(Step step) {
+  step_ = step;
+  if (here_.disk_thread->submit(here_.shard, job_, {})) return;
+  // There is no thread. The borrowers try without the reserve, and the next check starts over.
+  step_ = Step::kIdle;
+  schedule_refill(kUrgentCheckNs);
+  notify_returning();
+  lend();
+}
+
+void DiskSpace::work(HelperContext& /*context*/) {
+  if (step_ == Step::kRefill) {
+    refill();
+    return;
+  }
+  FileSystem& files = here_.shard.io().files();
+  const int min_kept = for_retention_ ? kFilesKeptFromRetention : 0;
+  for (const Disk& disk : disks_) {
+    storage::LogDir& directory = *disk.directory;
+    if (directory.offline()) continue;
+    if (step_ == Step::kRelease) {
+      if (directory.short_of_space()) release_half(files, directory.path(), min_kept);
+    } else if (!directory.short_of_space() && storage::is_disk_full(files, directory.path())) {
+      directory.set_short_of_space(true);
+    }
+  }
+}
+
+// Directories may share a file system, so each gets half of its reserve before any gets more.
+void DiskSpace::refill() {
+  FileSystem& files = here_.shard.io().files();
+  for (const Disk& disk : disks_) {
+    if (disk.directory->offline()) continue;
+    std::ignore = storage::fill_reserve(files, disk.directory->path(), storage::kReserveFiles / 2);
+  }
+  for (const Disk& disk : disks_) {
+    storage::LogDir& directory = *disk.directory;
+    const Status filled =
+        directory.offline() ? Status() : storage::fill_reserve(files, directory.path(), storage::kReserveFiles);
+    // Any other error is left for the logs to find.
+    directory.set_short_of_space(!filled && storage::is_out_of_space(filled.error()));
+  }
+}
+
+void DiskSpace::on_worked(Shard& /*shard*/) {
+  note_shortages();
+  if (step_ == Step::kRefill) {
+    const uint64_t now_ns = here_.shard.loop().now_ns();
+    urgent_ = std::ranges::any_of(disks_, [&](const Disk& disk) { return now_ns < disk.urgent_until_ns; });
+    urgent_delay_ns_ = std::clamp(2 * urgent_delay_ns_, kFirstUrgentCheckNs, kUrgentCheckNs);
+    schedule_refill(urgent_ ? urgent_delay_ns_ : kReserveCheckNs);
+    start_tour(Step::kReclaim);
+    notify_returning();
+  } else if (step_ == Step::kProbe && any_short()) {
+    start_tour(Step::kBarrier);
+  } else if (for_retention_) {
+    retention_has_room_ = retention_due_ = urgent_ = true;
+    refill_due_ = false;
+    urgent_delay_ns_ = 0;
+    schedule_refill(kRetentionWindowNs);
+    start_tour(Step::kReclaim);
+  } else {
+    step_ = Step::kIdle;
+    lend();
+  }
+}
+
+void DiskSpace::lend() {
+  const std::vector<std::function<void()>> ready = std::exchange(waiting_, {});
+  borrowers_ += ready.size();
+  for (const std::function<void()>& borrower : ready) borrower();
+}
+
+void DiskSpace::notify_returning() {
+  for (const std::function<void()>& returned : std::exchange(returning_, {})) returned();
+}
+
+void DiskSpace::note_shortages() {
+  for (Disk& disk : disks_) {
+    const bool is_short = disk.directory->short_of_space();
+    if (is_short) disk.urgent_until_ns = here_.shard.loop().now_ns() + kUrgentForNs;
+    if (std::exchange(disk.warned, is_short) == is_short) continue;
+    if (is_short) {
+      log_warn(
+          "Log directory {} is full and accepts no records until its reserve is restored; delete topics or "
+          "records, lower a retention limit, or free space by other means",
+          disk.directory->path());
+    } else {
+      log_info("The reserve of log directory {} is restored", disk.directory->path());
+    }
+  }
+}
+
+void DiskSpace::start_tour(Step step) {
+  step_ = step;
+  visits_ = 0;
+  tour_runs_retention_ = step == Step::kReclaim && std::exchange(retention_due_, false);
+  tour_directories_.clear();
+  for (const Disk& disk : disks_) {
+    if (here_.shard.loop().now_ns() < disk.urgent_until_ns) tour_directories_.push_back(disk.directory);
+  }
+  here_.shard.send(kCatalogShard, tour_);
+}
+
+// The message makes two laps. Between its two visits a shard has ended an event loop iteration, and has therefore
+// written the appends that it had queued.
+void DiskSpace::visit(Shard& shard) {
+  const size_t shards = shard.count();
+  if (visits_ < shards) {
+    storage::LogDeletion& deletions = *shard.context<BrokerShard>().storage.deletions;
+    for (const storage::LogDir* directory : tour_directories_) deletions.expedite(directory->path());
+    if (tour_runs_retention_) run_retention_(shard.id());
+  }
+  if (visits_++ < 2 * shards) {
+    shard.send(static_cast<ShardId>(visits_ % shards), tour_);
+  } else if (step_ == Step::kBarrier) {
+    run_job(Step::kRelease);
+  } else {
+    step_ = Step::kIdle;
+    advance();
+  }
+}
+
+void DiskSpace::schedule_refill(uint64_t delay_ns) {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(refill_timer_, loop.now_ns() + delay_ns);
+}
+
+bool DiskSpace::any_short() const {
+  return std::ranges::any_of(disks_, [](const Disk& disk) { return disk.directory->short_of_space(); });
+}
+
+}  // namespace pelton::broker
