@@ -28,9 +28,11 @@ LogDirFailures::~LogDirFailures() { shards_[kCatalogShard]->shard.loop().timers(
 
 bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysError error) {
   if (&directory == &directories_.metadata()) return false;
+  // A file that was removed says nothing about the disk, unless the whole log directory is gone.
+  if (error.code == ENOENT && !directory.offline() && here.shard.io().files().exists(directory.path())) return false;
   if (!directory.take_offline()) return true;
-  log_error("Log directory {} and its partitions are offline until the broker is restarted: {}", directory.path(),
-            to_string(error));
+  log_error("Log directory {} and its partitions are offline: {}. Repair or remount the disk, then restart the broker",
+            directory.path(), to_string(error));
   ShardId shard = 0;
   for (auto& news : news_) {
     if (&news->directory != &directory) continue;

@@ -256,10 +256,11 @@ TopicOutcome plan_create_partitions(
   return outcome;
 }
 
-TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records) {
-  if (topic.internal) {
+TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable) {
+  if (topic.internal && !unusable) {
     return refuse_topic(ErrorCode::kInvalidRequest,
-                        "an internal topic cannot be deleted: the broker stores its own state in it");
+                        "an internal topic cannot be deleted while all its partitions are online: the broker stores "
+                        "its own state in it");
   }
   records.add(proto::RemoveTopicRecord{.topic_id = topic.id});
   TopicOutcome outcome;

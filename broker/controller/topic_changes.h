@@ -65,8 +65,8 @@ TopicOutcome plan_create_partitions(
     const CatalogReplay& state, const ReplicaHome& home, std::string_view topic, int32_t count,
     const std::optional<std::vector<std::vector<int32_t>>>& assignments, MetadataRecords& records);
 
-// `topic` is in the state.
-TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records);
+// `topic` is in the state. An internal topic can be deleted only if one of its partitions is `unusable`.
+TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable = false);
 
 // Why the name is none for a topic; empty when it is one.
 std::string check_topic_name(std::string_view name);

@@ -21,6 +21,8 @@ namespace {
 
 // What is loaded in one turn at most: other work goes on between the turns.
 constexpr size_t kMostLoadBytes = size_t{1} << 20;
+constexpr uint64_t kFirstLoadRetryNs = 1'000'000'000;
+constexpr uint64_t kMaxLoadRetryNs = 60'000'000'000;
 
 // A shard's part of what groups may take: when the configuration does not say, of an eighth of the machine's
 // memory.
@@ -76,7 +78,11 @@ void GroupShard::on_catalog_applied(BrokerShard& here) {
   const TopicInfo* topic = here.catalog->find(kOffsetsTopic);
   for (size_t i = coordinators_.size(); i-- > 0;) {
     Coordinator& one = *coordinators_[i];
-    if (topic == nullptr || topic->id != one.topic_id) drop(one);
+    Partition* partition = here.partitions->find(one.topic_id, one.index);
+    bool deleted = topic == nullptr || topic->id != one.topic_id || partition == nullptr;
+    if (!deleted && partition->log_generation() == one.log_generation) continue;
+    logged_failures_.erase(one.index);
+    drop(one);
   }
   if (topic != nullptr) add_new(*topic);
   if (applied_ && !here.catalog->changes_since(applied_.get()).removed.empty()) {
@@ -100,6 +106,7 @@ void GroupShard::add_new(const TopicInfo& topic) {
     auto place = std::ranges::upper_bound(coordinators_, info.index, {}, [](const auto& one) { return one->index; });
     auto added = coordinators_.insert(
         place, std::make_unique<Coordinator>(*this, topic.id, info.index, std::move(log)));
+    (*added)->log_generation = partition->log_generation();
     to_load_.push_back(&(*added)->runtime);
   }
   load_more();
@@ -120,8 +127,8 @@ bool GroupShard::exists(std::string_view name, Uuid id) const {
 void GroupShard::memory_is_short() {
   uint64_t passed_over = 0;
   if (!short_log_.allow(environment_.now_ns(), passed_over)) return;
-  log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; raise "
-           "pelton.groups.max.bytes or delete unused groups ({} similar messages suppressed)",
+  log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; delete "
+           "unused groups, or raise pelton.groups.max.bytes and restart the broker ({} similar messages suppressed)",
            memory_.used(), here_.shard.id(), memory_.limit(), passed_over);
   for (auto& one : coordinators_) {
     if (one->runtime.state() == CoordinatorPartition::State::kActive) machine_of(*one).relieve();
@@ -152,6 +159,15 @@ std::unique_ptr<coordinator::StateMachine> GroupShard::make(coordinator::RecordW
 void GroupShard::wants_flush(CoordinatorPartition& partition) {
   if (std::ranges::find(to_flush_, &partition) == to_flush_.end()) to_flush_.push_back(&partition);
   here_.shard.loop().at_turn_end(flush_end_);
+}
+
+// A load can fail because descriptors or memory are short, or because of a file that the operator then repairs.
+void GroupShard::retry_failed() {
+  if (stopped_) return;
+  for (size_t i = coordinators_.size(); i-- > 0;) {
+    if (coordinators_[i]->runtime.state() == CoordinatorPartition::State::kFailed) drop(*coordinators_[i]);
+  }
+  if (const TopicInfo* topic = here_.catalog->find(kOffsetsTopic)) add_new(*topic);
 }
 
 void GroupShard::flush_all() {
@@ -196,10 +212,23 @@ bool GroupShard::load_slice(CoordinatorPartition& partition, size_t& budget) {
 void GroupShard::tell_load(const CoordinatorPartition& partition) {
   auto found = std::ranges::find(coordinators_, &partition, [](const auto& one) { return &one->runtime; });
   int32_t index = (*found)->index;
-  if (partition.state() == CoordinatorPartition::State::kFailed) {
-    log_error("Cannot load {}-{}, so its groups have no coordinator: {}", kOffsetsTopic, index,
-              partition.failure());
-  } else if (partition.passed_over() > 0) {
+  bool failed = partition.state() == CoordinatorPartition::State::kFailed;
+  if (Partition* source = here_.partitions->find((*found)->topic_id, index))
+    here_.partitions->set_unusable(*source, failed || source->log().failed());
+  if (failed) {
+    if (!retry_.active()) {
+      retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kFirstLoadRetryNs, kMaxLoadRetryNs);
+      here_.shard.loop().timers().start(retry_, environment_.now_ns() + retry_delay_ns_);
+    }
+    if (std::exchange(logged_failures_[index], partition.failure()) == partition.failure()) return;
+    log_error("Cannot load {}-{}, so its groups have no coordinator: {}. The broker keeps trying; deleting the topic "
+              "discards the offsets of all groups",
+              kOffsetsTopic, index, partition.failure());
+    return;
+  }
+  logged_failures_.erase(index);
+  if (logged_failures_.empty()) retry_delay_ns_ = 0;
+  if (partition.passed_over() > 0) {
     log_error("{}-{}: skipped {} unreadable records or batches, and the group state in them is lost; the first is {}",
               kOffsetsTopic, index, partition.passed_over(), partition.first_passed_over());
   }

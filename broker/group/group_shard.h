@@ -6,7 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -68,6 +70,7 @@ class GroupShard final : public MetadataListener,
           runtime(shard, shard.environment_, shard, std::move(log), shard.write_options_) {}
     Uuid topic_id;
     int32_t index;
+    uint32_t log_generation = 0;  // It identifies the log that the state was read from.
     coordinator::CoordinatorPartition runtime;
   };
 
@@ -87,6 +90,7 @@ class GroupShard final : public MetadataListener,
   void memory_is_short() override;
   bool exists(std::string_view name, Uuid id) const override;
 
+  void retry_failed();
   void flush_all();
   void load_more();
   void load_some(Shard& shard);
@@ -107,6 +111,9 @@ class GroupShard final : public MetadataListener,
   std::vector<coordinator::CoordinatorPartition*> to_load_;
   TurnEnd flush_end_ = TurnEnd::bind<&GroupShard::flush_all>(this, kPhaseWrite);
   Message load_ = Message::bind<&GroupShard::load_some>(this);
+  Timer retry_ = Timer::bind<&GroupShard::retry_failed>(this);
+  uint64_t retry_delay_ns_ = 0;
+  std::map<int32_t, std::string> logged_failures_;  // It holds the last failure of each partition that is not loaded.
   bool load_sent_ = false;
   bool stopped_ = false;
 };

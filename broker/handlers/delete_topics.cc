@@ -14,6 +14,7 @@
 #include "broker/controller/topic_changes.h"
 #include "broker/controller/writer.h"
 #include "broker/handlers/handlers.h"
+#include "broker/partition/partition_set.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -40,6 +41,7 @@ class DeleteTopics final : public CatalogChange {
       : here_(here), request_(request), state_(*static_cast<State*>(request.state)) {}
 
   bool makes_nothing() const override { return true; }
+  bool frees_space() const override { return true; }
 
   void plan(const CatalogReplay& catalog, MetadataRecords& records) override {
     if (here_.shard.loop().wall_ms() > state_.deadline_ms) {
@@ -109,9 +111,16 @@ class DeleteTopics final : public CatalogChange {
     if (deleted.contains(topic->id)) {
       return add(asked, ErrorCode::kInvalidRequest, "the topic is listed more than once");
     }
-    TopicOutcome outcome = plan_delete_topic(*topic, records);
+    TopicOutcome outcome = plan_delete_topic(*topic, records, topic->internal && is_unusable(*topic));
     if (outcome.error == ErrorCode::kNone) deleted.insert(topic->id);
     outcomes_.push_back({topic->name, true, topic->id, outcome.error, outcome.message});
+  }
+
+  bool is_unusable(const TopicInfo& topic) const {
+    for (ShardId shard = 0; shard < here_.shard.count(); ++shard) {
+      if (here_.peer(shard).partitions->has_unusable(topic.id)) return true;
+    }
+    return false;
   }
 
   void add(const Asked& asked, ErrorCode error, std::string message) {

@@ -4,6 +4,7 @@
 
 #include "broker/common/notices.h"
 #include "reactor/base/check.h"
+#include "storage/dir/disk_reserve.h"
 
 namespace pelton::broker {
 namespace {
@@ -30,10 +31,19 @@ Partition::~Partition() {
 void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config) {
   log_ = std::move(log);
   set_config(config);
+  retention_overdue_ = false;
   // What survived the last stop is committed: this replica is the whole of the partition.
   high_watermark_ = log_->written_end();
   find_last_stable();
   log_->begin_leader_epoch(leader_epoch_);
+}
+
+void Partition::replace_log(std::unique_ptr<storage::Log> log) {
+  log->take_over_from(*log_);
+  ++log_generation_;
+  suspended_at_.reset();
+  attach(std::move(log), config_);
+  tell_watches();
 }
 
 storage::LogConfig Partition::effective(const storage::LogConfig& config, bool always_synced) {
@@ -46,6 +56,9 @@ storage::LogConfig Partition::effective(const storage::LogConfig& config, bool a
 }
 
 void Partition::set_config(const storage::LogConfig& config) {
+  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
+                       config.retention_bytes != config_.retention_bytes ||
+                       config.delete_policy != config_.delete_policy;
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   // Who waits for a sync waits no more when it has become enough that the batch is written.
@@ -55,6 +68,8 @@ void Partition::set_config(const storage::LogConfig& config) {
 storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
                                         int64_t now_ms, int16_t transaction_version) {
   if (retired_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
+  // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
+  if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
   return log_->append(batch, leader_epoch_, origin, now_ms, transaction_version);
 }
 
@@ -157,10 +172,14 @@ void Partition::on_suspended(SysError error) {
   suspended_at_ = end;
   fail_behind(written_waiters_, end, proto::ErrorCode::kKafkaStorageError);
   fail_behind(committed_waiters_, end, proto::ErrorCode::kKafkaStorageError);
+  if (owner_ != nullptr && !retired_ && storage::is_out_of_space(error)) owner_->on_disk_full(*this, false);
 }
 
 void Partition::on_log_failed(SysError error) {
-  if (!retired_) {
+  if (!retired_ && owner_ != nullptr && error.code == ENOENT) {
+    notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
+                         id_.directory_name());
+  } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));
   }
@@ -168,11 +187,11 @@ void Partition::on_log_failed(SysError error) {
   end_all(committed_waiters_, proto::ErrorCode::kKafkaStorageError);
   end_all(warming_waiters_, proto::ErrorCode::kKafkaStorageError);
   tell_watches();
-  if (log_failed_ != nullptr && !retired_) log_failed_(failure_owner_, *this, error);
+  if (owner_ != nullptr && !retired_) owner_->on_log_failed(*this, error);
 }
 
 void Partition::on_read_failed(SysError error) {
-  if (log_failed_ != nullptr && !retired_) log_failed_(failure_owner_, *this, error);
+  if (owner_ != nullptr && !retired_) owner_->on_log_failed(*this, error);
 }
 
 void Partition::retire(proto::ErrorCode error) {
@@ -186,6 +205,7 @@ void Partition::retire(proto::ErrorCode error) {
 void Partition::raise_log_start(int64_t offset) {
   if (offset <= log_->log_start_offset()) return;
   log_->set_log_start_offset(offset);
+  retention_overdue_ = true;
   find_last_stable();
   tell_watches();
 }
@@ -193,6 +213,10 @@ void Partition::raise_log_start(int64_t offset) {
 int Partition::apply_retention(int64_t now_ms) {
   int64_t before = log_->log_start_offset();
   int deleted = log_->apply_retention(now_ms, high_watermark_.offset);
+  std::optional<SysError> refusal = log_->failed() ? std::nullopt : log_->refusal();
+  bool blocked = refusal && storage::is_out_of_space(*refusal);
+  retention_overdue_ = blocked || deleted > 0;
+  if (owner_ != nullptr && blocked) owner_->on_disk_full(*this, true);
   if (log_->log_start_offset() == before) return deleted;
   find_last_stable();
   tell_watches();

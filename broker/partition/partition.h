@@ -30,6 +30,19 @@ struct CommitWaiter : ListHook<CommitTag> {
   void (*done)(void* owner, proto::ErrorCode error) = nullptr;
 };
 
+class Partition;
+
+// The PartitionSet that holds a partition implements this interface.
+class PartitionOwner {
+ public:
+  // The log has failed, or the disk has not delivered what a read asked for.
+  virtual void on_log_failed(Partition& partition, SysError error) = 0;
+  virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
+
+ protected:
+  ~PartitionOwner() = default;
+};
+
 class Partition final : public storage::LogObserver {
  public:
   // always_synced: records are on stable storage before they are committed, whatever flush.messages
@@ -38,6 +51,10 @@ class Partition final : public storage::LogObserver {
             bool always_synced);
   ~Partition() override;
   void attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config);
+  // Brings an offline partition back with a log that is loaded and synced.
+  void replace_log(std::unique_ptr<storage::Log> log);
+  // Counts the calls of replace_log(). State that was read from an earlier log is out of date.
+  uint32_t log_generation() const { return log_generation_; }
   // The configuration its log runs with.
   static storage::LogConfig effective(const storage::LogConfig& config, bool always_synced);
 
@@ -74,6 +91,9 @@ class Partition final : public storage::LogObserver {
   // Deletes what is past the limits, a bounded number of segments; returns how many. look_at_retention() comes first,
   // as a lookup (storage/log/cold_read.h).
   int apply_retention(int64_t now_ms);
+  // Returns whether a limit has changed or the log start has risen since retention last finished here, or retention
+  // found the disk full.
+  bool retention_overdue() const { return retention_overdue_; }
   void look_at_retention(int64_t now_ms) { log_->look_at_retention(now_ms, high_watermark_.offset); }
 
   // Makes whoever watches look again (the shard is stopping).
@@ -81,12 +101,7 @@ class Partition final : public storage::LogObserver {
   // Ends every wait with `error`; the partition takes nothing more.
   void retire(proto::ErrorCode error);
   bool retired() const { return retired_; }
-  // Who is told when the log fails, besides those who wait for it, or when the disk does not give what it should.
-  using LogFailed = void (*)(void* owner, Partition& partition, SysError error);
-  void when_log_fails(void* owner, LogFailed told) {
-    failure_owner_ = owner;
-    log_failed_ = told;
-  }
+  void set_owner(PartitionOwner& owner) { owner_ = &owner; }
   // Hands the log over for deletion or closing, after retire.
   std::unique_ptr<storage::Log> release_log();
 
@@ -116,13 +131,14 @@ class Partition final : public storage::LogObserver {
   bool always_synced_;
   bool retired_ = false;
   bool warming_ = false;
+  bool retention_overdue_ = false;
   std::optional<int64_t> suspended_at_;  // the log's end then
   storage::LogConfig config_;
   std::unique_ptr<storage::Log> log_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
-  void* failure_owner_ = nullptr;
-  LogFailed log_failed_ = nullptr;
+  PartitionOwner* owner_ = nullptr;  // The metadata log has none.
+  uint32_t log_generation_ = 0;
   Waiters committed_waiters_;
   Waiters written_waiters_;
   Waiters warming_waiters_;  // to append

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/metadata/well_known.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_failure_listener.h"
 #include "reactor/base/log.h"
@@ -14,14 +15,15 @@ namespace {
 constexpr size_t kOpenedInATurn = 8;
 // A full disk, or too many open files, lasts seconds or hours.
 constexpr uint64_t kFirstRetryNs = 1'000'000'000;
-constexpr uint64_t kLastRetryNs = 60'000'000'000;
+constexpr uint64_t kLastRetryNs = 8'000'000'000;
 
 }  // namespace
 
 PartitionSet::PartitionSet(BrokerShard& here)
     : here_(here),
       watch_turns_(here.shard.loop()),
-      unread_(here.shard.loop(), LogLevel::kError, "partition reads failed on this shard") {}
+      unread_(here.shard.loop(), LogLevel::kError, "partition reads failed on this shard"),
+      reloader_(here, [this](Partition& partition) { on_reloaded(partition); }) {}
 
 Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
   auto found = partitions_.find(Key{topic_id, index});
@@ -31,7 +33,7 @@ Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
 template <class Visit>
 void PartitionSet::for_each_new(const CatalogSnapshot& next, Visit&& visit) {
   // All of them when one is missing.
-  for (const TopicInfo* topic : next.changes_since(incomplete_ ? nullptr : applied_.get()).changed) {
+  for (const TopicInfo* topic : next.changes_since(uncreated_ > 0 ? nullptr : applied_.get()).changed) {
     for (const PartitionInfo& info : topic->partitions) {
       if (info.shard == here_.shard.id() && find(topic->id, info.index) == nullptr) visit(*topic, info);
     }
@@ -46,13 +48,14 @@ void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
     bool there = holder != found.end();
     auto added = add(topic, info, there ? Origin::kFound : Origin::kNotFound,
                      there ? holder->second.directory : here_.log_dirs.for_missing(info.directory));
+    if (!added) ++uncreated_;
     if (!added && outcome) outcome = added;
   });
   applied_ = std::move(first);
   if (outcome) return;
-  incomplete_ = true;
   start_retry(kFirstRetryNs);
-  log_error("{}; retrying in {} s", outcome.error(), retry_delay_ns_ / 1'000'000'000);
+  logged_failure_ = outcome.error();
+  log_error("{}; retrying every few seconds", logged_failure_);
 }
 
 void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, void* owner, Opened done) {
@@ -76,7 +79,7 @@ void PartitionSet::open_some(Shard&) {
     auto [topic, info] = missing[opening_->at];
     auto added = add(*topic, *info, Origin::kNew, here_.log_dirs.for_new(info->directory));
     if (added) continue;
-    opening_->incomplete = true;
+    ++opening_->failures;
     const TopicInfo* before = applied_->find(topic->id);
     bool is_new = before == nullptr || before->partition(info->index) == nullptr;
     if (is_new && opening_->outcome) opening_->outcome = added;
@@ -84,7 +87,7 @@ void PartitionSet::open_some(Shard&) {
   if (end < missing.size()) return here_.shard.send(here_.shard.id(), open_more_);
   Opening ended = std::move(*opening_);
   opening_.reset();
-  incomplete_ = ended.incomplete;
+  uncreated_ = ended.failures;
   ended.done(ended.owner, std::move(ended.outcome));
 }
 
@@ -114,10 +117,12 @@ void PartitionSet::on_retry() {
   tried_in_vain_ += tried - made;
   if (made > 0) here_.notify_catalog_applied();
   if (more) return here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns());
-  incomplete_ = std::exchange(tried_in_vain_, 0) > 0;
-  if (!incomplete_) return log_info("All pending partitions have been created");
+  uncreated_ = std::exchange(tried_in_vain_, 0);
+  bool repeated = first_failure_ == logged_failure_;
+  logged_failure_ = std::exchange(first_failure_, {});
+  if (uncreated_ == 0) return log_info("All pending partitions have been created");
   start_retry(2 * retry_delay_ns_);
-  log_error("{}; retrying in {} s", std::exchange(first_failure_, {}), retry_delay_ns_ / 1'000'000'000);
+  if (!repeated) log_error("{}; retrying every few seconds", logged_failure_);
 }
 
 void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
@@ -129,7 +134,7 @@ void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
     }
   }
   applied_ = std::move(next);
-  if (incomplete_) start_retry(kFirstRetryNs);
+  if (uncreated_ > 0) start_retry(kFirstRetryNs);
 }
 
 // A few are all made before their answer. Of many, the first finds out for all whether the disk takes them.
@@ -147,7 +152,8 @@ Result<void, std::string> PartitionSet::add(const TopicInfo& topic, const Partit
   bool now = created_[home] < made_at_once() || topic.internal;
   auto when = now ? storage::MakeFiles::kNow : storage::MakeFiles::kLater;
   if (auto attached = attach_log(*partition, config, origin, home, when); !attached) return attached;
-  partition->when_log_fails(this, &PartitionSet::log_failed);
+  partition->set_owner(*this);
+  if (partition->log().offline()) set_unusable(*partition, true);
   partitions_.emplace(Key{topic.id, info.index}, std::move(partition));
   return {};
 }
@@ -162,16 +168,15 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     return {};
   }
   if (origin == Origin::kFound) {
+    uint64_t began_ns = here_.shard.io().now_ns();
     auto log = home->load_log(here_.storage, partition, id, config);
-    if (!log) log_error("{} is offline: {}", name, log.error());
     partition.attach(log ? std::move(*log) : offline(partition, config, home), config);
+    if (!log) reloader_.add_unloaded(partition, log.error(), here_.shard.io().now_ns() - began_ns);
     return {};
   }
-  if (int64_t held = held_before(*home, partition, origin); held > 0) {
-    log_error("{} is offline: its directory is missing from {}, although offsets up to {} were on stable storage; "
-              "restore the directory and restart the broker, or delete the topic",
-              name, home->path(), held);
+  if (held_before(*home, partition, origin) > 0) {
     partition.attach(offline(partition, config, home), config);
+    reloader_.add_unloaded(partition, LogReloader::missing_directory(partition), 0);
     return {};
   }
   auto log = home->create_log(here_.storage, partition, id, partition.topic_id(), config, when);
@@ -184,7 +189,8 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     partition.attach(std::move(*log), config);
     return {};
   }
-  if (storage::is_transient(log.error()) || !here_.log_dir_failures->report(here_, *home, log.error()))
+  bool passes = storage::is_transient(log.error()) || log.error().code == EACCES || log.error().code == EPERM;
+  if (passes || !here_.log_dir_failures->report(here_, *home, log.error()))
     return std::unexpected("cannot create the log of " + name + ": " + to_string(log.error()));
   partition.attach(offline(partition, config, home), config);
   return {};
@@ -207,13 +213,40 @@ std::unique_ptr<storage::Log> PartitionSet::offline(Partition& partition, const 
   return home->offline_log(here_.storage, partition, partition.id(), partition.topic_id(), config);
 }
 
-void PartitionSet::log_failed(void* self, Partition& partition, SysError error) {
-  auto& set = *static_cast<PartitionSet*>(self);
-  storage::LogDir* home = partition.log().home();
-  if (home == nullptr || set.here_.log_dir_failures->report(set.here_, *home, error)) return;
+void PartitionSet::on_log_failed(Partition& partition, SysError error) {
+  storage::Log& log = partition.log();
+  if (log.failed()) set_unusable(partition, true);
+  if (log.home() == nullptr || here_.log_dir_failures->report(here_, *log.home(), error)) return;
   // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
-  if (partition.log().failed()) return;
-  set.unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
+  if (!log.failed()) return unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
+  // A removed file is not a failed write or sync, so the remaining files can be trusted.
+  if (error.code == ENOENT) reloader_.add(partition);
+}
+
+void PartitionSet::on_disk_full(Partition& partition, bool blocks_retention) {
+  if (here_.full_disks != nullptr) here_.full_disks->report_full(here_, *partition.log().home(), blocks_retention);
+}
+
+void PartitionSet::on_reloaded(Partition& partition) {
+  set_unusable(partition, false);
+  // The coordinator of the partition loads it now.
+  if (is_internal_topic(partition.id().topic)) here_.notify_catalog_applied();
+}
+
+void PartitionSet::set_unusable(const Partition& partition, bool unusable) {
+  if (!is_internal_topic(partition.id().topic)) return;
+  std::lock_guard guard(unusable_mutex_);
+  if (unusable) {
+    unusable_.emplace(partition.topic_id(), partition.id().partition);
+  } else {
+    unusable_.erase({partition.topic_id(), partition.id().partition});
+  }
+}
+
+bool PartitionSet::has_unusable(Uuid topic_id) const {
+  std::lock_guard guard(unusable_mutex_);
+  auto first = unusable_.lower_bound({topic_id, 0});
+  return first != unusable_.end() && first->first == topic_id;
 }
 
 void PartitionSet::fail_in(const storage::LogDir& directory, SysError error) {
@@ -228,6 +261,8 @@ void PartitionSet::remove(const TopicInfo& topic) {
     if (found == partitions_.end()) continue;
     std::unique_ptr<Partition> partition = std::move(found->second);
     partitions_.erase(found);
+    reloader_.forget(*partition);
+    set_unusable(*partition, false);
     partition->retire(proto::ErrorCode::kUnknownTopicOrPartition);
     std::unique_ptr<storage::Log> log = partition->release_log();
     if (storage::LogDir* home = log->home()) home->delete_log(here_.storage, std::move(log), partition->id());
@@ -246,13 +281,18 @@ void PartitionSet::request_syncs() {
 std::vector<std::string> PartitionSet::close_all() {
   opening_.reset();
   here_.shard.loop().timers().cancel(retry_);
+  reloader_.stop();
   std::vector<std::string> failures;
   for (auto& [key, partition] : partitions_) {
     // Closed first: it writes what is queued, and the bytes are there until their waiter is told.
     storage::LogDir* home = partition->log().home();
     auto closed = partition->log().close();
-    if (!closed && home != nullptr && !home->offline())
+    if (!closed && home != nullptr && closed.error().code == ENOENT) {
+      // Removed files concern only this partition.
+      home->exclude_from_clean_shutdown(partition->id());
+    } else if (!closed && home != nullptr && !home->offline()) {
       failures.push_back(partition->id().directory_name() + ": " + to_string(closed.error()));
+    }
     partition->retire(proto::ErrorCode::kNotLeaderOrFollower);
   }
   return failures;

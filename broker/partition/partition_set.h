@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +18,7 @@
 
 #include "broker/common/notices.h"
 #include "broker/metadata/snapshot.h"
+#include "broker/partition/log_reloader.h"
 #include "broker/partition/partition.h"
 #include "reactor/core/timer_wheel.h"
 
@@ -23,7 +26,7 @@ namespace pelton::broker {
 
 struct BrokerShard;
 
-class PartitionSet {
+class PartitionSet final : private PartitionOwner {
  public:
   explicit PartitionSet(BrokerShard& here);
   PartitionSet(const PartitionSet&) = delete;
@@ -50,7 +53,14 @@ class PartitionSet {
     for (auto& [key, partition] : partitions_) visit(*partition);
   }
   size_t size() const { return partitions_.size(); }
+  // Returns how many partitions of the catalog belong here and could not be created yet.
+  size_t uncreated() const { return uncreated_; }
   WatchTurns& watch_turns() { return watch_turns_; }
+
+  // Records whether a partition of an internal topic is offline, or its coordinator cannot load it.
+  void set_unusable(const Partition& partition, bool unusable);
+  // Returns whether that holds for a partition of the internal topic on this shard. Any shard may call it.
+  bool has_unusable(Uuid topic_id) const;
 
   // The directory is offline: so are the logs in it.
   void fail_in(const storage::LogDir& directory, SysError error);
@@ -80,7 +90,7 @@ class PartitionSet {
     void* owner;
     Opened done;
     Result<void, std::string> outcome;
-    bool incomplete = false;
+    size_t failures = 0;
   };
 
   void open_some(Shard&);
@@ -97,7 +107,9 @@ class PartitionSet {
   static int64_t held_before(const storage::LogDir& home, const Partition& partition, Origin origin);
   // A log that stands for one that cannot be opened.
   std::unique_ptr<storage::Log> offline(Partition& partition, const storage::LogConfig& config, storage::LogDir* home);
-  static void log_failed(void* self, Partition& partition, SysError error);
+  void on_log_failed(Partition& partition, SysError error) override;
+  void on_disk_full(Partition& partition, bool blocks_retention) override;
+  void on_reloaded(Partition& partition);
   void remove(const TopicInfo& topic);
   void start_retry(uint64_t delay_ns);
   void on_retry();
@@ -114,11 +126,15 @@ class PartitionSet {
   std::optional<Opening> opening_;
   // Logs by their directory, since load(), open() or a retry began.
   boost::unordered_flat_map<const storage::LogDir*, uint64_t> created_;
-  bool incomplete_ = false;  // a partition is missing: the next open() looks at every topic
+  size_t uncreated_ = 0;  // While it is above 0, the next open() checks every topic.
   uint64_t retry_delay_ns_ = 0;
   // Of the missing ones, since the last wait: so many at their head, and why the first of them failed.
   size_t tried_in_vain_ = 0;
   std::string first_failure_;
+  std::string logged_failure_;
+  LogReloader reloader_;  // It may hold a log of one of the partitions, so it is destroyed before them.
+  mutable std::mutex unusable_mutex_;
+  std::set<std::pair<Uuid, int32_t>> unusable_;
   Timer retry_ = Timer::bind<&PartitionSet::on_retry>(this);
   Message open_more_ = Message::bind<&PartitionSet::open_some>(this);
 };

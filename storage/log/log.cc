@@ -25,6 +25,16 @@ void Log::Parts::begin_offline(int64_t log_start, int64_t end) {
   failure = {EBADMSG};
 }
 
+namespace {
+
+// Appends to an open segment keep succeeding after its directory was removed, so retention checks for that.
+bool directory_was_removed(Log::Parts& log) {
+  if (log.failed || log.closed || log.unmade || log.files.exists(*log.directory)) return false;
+  return log.files.exists(log.directory->substr(0, log.directory->rfind('/')));
+}
+
+}  // namespace
+
 Log::Log(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Log::~Log() = default;
 
@@ -126,10 +136,12 @@ void Log::set_config(const LogConfig& config) {
 }
 
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
+  if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
   return parts_->apply_retention(now_ms, high_watermark);
 }
 
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
+  (void)directory_was_removed(*parts_);
   parts_->look_at_retention(now_ms, high_watermark);
 }
 
@@ -165,6 +177,23 @@ const std::string& Log::directory() const { return *parts_->directory; }
 bool Log::has_files() const { return !parts_->unmade; }
 LogDir* Log::home() const { return parts_->log_dir(); }
 void Log::fail(SysError error) { parts_->fail(error); }
+void Log::suspend(SysError error) {
+  if (!parts_->failed && !parts_->closed && parts_->storage.loop.now_ns() >= parts_->refuses_until_ns)
+    parts_->suspend(error);
+}
+void Log::resume() { parts_->refuses_until_ns = 0; }
+
+void Log::take_over_from(Log& old) {
+  Parts& before = *old.parts_;
+  if (before.mark) before.directory_sync->marks->set(*before.mark, parts_->synced_end.offset);
+  parts_->set_mark();
+  if (parts_->directory_sync->marks) parts_->directory_sync->marks->flush();
+}
+
+void Log::note_failed_sync() {
+  if (parts_->directory_sync->marks) parts_->directory_sync->marks->note_failed_sync();
+}
+
 int64_t Log::file_delete_delay_ms() const { return parts_->config.file_delete_delay_ms; }
 Uuid Log::topic_id() const { return parts_->topic_id; }
 

@@ -1,0 +1,108 @@
+#include "storage/dir/partition_repair.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "storage/file/open_file.h"
+#include "storage/format/checkpoint.h"
+#include "storage/log/log.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+namespace {
+
+constexpr size_t kPrefetchBytes = size_t{1} << 20;
+
+bool is_rebuilt_by_recovery(std::string_view name) {
+  return name.ends_with("index") || name.ends_with(kSnapshotSuffix) || name.starts_with(kLeaderEpochCheckpoint);
+}
+
+size_t fingerprint_file(FileSystem& files, const std::string& path) {
+  const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kReadWrite);
+  const uint64_t size = file ? files.size(file->fd()).value_or(0) : 0;
+  return std::hash<std::string>{}(
+      fmt::format("{} {} {} {}", path, file ? 0 : file.error().code, size, files.modified_ms(path).value_or(0)));
+}
+
+Result<void, PartitionSyncError> sync_partition_file(FileSystem& files, const std::string& path) {
+  const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
+  // The files of deleted segments are being unlinked at the same time.
+  if (!file && file.error().code == ENOENT && !path.ends_with(kLogSuffix)) return {};
+  if (!file) return std::unexpected(PartitionSyncError{.error = file.error()});
+  const Status synced = files.sync(file->fd());
+  if (!synced) return std::unexpected(PartitionSyncError{.error = synced.error(), .sync_failed = true});
+  return {};
+}
+
+}  // namespace
+
+PartitionFingerprint fingerprint_partition(FileSystem& files, const std::string& directory) {
+  const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
+  if (!entries) {
+    const auto code = static_cast<size_t>(entries.error().code);
+    return {.all = code, .sources = code};
+  }
+  // A sum does not depend on the order of the entries.
+  PartitionFingerprint sum;
+  for (const DirectoryEntry& entry : *entries) {
+    const size_t hash = fingerprint_file(files, directory + "/" + entry.name);
+    sum.all += hash;
+    if (!is_rebuilt_by_recovery(entry.name)) sum.sources += hash;
+  }
+  return sum;
+}
+
+void prefetch_newest_segment(FileSystem& files, const std::string& directory) {
+  std::string newest;
+  for (const DirectoryEntry& entry : files.list(directory).value_or(std::vector<DirectoryEntry>())) {
+    if (entry.name.ends_with(kLogSuffix)) newest = std::max(newest, entry.name);
+  }
+  if (newest.empty()) return;
+  const Result<OpenFile> file = OpenFile::open(files, directory + "/" + newest, OpenMode::kRead);
+  if (!file) return;
+  const uint64_t size = files.size(file->fd()).value_or(0);
+  std::vector<uint8_t> buffer(kPrefetchBytes);
+  for (uint64_t position = 0; position < size; position += buffer.size()) {
+    if (!files.pread(file->fd(), buffer, position)) return;
+  }
+}
+
+Result<void, std::string> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id) {
+  const std::string path = directory + "/" + kPartitionMetadata;
+  const Result<std::string> text = read_file(files, path, kMaxSmallFileBytes);
+  if (!text && text.error().code != ENOENT) return std::unexpected(sentence(path, text.error()));
+  const std::optional<Uuid> owner = text ? parse_partition_metadata(*text) : std::nullopt;
+  if (owner == topic_id) return {};
+  if (owner) {
+    return std::unexpected(fmt::format("{} names topic id {}, but the topic has id {}; move the directory away", path,
+                                       owner->to_string(), topic_id.to_string()));
+  }
+  const Status wrote = replace_file_unsynced(files, path, format_partition_metadata(topic_id));
+  if (!wrote) return std::unexpected(sentence(path, wrote.error()));
+  return {};
+}
+
+Result<void, PartitionSyncError> sync_partition(FileSystem& files, const std::string& directory,
+                                                const std::string& log_directory) {
+  const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
+  if (!entries) return std::unexpected(PartitionSyncError{.error = entries.error()});
+  for (const DirectoryEntry& entry : *entries) {
+    if (entry.is_directory) continue;
+    if (auto synced = sync_partition_file(files, directory + "/" + entry.name); !synced) return synced;
+  }
+  Status synced = files.sync_directory(directory);
+  if (synced) synced = files.sync_directory(log_directory);
+  if (synced) return {};
+  // sync_directory also opens the directory. Only that step can run out of descriptors or miss the directory.
+  const int code = synced.error().code;
+  const bool unopened = code == EMFILE || code == ENFILE || code == ENOENT;
+  return std::unexpected(PartitionSyncError{.error = synced.error(), .sync_failed = !unopened});
+}
+
+}  // namespace pelton::storage

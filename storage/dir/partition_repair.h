@@ -1,0 +1,39 @@
+// File operations on the directory of an offline partition that is loaded again while the broker runs.
+//
+// These functions keep no state. All but claim_partition_directory may wait for the disk, so they run on a worker
+// thread.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "reactor/base/result.h"
+#include "reactor/base/uuid.h"
+#include "reactor/core/file_system.h"
+
+namespace pelton::storage {
+
+// Hashes of the names, sizes, modification times and accessibility of a partition's files.
+struct PartitionFingerprint {
+  size_t all = 0;
+  // This hash omits the files that recovery rebuilds, so a failed load does not change it.
+  size_t sources = 0;
+};
+PartitionFingerprint fingerprint_partition(FileSystem& files, const std::string& directory);
+
+// Reads the newest segment into the page cache, because recovery scans it on the shard.
+void prefetch_newest_segment(FileSystem& files, const std::string& directory);
+
+// Checks that the directory belongs to the topic, and writes its partition.metadata if that is missing or damaged.
+// The error is one sentence for the operator.
+Result<void, std::string> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id);
+
+struct PartitionSyncError {
+  SysError error;
+  bool sync_failed = false;  // If this is false, a file could not be opened and the caller may try again.
+};
+// Syncs every file of the partition, its directory, and `log_directory`, which holds the name of that directory.
+Result<void, PartitionSyncError> sync_partition(FileSystem& files, const std::string& directory,
+                                                const std::string& log_directory);
+
+}  // namespace pelton::storage
