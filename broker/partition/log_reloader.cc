@@ -174,6 +174,8 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, std::st
   const bool shortage = mentions_shortage(reason);
   entry.tried_sources = entry.seen.sources;
   entry.retry_at_ns = here_.shard.io().now_ns() + took_ns * (shortage ? kRepeatAfterShortage : kRepeatAfterDamage);
+  // A failing disk can block the shard for seconds, so only changed files are worth another load.
+  if (reason.contains(to_string(SysError{EIO}))) entry.retry_at_ns = UINT64_MAX;
   if (reason == entry.reason) return;
   log_error("{} is offline: {}{}", partition.id().directory_name(), reason,
             shortage ? "; it comes online by itself when the shortage is over" : "");
