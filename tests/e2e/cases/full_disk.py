@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import glob
 import itertools
 import subprocess
 import threading
@@ -82,7 +83,8 @@ def _delete_records(connection, name):
 
 def _await_removal(disk, name):
     """The deadline is below file.delete.delay.ms and the retention check interval, which must not apply."""
-    await_equal(lambda: list(disk.glob(f"*/{name}-*/{0:020}.log*")), [], f"first segments of {name}", seconds=40)
+    pattern = f"{disk}/*/{name}-*/{0:020}.log*"  # Unlike pathlib, glob tolerates a directory that disappears.
+    await_equal(lambda: glob.glob(pattern), [], f"first segments of {name}", seconds=40)
 
 
 def _await_produce(connection, topic_id):
