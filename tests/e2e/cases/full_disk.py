@@ -85,6 +85,7 @@ def _await_removal(disk, name):
     """The deadline is below file.delete.delay.ms and the retention check interval, which must not apply."""
     pattern = f"{disk}/*/{name}-*/{0:020}.log*"  # Unlike pathlib, glob tolerates a directory that disappears.
     await_equal(lambda: glob.glob(pattern), [], f"first segments of {name}", seconds=40)
+    await_equal(lambda: glob.glob(f"{disk}/*/*-delete") + glob.glob(f"{disk}/*/*/*.deleted"), [], "leftovers", 40)
 
 
 def _await_produce(connection, topic_id):
@@ -191,6 +192,7 @@ def restart_on_a_full_disk(context):
         with Connection(broker.port) as connection:
             _delete_topic(connection, "gone")
             _await_removal(disk, "gone")
+            _fill(disk)  # On a disk with room, retention would wait for its regular check.
             _lower_retention(connection, "bytes", "retention.bytes")
             _await_removal(disk, "bytes")
             _await_produce(connection, kept)
