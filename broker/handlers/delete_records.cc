@@ -17,7 +17,6 @@
 #include "broker/request/fan_out.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
-#include "storage/dir/disk_reserve.h"
 #include "storage/dir/log_starts.h"
 
 namespace pelton::broker::delete_records_api {
@@ -40,9 +39,7 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
 
 struct RecordsState : storage::LogStartWaiter {
   Request* request = nullptr;
-  BrokerShard* catalog_shard = nullptr;
-  bool retried = false;  // The checkpoint found the disk full, and was written again with the reserve.
-  bool holds_reserve = false;
+  DiskSpace* disk_space = nullptr;  // It is set while the request has borrowed the disk reserve.
   // A partition that is named again counts once, with its last offset; topics come together.
   std::map<std::pair<std::string_view, int32_t>, RecordsSlot*> by_partition;
   std::span<RecordsSlot> slots;
@@ -94,18 +91,12 @@ void respond(Request& request) {
 
 void on_durable(void* owner, Status outcome) {
   auto& state = *static_cast<RecordsState*>(owner);
-  BrokerShard& here = *state.catalog_shard;
-  if (std::exchange(state.holds_reserve, false))
-    return here.disk_space->return_reserve([owner, outcome] { on_durable(owner, outcome); });
-  if (!outcome && !state.retried && storage::is_out_of_space(outcome.error()) && here.disk_space != nullptr) {
-    state.retried = state.holds_reserve = true;
-    return here.disk_space->borrow_reserve([&here, &state] { here.log_starts->wait(state); });
-  }
   if (!outcome) {
     for (RecordsSlot& slot : state.slots)
       if (slot.error == ErrorCode::kNone) slot.error = ErrorCode::kKafkaStorageError;
   }
-  respond(*state.request);
+  if (state.disk_space == nullptr) return respond(*state.request);
+  state.disk_space->return_reserve([&state] { respond(*state.request); });
 }
 
 // On the catalog's shard, which writes the checkpoints.
@@ -117,10 +108,12 @@ void make_durable(BrokerShard& here, Request& request) {
     if (slot.error != ErrorCode::kNone || catalog->find(slot.line.topic_id) == nullptr) continue;
     slot.line.home->note_log_start(slot.line);
   }
-  state.catalog_shard = &here;
   state.owner = &state;
   state.done = &on_durable;
-  here.log_starts->wait(state);
+  state.disk_space = here.disk_space;
+  if (state.disk_space == nullptr) return here.log_starts->wait(state);
+  // On a nearly full disk this also deletes the segments at once, even if the checkpoint would have fit.
+  state.disk_space->borrow_reserve([&here, &state] { here.log_starts->wait(state); });
 }
 
 void raised(BrokerShard&, Request& request) {
