@@ -1,6 +1,7 @@
 sources = files(
   'config_changes.cc',
   'config_request.cc',
+  'disk_space.cc',
   'feature_change.cc',
   'internal_topics.cc',
   'leaders.cc',

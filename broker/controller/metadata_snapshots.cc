@@ -64,6 +64,7 @@ void MetadataSnapshots::committed(size_t bytes, const CatalogReplay& state,
 bool MetadataSnapshots::due() const {
   uint64_t now_ns = here_.shard.loop().now_ns();
   if (stopped_ || step_ != Step::kIdle || now_ns < not_before_ns_) return false;
+  if (here_.log_dirs.metadata().short_of_space()) return false;
   const BrokerConfig& config = here_.config;
   if (bytes_since_ >= static_cast<uint64_t>(config.metadata_snapshot_bytes)) return true;
   auto interval_ms = static_cast<uint64_t>(config.metadata_snapshot_interval_ms);

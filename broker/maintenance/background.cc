@@ -37,11 +37,15 @@ void Background::start_retention_timer() {
                       loop.now_ns() + ns_of_ms(here_.config.log_retention_check_interval_ms));
 }
 
-void Background::on_retention() {
+void Background::on_retention() { queue_retention(/*only_overdue=*/false); }
+void Background::run_overdue_retention() { queue_retention(/*only_overdue=*/true); }
+
+void Background::queue_retention(bool only_overdue) {
   here_.partitions->for_each([&](Partition& partition) {
+    if (only_overdue && !partition.retention_overdue()) return;
     to_retain_.emplace_back(partition.topic_id(), partition.id().partition);
   });
-  here_.shard.send(here_.shard.id(), retain_some_);
+  if (!std::exchange(retaining_, true)) here_.shard.send(here_.shard.id(), retain_some_);
 }
 
 void Background::retain_some(Shard&) { go_on(); }
@@ -60,6 +64,8 @@ void Background::go_on() {
     if (partition != nullptr && partition->apply_retention(now_ms) > 0) break;
     to_retain_.pop_back();
   }
+  retaining_ = !to_retain_.empty();
+  if (!retaining_ && retention_.active()) return;
   if (to_retain_.empty()) return start_retention_timer();
   here_.shard.send(here_.shard.id(), retain_some_);
 }

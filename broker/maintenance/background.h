@@ -24,9 +24,12 @@ class Background {
   // `all`: one for each shard, by id; complete before start().
   Background(BrokerShard& here, std::vector<Background*>& all, HelperThreads& disk_thread);
   void start();
+  // Applies retention to the partitions where it is overdue (Partition::retention_overdue), before the next check.
+  void run_overdue_retention();
 
  private:
   void on_retention();
+  void queue_retention(bool only_overdue);
   void retain_some(Shard&);
   void go_on();
   void start_retention_timer();
@@ -42,6 +45,7 @@ class Background {
   std::vector<Background*>& all_;
   HelperThreads& disk_thread_;
   Timer retention_;
+  bool retaining_ = false;
   Message retain_some_;
   std::vector<std::pair<Uuid, int32_t>> to_retain_;  // of the round, the next one last
   std::unique_ptr<storage::ColdRead> cold_;

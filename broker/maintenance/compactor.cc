@@ -71,7 +71,7 @@ void Compactor::begin_next() {
     });
     if (!there) return;
     to_look_at_.pop_back();
-    if (!plan) continue;
+    if (!plan || partition->log().home()->short_of_space()) continue;
     plan->max_key_bytes = static_cast<size_t>(std::max<int64_t>(here_.config.log_cleaner_dedupe_bytes, 0));
     round_ = std::make_unique<storage::Compaction>(std::move(*plan));
     return submit();

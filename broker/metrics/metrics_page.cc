@@ -241,7 +241,7 @@ void write_partitions(MetricText& out, Shards shards) {
   out.gauge("kafka_partitions", "Partitions owned by the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.partition_count; });
   out.gauge("kafka_offline_replicas",
-            "Partitions that are offline until a restart because their log failed or could not be opened.");
+            "Partitions that are offline because their log failed or could not be opened or created.");
   per_shard(out, shards, [](const ShardSample& s) { return s.offline_partitions; });
   out.gauge("kafka_log_size_bytes", "Total size of the partition's segment files.");
   per_partition(out, shards, [](const PartitionSample& p) { return p.bytes; });

@@ -52,6 +52,7 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.fetch_session_bytes = here.sessions->bytes();
   sample_.fetch_session_evictions = here.sessions->evictions();
   sample_.partition_count = here.partitions->size();
+  sample_.offline_partitions = here.partitions->uncreated();
   sample_.requests = here.request_metrics.sample();
   sample_.errors = here.request_metrics.errors();
   here.partitions->for_each([&](Partition& partition) {

@@ -6,6 +6,7 @@
 
 #include "broker/common/descriptors.h"
 #include "broker/common/helper_context.h"
+#include "broker/controller/disk_space.h"
 #include "broker/controller/log_dir_failures.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/writer.h"
@@ -70,6 +71,15 @@ Result<void, std::string> Server::start_up(const Options& options) {
   disk_thread_ = std::make_unique<HelperThreads>(
       shards_.size(), HelperThreads::Options{.threads = options.has_threads ? 1 : 0}, &BrokerHelperContext::make);
   disk_thread_->start_early();  // every broker needs it within a minute
+  if (options.has_threads) {
+    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
+                                              [this](ShardId id) { background_[id]->run_overdue_retention(); });
+    broker_shards_[kCatalogShard]->disk_space = disk_space_.get();
+  }
+  for (auto& here : broker_shards_) {
+    here->disk_thread = disk_thread_.get();
+    here->full_disks = disk_space_.get();
+  }
 
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
   broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
@@ -101,6 +111,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   for (auto& here : broker_shards_)
     compactors_.push_back(std::make_unique<Compactor>(*here, *disk_thread_, *compaction_turns_));
   for (auto& each : compactors_) each->start();
+  if (disk_space_) disk_space_->start();
   return {};
 }
 

@@ -22,6 +22,7 @@ namespace pelton::broker {
 class Background;    // background.h
 class Compactor;     // compactor.h
 struct CompactionTurns;
+class DiskSpace;     // controller/disk_space.h
 class HttpListener;  // metrics/http_listener.h
 class Listening;     // listener/listening.h
 class TlsWatch;      // listener/tls_watch.h
@@ -75,6 +76,7 @@ class Server {
   std::vector<std::unique_ptr<Compactor>> compactors_;
   std::vector<std::unique_ptr<Background>> background_;
   std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
+  std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk thread, which works in it.
   std::unique_ptr<HelperThreads> helpers_;
   std::unique_ptr<HelperThreads> disk_thread_;  // compaction and checkpoints, which would hold up other jobs
   std::unique_ptr<LogDirFailures> log_dir_failures_;

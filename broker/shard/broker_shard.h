@@ -19,6 +19,7 @@
 #include "broker/metadata/snapshot.h"
 #include "broker/security/tls_contexts.h"
 #include "broker/shard/disk_failure_listener.h"
+#include "broker/shard/full_disk_listener.h"
 #include "broker/shard/metadata_listener.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
@@ -36,6 +37,7 @@ namespace pelton::broker {
 
 // Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
 class CatalogWriter;     // controller/writer.h
+class DiskSpace;         // controller/disk_space.h
 class FetchSessions;     // fetch/fetch_session.h
 class PartitionSet;      // partition/partition_set.h
 class ProduceShard;      // produce/produce_shard.h
@@ -83,6 +85,9 @@ struct BrokerShard {
   Listening* listening = nullptr;                     // on kCatalogShard only
   HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
   DiskFailureListener* log_dir_failures = nullptr;  // likewise
+  HelperThreads* disk_thread = nullptr;    // Any shard may submit jobs that wait for the disk.
+  FullDiskListener* full_disks = nullptr;  // It is null in a server without threads, which keeps no disk reserve.
+  DiskSpace* disk_space = nullptr;         // It is the same object as full_disks, on kCatalogShard only.
   std::vector<MetadataListener*> metadata_listeners;
   ShardCounters counters;
   RequestMetrics request_metrics;

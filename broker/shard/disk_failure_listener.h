@@ -16,7 +16,7 @@ struct BrokerShard;
 class DiskFailureListener {
  public:
   // Takes the directory offline because its disk returned `error`. Returns false, and leaves the directory online, if
-  // it holds the metadata log. It may be called on any shard.
+  // it holds the metadata log or if one of its files was merely removed. It may be called on any shard.
   virtual bool report(BrokerShard& here, storage::LogDir& directory, SysError error) = 0;
   // Stops the broker. It must be called on kCatalogShard.
   virtual void metadata_log_failed() = 0;

@@ -54,6 +54,13 @@ Uuid LogDir::directory_id() const { return state_->properties.directory_id; }
 bool LogDir::clean_start() const { return state_->clean; }
 bool LogDir::offline() const { return state_->offline.load(std::memory_order_acquire); }
 bool LogDir::take_offline() { return !state_->offline.exchange(true); }
+bool LogDir::short_of_space() const { return state_->short_of_space.load(); }
+void LogDir::set_short_of_space(bool is_short) { state_->short_of_space.store(is_short); }
+
+void LogDir::exclude_from_clean_shutdown(const TopicPartition& id) {
+  std::lock_guard guard(state_->checkpoints_mutex);
+  state_->offline_logs.insert(id.directory_name());
+}
 
 void LogDir::note_steady_syncs(uint64_t now_ns) {
   // Shards that tell it all the time do not take the line from each other.
@@ -109,6 +116,7 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
 }
 
 Status LogDir::make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) {
+  if (short_of_space()) return sys_error(ENOSPC);
   FileSystem& files = storage.descriptors->files();
   std::string directory = state_->path(id.directory_name());
   // An earlier partition of that name, or what a creation left that never ended.
@@ -122,12 +130,13 @@ Status LogDir::make_directory(ShardStorage& storage, const TopicPartition& id, U
 Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage,
                                                            LogObserver& observer,
                                                            const TopicPartition& id,
-                                                           const LogConfig& config) {
+                                                           const LogConfig& config, const Log* replaced) {
   std::string name = id.directory_name();
-  if (auto unknown = state_->unreadable.find(name); unknown != state_->unreadable.end())
+  if (auto unknown = state_->unreadable.find(name); unknown != state_->unreadable.end() && replaced == nullptr)
     return Failure(sentence(state_->path(name) + "/" + kPartitionMetadata, unknown->second));
   auto found = state_->topic_ids.find(name);
   Uuid topic_id = found == state_->topic_ids.end() ? Uuid{} : found->second;
+  if (replaced != nullptr) topic_id = replaced->topic_id();
   auto parts =
       std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
   parts->home = this;
@@ -138,6 +147,12 @@ Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage
   PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
   int64_t durable = std::max(checkpoint.recovery_point, durable_offset(topic_id, id.partition));
   bool clean = state_->clean && !state_->left_offline.contains(name);
+  if (replaced != nullptr) {
+    clean = false;
+    checkpoint.recovery_point = replaced->recovery_point();
+    checkpoint.log_start_offset = replaced->log_start_offset();
+    durable = replaced->offline() ? replaced->next_offset() : replaced->synced_end().offset;
+  }
   LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, durable,
                    state_->sync_failed};
   if (!clean) state_->unsettled = true;
@@ -161,10 +176,7 @@ std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& obs
   auto parts = std::make_unique<Log::Parts>(storage, observer, state_->options.path, id.directory_name(),
                                             topic_id, config);
   parts->home = this;
-  {
-    std::lock_guard guard(state_->checkpoints_mutex);
-    state_->offline_logs.insert(id.directory_name());
-  }
+  exclude_from_clean_shutdown(id);
   PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
   int64_t end = std::max(checkpoint.recovery_point, durable_offset(topic_id, id.partition));
   parts->begin_offline(checkpoint.log_start_offset, end);

@@ -85,6 +85,11 @@ class LogDir final : public LogHome {
   // that says it first.
   bool offline() const;
   bool take_offline();
+  // Its disk reserve is released or incomplete, so only writes that free space are allowed. Any thread may call these.
+  bool short_of_space() const;
+  void set_short_of_space(bool is_short);
+  // The next startup recovers this partition even after a clean shutdown. Any shard may call it.
+  void exclude_from_clean_shutdown(const TopicPartition& id);
   void note_steady_syncs(uint64_t now_ns) override;
   bool has_steady_syncs(uint64_t now_ns) const override;
   LogDir& log_dir() override { return *this; }
@@ -102,9 +107,11 @@ class LogDir final : public LogHome {
   Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) override;
   // Opens an existing log. After an unclean stop: scans from the recovery point, truncates a torn tail,
   // rebuilds what is missing (indexes, producer state, leader epochs). The error is one sentence.
+  // `replaced` is the offline log of a partition that is loaded while the broker runs. It overrides what the startup
+  // found, and the caller syncs the files.
   Result<std::unique_ptr<Log>, std::string> load_log(ShardStorage& storage, LogObserver& observer,
                                                      const TopicPartition& id,
-                                                     const LogConfig& config);
+                                                     const LogConfig& config, const Log* replaced = nullptr);
   // Stands for a log that could not be loaded: it gives nothing and takes nothing, its files stay as they are,
   // and its checkpoint lines too.
   std::unique_ptr<Log> offline_log(ShardStorage& storage, LogObserver& observer, const TopicPartition& id,

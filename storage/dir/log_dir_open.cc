@@ -142,9 +142,10 @@ Result<void, std::string> LogDir::State::format() {
   std::string file = path(kMetaPropertiesFile);
   if (!partitions.empty()) {
     return refuse(fmt::format("{}: {} is missing, but the directory holds partitions such as {}; restore "
-                              "the file or choose an empty directory",
+                              "the file, or create it with the lines version=1, node.id={} and cluster.id=<the id "
+                              "that earlier startups logged>",
                               options.path, kMetaPropertiesFile,
-                              partitions.front().id.directory_name()));
+                              partitions.front().id.directory_name(), options.node_id));
   }
   properties.node_id = options.node_id;
   properties.cluster_id =

@@ -1,8 +1,10 @@
 sources = files(
+  'disk_reserve.cc',
   'log_dir.cc',
   'log_dir_names.cc',
   'log_dir_open.cc',
   'log_dirs.cc',
   'log_start_checkpoint.cc',
   'log_starts.cc',
+  'partition_repair.cc',
 )

@@ -194,6 +194,13 @@ class Log {
   LogDir* home() const;
   // The disk below it has failed: as if its own write had. The observer is told from the end of this turn.
   void fail(SysError error);
+  // Refuses appends for a moment, as after a write that found no space. resume() ends that pause early.
+  void suspend(SysError error);
+  void resume();
+  // This log was loaded and synced in place of `old`, whose durable mark must not point beyond this log's end.
+  void take_over_from(Log& old);
+  // Tells the next startup that a sync of this log's files has failed.
+  void note_failed_sync();
   int64_t file_delete_delay_ms() const;
   Uuid topic_id() const;
 
