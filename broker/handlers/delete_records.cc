@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/common/answer_limit.h"
+#include "broker/controller/disk_space.h"
 #include "broker/controller/writer.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
@@ -38,6 +39,7 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
 
 struct RecordsState : storage::LogStartWaiter {
   Request* request = nullptr;
+  DiskSpace* disk_space = nullptr;  // It is set while the request has borrowed the disk reserve.
   // A partition that is named again counts once, with its last offset; topics come together.
   std::map<std::pair<std::string_view, int32_t>, RecordsSlot*> by_partition;
   std::span<RecordsSlot> slots;
@@ -93,7 +95,8 @@ void on_durable(void* owner, Status outcome) {
     for (RecordsSlot& slot : state.slots)
       if (slot.error == ErrorCode::kNone) slot.error = ErrorCode::kKafkaStorageError;
   }
-  respond(*state.request);
+  if (state.disk_space == nullptr) return respond(*state.request);
+  state.disk_space->return_reserve([&state] { respond(*state.request); });
 }
 
 // On the catalog's shard, which writes the checkpoints.
@@ -107,7 +110,10 @@ void make_durable(BrokerShard& here, Request& request) {
   }
   state.owner = &state;
   state.done = &on_durable;
-  here.log_starts->wait(state);
+  state.disk_space = here.disk_space;
+  if (state.disk_space == nullptr) return here.log_starts->wait(state);
+  // On a nearly full disk this also deletes the segments at once, even if the checkpoint would have fit.
+  state.disk_space->borrow_reserve([&here, &state] { here.log_starts->wait(state); });
 }
 
 void raised(BrokerShard&, Request& request) {

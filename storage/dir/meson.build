@@ -1,4 +1,5 @@
 sources = files(
+  'disk_reserve.cc',
   'log_dir.cc',
   'log_dir_names.cc',
   'log_dir_open.cc',
@@ -6,4 +7,5 @@ sources = files(
   'log_dirs.cc',
   'log_start_checkpoint.cc',
   'log_starts.cc',
+  'partition_repair.cc',
 )

@@ -53,9 +53,9 @@ class Loader {
   std::unexpected<std::string> refused(const std::string& reason) const {
     parts_.failure = {EBADMSG};
     return std::unexpected(fmt::format(
-        "{}. No file was modified. Put readable files in place, for example from a copy, and restart the broker. To "
-        "continue without these records and all later ones of this partition, create the empty file {} and restart "
-        "the broker; the removed bytes are then kept in files named *{}",
+        "{}. No file was modified. Put readable files in place, for example from a copy. To continue without these "
+        "records and all later ones of this partition, create the empty file {}; the removed bytes are then kept in "
+        "files named *{}",
         reason, parts_.path(kAcceptLossMarker), kCutSuffix));
   }
 
