@@ -10,7 +10,7 @@
 #include "broker/partition/partition_set.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
-#include "storage/log/kept_files.h"
+#include "storage/log/recovery.h"
 
 namespace pelton::broker {
 namespace {
