@@ -132,8 +132,8 @@ void report_stranded(const DataLocation& now, const std::vector<std::string>& st
     // A name that is not printable cannot be copied from the message into a file.
     std::string alternative = printable(old) == old ? fmt::format(", or name {} in {} instead", old, setting.key) : "";
     findings.errors.push_back(about(
-        setting, fmt::format("{0} holds no data, but {1} does: {2}. To keep the data, rename {1} to {0}{3}. To start "
-                             "without the data, move {1} elsewhere",
+        setting, fmt::format("{0} holds no data, but {1} does: {2}. To keep the data, move the contents of {1} into "
+                             "{0}{3}. To start without the data, move {1} elsewhere",
                              unused[i], old, kCause, alternative)));
   }
 }

@@ -47,11 +47,22 @@ bool has_name(FileFd file, const std::string& path) {
          opened.st_ino == named.st_ino;
 }
 
+// An exclusive fcntl lock needs a descriptor that is open for writing, which a directory cannot have.
+Result<FileFd> lock_directory(FileSystem& files, const std::string& path) {
+  Result<FileFd> directory = files.open(path, OpenMode::kDirectory);
+  if (!directory) return directory;
+  Status locked = take_flock(*directory);
+  if (locked) return directory;
+  files.close(*directory);
+  return std::unexpected(locked.error());
+}
+
 }  // namespace
 
 Result<FileFd> lock_file(FileSystem& files, const std::string& path) {
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Result<FileFd> file = files.open(path, OpenMode::kCreate);
+    if (!file && file.error().code == EISDIR) return lock_directory(files, path);
     if (!file) return file;
     Status locked = take_both_locks(*file);
     // Apache Kafka deletes the file when it stops. A lock on the deleted file would keep no broker out.

@@ -11,7 +11,7 @@
 
 namespace pelton::posix {
 
-// Implements FileSystem::lock. Closing the returned descriptor releases both locks.
+// Implements FileSystem::lock. Closing the returned descriptor releases both locks. A directory gets only the flock.
 Result<FileFd> lock_file(FileSystem& files, const std::string& path);
 
 }  // namespace pelton::posix

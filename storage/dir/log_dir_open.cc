@@ -62,6 +62,11 @@ Result<void, std::string> LogDir::State::open() {
 }
 
 Result<void, std::string> LogDir::State::take_lock() {
+  // The lock on the directory itself still holds after a cleaning job has removed the lock file. Some file systems,
+  // such as NFS, cannot lock a directory.
+  Result<FileFd> whole = files.lock(options.path);
+  if (!whole && whole.error().code == EWOULDBLOCK) return refuse(directory_in_use(options.path));
+  directory_lock = whole.value_or(-1);
   Result<FileFd> fd = files.lock(path(kLockFile));
   if (fd) {
     lock = *fd;

@@ -23,6 +23,7 @@ struct LogDir::State {
   State(Io& io_, const LogDirOptions& options_) : io(io_), files(io_.files()), options(options_) {}
   ~State() {
     if (lock >= 0) files.close(lock);
+    if (directory_lock >= 0) files.close(directory_lock);
   }
 
   std::string path(std::string_view name) const { return options.path + "/" + std::string(name); }
@@ -68,6 +69,7 @@ struct LogDir::State {
   LogDirOptions options;
   MetaProperties properties;
   FileFd lock = -1;
+  FileFd directory_lock = -1;
   std::vector<std::string> extended;  // directories in which open() made one
   bool clean = false;
   std::set<std::string> left_offline;  // partitions that the last clean stop did not vouch for, by directory name

@@ -324,14 +324,18 @@ class Loader {
     if (start > parts_.next_offset) {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
-      log_warn("{}: deleting all {} segments, because they end at offset {} and the log start offset is {}",
-               *parts_.directory, parts_.segments.size(), parts_.next_offset, start);
+      // A wrong number in the checkpoint looks the same, so the records are kept.
+      log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
+               "kept in files named *{}; delete those if the start is right",
+               *parts_.directory, parts_.next_offset, kLogStartOffsetCheckpoint, start, kCutSuffix);
       for (int64_t offset : std::exchange(parts_.snapshots, {})) {
         (void)parts_.files.unlink(parts_.path(segment_file_name(offset, kSnapshotSuffix)));
       }
       parts_.producers.reset();
       for (auto& segment : parts_.segments) {
-        (void)parts_.files.unlink(segment->path(kLogSuffix));
+        std::string name = segment->path(kLogSuffix);
+        Status removed = segment->size() > 0 ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+        if (!removed) return failed(removed.error());
         (void)remove_indexes(*segment);
       }
       parts_.segments.clear();

@@ -42,6 +42,13 @@ def either_kind_of_lock(context):
 
 
 @case(brokers=("pelton",))
+def removed_lock_file(context):
+    broker = context.own()
+    (broker.data_dir / ".lock").unlink()
+    _expect_refused(context.own_unstarted(), broker.data_dir, _PELTON_REFUSES)
+
+
+@case(brokers=("pelton",))
 def apache_kafka_in_both_orders(context):
     """The broker that was first keeps serving."""
     kafka, pelton = context.own(kind="kafka"), context.own_unstarted()

@@ -60,3 +60,17 @@ def old_message_format(context):
         expect_equal(connection.fetch(topic_id, 0, 0, max_wait=0)["ErrorCode"], _STORAGE_ERROR, "fetch")
     broker.stop()
     expect_equal({path.name: path.read_bytes() for path in folder.iterdir()}, before, "the partition's files")
+
+
+@case(brokers=("pelton",))
+def log_start_beyond_the_end(context):
+    """A wrong number in the log start checkpoint does not destroy the partition's records."""
+    broker = context.own()
+    _fill(broker, "kept", int(time.time() * 1000))
+    broker.stop()
+    folder = broker.data_dir / "kept-0"
+    records = (folder / f"{0:020}.log").read_bytes()
+    (broker.data_dir / "log-start-offset-checkpoint").write_text("0\n1\nkept 0 6\n")
+    broker.start()
+    await_log(broker, "kept-0", "gives 6 as its start")
+    expect_equal([path.read_bytes() for path in folder.glob("*.cut")], [records], "kept records")

@@ -53,7 +53,7 @@ def misread_file_keeps_its_data(context):
 
     broker.file.write_text("node.id=7\r\nlog.dirs=data\r\n", encoding="utf-16")
     message = broker.refusal()
-    expect("rename pelton-data to data" in message and "set node.id=1" in message, message)
+    expect("contents of pelton-data into data" in message and "set node.id=1" in message, message)
     expect(not broker.data_dir.exists(), "a new directory was created")
 
     (broker.work_dir / "pelton-data").rename(broker.data_dir)

@@ -275,7 +275,8 @@ TEST_F(StoreEntries, OneUnusableVersionIsAWarning) {
 }
 
 TEST_F(StoreEntries, ListedDheSuitesWork) {
-  if (SSL_set_cipher_list(new_client().get(), "DHE-RSA-AES128-GCM-SHA256") != 1) GTEST_SKIP() << "impossible here: OpenSSL has no DHE";
+  if (SSL_set_cipher_list(new_client().get(), "DHE-RSA-AES128-GCM-SHA256") != 1)
+    GTEST_SKIP() << "impossible here: OpenSSL has no DHE";
   auto tls = try_load(pem_of(rsa()), {{"ssl.cipher.suites", "TLS_DHE_RSA_WITH_AES_128_GCM_SHA256"}});
   if (!tls && tls.error().why.contains("cipher suite TLS_DHE"))
     GTEST_SKIP() << "impossible here: the machine's openssl.cnf disables DHE";

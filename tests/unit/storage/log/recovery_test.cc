@@ -75,7 +75,7 @@ TEST(Recovery, CleanStopScansNothing) {
   h.io.fs.calls = 0;
   h.start();
   EXPECT_LT(h.io.fs.calls, 60);
-  EXPECT_EQ(h.io.fs.open_files, 3) << "the lock, the data directory for the syncs, and the marks";
+  EXPECT_EQ(h.io.fs.open_files, 4) << "two locks, the data directory for the syncs, and the marks";
   fill(h, 3);
   expect_whole(h, 406);
 }
