@@ -26,10 +26,11 @@ namespace pelton::broker {
 namespace {
 
 // Other programs define KAFKA_* variables too, so a variable that resembles a key usually gets only a warning. For
-// these keys, falling back to the default would delete records or admit clients.
+// these keys, falling back to the default would delete records, store them elsewhere or admit clients.
 bool is_unsafe_to_miss(std::string_view key) {
   return key.starts_with("log.retention.") || key == "log.cleanup.policy" || key == "authorizer.class.name" ||
-         key == "ssl.client.auth" || key == kProtocolMapKey;
+         key == "ssl.client.auth" || key == kProtocolMapKey || key == "log.dir" || key == "log.dirs" ||
+         key == "metadata.log.dir" || key == "listeners";
 }
 
 // Keys that restrict clients in Apache Kafka through a Java class, and what happens without that class.

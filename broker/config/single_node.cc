@@ -139,6 +139,13 @@ class SingleNodeCheck {
     constexpr std::string_view kConnect = "zookeeper.connect";
     const Setting* connect = find_setting(settings_, kConnect);
     if (connect == nullptr || connect->value.empty() || settings_.contains(kRoles)) return;
+    // The server.properties of Apache Kafka 3 names one host. A production cluster has several.
+    if (!connect->value.contains(',')) {
+      findings_.notices.push_back(
+          fmt::format("{}: {}={}: Pelton does not use ZooKeeper and runs as a cluster of its own; remove this key",
+                      connect->place, kConnect, connect->value));
+      return;
+    }
     reject(kConnect,
            "this broker belongs to a cluster in ZooKeeper, which Pelton cannot join; to run a cluster of one node, "
            "remove this key");

@@ -145,6 +145,17 @@ TEST(ConfigEnvironment, VariablesOfOtherProgramsDoNotPreventStartup) {
   EXPECT_TRUE(has(load("", {"KAFKA_LOG_RETENTION_HOUR=-1"}).errors, "did you mean log.retention.hours?"));
 }
 
+TEST(ConfigEnvironment, MisspelledDirectoriesAndListenersPreventStartup) {
+  for (const char* variable : {"KAFKA_LOGS_DIRS=/data", "KAFKA_LOGS_DIR=/data", "KAFKA_METADATA_LOG_DIRS=/data",
+                               "KAFKA_LISTENER=SSL://:9093"}) {
+    EXPECT_TRUE(has(load("node.id=1", {variable}).errors, "did you mean")) << variable;
+  }
+  for (const char* variable : {"KAFKA_BROKERS=a:9092", "KAFKA_LOG_LEVEL=info", "KAFKA_LOG_FILE=/l", "KAFKA_DIR=/k",
+                               "KAFKA_LISTENER_PORT=9092", "KAFKA_DATA_DIR=/d"}) {
+    EXPECT_EQ(load("node.id=1", {variable}).errors, "") << variable;
+  }
+}
+
 TEST(ConfigPlaceholders, ANewDirectoryIsNotNamedAfterOne) {
   for (const auto& [path, found] : std::vector<std::pair<std::string, std::string>>{{"${DATA}/k", "${DATA}"},
                                                                                     {"/a,/$DATA/k", "$DATA"},
@@ -215,7 +226,13 @@ TEST(ConfigSingleNode, MembersOfALargerClusterAreRejected) {
                        {"controller.quorum.bootstrap.servers=kafka-1.svc:9093"})
                       .errors,
                   "a controller on another node"));
-  EXPECT_TRUE(has(load("zookeeper.connect=zk:2181").errors, "zookeeper.connect=zk:2181: "));
+  EXPECT_TRUE(has(load("zookeeper.connect=a:2181,b:2181").errors, "zookeeper.connect=a:2181,b:2181: "));
+}
+
+TEST(ConfigSingleNode, ASingleZooKeeperHostGetsAWarning) {
+  Outcome outcome = load("broker.id=0\nzookeeper.connect=localhost:2181");
+  EXPECT_EQ(outcome.errors, "");
+  EXPECT_TRUE(has(outcome.notices, "does not use ZooKeeper"));
 }
 
 TEST(ConfigSingleNode, ConfigurationsOfOneNodeAreAccepted) {
