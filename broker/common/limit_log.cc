@@ -32,7 +32,7 @@ std::string_view explanation_of(Limit limit) {
              "latency of the disk";
     case Limit::kCoordinatorBatch:
       return "the group metadata or offsets do not fit into one batch; raise max.message.bytes of __consumer_offsets, "
-             "or set offsets.topic.compression.codec";
+             "set offsets.topic.compression.codec, or shorten a group id of several hundred bytes";
     case Limit::kGroupProtocols:
       return "the member lists more than 10000 protocols; configure fewer assignors";
     case Limit::kNamesInRequest:

@@ -7,6 +7,7 @@ namespace {
 
 // Lengths, deltas and attributes of a record: at most 5 + 1 + 10 + 5 + 5 + 5 + 1 bytes.
 constexpr size_t kRecordOverhead = 32;
+constexpr size_t kMaxKeptBytes = size_t{1} << 20;
 
 }  // namespace
 
@@ -27,6 +28,7 @@ size_t RecordBuffer::batch_bytes(size_t index) const {
 }
 
 void RecordBuffer::clear() {
+  if (bytes_.capacity() + entries_.capacity() * sizeof(Entry) > kMaxKeptBytes) *this = RecordBuffer();
   bytes_.clear();
   entries_.clear();
 }

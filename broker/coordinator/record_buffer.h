@@ -1,7 +1,7 @@
 // RecordBuffer: the records of one event, as the bytes that go to the log and are replayed.
 //
-// Owner: whoever builds it, on one shard. The bytes of all records lie in one vector that keeps its
-// memory over clear(). Views of records are valid until the next add or clear.
+// Owner: whoever builds it, on one shard. The bytes of all records lie in one vector that keeps up to
+// 1 MiB over clear(). Views of records are valid until the next add or clear.
 // A key is written behind its type, a value behind its version, both int16, as in Kafka's
 // coordinators.
 #pragma once

@@ -1,6 +1,7 @@
 #include "broker/fetch/fetch_session.h"
 
 #include "reactor/base/check.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker {
 namespace {
@@ -20,6 +21,18 @@ constexpr size_t kPieceBytes = 16;
 // A session without partitions, with its places in the three tables.
 constexpr size_t kSessionBytes = sizeof(FetchSession) + 256;
 constexpr size_t kMaxTopicLength = 249;
+
+void log_no_session(uint64_t now_ns, size_t partitions) {
+  thread_local LogLimiter limiter;
+  uint64_t suppressed = 0;
+  if (!limiter.allow(now_ns, suppressed)) return;
+  log_warn("A fetch of {} partitions gets no fetch session because {}. The client continues with full fetch requests, "
+           "which cost more; assign fewer partitions to it ({} similar messages suppressed)",
+           partitions,
+           partitions > kMostPartitions ? "a session holds at most 10000 partitions"
+                                        : "the shard's memory for fetch sessions is exhausted",
+           suppressed);
+}
 
 int32_t next_epoch(int32_t epoch) { return epoch == INT32_MAX ? 1 : epoch + 1; }
 
@@ -135,8 +148,11 @@ void FetchSessions::evict(int32_t id) {
 
 std::shared_ptr<FetchSession> FetchSessions::create(uint64_t random, uint64_t now_ns, size_t partitions,
                                                     size_t bytes, bool privileged) {
-  if (partitions > kMostPartitions) return nullptr;
-  if (!make_room(now_ns, {privileged, partitions}, kSessionBytes + bytes, share_)) return nullptr;
+  if (partitions > kMostPartitions || !make_room(now_ns, {privileged, partitions}, kSessionBytes + bytes, share_)) {
+    // A cache without free slots is normal, as in Apache Kafka.
+    if (partitions > kMostPartitions || sessions_.size() < share_.sessions) log_no_session(now_ns, partitions);
+    return nullptr;
+  }
   int32_t id = static_cast<int32_t>(random & INT32_MAX);
   while (id == kNoSession || sessions_.contains(id)) id = (id + 1) & INT32_MAX;
   auto session = std::make_shared<FetchSession>();
@@ -183,6 +199,7 @@ bool FetchSessions::resized(const FetchSession& session) {
   count(found->second);
   bool has_room = found->second.bytes <= before || bytes_ <= share_.bytes;
   if (has_room && session.size() <= kMostPartitions) return true;
+  log_no_session(session.last_used_ns, session.size());
   erase(found);
   return false;
 }

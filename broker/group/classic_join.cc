@@ -75,6 +75,7 @@ void ClassicGroups::join(const JoinContext& context, const JoinGroupRequest& req
     records_.clear();
     add_new_group(records_, entry.group);
     writer_.write(records_, coordinator::Replay::kNo, nullptr);
+    records_.clear();
   }
 }
 
@@ -245,6 +246,7 @@ void ClassicGroups::replace_static_member(Entry& entry, const Join& join, Classi
       records_.clear();
       add_group_metadata(records_, group);
       writer_.write(records_, coordinator::Replay::kNo, write.release());
+      records_.clear();
       return;
     case GroupState::kCompletingRebalance:
       // The leader may be assigning to the old id already.

@@ -87,6 +87,7 @@ void ClassicGroups::complete_join(Entry& entry) {
     records_.clear();
     add_group_metadata(records_, group);
     writer_.write(records_, coordinator::Replay::kNo, nullptr);
+    records_.clear();
     return;
   }
   answer_joins(entry);

@@ -123,6 +123,7 @@ void ClassicGroups::sync_completing(Entry& entry, const SyncGroupRequest& reques
   records_.clear();
   add_group_metadata(records_, group, write->assignments);
   writer_.write(records_, coordinator::Replay::kNo, write.release());
+  records_.clear();
 }
 
 void ClassicGroups::assignment_stored(AssignmentWrite& write, ErrorCode error) {

@@ -128,6 +128,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   ClassicGroups groups_;
   OffsetStore offsets_;
   RecordBuffer records_;
+  bool warned_of_other_protocols_ = false;
   Timer expiry_timer_ = Timer::bind<&GroupCoordinator::expiry_due>(this);
 
   // The sweep that is under way; what is asked for meanwhile follows it.

@@ -29,7 +29,9 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
   });
   // The group last: what a crash leaves of it can be deleted again.
   add_group_tombstone(records_, group_id);
-  return writer_.write_each(records_) ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
+  bool written = writer_.write_each(records_);
+  records_.clear();
+  return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
 }
 
 ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,
@@ -51,7 +53,9 @@ ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,
         offsets_.has_pending(group_id, partition.topic, partition.partition);
     if (has_offset) add_offset_tombstone(records_, group_id, partition.topic, partition.partition);
   }
-  return writer_.write_each(records_) ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
+  bool written = writer_.write_each(records_);
+  records_.clear();
+  return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
 }
 
 }  // namespace pelton::broker::group

@@ -12,6 +12,10 @@ using proto::ErrorCode;
 namespace {
 
 constexpr int16_t kGroupNotFoundFrom = 9;
+// Every record repeats the group id, which the request names once. These bound the bytes that the shard has to compress
+// for one commit, not counting the metadata of its offsets.
+constexpr size_t kCommitBaseBytes = size_t{4} << 20;
+constexpr size_t kCommitBytesPerPartition = 512;
 
 }  // namespace
 
@@ -33,10 +37,12 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
     groups_.keep_alive(*group, commit.member_id);
   if (!memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
   if (!add_commit_records(commit)) {
+    records_.clear();
     log_limit(Limit::kCoordinatorBatch, commit.group_id);
     return ErrorCode::kUnknownServerError;
   }
   writer_.write(records_, coordinator::Replay::kYes, &then);
+  records_.clear();
   return ErrorCode::kNone;
 }
 
@@ -60,6 +66,7 @@ bool GroupCoordinator::memory_admits(const OffsetCommit& commit) {
 bool GroupCoordinator::add_commit_records(const OffsetCommit& commit) {
   int64_t now = environment_.wall_ms();
   auto longest = static_cast<size_t>(config_.offset_metadata_max_bytes);
+  size_t allowed_bytes = kCommitBaseBytes;
   records_.clear();
   for (const OffsetCommitPartition& partition : commit.partitions) {
     std::string_view metadata = partition.metadata.value_or("");
@@ -77,7 +84,8 @@ bool GroupCoordinator::add_commit_records(const OffsetCommit& commit) {
     if (commit.retention_ms != -1)
       offset.expire_timestamp = now + std::min(commit.retention_ms, INT64_MAX - now);
     add_offset_commit(records_, commit.group_id, partition.topic, partition.partition, offset);
-    if (!writer_.fits(records_)) return false;
+    allowed_bytes += kCommitBytesPerPartition + metadata.size();
+    if (records_.payload_bytes() > allowed_bytes || !writer_.fits(records_)) return false;
   }
   return true;
 }

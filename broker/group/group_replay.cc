@@ -11,6 +11,7 @@
 #include "broker/group/group_coordinator.h"
 #include "proto/messages/offset_records.h"
 #include "proto/wire/wire.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker::group {
 namespace {
@@ -50,6 +51,12 @@ bool GroupCoordinator::replay(const coordinator::ReplayedRecord& record) {
       return replay_group(record);
     default:
       // Groups of other protocols, written by a broker that knows them: passed over, as Kafka does.
+      if (record.value && !std::exchange(warned_of_other_protocols_, true)) {
+        log_warn("A partition of __consumer_offsets has records of a group protocol other than classic (record type {} "
+                 "at offset {}). That group state is preserved but not used; committed offsets still apply, and "
+                 "consumers need group.protocol=classic",
+                 type, record.offset);
+      }
       return true;
   }
 }

@@ -33,6 +33,7 @@ void GroupCoordinator::sweep_slice() {
   auto last = groups_.visit_after(swept_to_, kGroupsPerSlice,
                                   [&](const ClassicGroup& group) { sweep_group(group, now); });
   writer_.write_each(records_);
+  records_.clear();
   if (!last) {
     sweeping_ = 0;
     if (wanted_ == 0) return;
@@ -105,6 +106,7 @@ void GroupCoordinator::group_unused(const ClassicGroup& group) {
   records_.clear();
   add_group_tombstone(records_, group.id());
   writer_.write_each(records_);
+  records_.clear();
 }
 
 }  // namespace pelton::broker::group

@@ -97,6 +97,29 @@ def highly_compressed_batch(context):
 
 
 @case(brokers=("pelton",))
+def commit_with_a_huge_group_id(context):
+    """A small commit cannot expand to 64 MB by repeating its group id, but a large ordinary commit is stored."""
+    broker = context.own({"offsets.topic.compression.codec": 4, "offsets.topic.num.partitions": 1})
+    with Connection(broker.port) as connection:
+        connection.create_topic("t")
+        _await_coordinator(connection, "g")
+        expect_equal(_commit(connection, "g" * 32_000, [0] * 2000, ""), {-1}, "the expanding commit")
+        expect_equal(_commit(connection, "g" * 300, [0] * 20_000, ""), {0}, "the ordinary commit")
+
+
+@case(brokers=("pelton",))
+def fetch_without_a_session_is_logged(context):
+    """The operator learns why a fetch of more than 10,000 partitions gets no session."""
+    broker = context.own()
+    with Connection(broker.port) as connection:
+        partitions = [{"Partition": index, "PartitionMaxBytes": 1} for index in range(10_001)]
+        topics = [{"TopicId": connection.create_topic("t"), "Partitions": partitions}]
+        response = connection.call("Fetch", 17, {"MaxWaitMs": 0, "SessionEpoch": 0, "Topics": topics})
+    expect_equal(response["SessionId"], 0, "the session")
+    await_log(broker, "a session holds at most 10000 partitions")
+
+
+@case(brokers=("pelton",))
 def response_follows_memory(context):
     """A response may exceed 48 MiB when the request memory has room for it."""
     broker = context.own({"pelton.shards": 1, "queued.max.request.bytes": 512 * _MIB})
