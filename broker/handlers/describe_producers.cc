@@ -91,6 +91,12 @@ void fill(Request& request, const ProducersSlot& slot,
 
 void look_up_all(BrokerShard& here, Request& request);
 
+void look_up_large(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<ProducersState*>(request.state);
+  state.room = static_cast<int64_t>(state.answer.scale() * kMaxEncodedBytes);
+  look_up_all(here, request);
+}
+
 void stand_in_line(ProducersState& state) {
   for (ProducersSlot& slot : state.slots) {
     if (slot.shard == kNoShard) continue;
@@ -100,8 +106,7 @@ void stand_in_line(ProducersState& state) {
     slot.producers = {};
   }
   state.large = true;
-  state.room = static_cast<int64_t>(state.answer.scale() * kMaxEncodedBytes);
-  state.answer.begin(&look_up_all);
+  state.answer.begin(&look_up_large);
 }
 
 void respond(BrokerShard&, Request& request) {

@@ -50,7 +50,7 @@ Connection::~Connection() {
 }
 
 void Connection::start(Bytes begun) {
-  last_active_ns_ = here_.shard.loop().now_ns();
+  started_ns_ = last_active_ns_ = here_.shard.loop().now_ns();
   if (here_.config.connections_max_idle_ms > 0)
     here_.shard.loop().timers().start(idle_timer_, last_active_ns_ + idle_ns());
   if (!has_request_) {
@@ -64,8 +64,10 @@ void Connection::start(Bytes begun) {
 
 void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   last_active_ns_ = here_.shard.loop().now_ns();
-  has_request_ = true;
+  if (!std::exchange(has_request_, true)) ListHook<NewConnectionTag>::unlink();
   progress_.reset();
+  report_buffer_progress();
+  buffer_wait_.reset();
   if (requests() == 0) pooled_frames_ = 0;
   if (hold && !hold->is_lease()) pooled_frames_ += frame.size();
   if (deadline_.active()) here_.shard.loop().timers().cancel(deadline_);
@@ -139,6 +141,7 @@ Request& Connection::take_up_again(InFlight& place, MutableBytes frame, const pr
 
 void Connection::on_part_of_frame() {
   last_active_ns_ = here_.shard.loop().now_ns();
+  report_buffer_progress();
   if (has_request_ && !deadline_.active()) start_deadline(here_.config.request_receive_timeout_ms);
 }
 
@@ -248,7 +251,8 @@ void Connection::blame_disk(Reply& reply) {
 
 void Connection::on_sent(Request& request, SendEnd end) {
   last_active_ns_ = here_.shard.loop().now_ns();
-  progress_.reset();
+  // A response that leaves is no progress of the request that the client is still sending.
+  if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
   if (end == SendEnd::kDiskFailed) blame_disk(request.reply());
   request.unlink();
   --sending_count_;

@@ -32,11 +32,15 @@ namespace pelton::broker {
 class ConnectionSet;
 struct Admission;
 struct ConnectionTag;
+struct NewConnectionTag;
 
 // How often a client asks: 32 times in a second, or less.
 enum class Pace : uint8_t { kBusy, kSeldom };
 
-class Connection final : public FrameSink, public RequestOrigin, public ListHook<ConnectionTag> {
+class Connection final : public FrameSink,
+                         public RequestOrigin,
+                         public ListHook<ConnectionTag>,
+                         public ListHook<NewConnectionTag> {
  public:
   // stream: of `socket`. is_new: not moved here from another shard.
   Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
@@ -59,6 +63,7 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   BrokerShard& broker_shard() override { return here_; }
   Admission& admission() { return admission_; }
   uint64_t last_active_ns() const { return last_active_ns_; }
+  uint64_t started_ns() const { return started_ns_; }
   bool ends() const { return ending_; }
   bool closed() const { return closed_; }
   int requests() const { return in_flight_count_ + sending_count_; }
@@ -73,9 +78,11 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   // Samples the client's progress, and returns a rank if the client has stalled. Call it repeatedly during a shortage.
   std::optional<ShedRank> sample_stall();
   bool waits_for_buffer() const { return reader_.waits_for_buffer(); }
+  // Returns when the current wait for a buffer began. Failed retries do not restart it.
+  std::optional<uint64_t> buffer_wait_start_ns() const;
   // These estimate what closing the connection would free.
   size_t held_frame_bytes() const;
-  size_t held_response_bytes() const { return unsent_bytes_; }
+  size_t held_response_bytes();
 
   // For Request: see works_on and uses_session.
   void note_target(ShardId shard, Request::Work work) override;
@@ -106,6 +113,7 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
     uint64_t time_ns;
   };
 
+  void report_buffer_progress();
   void count_in_turn(uint64_t took_ns);  // by a request
   void go_on_next_turn();
   void on_next_turn(int32_t);
@@ -166,11 +174,14 @@ class Connection final : public FrameSink, public RequestOrigin, public ListHook
   Timer move_timer_;             // gives a move up
   Timer idle_timer_;
   Timer end_timer_;              // instead of the idle timer, once it ends
+  uint64_t started_ns_ = 0;
   uint64_t last_active_ns_ = 0;
   uint64_t sent_when_looked_ = 0;    // bytes, when the idle timer was last due
   Timer deadline_;                   // of the first request, or of the one whose first bytes are here
   uint64_t received_at_deadline_start_ = 0;
   std::optional<Progress> progress_;  // The last sample that showed progress in the current request or response.
+  std::optional<Progress> buffer_wait_;  // The start of the current request's last wait for a buffer.
+  uint64_t reported_bytes_ = 0;       // The bytes that had been received at the last report_buffer_progress().
   size_t pooled_frames_ = 0;          // The bytes of requests in pool buffers since the connection last had no request.
   BufferWaiter memory_waiter_;
   bool has_request_ = false;         // the first one is here

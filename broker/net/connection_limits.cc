@@ -10,11 +10,13 @@
 namespace pelton::broker {
 namespace {
 
-// A search for stalled connections visits all connections, so a search that found none is repeated at a lower rate.
+// A search for stalled connections that found none is repeated at a lower rate.
 constexpr uint64_t kReliefIntervalNs = 20'000'000;
 constexpr uint64_t kFruitlessReliefIntervalNs = 250'000'000;
 // This many of the oldest waiting sockets are checked for silence before a new one is rejected.
 constexpr size_t kMaxWaitersChecked = 16;
+// This many controller connections use descriptors that the broker sets aside, so clients cannot lock them out.
+constexpr size_t kControllerReserve = 8;
 
 ConnectionRate rate_of(const BrokerConfig& config) {
   return {config.connection_limits.window_num, config.connection_limits.window_seconds};
@@ -99,8 +101,16 @@ bool ConnectionLimits::address_full(const std::string& address) const {
   return (counted != by_address_.end() ? counted->second : 0) >= max;
 }
 
+size_t ConnectionLimits::shared_descriptors_in_use() const {
+  return clients_.count + controllers_.count - std::min(controllers_.count, kControllerReserve);
+}
+
 bool ConnectionLimits::has_place(const Listener& listener) const {
-  bool has_descriptor = listener.group.count < descriptors_.available() || descriptors_.available() >= most_;
+  const Group& group = listener.group;
+  bool is_reserved = &group == &controllers_ && group.count < kControllerReserve;
+  // admit() closes another connection in exchange for this one.
+  bool displaces = !listener.held_to_group && group.count >= group.max && descriptors_.available() >= most_;
+  bool has_descriptor = shared_descriptors_in_use() < descriptors_.available() || is_reserved || displaces;
   return has_descriptor && listener.count < listener.max &&
          (!listener.held_to_group || listener.group.count < listener.group.max);
 }
@@ -144,7 +154,8 @@ void ConnectionLimits::log_wait(Listener& listener) {
     why = fmt::format("the broker or the listener has reached max.connections ({} open); raise it", count);
   } else if (!has_free_place) {
     why = fmt::format("{} connections use all descriptors that the open file limit leaves for them; raise the limit "
-                      "(ulimit -n, systemd LimitNOFILE=, docker --ulimit nofile=) and restart the broker", count);
+                      "(ulimit -n, systemd LimitNOFILE=, docker --ulimit nofile=) and restart the broker",
+                      clients_.count + controllers_.count);
   }
   log_warn("New connections on {} have to wait: {} ({} similar messages suppressed)", listener.name, why, suppressed);
 }
@@ -278,7 +289,10 @@ void ConnectionLimits::relieve() {
     descriptors_.retry();
     schedule_relief(kFruitlessReliefIntervalNs);
     if (shedding_.running()) return;
-    ShedFilter filter{.stalled_only = true, .controllers = &listener.group == &controllers_};
+    ShedFilter filter{.stalled_only = true};
+    // If only descriptors are short, closing a connection of either group helps.
+    if (listener.held_to_group && listener.group.count >= listener.group.max)
+      filter.controllers = &listener.group == &controllers_;
     if (listener.count >= listener.max) filter.only_listener = listener.name;
     sheds_stalled_ = true;
     return shedding_.start(listener.waiting_count, std::move(filter));

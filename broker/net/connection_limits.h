@@ -90,6 +90,7 @@ class ConnectionLimits final : public MetadataListener {
   void forget_closed();
   void refuse_waiting(Listener& listener, CloseReason reason);
   bool address_full(const std::string& address) const;
+  size_t shared_descriptors_in_use() const;
   bool has_place(const Listener& listener) const;
   uint64_t count_in_time(Listener& listener);
   void let_in(Listener& listener);

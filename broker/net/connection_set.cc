@@ -22,6 +22,8 @@ constexpr size_t kFewMembers = 512;
 constexpr size_t kFewSeldom = 1024;
 constexpr size_t kKeptBuffers = 8 * 1024 * 1024;
 constexpr size_t kLeastLimit = 64 * 1024 * 1024;
+// A search for stalled connections among the established ones visits them all, so it runs at most this often.
+constexpr uint64_t kFullScanIntervalNs = 200'000'000;
 
 // Memory of a shard's large frames, and as much for what is made of them. When queued.max.request.bytes does not
 // set it: its share of an eighth of the machine's.
@@ -172,25 +174,45 @@ Connection& ConnectionSet::add(SocketFd socket, std::unique_ptr<ByteStream> stre
                                Admission& admission, bool is_new) {
   auto* connection = new Connection(*this, here_, socket, std::move(stream), std::move(info), admission, is_new);
   connections_.push_back(*connection);
+  if (is_new) new_connections_.push_back(*connection);
   tls_connections_.begins(connection->info().tls.get());
   ++open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);
   return *connection;
 }
 
-std::vector<ConnectionSet::ShedCandidate> ConnectionSet::shed_candidates(size_t count, const ShedFilter& filter) {
-  std::vector<ShedCandidate> all;
-  for (Connection& each : connections_) {
-    if (!filter.accepts(each.info().listener, each.info().controller)) continue;
-    if (filter.stalled_only) {
-      if (auto rank = each.sample_stall()) all.push_back({.rank = *rank, .connection = &each});
-    } else if (!each.ends()) {
-      all.push_back({.rank = {.since_ns = each.last_active_ns()}, .connection = &each});
-    }
-  }
+// Both lists are ordered by age, so the first `count` stalled entries of each are enough.
+void ConnectionSet::add_stalled_newcomers(size_t count, const ShedFilter& filter, std::vector<ShedCandidate>& all) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  size_t enough = all.size() + count;
   for (Arrival& each : arrivals_) {
+    if (all.size() == enough) break;
     if (!filter.accepts(each.info().listener, each.info().controller)) continue;
     if (auto rank = each.stall(!handshakes_.idle())) all.push_back({.rank = *rank, .arrival = &each});
+  }
+  if (!filter.stalled_only) return;
+  enough = all.size() + count;
+  for (Connection& each : new_connections_) {
+    if (all.size() == enough || now_ns - each.started_ns() < kFirstRequestPatienceNs) break;
+    if (!filter.accepts(each.info().listener, each.info().controller)) continue;
+    if (auto rank = each.sample_stall()) all.push_back({.rank = *rank, .connection = &each});
+  }
+}
+
+std::vector<ConnectionSet::ShedCandidate> ConnectionSet::shed_candidates(size_t count, const ShedFilter& filter,
+                                                                         bool may_scan_all) {
+  std::vector<ShedCandidate> all;
+  add_stalled_newcomers(count, filter, all);
+  if (!filter.stalled_only || (all.empty() && may_scan_all)) {
+    next_full_scan_ns_ = here_.shard.loop().now_ns() + kFullScanIntervalNs;
+    for (Connection& each : connections_) {
+      if (!filter.accepts(each.info().listener, each.info().controller)) continue;
+      if (filter.stalled_only) {
+        if (auto rank = each.sample_stall()) all.push_back({.rank = *rank, .connection = &each});
+      } else if (!each.ends()) {
+        all.push_back({.rank = {.since_ns = each.last_active_ns()}, .connection = &each});
+      }
+    }
   }
   count = std::min(count, all.size());
   std::ranges::partial_sort(all, all.begin() + static_cast<ptrdiff_t>(count), {}, &ShedCandidate::rank);
@@ -200,7 +222,8 @@ std::vector<ConnectionSet::ShedCandidate> ConnectionSet::shed_candidates(size_t 
 
 std::vector<ShedRank> ConnectionSet::shed_ranks(size_t count, const ShedFilter& filter) {
   std::vector<ShedRank> ranks;
-  for (const ShedCandidate& each : shed_candidates(count, filter)) ranks.push_back(each.rank);
+  const bool may_scan_all = here_.shard.loop().now_ns() >= next_full_scan_ns_;
+  for (const ShedCandidate& each : shed_candidates(count, filter, may_scan_all)) ranks.push_back(each.rank);
   return ranks;
 }
 
@@ -210,7 +233,7 @@ size_t ConnectionSet::shed(size_t count, const ShedFilter& filter) {
                         ? "the client is silent or stalled, and another client needs its connection slot; raise "
                           "max.connections or the open file limit"
                         : "the broker has more connections than max.connections or the open file limit allows";
-  std::vector<ShedCandidate> chosen = shed_candidates(count, filter);
+  std::vector<ShedCandidate> chosen = shed_candidates(count, filter, true);
   for (const ShedCandidate& each : chosen) {
     if (each.connection != nullptr) {
       each.connection->close(CloseReason::kMaxConnections, why);

@@ -108,7 +108,8 @@ class ConnectionSet {
                   bool is_new);
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
-  std::vector<ShedCandidate> shed_candidates(size_t count, const ShedFilter& filter);
+  std::vector<ShedCandidate> shed_candidates(size_t count, const ShedFilter& filter, bool may_scan_all);
+  void add_stalled_newcomers(size_t count, const ShedFilter& filter, std::vector<ShedCandidate>& all);
   ConnectionInfo describe(const ListenerConfig& listener, const SocketAddress& client, const SocketAddress& local);
 
   BrokerShard& here_;
@@ -129,6 +130,8 @@ class ConnectionSet {
   IntrusiveList<Admission, OwnedTag> admissions_;
   Acceptors acceptors_;
   IntrusiveList<Connection, ConnectionTag> connections_;
+  IntrusiveList<Connection, NewConnectionTag> new_connections_;  // Those without a first request, the oldest first.
+  uint64_t next_full_scan_ns_ = 0;
   MemoryShedding memory_shedding_;
   size_t open_ = 0;
   size_t handed_over_ = 0;  // of which the other shard has not told yet

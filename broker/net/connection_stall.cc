@@ -1,10 +1,12 @@
 // The part of Connection that measures whether its client has stalled. Progress is sampled only while a resource is
 // short, so a healthy broker pays nothing for it.
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
+#include "broker/net/receive_pool.h"
 #include "broker/net/socket_queues.h"
 #include "broker/net/stall.h"
 #include "broker/shard/broker_shard.h"
@@ -13,7 +15,31 @@ namespace pelton::broker {
 
 void Connection::on_wait_for_buffer() {
   progress_.reset();
+  const auto received = static_cast<int64_t>(reader_.bytes_received());
+  if (!buffer_wait_ || buffer_wait_->bytes != received) {
+    buffer_wait_ = {.bytes = received, .time_ns = here_.shard.loop().now_ns()};
+  }
   set_.memory_shedding().on_shortage();
+}
+
+std::optional<uint64_t> Connection::buffer_wait_start_ns() const {
+  if (closed_ || !buffer_wait_ || !waits_for_buffer()) return std::nullopt;
+  return buffer_wait_->time_ns;
+}
+
+// Small requests have a reserved part of the pool, so they can flow while the queue for buffers stands still.
+void Connection::report_buffer_progress() {
+  const uint64_t bytes = reader_.bytes_received() - reported_bytes_;
+  reported_bytes_ += bytes;
+  if (buffer_wait_ || reader_.pooled_bytes() > ReceivePool::kSmallFrame) {
+    set_.memory_shedding().on_buffer_progress(bytes);
+  }
+}
+
+size_t Connection::held_response_bytes() {
+  size_t bytes = unsent_bytes_;
+  for (Request& request : sending_) bytes += request.arena().reserved();
+  return bytes;
 }
 
 size_t Connection::held_frame_bytes() const { return reader_.pooled_bytes() + (requests() > 0 ? pooled_frames_ : 0); }

@@ -17,6 +17,7 @@ constexpr size_t kSmallInNeed = size_t{64} << 10;
 // While others wait for its memory, a client reads so much of its answer in each of these times.
 constexpr uint64_t kPatienceNs = 5'000'000'000;
 constexpr uint64_t kLeastRead = uint64_t{1} << 20;
+constexpr size_t kMaxScale = 8;  // The largest response must fit into Request::kStateLimit.
 
 LargeAnswers& line_of(const Request& request) {
   return Connection::of(request).broker_shard().connections->large_answers();
@@ -29,15 +30,12 @@ bool is_short_of_memory(const Request& request) {
 }  // namespace
 
 size_t response_scale(const Request& request) {
-  constexpr size_t kMaxScale = 8;  // The largest response must fit into Request::kStateLimit.
-  size_t budget = Connection::of(request).broker_shard().connections->memory().limit_bytes();
-  return std::clamp<size_t>(budget / (kMaxAnswerBytes + kMaxEncodedBytes), 1, kMaxScale);
+  const LargeAnswers& line = line_of(request);
+  return line.making_ == &request ? line.begun_.back().scale() : 1;
 }
 
 LargeAnswer::LargeAnswer(Request& request)
-    : request_(request),
-      small_bytes_(is_short_of_memory(request) ? kSmallInNeed : kSmallAnswer),
-      scale_(response_scale(request)) {
+    : request_(request), small_bytes_(is_short_of_memory(request) ? kSmallInNeed : kSmallAnswer) {
   Connection::of(request).wait_for(request);
 }
 
@@ -106,6 +104,7 @@ void LargeAnswers::look() {
       continue;
     }
     next.begun_ = true;
+    next.scale_ = std::clamp<size_t>(memory_.left() / (kMaxAnswerBytes + kMaxEncodedBytes), 1, kMaxScale);
     begun_.push_back(next);
     making_ = &next.request_;
     next.request_.hop(next.request_.home(), next.next_);

@@ -20,8 +20,8 @@ namespace pelton::broker {
 
 struct LargeAnswerTag;
 
-// Returns the factor by which a large response may exceed the sizes in answer_limit.h, so that it can use the whole
-// request memory of the request's home shard.
+// Returns the factor by which a large response may exceed the sizes in answer_limit.h, so that it can use the
+// request memory that was free when it began. The factor is 1 until then.
 size_t response_scale(const Request& request);
 
 // One of them, or what may become one: state of its request (make_state). To be made by the handler before it returns:
@@ -57,7 +57,7 @@ class LargeAnswer : public ListHook<LargeAnswerTag> {
   Request::Continue next_ = nullptr;
   void* handlers_state_ = nullptr;  // on the way to the line, which has the request's own place for it
   size_t small_bytes_;
-  size_t scale_;
+  size_t scale_ = 1;
   size_t bytes_ = 0;
   bool begun_ = false;
   // Home alone: what its connection had sent when the line last looked; nullopt: the answer was not there yet.
@@ -77,6 +77,7 @@ class LargeAnswers {
 
  private:
   friend class LargeAnswer;
+  friend size_t response_scale(const Request& request);
   using Line = IntrusiveList<LargeAnswer, LargeAnswerTag>;
 
   void wait(LargeAnswer& answer);

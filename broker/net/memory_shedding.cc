@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <utility>
 #include <vector>
 
 #include "broker/net/stall.h"
@@ -13,6 +12,12 @@ namespace {
 constexpr uint64_t kScanIntervalNs = 250'000'000;
 // One scan frees about 1/4 of a budget. The next scan continues only if that was not enough.
 constexpr size_t kScansPerBudget = 4;
+// The queue for receive buffers counts as moving each time its requests have received 1/16 of the budget.
+constexpr size_t kMovesPerBudget = 16;
+constexpr size_t kMaxNegligibleBytes = size_t{256} * 1024;
+constexpr const char* kStalledMessage =
+    "the client stopped sending a request or reading a response, and other clients need the memory that it holds; if "
+    "the client is only slow, raise queued.max.request.bytes";
 
 }  // namespace
 
@@ -25,31 +30,63 @@ void MemoryShedding::on_rejected_request() {
   on_shortage();
 }
 
+void MemoryShedding::on_buffer_progress(size_t bytes) {
+  buffer_progress_bytes_ += bytes;
+  if (buffer_progress_bytes_ < frames_.limit_bytes() / kMovesPerBudget) return;
+  buffer_progress_bytes_ = 0;
+  queue_moved_ns_ = loop_.now_ns();
+}
+
 void MemoryShedding::scan() {
   const bool frames_short = std::ranges::any_of(connections_, &Connection::waits_for_buffer);
   const bool requests_short = requests_.is_short() || (loop_.now_ns() < retry_expected_until_ns_ &&
                                                        requests_.used_bytes() > requests_.limit_bytes() / 2);
-  if (frames_short) close_stalled(&Connection::held_frame_bytes, frames_.limit_bytes() / kScansPerBudget);
-  if (requests_short) close_stalled(&Connection::held_response_bytes, requests_.limit_bytes() / kScansPerBudget);
+  if (frames_short) free_receive_buffers();
+  if (requests_short) free_request_memory();
   if (frames_short || requests_short) on_shortage();
 }
 
-void MemoryShedding::close_stalled(HeldBytes held_bytes, size_t bytes_to_free) {
-  using Holder = std::pair<size_t, Connection*>;
+void MemoryShedding::free_receive_buffers() {
   std::vector<Holder> stalled;
+  std::vector<Holder> stuck;
   for (Connection& connection : connections_) {
-    const size_t bytes = (connection.*held_bytes)();
-    if (bytes > 0 && connection.sample_stall()) stalled.emplace_back(bytes, &connection);
+    const Holder holder{.bytes = connection.held_frame_bytes(), .connection = &connection};
+    if (holder.bytes == 0) continue;
+    if (connection.sample_stall()) {
+      stalled.push_back(holder);
+    } else if (const auto since_ns = connection.buffer_wait_start_ns()) {
+      if (loop_.now_ns() - std::max(*since_ns, queue_moved_ns_) >= kBufferPatienceNs) stuck.push_back(holder);
+    }
   }
-  std::ranges::stable_sort(stalled, std::greater{}, &Holder::first);
+  if (close_largest(stalled, frames_.limit_bytes(), kStalledMessage)) return;
+  close_largest(stuck, frames_.limit_bytes(),
+                "its unfinished request has waited 30 s for a larger receive buffer, and other clients need the one "
+                "that it holds; raise queued.max.request.bytes");
+}
+
+void MemoryShedding::free_request_memory() {
+  std::vector<Holder> holders;
+  for (Connection& connection : connections_) {
+    const size_t bytes = connection.held_response_bytes();
+    if (bytes > 0) holders.push_back({.bytes = bytes, .connection = &connection});
+  }
+  if (holders.empty()) return;
+  // The connections that are spared hold less than a quarter of the budget together.
+  const size_t negligible = std::min(requests_.limit_bytes() / 4 / holders.size(), kMaxNegligibleBytes);
+  std::erase_if(holders,
+                [&](const Holder& holder) { return holder.bytes < negligible || !holder.connection->sample_stall(); });
+  close_largest(holders, requests_.limit_bytes(), kStalledMessage);
+}
+
+bool MemoryShedding::close_largest(std::vector<Holder>& holders, size_t budget, const char* why) {
+  std::ranges::stable_sort(holders, std::greater{}, &Holder::bytes);
   size_t freed = 0;
-  for (const auto& [bytes, connection] : stalled) {
-    connection->close(CloseReason::kMemory,
-                      "the client stopped sending a request or reading a response, and other clients need the memory "
-                      "that it holds; if the client is only slow, raise queued.max.request.bytes");
-    freed += bytes;
-    if (freed >= bytes_to_free) return;
+  for (const Holder& holder : holders) {
+    holder.connection->close(CloseReason::kMemory, why);
+    freed += holder.bytes;
+    if (freed >= budget / kScansPerBudget) break;
   }
+  return freed > 0;
 }
 
 }  // namespace pelton::broker

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "broker/net/connection.h"
 #include "broker/request/request_memory.h"
@@ -26,18 +27,28 @@ class MemoryShedding {
   void on_shortage();
   // Reports that a request did not fit into the remaining request memory. Its client will probably retry.
   void on_rejected_request();
+  // Reports bytes that have arrived for a request that is large or has waited for a buffer.
+  void on_buffer_progress(size_t bytes);
 
  private:
-  using HeldBytes = size_t (Connection::*)() const;
+  struct Holder {
+    size_t bytes;
+    Connection* connection;
+  };
 
   void scan();
-  void close_stalled(HeldBytes held_bytes, size_t bytes_to_free);
+  void free_receive_buffers();
+  void free_request_memory();
+  // Returns whether it closed any connection.
+  static bool close_largest(std::vector<Holder>& holders, size_t budget, const char* why);
 
   Loop& loop_;
   Connections& connections_;
   const BufferPool& frames_;
   const RequestMemory& requests_;
   uint64_t retry_expected_until_ns_ = 0;
+  size_t buffer_progress_bytes_ = 0;  // The progress since queue_moved_ns_.
+  uint64_t queue_moved_ns_ = 0;
   Timer timer_ = Timer::bind<&MemoryShedding::scan>(this);
 };
 

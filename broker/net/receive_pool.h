@@ -18,6 +18,8 @@ namespace pelton::broker {
 
 class ReceivePool {
  public:
+  static constexpr size_t kSmallFrame = 1024 * 1024;
+
   ReceivePool(Io& io, BufferPool& buffers) : io_(io), buffers_(buffers) {}
   ~ReceivePool();
 
@@ -41,7 +43,6 @@ class ReceivePool {
 
  private:
   friend class FrameHold;
-  static constexpr size_t kSmallFrame = 1024 * 1024;
 
   FrameBlock* empty_block();
   FrameHold hold(std::optional<Buffer> buffer);

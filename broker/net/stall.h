@@ -14,6 +14,8 @@ inline constexpr uint64_t kFirstRequestPatienceNs = 2'000'000'000;
 // An established connection stalls if it transfers less than kStallProgressBytes of a request or response in this time.
 inline constexpr uint64_t kTransferPatienceNs = 5'000'000'000;
 inline constexpr int64_t kStallProgressBytes = int64_t{128} * 1024;
+// An unfinished request loses its buffer after it has waited this long for a larger one in a queue that does not move.
+inline constexpr uint64_t kBufferPatienceNs = 30'000'000'000;
 
 // Orders the connections that may be closed. The smallest rank goes first.
 struct ShedRank {
@@ -25,13 +27,13 @@ struct ShedRank {
 
 // Selects the connections that may be closed to free connection slots.
 struct ShedFilter {
-  bool stalled_only = false;  // Otherwise every connection qualifies, and the least recently used one goes first.
-  bool controllers = false;
+  bool stalled_only = false;        // Otherwise every connection qualifies, and the least recently used one goes first.
+  std::optional<bool> controllers;  // If it is not set, both clients and controllers qualify.
   std::string protected_listener;
   std::optional<std::string> only_listener;
 
   bool accepts(const std::string& listener, bool is_controller) const {
-    return is_controller == controllers && listener != protected_listener &&
+    return is_controller == controllers.value_or(is_controller) && listener != protected_listener &&
            (!only_listener || listener == *only_listener);
   }
 };

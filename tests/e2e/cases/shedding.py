@@ -159,6 +159,63 @@ def silent_flood(context):
 
 
 @case(brokers=("pelton",))
+def listeners_share_descriptors(context):
+    """Silent sockets on the controller listener count against the descriptors, and yield them to clients."""
+    broker = context.own_unstarted()
+    broker.runner = ("prlimit", "--nofile=300:300")
+    port = processes.free_port()
+    settings = {
+        "pelton.shards": 2,
+        "process.roles": "broker,controller",
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.voters": f"1@127.0.0.1:{port}",
+        "listeners": f"PLAINTEXT://127.0.0.1:{broker.port},CONTROLLER://127.0.0.1:{port}",
+    }
+    broker.start(metrics.listener() | settings)
+    limit = int(metrics.value(broker, "pelton_connections_limit"))
+    with contextlib.ExitStack() as opened:
+        for _ in range(limit):
+            _connect(opened, port)
+        _await_connections(broker, limit, "CONTROLLER")
+        for _ in range(10):
+            _expect_served(_connect(opened, broker.port))
+        await_that(lambda: metrics.closed(broker, "max_connections") >= 2, "no silent socket was closed")
+
+
+@case(long=True, brokers=("pelton",))
+def waiting_requests_yield_memory(context):
+    """Unfinished requests that wait for a larger buffer behind a trickling one are closed eventually."""
+    broker = context.measured(
+        {"pelton.shards": 1, "socket.request.max.bytes": 64 * _MIB, "queued.max.request.bytes": 96 * _MIB}
+    )
+    with contextlib.ExitStack() as opened:
+        trickling = []
+
+        def trickle(size):
+            for each in trickling:
+                each.sendall(bytes(size))
+
+        clients = [_connect(opened, broker.port) for _ in range(3)]
+        for client in clients:
+            _expect_served(client)
+            client.sendall(struct.pack(">i", 63 * _MIB) + bytes(300_000))
+            wire.wait_until_peer_has_read(client)
+        for client in clients:
+            trickle(_MIB // 4)
+            client.settimeout(3)
+            with contextlib.suppress(TimeoutError):
+                client.sendall(bytes(40 * _MIB))
+                trickling.append(client)
+        expect(len(trickling) < len(clients), "no request waits for a buffer")
+        for _ in range(400):
+            if metrics.closed(broker, "memory") > 0:
+                break
+            trickle(16_384)
+            time.sleep(0.25)
+        await_log(broker, "has waited 30 s for a larger receive buffer")
+
+
+@case(brokers=("pelton",))
 def stalled_requests_yield_memory(context):
     """A half-sent large request is closed when another request needs its buffer. A small one is left alone."""
     broker = context.measured(
