@@ -56,12 +56,14 @@ std::optional<ShedRank> Connection::sample_stall() {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   const int64_t bytes = static_cast<int64_t>(reader_.bytes_received() + sent_bytes()) - undelivered;
   if (!progress_) {
-    // Every receive updates last_active_ns_, but a partial send does not.
-    progress_ = {.bytes = bytes, .time_ns = undelivered == 0 ? last_active_ns_ : now_ns};
+    // Every receive updates last_active_ns_, but a partial send does not. Time that the request spent waiting for a
+    // buffer is not the client's fault.
+    progress_ = {.bytes = bytes, .time_ns = undelivered == 0 && !buffer_wait_ ? last_active_ns_ : now_ns};
   } else if (bytes - progress_->bytes >= kStallProgressBytes) {
     progress_ = {.bytes = bytes, .time_ns = now_ns};
   }
-  const uint64_t patience_ns = has_request_ ? kTransferPatienceNs : kFirstRequestPatienceNs;
+  const bool transferring = has_request_ || bytes >= kStallProgressBytes;
+  const uint64_t patience_ns = transferring ? kTransferPatienceNs : kFirstRequestPatienceNs;
   if (now_ns - progress_->time_ns < patience_ns) return std::nullopt;
   return ShedRank{.established = has_request_, .since_ns = progress_->time_ns};
 }

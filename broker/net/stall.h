@@ -9,7 +9,7 @@
 
 namespace pelton::broker {
 
-// A connection stalls if it has not completed its first request after this time.
+// A connection stalls if it has sent neither its first request nor kStallProgressBytes of it after this time.
 inline constexpr uint64_t kFirstRequestPatienceNs = 2'000'000'000;
 // An established connection stalls if it transfers less than kStallProgressBytes of a request or response in this time.
 inline constexpr uint64_t kTransferPatienceNs = 5'000'000'000;
