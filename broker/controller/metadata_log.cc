@@ -162,7 +162,7 @@ class Opener {
     Partition& partition = *opened_.partition;
     if (files().exists(directory())) {
       auto log = home().load_log(here_.storage, partition, id_, config);
-      if (!log) return fail(log.error());
+      if (!log) return fail(log.error().text);
       partition.attach(std::move(*log), config);
       return {};
     }

@@ -36,8 +36,7 @@ void Compactor::wait(uint64_t ns) {
 
 void Compactor::on_due() {
   if (here_.stopping || gave_up_) return;
-  // The directory of a deleted partition may belong to a new topic of the same name by now.
-  if (round_ && here_.partitions->find(partition_.first, partition_.second) == nullptr) end_round();
+  if (round_ && !round_is_valid(here_.partitions->find(partition_.first, partition_.second))) end_round();
   if (round_) return submit();
   if (to_look_at_.empty()) {
     std::erase_if(resting_, [now_ns = here_.shard.loop().now_ns()](const auto& rest) { return rest.second <= now_ns; });
@@ -74,7 +73,9 @@ void Compactor::begin_next() {
     });
     if (!there) return;
     to_look_at_.pop_back();
-    if (!plan || partition->log().home()->short_of_space()) continue;
+    // Finishing a swap frees space, and retention waits for it.
+    if (!plan || (partition->log().home()->short_of_space() && !plan->unfinished_swap)) continue;
+    log_generation_ = partition->log_generation();
     plan->max_key_bytes = static_cast<size_t>(std::max<int64_t>(here_.config.log_cleaner_dedupe_bytes, 0));
     round_ = std::make_unique<storage::Compaction>(std::move(*plan));
     return submit();
@@ -100,8 +101,19 @@ void Compactor::worked(Shard&) {
   if (here_.stopping) return;
   uint64_t pause = pause_ns();
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
-  if (partition == nullptr || !take_step(*partition)) end_round();
+  if (partition != nullptr && round_->directory_sync_failed()) {
+    here_.storage.files->unsynced().note_failed_sync(partition->log().directory(), -round_->error().code);
+    partition->log().note_failed_sync();
+  }
+  if (!round_is_valid(partition) || !take_step(*partition)) end_round();
   wait(pause);
+}
+
+// The directory of a deleted partition may belong to a new topic of the same name by now, and a reload deletes the
+// round's files and may bring other segments.
+bool Compactor::round_is_valid(Partition* partition) const {
+  return partition != nullptr && !partition->log().failed() && partition->log_generation() == log_generation_ &&
+         round_->missing_end() <= partition->log().log_start_offset();
 }
 
 void Compactor::end_round() {
@@ -117,7 +129,11 @@ bool Compactor::take_step(Partition& partition) {
     case Step::kRewritten:
       placed = partition.log().put_in_place(round_->rewritten().base_offset, round_->rewritten().size);
       // Retention has deleted it: those behind it are there.
-      if (!placed && placed.error().code == ENOENT) return !partition.log().failed();
+      if (!placed && placed.error().code == ENOENT) return true;
+      if (!placed && placed.error().code == ECANCELED) {
+        log_warn("Compaction of {} restarts because its .cleaned file was removed", partition.id().directory_name());
+        return false;
+      }
       if (!placed) log_warn("Compaction of {} failed: {}", partition.id().directory_name(), to_string(placed.error()));
       return placed.has_value();
     case Step::kSwap:
@@ -138,14 +154,12 @@ bool Compactor::take_step(Partition& partition) {
 // What may soon be over is tried again with the next look. Of the rest retention may have deleted the cause in an hour,
 // or newer keys have made it smaller; but not what the disk does not give.
 void Compactor::take_failure(Partition& partition, SysError error) {
-  // With these errors the directory could not be opened, so no sync was attempted.
-  bool sync_failed = round_->sync_failed() && error.code != EMFILE && error.code != ENFILE;
   bool unread = round_->read_failed() && storage::says_disk_failed(error);
   const char* next = "";
-  if (sync_failed && error.code == EIO) {
+  if (round_->sync_failed() && error.code == EIO) {
     gave_up_ = true;  // the next one would prove nothing
     next = "; all compaction on this shard is disabled until the broker is restarted";
-  } else if (unread || (sync_failed && partition.log().has_unfinished_swap())) {
+  } else if (unread || round_->directory_sync_failed()) {
     resting_[partition_] = UINT64_MAX;
     next = "; the partition will not be compacted until the broker is restarted";
   } else if (!storage::is_transient(error) && error.code != ENOENT) {

@@ -49,6 +49,7 @@ class Compactor {
   void submit();
   void work(HelperContext&);  // on a helper
   void worked(Shard&);
+  bool round_is_valid(Partition* partition) const;
   // False: the round is over.
   bool take_step(Partition& partition);
   void take_failure(Partition& partition, SysError error);
@@ -65,6 +66,7 @@ class Compactor {
   std::vector<std::pair<Uuid, int32_t>> to_look_at_;  // the next one last
   std::unique_ptr<storage::ColdRead> cold_;
   std::pair<Uuid, int32_t> partition_;                // of the round
+  uint32_t log_generation_ = 0;                       // It identifies the log that the round was planned for.
   std::unique_ptr<storage::Compaction> round_;
   storage::Compaction::Step step_ = storage::Compaction::Step::kMore;
   std::map<std::pair<Uuid, int32_t>, uint64_t> resting_;  // until when those that failed are passed over

@@ -3,14 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <utility>
 
 #include "broker/partition/partition_set.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
-#include "storage/log/recovery.h"
+#include "storage/format/checkpoint.h"
 
 namespace pelton::broker {
 namespace {
@@ -23,12 +22,6 @@ constexpr uint64_t kMinPauseNs = 1'000'000;
 // A load of unchanged files is repeated after this multiple of the time that it took.
 constexpr uint64_t kRepeatAfterShortage = 20;
 constexpr uint64_t kRepeatAfterDamage = 1000;
-
-// A load reports its error as a sentence. A wrong guess here only changes how soon the load is repeated.
-bool mentions_shortage(const std::string& reason) {
-  return std::ranges::any_of(std::array{ENOSPC, EDQUOT, EMFILE, ENFILE, ENOMEM},
-                             [&](int code) { return reason.contains(to_string(SysError{code})); });
-}
 
 }  // namespace
 
@@ -46,10 +39,14 @@ std::string LogReloader::missing_directory(Partition& partition) {
       log.home()->path(), log.next_offset(), log.directory(), storage::kAcceptLossMarker);
 }
 
-void LogReloader::add_unloaded(Partition& partition, std::string reason, uint64_t took_ns) {
+void LogReloader::add_unloaded(Partition& partition, storage::LoadError error, uint64_t took_ns) {
+  if (error.sync_failed) {
+    give_up(partition, error.cause);
+    return;
+  }
   Entry entry{.topic_id = partition.topic_id(), .index = partition.id().partition};
   entry.seen = storage::fingerprint_partition(here_.shard.io().files(), partition.log().directory());
-  note_failure(entry, partition, std::move(reason), took_ns);
+  note_failure(entry, partition, std::move(error), took_ns);
   enqueue(std::move(entry));
   start_timer(0);
 }
@@ -94,6 +91,7 @@ void LogReloader::on_due() {
   }
   directory_ = partition_->log().directory();
   log_directory_ = partition_->log().home()->path();
+  recovery_point_ = partition_->log().recovery_point();
   submit(inspect_);
 }
 
@@ -106,7 +104,7 @@ void LogReloader::inspect(HelperContext& /*context*/) {
   const storage::PartitionFingerprint now = storage::fingerprint_partition(files, directory_);
   stable_ = now.all == current_.seen.all;
   current_.seen = now;
-  if (stable_ && now.sources != current_.tried_sources) storage::prefetch_newest_segment(files, directory_);
+  if (stable_ && now.sources != current_.tried_sources) storage::prefetch_for_load(files, directory_, recovery_point_);
 }
 
 void LogReloader::on_inspected(Shard& /*shard*/) {
@@ -124,6 +122,11 @@ void LogReloader::on_inspected(Shard& /*shard*/) {
   }
   auto log = load();
   took_ns_ = here_.shard.io().now_ns() - began_ns;
+  if (!log && log.error().sync_failed) {
+    give_up(*partition_, log.error().cause);
+    finish(/*again=*/false);
+    return;
+  }
   if (!log) {
     note_failure(current_, *partition_, std::move(log.error()), took_ns_);
     finish(/*again=*/true);
@@ -133,13 +136,16 @@ void LogReloader::on_inspected(Shard& /*shard*/) {
   submit(sync_);
 }
 
-Result<std::unique_ptr<storage::Log>, std::string> LogReloader::load() {
+Result<std::unique_ptr<storage::Log>, storage::LoadError> LogReloader::load() {
   FileSystem& files = here_.shard.io().files();
   const storage::Log& old = partition_->log();
   if (!files.exists(directory_)) {
-    if (old.next_offset() > 0) return std::unexpected(missing_directory(*partition_));
+    if (old.next_offset() > 0) return std::unexpected(storage::LoadError{.text = missing_directory(*partition_)});
     const Status made = files.make_directory(directory_);
-    if (!made) return std::unexpected(fmt::format("cannot create {}: {}", directory_, to_string(made.error())));
+    if (!made) {
+      return std::unexpected(storage::LoadError{
+          .text = fmt::format("cannot create {}: {}", directory_, to_string(made.error())), .cause = made.error()});
+    }
   }
   const auto claimed = storage::claim_partition_directory(files, directory_, current_.topic_id);
   if (!claimed) return std::unexpected(claimed.error());
@@ -159,28 +165,33 @@ void LogReloader::on_synced(Shard& /*shard*/) {
     on_online_(*partition_);
     finish(/*again=*/false);
   } else if (synced_.error().sync_failed) {
-    // A failed sync is never retried.
     loaded_->note_failed_sync();
-    log_error("{} stays offline because its files could not be synced: {}. Check the disk, then restart the broker",
-              partition_->id().directory_name(), to_string(synced_.error().error));
-    here_.log_dir_failures->report(here_, *loaded_->home(), synced_.error().error);
+    give_up(*partition_, synced_.error().error);
     finish(/*again=*/false);
   } else {
-    note_failure(current_, *partition_, directory_ + ": " + to_string(synced_.error().error), took_ns_);
+    const SysError cause = synced_.error().error;
+    note_failure(current_, *partition_, {.text = directory_ + ": " + to_string(cause), .cause = cause}, took_ns_);
     finish(/*again=*/true);
   }
 }
 
-void LogReloader::note_failure(Entry& entry, const Partition& partition, std::string reason, uint64_t took_ns) {
-  const bool shortage = mentions_shortage(reason);
+void LogReloader::note_failure(Entry& entry, const Partition& partition, storage::LoadError error, uint64_t took_ns) {
+  const bool shortage = storage::is_transient(error.cause);
   entry.tried_sources = entry.seen.sources;
   entry.retry_at_ns = here_.shard.io().now_ns() + took_ns * (shortage ? kRepeatAfterShortage : kRepeatAfterDamage);
   // A failing disk can block the shard for seconds, so only changed files are worth another load.
-  if (reason.contains(to_string(SysError{EIO}))) entry.retry_at_ns = UINT64_MAX;
-  if (reason == entry.reason) return;
-  log_error("{} is offline: {}{}", partition.id().directory_name(), reason,
+  if (error.cause.code == EIO) entry.retry_at_ns = UINT64_MAX;
+  if (error.text == entry.reason) return;
+  log_error("{} is offline: {}{}", partition.id().directory_name(), error.text,
             shortage ? "; it comes online by itself when the shortage is over" : "");
-  entry.reason = std::move(reason);
+  entry.reason = std::move(error.text);
+}
+
+// A failed sync is never retried.
+void LogReloader::give_up(Partition& partition, SysError error) {
+  log_error("{} stays offline because its files could not be synced: {}. Check the disk, then restart the broker",
+            partition.id().directory_name(), to_string(error));
+  here_.log_dir_failures->report(here_, *partition.log().home(), error);
 }
 
 void LogReloader::finish(bool again) {

@@ -20,6 +20,7 @@
 #include "broker/partition/partition.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
+#include "storage/dir/load_error.h"
 #include "storage/dir/partition_repair.h"
 
 namespace pelton::broker {
@@ -31,7 +32,7 @@ class LogReloader {
   LogReloader(BrokerShard& here, std::function<void(Partition&)> on_online);
 
   // Logs why the partition could not be loaded, which took `took_ns`, and watches it. It may wait for the disk.
-  void add_unloaded(Partition& partition, std::string reason, uint64_t took_ns);
+  void add_unloaded(Partition& partition, storage::LoadError error, uint64_t took_ns);
   // Watches a partition that has just gone offline.
   void add(Partition& partition);
   // Drops the load in progress. Call it before a partition is destroyed.
@@ -58,10 +59,11 @@ class LogReloader {
   void submit(HelperJob& job);
   void inspect(HelperContext& context);
   void on_inspected(Shard& shard);
-  Result<std::unique_ptr<storage::Log>, std::string> load();
+  Result<std::unique_ptr<storage::Log>, storage::LoadError> load();
   void sync(HelperContext& context);
   void on_synced(Shard& shard);
-  void note_failure(Entry& entry, const Partition& partition, std::string reason, uint64_t took_ns);
+  void note_failure(Entry& entry, const Partition& partition, storage::LoadError error, uint64_t took_ns);
+  void give_up(Partition& partition, SysError error);
   void finish(bool again);
 
   BrokerShard& here_;
@@ -77,6 +79,7 @@ class LogReloader {
   std::unique_ptr<storage::Log> loaded_;
   std::string directory_;
   std::string log_directory_;
+  int64_t recovery_point_ = 0;
   bool stable_ = false;
   uint64_t took_ns_ = 0;
   Result<void, storage::PartitionSyncError> synced_;

@@ -176,7 +176,7 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
   }
   if (held_before(*home, partition, origin) > 0) {
     partition.attach(offline(partition, config, home), config);
-    reloader_.add_unloaded(partition, LogReloader::missing_directory(partition), 0);
+    reloader_.add_unloaded(partition, {.text = LogReloader::missing_directory(partition)}, 0);
     return {};
   }
   auto log = home->create_log(here_.storage, partition, id, partition.topic_id(), config, when);

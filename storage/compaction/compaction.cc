@@ -1,5 +1,6 @@
 #include "storage/compaction/compaction.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace pelton::storage {
@@ -50,11 +51,12 @@ Result<Compaction::Step> Compaction::read_aborted() {
   return Step::kMore;
 }
 
-// Returns false if retention has deleted the segment, with all before it.
+// Returns false if the segment is gone. The owner checks with missing_end() that retention has deleted it.
 Result<bool> Compaction::open_source() {
   auto reader = SourceReader::open(plan_, plan_.segments[at_], report_);
   if (reader) reading_ = std::move(*reader);
   if (!reader && reader.error().code != ENOENT) return std::unexpected(reader.error());
+  if (!reader) missing_end_ = std::max(missing_end_, plan_.segments[at_].end);
   return reader.has_value();
 }
 
@@ -95,7 +97,7 @@ Result<Compaction::Step> Compaction::audit_some() {
 // Of the segments before, when one was put in place since the last time. Those of earlier rounds count too.
 Status Compaction::sync_names() {
   if (names_synced_) return {};
-  Status synced = report_.note_sync(files_.sync_directory(*plan_.directory));
+  Status synced = report_.note_directory_sync(files_.sync_directory(*plan_.directory));
   names_synced_ = synced.has_value();
   return synced;
 }
@@ -163,7 +165,7 @@ Status Compaction::forget_snapshots() {
     Status removed = files_.unlink(plan_.path(offset, kSnapshotSuffix));
     if (!removed && removed.error().code != ENOENT) return removed;
   }
-  return report_.note_sync(files_.sync_directory(*plan_.directory));
+  return report_.note_directory_sync(files_.sync_directory(*plan_.directory));
 }
 
 Result<Compaction::Step> Compaction::end_segment() {

@@ -62,6 +62,10 @@ class Compaction {
   // What failed was to read the log, or a sync; else it was something else.
   bool read_failed() const { return report_.read_failed; }
   bool sync_failed() const { return report_.sync_failed; }
+  bool directory_sync_failed() const { return report_.directory_sync_failed; }
+  // The end of the last segment whose file was gone. If that is above the log start offset, the file may be put back,
+  // and the owner must end the round without using this step's result.
+  int64_t missing_end() const { return missing_end_; }
   // The data that the round has left as it is. After a failure with EBADMSG, the last entry is the cause.
   const std::vector<UnreadableData>& unreadable() const { return report_.unreadable; }
 
@@ -83,6 +87,7 @@ class Compaction {
   FileSystem& files_;
   RoundReport report_;
   int64_t clean_end_;
+  int64_t missing_end_ = 0;
   std::optional<BatchCleaner> cleaner_;
   std::optional<TransactionAudit> audit_;
   std::optional<SegmentMerge> merge_;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "reactor/base/result.h"
+#include "storage/file/unsynced_files.h"
 
 namespace pelton::storage {
 
@@ -41,6 +42,10 @@ struct RoundReport {
     if (!outcome) sync_failed = true;
     return outcome;
   }
+  Status note_directory_sync(Status outcome) {
+    if (!outcome && is_fsync_error(outcome.error())) sync_failed = directory_sync_failed = true;
+    return outcome;
+  }
   // A missing file is not a read failure, because retention deletes segments while a round runs.
   std::unexpected<SysError> note_read_error(SysError error) {
     if (error.code != ENOENT && error.code != EBADMSG) read_failed = true;
@@ -50,6 +55,7 @@ struct RoundReport {
   uint64_t bytes_moved = 0;  // Counts the bytes read and the bytes written.
   bool read_failed = false;
   bool sync_failed = false;
+  bool directory_sync_failed = false;
   std::vector<UnreadableData> unreadable;
 };
 

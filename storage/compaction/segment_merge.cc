@@ -37,7 +37,9 @@ Result<SegmentMerge::Step> SegmentMerge::run() {
   return Step::kMore;
 }
 
-Status SegmentMerge::sync_directory() { return report_.note_sync(plan_.files->sync_directory(*plan_.directory)); }
+Status SegmentMerge::sync_directory() {
+  return report_.note_directory_sync(plan_.files->sync_directory(*plan_.directory));
+}
 
 // A wrong time index can only change the grouping, because the merged index is built from the batches. A segment
 // without timestamps expires by its modification time, which a merge would reset, so it is not merged.

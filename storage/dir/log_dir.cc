@@ -20,7 +20,9 @@ namespace {
 constexpr int64_t kNoBrokerEpoch = -1;
 constexpr uint64_t kSteadySyncsNs = 10'000'000'000;
 
-using Failure = std::unexpected<std::string>;
+std::unexpected<LoadError> load_failure(const std::string& path, SysError error) {
+  return std::unexpected(LoadError{.text = sentence(path, error), .cause = error});
+}
 
 // The same bytes in the same place: whatever a power loss leaves of that is not worse than before.
 Status write_again(FileSystem& files, const std::string& path) {
@@ -180,13 +182,12 @@ Status LogDir::make_directory(ShardStorage& storage, const TopicPartition& id, U
   return cleared ? files.make_directory(directory) : cleared;
 }
 
-Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage,
-                                                           LogObserver& observer,
-                                                           const TopicPartition& id,
-                                                           const LogConfig& config, const Log* replaced) {
+Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, LogObserver& observer,
+                                                         const TopicPartition& id, const LogConfig& config,
+                                                         const Log* replaced) {
   std::string name = id.directory_name();
   if (auto unknown = state_->unreadable.find(name); unknown != state_->unreadable.end() && replaced == nullptr)
-    return Failure(sentence(state_->path(name) + "/" + kPartitionMetadata, unknown->second));
+    return load_failure(state_->path(name) + "/" + kPartitionMetadata, unknown->second);
   auto found = state_->topic_ids.find(name);
   Uuid topic_id = found == state_->topic_ids.end() ? Uuid{} : found->second;
   if (replaced != nullptr) topic_id = replaced->topic_id();
@@ -194,7 +195,7 @@ Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage
       std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
   parts->home = this;
   Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path);
-  if (!sync) return Failure(sentence(state_->options.path, sync.error()));
+  if (!sync) return load_failure(state_->options.path, sync.error());
   state_->open_marks(**sync);
   parts->directory_sync = *sync;
   PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
@@ -206,16 +207,22 @@ Result<std::unique_ptr<Log>, std::string> LogDir::load_log(ShardStorage& storage
     checkpoint.log_start_offset = replaced->log_start_offset();
     durable = replaced->offline() ? replaced->next_offset() : replaced->synced_end().offset;
   }
-  LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, durable,
-                   state_->sync_failed};
+  // Consumers may have read everything that was written, so those offsets must not be assigned again.
+  int64_t required = replaced != nullptr ? std::max(durable, replaced->written_end().offset) : durable;
+  LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, required, state_->sync_failed};
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {
     std::string metadata = state_->path(name) + "/" + kPartitionMetadata;
     Status wrote = write_again(state_->files, metadata);
-    if (!wrote) return Failure(sentence(metadata, wrote.error()));
+    if (!wrote) return load_failure(metadata, wrote.error());
   }
-  if (auto loaded = load_log_parts(*parts, load); !loaded) return Failure(loaded.error());
+  uint64_t failed_syncs = storage.files->failed_syncs();
+  if (auto loaded = load_log_parts(*parts, load); !loaded) {
+    bool sync_failed = storage.files->failed_syncs() != failed_syncs;
+    if (sync_failed && (*sync)->marks) (*sync)->marks->note_failed_sync();
+    return std::unexpected(LoadError{.text = loaded.error(), .cause = parts->failure, .sync_failed = sync_failed});
+  }
   if (std::vector<SyncPath> paths = paths_to_settle(*parts, load); !paths.empty()) {
     sync_later(std::move(paths));
     state_->unsettled = true;

@@ -27,6 +27,7 @@
 #include "reactor/base/result.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/io.h"
+#include "storage/dir/load_error.h"
 #include "storage/log/log.h"
 #include "storage/log/log_home.h"
 
@@ -108,12 +109,12 @@ class LogDir final : public LogHome {
                                           const LogConfig& config, MakeFiles when = MakeFiles::kNow);
   Status make_directory(ShardStorage& storage, const TopicPartition& id, Uuid topic_id) override;
   // Opens an existing log. After an unclean stop: scans from the recovery point, truncates a torn tail,
-  // rebuilds what is missing (indexes, producer state, leader epochs). The error is one sentence.
+  // rebuilds what is missing (indexes, producer state, leader epochs).
   // `replaced` is the offline log of a partition that is loaded while the broker runs. It overrides what the startup
   // found, and the caller syncs the files.
-  Result<std::unique_ptr<Log>, std::string> load_log(ShardStorage& storage, LogObserver& observer,
-                                                     const TopicPartition& id,
-                                                     const LogConfig& config, const Log* replaced = nullptr);
+  Result<std::unique_ptr<Log>, LoadError> load_log(ShardStorage& storage, LogObserver& observer,
+                                                   const TopicPartition& id, const LogConfig& config,
+                                                   const Log* replaced = nullptr);
   // Stands for a log that could not be loaded: it gives nothing and takes nothing, its files stay as they are,
   // and its checkpoint lines too.
   std::unique_ptr<Log> offline_log(ShardStorage& storage, LogObserver& observer, const TopicPartition& id,

@@ -6,10 +6,12 @@
 #include <cerrno>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
 #include "storage/file/open_file.h"
+#include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log.h"
 #include "storage/segment/segment.h"
@@ -18,6 +20,8 @@ namespace pelton::storage {
 namespace {
 
 constexpr size_t kPrefetchBytes = size_t{1} << 20;
+// A load checks the message format at the beginning of every segment.
+constexpr uint64_t kSegmentFrontBytes = 4096;
 
 bool is_rebuilt_by_recovery(std::string_view name) {
   return name.ends_with("index") || name.ends_with(kSnapshotSuffix) || name.starts_with(kLeaderEpochCheckpoint);
@@ -40,6 +44,29 @@ Result<void, PartitionSyncError> sync_partition_file(FileSystem& files, const st
   return {};
 }
 
+void prefetch_file(FileSystem& files, const std::string& path, uint64_t max_bytes) {
+  const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
+  if (!file) return;
+  const uint64_t size = std::min(files.size(file->fd()).value_or(0), max_bytes);
+  std::vector<uint8_t> buffer(std::min<uint64_t>(size, kPrefetchBytes));
+  for (uint64_t position = 0; position < size; position += buffer.size()) {
+    if (!files.pread(file->fd(), buffer, position)) return;
+  }
+}
+
+// Returns the name of the first segment that a load scans, or an empty string if it scans all of them.
+std::string first_scanned_segment(const std::set<std::string>& names, int64_t recovery_point) {
+  if (names.contains(kAcceptLossMarker) || !names.contains(kLeaderEpochCheckpoint)) return {};
+  const std::string limit = segment_file_name(recovery_point, kLogSuffix);
+  std::string first;
+  for (const std::string& name : names) {
+    // Producer state is replayed from the last segment that begins with a snapshot.
+    if (name > limit || !name.ends_with(kLogSuffix)) continue;
+    if (names.contains(name.substr(0, name.rfind('.')) + kSnapshotSuffix)) first = name;
+  }
+  return first;
+}
+
 }  // namespace
 
 PartitionFingerprint fingerprint_partition(FileSystem& files, const std::string& directory) {
@@ -58,33 +85,39 @@ PartitionFingerprint fingerprint_partition(FileSystem& files, const std::string&
   return sum;
 }
 
-void prefetch_newest_segment(FileSystem& files, const std::string& directory) {
-  std::string newest;
+void prefetch_for_load(FileSystem& files, const std::string& directory, int64_t recovery_point) {
+  std::set<std::string> names;
   for (const DirectoryEntry& entry : files.list(directory).value_or(std::vector<DirectoryEntry>())) {
-    if (entry.name.ends_with(kLogSuffix)) newest = std::max(newest, entry.name);
+    names.insert(entry.name);
   }
-  if (newest.empty()) return;
-  const Result<OpenFile> file = OpenFile::open(files, directory + "/" + newest, OpenMode::kRead);
-  if (!file) return;
-  const uint64_t size = files.size(file->fd()).value_or(0);
-  std::vector<uint8_t> buffer(kPrefetchBytes);
-  for (uint64_t position = 0; position < size; position += buffer.size()) {
-    if (!files.pread(file->fd(), buffer, position)) return;
+  const std::string first = first_scanned_segment(names, recovery_point);
+  for (const std::string& name : names) {
+    const std::string path = fmt::format("{}/{}", directory, name);
+    if (name.ends_with(kLogSuffix)) {
+      const std::string stem = name.substr(0, name.rfind('.'));
+      const bool indexed = names.contains(stem + kOffsetIndexSuffix) && names.contains(stem + kTimeIndexSuffix);
+      prefetch_file(files, path, name < first && indexed ? kSegmentFrontBytes : UINT64_MAX);
+    } else if (is_rebuilt_by_recovery(name) || name.ends_with(kSwapSuffix)) {
+      prefetch_file(files, path, UINT64_MAX);
+    }
   }
 }
 
-Result<void, std::string> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id) {
+Result<void, LoadError> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id) {
   const std::string path = directory + "/" + kPartitionMetadata;
   const Result<std::string> text = read_file(files, path, kMaxSmallFileBytes);
-  if (!text && text.error().code != ENOENT) return std::unexpected(sentence(path, text.error()));
+  if (!text && text.error().code != ENOENT) {
+    return std::unexpected(LoadError{.text = sentence(path, text.error()), .cause = text.error()});
+  }
   const std::optional<Uuid> owner = text ? parse_partition_metadata(*text) : std::nullopt;
   if (owner == topic_id) return {};
   if (owner) {
-    return std::unexpected(fmt::format("{} names topic id {}, but the topic has id {}; move the directory away", path,
-                                       owner->to_string(), topic_id.to_string()));
+    return std::unexpected(
+        LoadError{.text = fmt::format("{} names topic id {}, but the topic has id {}; move the directory away", path,
+                                      owner->to_string(), topic_id.to_string())});
   }
   const Status wrote = replace_file_unsynced(files, path, format_partition_metadata(topic_id));
-  if (!wrote) return std::unexpected(sentence(path, wrote.error()));
+  if (!wrote) return std::unexpected(LoadError{.text = sentence(path, wrote.error()), .cause = wrote.error()});
   return {};
 }
 
@@ -99,10 +132,7 @@ Result<void, PartitionSyncError> sync_partition(FileSystem& files, const std::st
   Status synced = files.sync_directory(directory);
   if (synced) synced = files.sync_directory(log_directory);
   if (synced) return {};
-  // sync_directory also opens the directory. Only that step can run out of descriptors or miss the directory.
-  const int code = synced.error().code;
-  const bool unopened = code == EMFILE || code == ENFILE || code == ENOENT;
-  return std::unexpected(PartitionSyncError{.error = synced.error(), .sync_failed = !unopened});
+  return std::unexpected(PartitionSyncError{.error = synced.error(), .sync_failed = is_fsync_error(synced.error())});
 }
 
 }  // namespace pelton::storage

@@ -5,11 +5,13 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "reactor/base/result.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/file_system.h"
+#include "storage/dir/load_error.h"
 
 namespace pelton::storage {
 
@@ -21,12 +23,11 @@ struct PartitionFingerprint {
 };
 PartitionFingerprint fingerprint_partition(FileSystem& files, const std::string& directory);
 
-// Reads the newest segment into the page cache, because recovery scans it on the shard.
-void prefetch_newest_segment(FileSystem& files, const std::string& directory);
+// Reads into the page cache what a load from `recovery_point` will read on the shard.
+void prefetch_for_load(FileSystem& files, const std::string& directory, int64_t recovery_point);
 
 // Checks that the directory belongs to the topic, and writes its partition.metadata if that is missing or damaged.
-// The error is one sentence for the operator.
-Result<void, std::string> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id);
+Result<void, LoadError> claim_partition_directory(FileSystem& files, const std::string& directory, Uuid topic_id);
 
 struct PartitionSyncError {
   SysError error;

@@ -40,6 +40,18 @@ Status LookupFiles::unlink(const std::string& path) {
   return unlinked;
 }
 
+Status LookupFiles::sync(FileFd fd) {
+  Status synced = files_.sync(fd);
+  if (!synced) ++failed_syncs_;
+  return synced;
+}
+
+Status LookupFiles::sync_directory(const std::string& path) {
+  Status synced = files_.sync_directory(path);
+  if (!synced && is_fsync_error(synced.error())) ++failed_syncs_;
+  return synced;
+}
+
 Result<FileFd> LookupFiles::open_at_once(const std::string& path, OpenMode mode) {
   int64_t file = io_.try_open(path, mode);
   if (file >= 0) return static_cast<FileFd>(file);

@@ -52,19 +52,21 @@ class LookupFiles final : public FileSystem {
   Status unlink(const std::string& path) override;
   // Returns the record of what has been changed through this object and not synced since.
   UnsyncedFiles& unsynced() { return unsynced_; }
+  Status sync(FileFd fd) override;
+  Status sync_directory(const std::string& path) override;
+  // Returns how many fsync calls of these two methods have failed.
+  uint64_t failed_syncs() const { return failed_syncs_; }
 
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override {
     return files_.pwritev(fd, pieces, count, position);
   }
   Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
   Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
-  Status sync(FileFd fd) override { return files_.sync(fd); }
   void start_writeback(FileFd fd, uint64_t position, uint64_t length) override {
     files_.start_writeback(fd, position, length);
   }
   Status make_directory(const std::string& path) override { return files_.make_directory(path); }
   Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
-  Status sync_directory(const std::string& path) override { return files_.sync_directory(path); }
   Status sync_paths(std::span<const SyncPath> paths) override { return files_.sync_paths(paths); }
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
   Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
@@ -87,6 +89,7 @@ class LookupFiles final : public FileSystem {
   Io& io_;
   FileSystem& files_;
   UnsyncedFiles unsynced_;
+  uint64_t failed_syncs_ = 0;
   class ReadsAtOnce* scope_ = nullptr;
   struct Opened {
     FileFd file;

@@ -7,6 +7,7 @@
 // One shard owns the object. A directory without changes takes no memory, and every roll empties its entry.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <set>
 #include <string>
@@ -42,6 +43,11 @@ class UnsyncedFiles {
   std::unordered_map<std::string, std::set<std::string>> changed_;  // Maps a directory to the names of its files.
   std::unordered_map<std::string, int32_t> failures_;
 };
+
+// Returns whether an error of FileSystem::sync_directory comes from the fsync, and not from opening the directory.
+inline bool is_fsync_error(SysError error) {
+  return error.code != EMFILE && error.code != ENFILE && error.code != ENOENT && error.code != EACCES;
+}
 
 // Returns each directory that holds one of the files, once.
 std::vector<SyncPath> directories_of(const std::vector<std::string>& files);

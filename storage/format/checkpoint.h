@@ -28,6 +28,7 @@ inline constexpr const char* kHighWatermarkCheckpoint = "replication-offset-chec
 inline constexpr const char* kCleanerCheckpoint = "cleaner-offset-checkpoint";
 inline constexpr const char* kLeaderEpochCheckpoint = "leader-epoch-checkpoint";
 inline constexpr const char* kPartitionMetadata = "partition.metadata";
+inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
 inline constexpr const char* kCleanShutdownMarker = ".kafka_cleanshutdown";
 
 // More than any checkpoint of a directory with a million partitions needs.

@@ -20,7 +20,8 @@ void Log::Parts::begin_empty(int64_t end) {
 
 void Log::Parts::begin_offline(int64_t log_start, int64_t end) {
   begin_empty(end);
-  log_start_offset = std::min(log_start, end);
+  // The start may lie above the durable end. Checkpoints and a reload take it from here, so it is not lowered.
+  log_start_offset = log_start;
   offline = failed = failure_told = true;
   failure = {EBADMSG};
 }
@@ -152,9 +153,6 @@ void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
 
 void Log::set_log_start_offset(int64_t offset) { parts_->set_log_start_offset(offset); }
 
-std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
-  return parts_->plan_compaction(now_ms, stable);
-}
 Status Log::put_in_place(int64_t base_offset, uint64_t size) { return parts_->put_in_place(base_offset, size); }
 int64_t Log::clean_end() const { return parts_->clean_end; }
 void Log::set_clean_end(int64_t offset) { parts_->clean_end = offset; }

@@ -169,6 +169,7 @@ class Log {
   // max.compaction.lag.ms.
   std::optional<CompactionPlan> plan_compaction(int64_t now_ms, const LogPosition& stable);
   // The segment's file takes the place of the old one, which stays for who reads it. ENOENT: it was deleted meanwhile.
+  // ECANCELED means that the new file was removed, and the round must end.
   Status put_in_place(int64_t base_offset, uint64_t size);
   // Up to where each key is there once; kept over clean stops.
   int64_t clean_end() const;

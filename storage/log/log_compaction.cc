@@ -1,8 +1,10 @@
 // Log::Parts, the owner's part of compaction: what is due, and new segments in place of old ones.
 #include <algorithm>
 
+#include "reactor/base/log.h"
 #include "storage/compaction/compaction.h"
 #include "storage/compaction/merge_groups.h"
+#include "storage/file/open_file.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
@@ -38,12 +40,36 @@ CompactionPlan empty_plan(const Log::Parts& log) {
   return plan;
 }
 
+// A round opens segments by name, so this does too. Segment::removed() is false while a descriptor is still open.
+bool stops_compaction(Log::Parts& log, Segment& segment) {
+  Result<OpenFile> file = OpenFile::open(log.files, segment.path(kLogSuffix), OpenMode::kRead);
+  if (file || file.error().code != ENOENT) return false;
+  if (!std::exchange(segment.compaction_stop_logged, true)) {
+    log_warn("Compaction stops before {}, which was removed. Put the file back, or restart the broker to continue "
+             "without its records", segment.path(kLogSuffix));
+  }
+  return true;
+}
+
 }  // namespace
+
+// A removed segment may be put back, so the tombstones after it have to stay.
+std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
+  std::optional<CompactionPlan> plan = parts_->plan_compaction(now_ms, stable);
+  for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
+    const CompactionPlan::Source& source = plan->segments[i];
+    if (source.end > parts_->log_start_offset && stops_compaction(*parts_, *parts_->segments[i])) {
+      return parts_->plan_compaction(now_ms, {source.base_offset, source.base_offset, 0});
+    }
+  }
+  return plan;
+}
 
 void Log::set_merge_done() { parts_->merged_end = parts_->clean_end; }
 
 std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const LogPosition& stable) {
-  if (failed || closed) return std::nullopt;
+  // A round syncs the directory, and a failed sync is never retried.
+  if (failed || closed || storage.files->unsynced().failure_of(*directory) < 0) return std::nullopt;
   if (unfinished_swap) return empty_plan(*this);
   if (!config.compact_policy || segments.size() < 2) return std::nullopt;
   CompactionPlan plan = empty_plan(*this);
@@ -114,7 +140,10 @@ Status Log::Parts::put_in_place(int64_t base_offset, uint64_t size) {
     return sys_error(ENOENT);
   }
   std::string log = segments[at]->path(kLogSuffix);
-  if (Status renamed = files.rename(log + kCleanedSuffix, log); !renamed) return renamed;
+  if (Status renamed = files.rename(log + kCleanedSuffix, log); !renamed) {
+    // ENOENT would say that the segment is gone, but it is still there with its old records.
+    return renamed.error().code == ENOENT ? sys_error(ECANCELED) : renamed;
+  }
   for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix}) {
     std::string name = segments[at]->path(suffix);
     if (!files.rename(name + kCleanedSuffix, name)) (void)files.unlink(name);

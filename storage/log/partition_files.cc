@@ -1,11 +1,13 @@
 #include "storage/log/partition_files.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <set>
 #include <string_view>
 
-#include "reactor/base/log.h"
 #include "storage/compaction/cleaned_segment.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
@@ -31,24 +33,30 @@ bool is_deleted_log(std::string_view name) {
   return offset_of(name).has_value() && name.substr(kOffsetDigits) == kDeletedLogSuffix;
 }
 
-// Returns the offset after the last batch of a .swap file. Both brokers sync the file before it gets that name, so one
-// that does not end with a whole batch is damaged and must not replace anything.
-Result<int64_t> end_offset(FileSystem& files, const std::string& path, int64_t base_offset) {
+struct SwapContents {
+  int64_t end = 0;  // The offset after the last intact batch.
+  bool intact = false;
+};
+
+// Both brokers sync a file before it gets the .swap suffix, so one that has anything but intact batches is damaged and
+// must not replace anything.
+Result<SwapContents> check_swap(FileSystem& files, const std::string& path, int64_t base_offset) {
   Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
   if (!file) return std::unexpected(file.error());
   Result<uint64_t> size = files.size(file->fd());
   if (!size) return std::unexpected(size.error());
-  HeaderReader headers(files, file->fd(), 0, *size);
+  BatchReader batches(files, file->fd(), 0, *size);
   int64_t next = base_offset;
-  ReadStep step = headers.next();
-  for (; step == ReadStep::kBatch; step = headers.next()) next = headers.header().next_offset();
-  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
-  if (step == ReadStep::kBad) {
-    log_warn("Cannot finish an interrupted compaction: {} is damaged at offset {}. To continue with the segments that "
-             "remain, stop the broker and move the .swap files out of this directory", path, next);
-    return sys_error(EBADMSG);
+  ReadStep step = batches.next();
+  for (; step == ReadStep::kBatch; step = batches.next()) {
+    proto::BatchView batch(batches.batch());
+    // The CRC does not cover the base offset.
+    bool in_range = batch.base_offset() >= next && batch.base_offset() - base_offset <= INT32_MAX;
+    if (!in_range || batch.crc() != batch.computed_crc()) break;
+    next = batch.next_offset();
   }
-  return next;
+  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
+  return SwapContents{.end = next, .intact = step == ReadStep::kEnd};
 }
 
 // Work in progress while a directory is cleared. Apache Kafka's cleaner writes .cleaned files, renames
@@ -65,6 +73,16 @@ class Clearing {
       if (!entry.is_directory) names_.insert(entry.name);
     }
     if (Status done = clear_unfinished(); !done) return std::unexpected(done.error());
+    for (const std::string& name : names_) {
+      std::optional<int64_t> base = offset_of(name);
+      if (!base || !name.ends_with(kSwapSuffix) || !without_swap(name).ends_with(kLogSuffix)) continue;
+      Result<SwapContents> swap = check_swap(files_, path(name), *base);
+      if (!swap) return std::unexpected(swap.error());
+      if (!swap->intact) {
+        return PartitionFiles{.damaged_swap = fmt::format("{} is damaged at offset {}", path(name), swap->end)};
+      }
+      swap_ends_[*base] = swap->end;
+    }
     if (Status done = finish_swaps(); !done) return std::unexpected(done.error());
     return collected();
   }
@@ -126,8 +144,8 @@ class Clearing {
     if (logs.empty() && indexes.empty()) return {};
     // After a kill the .swap names may be in the page cache only.
     if (Status synced = files_.sync_directory(directory_); !synced) return synced;
-    for (const std::string& name : logs) {
-      if (Status removed = remove_replaced(name); !removed) return removed;
+    for (const auto& [base, end] : swap_ends_) {
+      if (Status removed = remove_replaced(base, end); !removed) return removed;
     }
     if (Status synced = files_.sync_directory(directory_); !synced) return synced;
     if (Status renamed = rename_swaps(logs); !renamed) return renamed;
@@ -148,23 +166,20 @@ class Clearing {
   }
 
   // Removes the files of the segments whose offsets the swapped-in segment covers.
-  Status remove_replaced(const std::string& swap_name) {
-    std::optional<int64_t> base = offset_of(swap_name);
-    if (!base) return {};
-    Result<int64_t> end = end_offset(files_, path(swap_name), *base);
-    if (!end) return std::unexpected(end.error());
+  Status remove_replaced(int64_t base, int64_t end) {
     std::vector<std::string> doomed;
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
-      if (!offset || name.ends_with(kSwapSuffix) || name.ends_with(kSnapshotSuffix)) continue;
-      if (is_deleted_log(name)) continue;
-      if (*offset >= *base && *offset < std::max(*end, *base + 1)) doomed.push_back(name);
+      if (!offset || *offset < base || *offset >= std::max(end, base + 1)) continue;
+      std::string_view suffix = std::string_view(name).substr(kOffsetDigits);
+      if (std::ranges::find(kCleanedFiles, suffix) != kCleanedFiles.end()) doomed.push_back(name);
     }
     return remove_all(doomed);
   }
 
   PartitionFiles collected() const {
     PartitionFiles found;
+    found.finished_swap = !swap_ends_.empty();
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
       if (!offset) continue;
@@ -181,6 +196,7 @@ class Clearing {
   FileSystem& files_;
   const std::string& directory_;
   std::set<std::string, std::less<>> names_;
+  std::map<int64_t, int64_t> swap_ends_;  // Maps the base offset of each .log.swap file to its end.
 };
 
 }  // namespace

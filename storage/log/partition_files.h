@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,9 @@ struct PartitionFiles {
   std::vector<SegmentFiles> segments;  // ascending
   std::vector<int64_t> snapshots;      // ascending
   std::vector<int64_t> deleted;        // base offsets of .log.deleted files, ascending
+  bool finished_swap = false;
+  // Says which .swap file is damaged, and where. If it is set, no segment was touched and the lists are empty.
+  std::optional<std::string> damaged_swap;
 };
 
 Result<PartitionFiles> collect_partition_files(FileSystem& files, const std::string& directory);

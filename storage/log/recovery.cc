@@ -53,10 +53,20 @@ class Loader {
   std::unexpected<std::string> refused(const std::string& reason) const {
     parts_.failure = {EBADMSG};
     return std::unexpected(fmt::format(
-        "{}. No file was modified. Put readable files in place, for example from a copy. To continue without these "
+        "{}. {}. Put readable files in place, for example from a copy. To continue without these "
         "records and all later ones of this partition, create the empty file {}; the removed bytes are then kept in "
         "files named *{}",
-        reason, parts_.path(kAcceptLossMarker), kCutSuffix));
+        reason, files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified",
+        parts_.path(kAcceptLossMarker), kCutSuffix));
+  }
+
+  std::unexpected<std::string> refused_swap(const std::string& damage) const {
+    parts_.failure = {EBADMSG};
+    return std::unexpected(fmt::format(
+        "cannot finish an interrupted compaction, because {}. No segment was modified. Put an intact copy of that file "
+        "in place, or move all *{} files out of the directory to continue with the segments that remain. Records of "
+        "segments that the compaction had already deleted are then missing",
+        damage, kSwapSuffix));
   }
 
   std::unique_ptr<Segment> make_segment(int64_t base_offset) {
@@ -69,6 +79,7 @@ class Loader {
   Loaded open_segments() {
     Result<PartitionFiles> found = collect_partition_files(parts_.files, *parts_.directory);
     if (!found) return failed(found.error());
+    if (found->damaged_swap) return refused_swap(*found->damaged_swap);
     files_ = std::move(*found);
     if (files_.segments.empty() && !files_.deleted.empty()) {
       if (Loaded back = bring_back_last(); !back) return back;

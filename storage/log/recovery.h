@@ -19,13 +19,11 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
-
 struct LoadOptions {
   bool clean = false;
   int64_t recovery_point = 0;
   int64_t log_start_offset = 0;
-  int64_t durable_offset = 0;  // what is before it was on stable storage; not below the recovery point
+  int64_t durable_offset = 0;  // The log must reach this offset, which is not below the recovery point.
   bool sync_failed = false;    // in the run before: what is after the durable offset has to be written again
 };
 

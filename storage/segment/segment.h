@@ -141,6 +141,7 @@ class Segment : public ListHook<DescriptorTag> {
   // The transaction index was built from the batches or compared with them (transaction_check.h).
   bool transactions_checked = false;
   bool future_timestamp_logged = false;
+  bool compaction_stop_logged = false;
 
   OffsetIndex& offset_index() { return offset_index_; }
   TimeIndex& time_index() { return time_index_; }

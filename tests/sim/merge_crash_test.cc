@@ -106,7 +106,7 @@ class Machine final : public storage::LogObserver {
       log_ = directory_->create_log(*storage_, *this, id_, topic_id_, keyed::rolling_compacted_config()).value();
     } else {
       auto loaded = directory_->load_log(*storage_, *this, id_, keyed::rolling_compacted_config());
-      ASSERT_TRUE(loaded) << loaded.error();
+      ASSERT_TRUE(loaded) << loaded.error().text;
       log_ = std::move(*loaded);
     }
     ASSERT_TRUE(directory_->settle());

@@ -134,6 +134,30 @@ def repairs_need_no_restart(context):
 
 
 @case(brokers=("pelton",))
+def loss_of_a_directory_can_be_accepted(context):
+    """Creating the missing directory with the accept-data-loss file brings the partition online at its old end, and it
+    still opens after a crash right afterwards."""
+    broker = context.own()
+    with Connection(broker.port) as connection:
+        topic_id = _topic_with_records(connection, "t")
+    broker.stop()
+    folder = broker.data_dir / "t-0"
+    shutil.rmtree(folder)
+    broker.start()
+    await_log(broker, "with the empty file accept-data-loss")
+    folder.mkdir()
+    (folder / "accept-data-loss").touch()
+    with Connection(broker.port) as connection:
+        await_equal(lambda: connection.fetch(topic_id, 0, 3, max_wait=0)["ErrorCode"], 0, "a fetch at the old end")
+    broker.kill9()
+    expect(not (folder / "accept-data-loss").exists(), "the marker counts for one load")
+    broker.start()
+    with Connection(broker.port) as connection:
+        produced = connection.produce(topic_id, 0, _RECORD)
+        expect_equal([produced["ErrorCode"], produced["BaseOffset"]], [0, 3], "produce after the crash")
+
+
+@case(brokers=("pelton",))
 def removal_is_no_disk_failure(context):
     """Partition directories disappear from a second log directory while the broker runs. An empty partition is created
     again, one with records waits for its directory, and the log directory and the shutdown are unaffected."""

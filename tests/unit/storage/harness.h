@@ -96,7 +96,7 @@ class FaultyFiles final : public FileSystem {
   Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
   Status sync_directory(const std::string& path) override {
     synced_directories.push_back(path);
-    return {};
+    return directory_sync_error == 0 ? Status() : sys_error(directory_sync_error);
   }
   Status sync_paths(std::span<const SyncPath> all) override {
     ++bulk_syncs;
@@ -128,6 +128,7 @@ class FaultyFiles final : public FileSystem {
   size_t write_budget = 0;
   std::string fail_suffix = ".log";
   int sync_error = 0;
+  int directory_sync_error = 0;
   std::string unreadable;  // files whose name ends so give EIO
   int unread = 0;          // how often
   std::vector<uint64_t> log_writes;  // their positions
@@ -408,7 +409,7 @@ class Harness {
       return;
     }
     auto loaded = log_dir->load_log(*storage, observer, id, config);
-    load_error = loaded ? "" : loaded.error();
+    load_error = loaded ? "" : loaded.error().text;
     if (loaded) log = std::move(*loaded);
   }
   // The process dies: what is in the files stays, nothing more is written.

@@ -5,11 +5,13 @@ unit_programs += {
   'files' : [
     'compaction/compacted_transactions_test.cc',
     'compaction/compaction_test.cc',
+    'compaction/interference_test.cc',
     'compaction/merge_test.cc',
     'compaction/unreadable_test.cc',
     'dir/log_dir_test.cc',
     'dir/log_dirs_test.cc',
     'dir/log_start_checkpoint_test.cc',
+    'dir/reload_test.cc',
     'format/formats_test.cc',
     'format/leader_epochs_test.cc',
     'log/cold_read_test.cc',

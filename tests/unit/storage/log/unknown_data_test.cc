@@ -171,7 +171,7 @@ TEST(Loading, ARepeatedRefusalReadsLittle) {
   h.start();
   std::string error = h.load_error;
   h.io.fs.reads = 0;
-  EXPECT_EQ(h.log_dir->load_log(*h.storage, h.observer, h.id, h.config).error(), error);
+  EXPECT_EQ(h.log_dir->load_log(*h.storage, h.observer, h.id, h.config).error().text, error);
   EXPECT_LT(h.io.fs.reads, 6);
   flip_byte(file_of(h, 0, ".log"), 19'500'000);
   EXPECT_TRUE(h.log_dir->load_log(*h.storage, h.observer, h.id, h.config).has_value());

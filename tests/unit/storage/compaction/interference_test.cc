@@ -1,0 +1,110 @@
+// Compaction when files are removed or damaged, or when a sync of the directory fails.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "storage/file/lookup_files.h"
+#include "tests/unit/storage/compaction/keyed_log_fixture.h"
+
+namespace pelton::storage::interference_test {
+namespace {
+
+namespace fs = std::filesystem;
+using Step = Compaction::Step;
+
+class InterferenceTest : public test::KeyedLogFixture {
+ public:
+  // Segment 1 has a value that the tombstone in segment 2 deletes.
+  void SetUp() override {
+    put("first", "value");
+    put("k", "old");
+    put("k", std::nullopt);
+    put("last", "value");
+  }
+  std::optional<CompactionPlan> plan() {
+    auto due = h.log->plan_compaction(time, h.log->written_end());
+    if (due) due->max_key_bytes = size_t{1} << 20;
+    return due;
+  }
+  static Step next_result(Compaction& round) {
+    Step step = round.run();
+    while (step == Step::kMore) step = round.run();
+    return step;
+  }
+  std::string merged_segments() const { return test::read_all(file(0)) + test::read_all(file(1)); }
+};
+
+TEST_F(InterferenceTest, ARemovedCleanedFileIsNotTakenForRetention) {
+  Compaction round(plan().value());
+  ASSERT_EQ(next_result(round), Step::kRewritten);
+  ASSERT_TRUE(fs::remove(file(round.rewritten().base_offset) + kCleanedSuffix));
+  const Status placed = h.log->put_in_place(round.rewritten().base_offset, round.rewritten().size);
+  ASSERT_FALSE(placed);
+  EXPECT_EQ(placed.error().code, ECANCELED);
+}
+
+TEST_F(InterferenceTest, ThePlanStopsAtARemovedSegmentUntilItIsBack) {
+  fs::rename(file(1), h.dir / "aside");
+  EXPECT_EQ(plan().value().end, 1);
+  fs::rename(h.dir / "aside", file(1));
+  EXPECT_EQ(plan().value().end, 3);
+}
+
+TEST_F(InterferenceTest, ARestartContinuesWithoutARemovedSegment) {
+  fs::remove(file(1));
+  h.restart();
+  ASSERT_EQ(h.load_error, "");
+  compact();
+  EXPECT_EQ(h.log->clean_end(), 3);
+}
+
+TEST_F(InterferenceTest, ARoundReportsASegmentThatWasRemovedAfterPlanning) {
+  Compaction round(plan().value());
+  fs::remove(file(1));
+  next_result(round);
+  EXPECT_EQ(round.missing_end(), 2);
+}
+
+TEST_F(InterferenceTest, AFailedDirectorySyncIsReportedAndNotRetried) {
+  for (const int code : {EMFILE, ENOSPC}) {
+    h.io.fs.directory_sync_error = code;
+    Compaction round(plan().value());
+    ASSERT_EQ(next_result(round), Step::kFailed);
+    EXPECT_EQ(round.directory_sync_failed(), code == ENOSPC);
+  }
+  h.storage->files->unsynced().note_failed_sync(h.log->directory(), -ENOSPC);
+  EXPECT_FALSE(plan());
+}
+
+TEST_F(InterferenceTest, FinishingASwapDeletesOnlySegmentFiles) {
+  h.stop();
+  test::write_all(file(0) + kSwapSuffix, merged_segments());
+  const auto kept = {".log.cut", ".log.bak", ".txnindex.unknown-version", ".accepted-gap"};
+  for (const char* suffix : kept) test::write_all(file(1, suffix), "kept");
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_FALSE(fs::exists(file(1)));
+  for (const char* suffix : kept) EXPECT_TRUE(fs::exists(file(1, suffix))) << suffix;
+}
+
+TEST_F(InterferenceTest, ASwapWithABadCrcReplacesNothing) {
+  const Values before = values();
+  h.stop();
+  std::string damaged = merged_segments();
+  damaged[damaged.size() - 2] ^= 1;
+  test::write_all(file(0) + kSwapSuffix, damaged);
+  h.start();
+  ASSERT_TRUE(h.load_error.contains("move all *.swap files out")) << h.load_error;
+  h.crash();
+  fs::remove(file(0) + kSwapSuffix);
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(count_files(".log"), 4U);
+  EXPECT_EQ(values(), before);
+}
+
+}  // namespace
+}  // namespace pelton::storage::interference_test
