@@ -228,6 +228,16 @@ def reads_that_take_long(context):
             broker.stop()
 
 
+def _await_retention_pass(connection):
+    """Waits for a whole retention pass. The first one verifies the indexes, and FUSE cannot tell a lookup in progress
+    that the files which it has already read were evicted."""
+    topic_id = connection.create_topic("expiring", 1, {"retention.ms": 1})
+    for offset in range(2):
+        expect_equal(connection.produce(topic_id, 0, batch([(b"k", b"v")]))["ErrorCode"], 0, "produce")
+        await_that(lambda: connection.fetch(topic_id, 0, offset + 1, max_wait=0)["LogStartOffset"] > offset,
+                   "retention does not run")
+
+
 @case(brokers=("pelton",))
 def lookups_that_take_long(context):
     """One shard, each read of the disk takes 2 s, and of a log that nobody has used since the start neither inodes
@@ -245,6 +255,7 @@ def lookups_that_take_long(context):
         broker.start()
         with Connection(broker.port) as connection, Connection(broker.port, timeout=60) as asking, \
                 Connection(broker.port, timeout=60) as producing:
+            _await_retention_pass(connection)
             read_whole(broker.port, hot)
             _latencies(connection, hot, 0.5)
             _cool(disk, broker, "cold", "*")
