@@ -8,6 +8,7 @@ sources = files(
   'listener_trial.cc',
   'log_dir_failures.cc',
   'metadata_log.cc',
+  'metadata_repair.cc',
   'metadata_snapshots.cc',
   'publication.cc',
   'registration.cc',

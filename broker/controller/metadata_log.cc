@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "broker/config/config_fault.h"
+#include "broker/controller/metadata_repair.h"
+#include "broker/metadata/metadata_files.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/metadata/snapshot_file.h"
 #include "broker/partition/partition_set.h"
@@ -12,7 +14,9 @@
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"
 #include "proto/wire/wire.h"
+#include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
+#include "storage/log/log_inspection.h"
 
 namespace pelton::broker {
 namespace {
@@ -68,6 +72,7 @@ class Reader {
   std::vector<std::vector<uint8_t>> bootstrap;
   uint64_t bytes_behind_snapshot = 0;
   bool fault_is_transient = false;
+  bool accept_loss = false;  // The replay ends at the first gap instead of failing.
 
  private:
   std::unexpected<std::string> cannot_read(const std::string& path, SysError error) {
@@ -94,10 +99,15 @@ class Reader {
     return {};
   }
 
+  bool follows_gap(int64_t offset) {
+    return offset > replay_.end_offset() && !is_accepted_gap(files_, log_.directory(), offset);
+  }
+
   Result<void, std::string> read_log() {
     Result<void, std::string> outcome;
     int64_t from = replay_.end_offset();
-    if (from < log_.log_start_offset()) {
+    if (accept_loss && (follows_gap(log_.log_start_offset()) || from > log_.next_offset())) return {};
+    if (follows_gap(log_.log_start_offset())) {
       return fail(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
                               log_.directory(), log_.log_start_offset()));
     }
@@ -105,16 +115,23 @@ class Reader {
       return fail(fmt::format("{}: the log ends at offset {}, before {} at {}", log_.directory(), log_.next_offset(),
                               from == snapshot_end_ ? "its snapshot" : "the end of its batches", from));
     }
-    auto read = log_.for_each_batch(from, [&](Bytes batch) {
+    int64_t resumes_at = log_.next_offset();
+    auto read = log_.for_each_batch(std::max(from, log_.log_start_offset()), [&](Bytes batch) {
       int64_t base = proto::BatchView(batch).base_offset();
-      outcome = base > replay_.end_offset()
-                    ? fail(fmt::format("offsets {} to {} are missing; restore the segment files from a copy",
-                                       replay_.end_offset(), base - 1))
-                    : replay_.apply_batch(batch);
+      if (follows_gap(base)) {
+        resumes_at = base;
+        return false;
+      }
+      outcome = replay_.apply_batch(batch);
       return outcome.has_value();
     });
     if (!read) return cannot_read(log_.directory(), read.error());
     if (!outcome) return fail(fmt::format("{}: {}", log_.directory(), outcome.error()));
+    if (!accept_loss && follows_gap(resumes_at)) {
+      return fail(fmt::format("{0}: offsets {1} to {2} are missing; restore the segment files from a copy, or create "
+                              "the empty file {0}/{3} to continue without the records from offset {1} on",
+                              log_.directory(), replay_.end_offset(), resumes_at - 1, storage::kAcceptLossMarker));
+    }
     auto behind_snapshot = log_.position_of(snapshot_end_);
     if (behind_snapshot) bytes_behind_snapshot = log_.bytes_between(*behind_snapshot, log_.written_end());
     return {};
@@ -133,9 +150,11 @@ class Opener {
   Result<MetadataLog, std::string> open() {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
+    bool accept_loss = accepts_loss(files(), directory());  // Loading the log removes the marker.
     if (auto done = open_log(); !done) return fail(done.error());
     log().keep_open();
     Reader reader(files(), log(), replay_);
+    reader.accept_loss = accept_loss;
     if (auto done = reader.read(); !done) return fail(done.error());
     opened_.bootstrap = std::move(reader.bootstrap);
     opened_.bytes_behind_snapshot = reader.bytes_behind_snapshot;
@@ -143,7 +162,14 @@ class Opener {
       return fail(fmt::format("{}: the log has leader epoch {}, but quorum-state has {}", directory(),
                               replay_.last_leader_epoch(), opened_.leader_epoch));
     }
-    opened_.empty = log().next_offset() == 0;
+    opened_.empty = replay_.end_offset() == 0;
+    int64_t end = std::max(replay_.end_offset(), log().next_offset());
+    opened_.has_gap = end > 0 && (accept_loss || has_accepted_gap());
+    if (opened_.has_gap) {
+      log_warn("{}: accepting a loss of metadata. The catalog has the records before offset {}, and the log "
+               "continues at offset {}", directory(), replay_.end_offset(), end);
+      replay_.set_end_offset(end);
+    }
     if (auto done = write_quorum_state(); !done) return fail(done.error());
     return std::move(opened_);
   }
@@ -154,6 +180,11 @@ class Opener {
   storage::LogDir& home() const { return here_.log_dirs.metadata(); }
   std::string directory() const { return home().path() + "/" + id_.directory_name(); }
 
+  bool has_accepted_gap() {
+    auto is_note = [](const DirectoryEntry& entry) { return entry.name.ends_with(storage::kAcceptedGapSuffix); };
+    return std::ranges::any_of(files().list(directory()).value_or(std::vector<DirectoryEntry>()), is_note);
+  }
+
   Result<void, std::string> open_log() {
     opened_.partition =
         std::make_unique<Partition>(here_.notices, here_.partitions->watch_turns(), id_, kMetadataTopicId,
@@ -161,6 +192,9 @@ class Opener {
     storage::LogConfig config = metadata_log_config(here_.config);
     Partition& partition = *opened_.partition;
     if (files().exists(directory())) {
+      if (Status done = finish_metadata_repair(files(), directory()); !done) {
+        return fail(fmt::format("cannot open {}: {}", directory(), to_string(done.error())));
+      }
       auto log = home().load_log(here_.storage, partition, id_, config);
       if (!log) return fail(log.error());
       partition.attach(std::move(*log), config);

@@ -29,7 +29,7 @@ int64_t newest_record_ms(FileSystem& files, const std::string& path, FileFd file
 
 MetadataSnapshots::MetadataSnapshots(BrokerShard& here, Partition& log)
     : here_(here),
-      log_(log),
+      log_(&log),
       next_piece_(Completion::bind<&MetadataSnapshots::write_piece>(this)),
       sync_(Completion::bind<&MetadataSnapshots::on_synced>(this)) {}
 
@@ -41,8 +41,8 @@ MetadataSnapshots::~MetadataSnapshots() {
 
 void MetadataSnapshots::loaded(uint64_t bytes) {
   FileSystem& files = here_.shard.io().files();
-  const std::string& directory = log_.log().directory();
-  remove_unfinished_snapshots(files, directory);
+  const std::string& directory = log_->log().directory();
+  if (step_ == Step::kIdle) remove_unfinished_snapshots(files, directory);
   // A directory that cannot be listed now was listed when the log was read.
   for (const SnapshotName& name : list_snapshots(files, directory).value_or(std::vector<SnapshotName>())) {
     auto file = files.open(path(name), OpenMode::kRead);
@@ -54,8 +54,26 @@ void MetadataSnapshots::loaded(uint64_t bytes) {
   if (bytes > 0) changed_since_ns_ = here_.shard.loop().now_ns();
 }
 
+void MetadataSnapshots::abandon() { abandoned_ = step_ != Step::kIdle; }
+
+void MetadataSnapshots::restarted(Partition& log) {
+  log_ = &log;
+  files_.clear();
+  changed_since_ns_ = 0;
+  loaded(0);
+}
+
+// Returns whether the snapshot in progress was abandoned. Startup removes its unfinished file.
+bool MetadataSnapshots::end_if_abandoned() {
+  if (!std::exchange(abandoned_, false)) return false;
+  close_file();
+  step_ = Step::kIdle;
+  return true;
+}
+
 void MetadataSnapshots::committed(size_t bytes, const CatalogReplay& state,
                                   const std::shared_ptr<const CatalogSnapshot>& snapshot) {
+  if (!files_.empty() && files_.back().name.end_offset == state.end_offset()) return;
   bytes_since_ += bytes;
   if (changed_since_ns_ == 0) changed_since_ns_ = here_.shard.loop().now_ns();
   if (due() && !state.in_transaction()) begin(state, snapshot);
@@ -99,7 +117,7 @@ Status MetadataSnapshots::write(const std::vector<uint8_t>& batch) {
 }
 
 void MetadataSnapshots::write_piece(int32_t) {
-  if (stopped_) return;
+  if (stopped_ || end_if_abandoned()) return;
   MetadataRecords records;
   bool more = records_->next(records, kPieceBytes);
   Status done = write(more ? batches_->data(records) : batches_->footer());
@@ -110,7 +128,7 @@ void MetadataSnapshots::write_piece(int32_t) {
 }
 
 void MetadataSnapshots::on_synced(int32_t result) {
-  if (stopped_) return;
+  if (stopped_ || end_if_abandoned()) return;
   if (result < 0) return give_up(SysError{-result});
   if (step_ == Step::kSyncing) return name_file();
   written();
@@ -119,7 +137,7 @@ void MetadataSnapshots::on_synced(int32_t result) {
 void MetadataSnapshots::name_file() {
   FileSystem& files = here_.shard.io().files();
   Status named = files.rename(path(name_) + std::string(kUnfinishedSnapshotSuffix), path(name_));
-  auto directory = files.open(log_.log().directory(), OpenMode::kDirectory);
+  auto directory = files.open(log_->log().directory(), OpenMode::kDirectory);
   if (!named) return give_up(named.error());
   if (!directory) return give_up(directory.error());
   directory_ = *directory;
@@ -157,7 +175,7 @@ void MetadataSnapshots::close_file() {
 void MetadataSnapshots::stop() { stopped_ = true; }
 
 uint64_t MetadataSnapshots::total_bytes() const {
-  uint64_t bytes = log_.log().size_bytes();
+  uint64_t bytes = log_->log().size_bytes();
   for (const File& file : files_) bytes += file.size;
   return bytes;
 }
@@ -172,11 +190,11 @@ bool MetadataSnapshots::expired(const File& file, int64_t now_ms) const {
 // before that go too.
 void MetadataSnapshots::clean() {
   int64_t now_ms = here_.shard.loop().wall_ms();
-  storage::Log& log = log_.log();
+  storage::Log& log = log_->log();
   while (files_.size() > 1 && expired(files_.front(), now_ms)) {
     drop_oldest();
     log.set_log_start_offset(files_.front().name.end_offset);
-    log.apply_retention(now_ms, log_.high_watermark().offset);
+    log.apply_retention(now_ms, log_->high_watermark().offset);
   }
 }
 
@@ -187,11 +205,11 @@ void MetadataSnapshots::drop_oldest() {
   if (Status renamed = here_.shard.io().files().rename(from, to); !renamed) {
     return log_warn("{} could not be deleted: {}", from, to_string(renamed.error()));
   }
-  here_.storage.deletions->delete_files({to}, log_.log().file_delete_delay_ms());
+  here_.storage.deletions->delete_files({to}, log_->log().file_delete_delay_ms());
 }
 
 std::string MetadataSnapshots::path(const SnapshotName& name) const {
-  return log_.log().directory() + "/" + name.file();
+  return log_->log().directory() + "/" + name.file();
 }
 
 }  // namespace pelton::broker

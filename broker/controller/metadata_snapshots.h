@@ -37,6 +37,10 @@ class MetadataSnapshots {
   // `bytes` more are committed and replayed; `state` says what is committed, `snapshot` is made from it.
   void committed(size_t bytes, const CatalogReplay& state,
                  const std::shared_ptr<const CatalogSnapshot>& snapshot);
+  // A repair is about to replace all files, so the snapshot in progress is given up.
+  void abandon();
+  // The repair has finished, and `log` has replaced the old log. Blocking.
+  void restarted(Partition& log);
   // Nothing is begun any more; what is being written is given up.
   void stop();
 
@@ -49,6 +53,7 @@ class MetadataSnapshots {
   enum class Step { kIdle, kWriting, kSyncing, kNaming };
 
   bool due() const;
+  bool end_if_abandoned();
   void begin(const CatalogReplay& state, std::shared_ptr<const CatalogSnapshot> snapshot);
   void write_piece(int32_t);
   Status write(const std::vector<uint8_t>& batch);
@@ -64,7 +69,7 @@ class MetadataSnapshots {
   std::string path(const SnapshotName& name) const;
 
   BrokerShard& here_;
-  Partition& log_;
+  Partition* log_;
   std::vector<File> files_;  // whole snapshots, the oldest first
 
   uint64_t bytes_since_ = 0;       // in the log behind the newest snapshot
@@ -74,6 +79,7 @@ class MetadataSnapshots {
 
   // the one that is being written
   Step step_ = Step::kIdle;
+  bool abandoned_ = false;
   std::unique_ptr<SnapshotRecords> records_;
   std::unique_ptr<SnapshotBatches> batches_;
   SnapshotName name_;

@@ -157,7 +157,7 @@ class Inspection {
   }
 
   Outcome check_lost_metadata() {
-    if (log_.damage_before_snapshot) {
+    if (log_.damage_before_snapshot && !accepts_loss(files_, log_path_)) {
       return std::unexpected(fmt::format("{}; no file was changed. Restore the file from a copy", log_.damage));
     }
     // With Pelton's durable marks, recovery itself distinguishes damage from the torn tail of a crash.

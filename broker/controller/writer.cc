@@ -9,6 +9,7 @@
 #include "broker/controller/disk_space.h"
 #include "broker/controller/leaders.h"
 #include "broker/controller/metadata_log.h"
+#include "broker/controller/metadata_repair.h"
 #include "broker/controller/metadata_snapshots.h"
 #include "broker/controller/registration.h"
 #include "broker/shard/disk_failure_listener.h"
@@ -30,6 +31,9 @@ constexpr int64_t kProducerIdBlock = 1'000;
 // Ids left in the block when the next one is asked for.
 constexpr int64_t kProducerIdReserve = 100;
 constexpr uint64_t kReadAgainNs = 1'000'000'000;
+// A process that opened the log before an append can overwrite that append later, so the checks go on for a minute.
+constexpr uint64_t kWatchNs = 500'000'000;
+constexpr int kWatches = 120;
 
 }  // namespace
 
@@ -80,6 +84,7 @@ CatalogWriter::CatalogWriter(BrokerShard& here)
 CatalogWriter::~CatalogWriter() {
   CHECK(waiting_.empty() && round_.empty(), "stop() and close() the catalog's writer first");
   stopped_ = true;
+  here_.shard.loop().timers().cancel(watch_);
   snapshots_.reset();
   if (log_ != nullptr) log_->retire(ErrorCode::kNotLeaderOrFollower);
 }
@@ -99,6 +104,11 @@ Result<void, std::string> CatalogWriter::load() {
   log_ = std::move(opened->partition);
   snapshots_ = std::make_unique<MetadataSnapshots>(here_, *log_);
   snapshots_->loaded(opened->bytes_behind_snapshot);
+  if (opened->has_gap) {
+    snapshot_ = replay_->snapshot();
+    if (!repair_log()) return std::unexpected(fmt::format("cannot repair {}", log_->log().directory()));
+    replaced_log_.reset();
+  }
   continue_log(opened->empty, opened->bootstrap);
   // A broker that served without it could never change its catalog.
   if (failed_) {
@@ -141,14 +151,69 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
   if (!in_flight_.empty()) commit();
 }
 
+// Repairs the log if another process has written to it. Returns whether the log is sound. snapshot_ must be current.
+bool CatalogWriter::check_log() {
+  if (failed_ || log_->log().failed()) return !needs_repair_;
+  if (!needs_repair_) {
+    std::optional<std::string> evidence = find_foreign_write(here_.shard.io().files(), *log_);
+    if (!evidence) return true;
+    log_error("Another process has written to the metadata log {} ({}). Apache Kafka does this when it is started on a "
+              "directory that is in use; stop it and disable its service. Rebuilding the log from memory",
+              log_->log().directory(), *evidence);
+  }
+  if (repair_log()) return true;
+  if (failed_ && !stopped_) here_.log_dir_failures->metadata_log_failed();
+  return false;
+}
+
+bool CatalogWriter::repair_log() {
+  needs_repair_ = true;
+  snapshots_->abandon();
+  const std::string directory = log_->log().directory();
+  Status restarted =
+      restart_metadata_files(here_.shard.io().files(), directory, *replay_, snapshot_, here_.shard.io().wall_ms());
+  if (!restarted) {
+    log_error("Cannot rebuild the metadata log {}: {}", directory, to_string(restarted.error()));
+    failed_ = !storage::is_transient(restarted.error());
+    return false;
+  }
+  auto reopened = reopen_metadata_log(here_, *log_);
+  if (!reopened) {
+    log_error("Cannot load the rebuilt metadata log: {}", reopened.error());
+    failed_ = true;
+    return false;
+  }
+  needs_repair_ = false;
+  replaced_log_ = std::exchange(log_, std::move(*reopened));
+  snapshots_->restarted(*log_);
+  replaced_log_->retire(ErrorCode::kNotLeaderOrFollower);
+  log_info("Rebuilt the metadata log {} from a snapshot at offset {}; the old segments are kept in files named *.cut",
+           directory, replay_->end_offset());
+  return true;
+}
+
+void CatalogWriter::watch_log() {
+  watches_left_ = kWatches;
+  Loop& loop = here_.shard.loop();
+  if (!stopped_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
+}
+
+void CatalogWriter::on_watch() {
+  if (!busy_) check_log();
+  replaced_log_.reset();
+  Loop& loop = here_.shard.loop();
+  if (--watches_left_ > 0 && !failed_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
+}
+
 void CatalogWriter::start() {
   started_ = true;
   wake_when_idle();
 }
 
 void CatalogWriter::stop() {
-  stopped_ = true;
+  bool was_stopped = std::exchange(stopped_, true);
   here_.shard.loop().timers().cancel(read_again_);
+  here_.shard.loop().timers().cancel(watch_);
   snapshots_->stop();
   Changes round;  // its commit or its publication may never end
   round.swap(round_);
@@ -156,11 +221,16 @@ void CatalogWriter::stop() {
   end_all(waiting_, ErrorCode::kNotController);
   waiting_count_ = 0;
   on_producer_ids(ErrorCode::kCoordinatorNotAvailable, 0);
+  if (was_stopped || snapshot_ == nullptr) return;
+  if (busy_) snapshot_ = replay_->snapshot();
+  check_log();
+  replaced_log_.reset();
 }
 
 Status CatalogWriter::close() {
   CHECK(stopped_);
   // Closed first: it writes what is queued, and in_flight_ goes when the waiter is told.
+  if (needs_repair_) log_->log().fail({EIO});
   Status closed = log_->log().close();
   log_->retire(ErrorCode::kNotLeaderOrFollower);
   return closed;
@@ -194,6 +264,13 @@ void CatalogWriter::on_turn(int32_t) {
 void CatalogWriter::plan_round() {
   busy_ = true;
   refused_ = false;
+  if (!check_log()) {
+    round_.swap(waiting_);
+    waiting_count_ = 0;
+    watch_log();
+    return finish_round(ErrorCode::kKafkaStorageError);
+  }
+  replaced_log_.reset();
   size_t changes = 0, bytes = 0;
   while (!waiting_.empty() && changes < kMaxRoundChanges && bytes < kMaxRoundBytes) {
     CatalogChange& change = waiting_.front();
@@ -265,7 +342,8 @@ void CatalogWriter::on_committed(ErrorCode error) {
   for (CatalogChange& change : round_) change.committed();
   bool start = round_.empty();  // what the start added is in the snapshot already
   if (!start) publish();
-  if (!stopped_) snapshots_->committed(bytes, *replay_, snapshot_);
+  watch_log();
+  if (!stopped_ && !needs_repair_) snapshots_->committed(bytes, *replay_, snapshot_);
   if (start) finish_round(ErrorCode::kNone);
 }
 
@@ -296,6 +374,7 @@ void CatalogWriter::publish() {
   removes_topics_ = replay_->topics_removed() > 0;
   removed_.note(*snapshot_, *replay_);
   snapshot_ = replay_->snapshot();
+  if (!stopped_ && !check_log()) refused_ = true;
   publication_.start(snapshot_);
 }
 

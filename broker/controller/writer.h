@@ -95,6 +95,11 @@ class CatalogWriter {
   Result<void, std::string> load();
   void continue_log(bool empty, const std::vector<std::vector<uint8_t>>& bootstrap);
 
+  bool check_log();
+  bool repair_log();
+  void watch_log();
+  void on_watch();
+
   void wake_when_idle();
   void on_turn(int32_t);
   void plan_round();
@@ -116,6 +121,7 @@ class CatalogWriter {
   const BrokerConfig from_files_;  // here_.config has the dynamic values too
   std::unique_ptr<CatalogReplay> replay_;
   std::unique_ptr<Partition> log_;
+  std::unique_ptr<Partition> replaced_log_;  // A repair may run inside a callback of this log, so it is freed later.
   std::unique_ptr<MetadataSnapshots> snapshots_;
   std::shared_ptr<const CatalogSnapshot> snapshot_;
 
@@ -128,6 +134,9 @@ class CatalogWriter {
   RemovedTopics removed_;
   Completion turn_ = Completion::bind<&CatalogWriter::on_turn>(this);
   Timer read_again_ = Timer::bind<&CatalogWriter::give_up_round>(this);
+  Timer watch_ = Timer::bind<&CatalogWriter::on_watch>(this);
+  int watches_left_ = 0;
+  bool needs_repair_ = false;  // Nothing may be appended until repair_log() succeeds.
   bool refused_ = false;  // the metadata log did not take a batch of this round, or a shard did not follow
   bool removes_topics_ = false;  // this round
   bool holds_reserve_ = false;  // This round has borrowed the disk reserve.

@@ -13,6 +13,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/log_inspection.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {
@@ -58,10 +59,20 @@ class MetadataFilesReader {
     return directory_ + "/" + storage::segment_file_name(base, suffix);
   }
 
+  bool follows_gap(int64_t offset) {
+    return offset > state_.end_offset() && !is_accepted_gap(files_, directory_, offset);
+  }
+
   Outcome list() {
     auto entries = files_.list(directory_);
     if (!entries) return unreadable(directory_, entries.error());
     for (const DirectoryEntry& entry : *entries) {
+      if (auto name = parse_repair_name(entry.name)) {
+        snapshot_ = *name;
+        snapshot_suffix_ = kRepairSuffix;
+        segments_.clear();
+        break;
+      }
       if (auto name = parse_snapshot_name(entry.name)) snapshot_ = std::max(snapshot_, *name);
       auto base = storage::parse_number<int64_t>(std::string_view(entry.name).substr(0, entry.name.find('.')));
       if (base && *base >= 0 && entry.name == storage::segment_file_name(*base, storage::kLogSuffix)) {
@@ -73,7 +84,7 @@ class MetadataFilesReader {
   }
 
   Outcome read_snapshot() {
-    std::string path = directory_ + "/" + snapshot_.file();
+    std::string path = directory_ + "/" + snapshot_.file() + snapshot_suffix_;
     auto text = read_file(files_, path, kMaxSnapshotBytes);
     if (!text) return unreadable(path, text.error());
     bool has_footer = false;
@@ -98,7 +109,8 @@ class MetadataFilesReader {
     int64_t from = options_.verify_whole_log ? 0 : state_.end_offset();
     auto first = std::ranges::upper_bound(segments_, from);
     if (first != segments_.begin()) --first;
-    if (first != segments_.end() && *first > state_.end_offset()) {
+    if (first != segments_.end() && follows_gap(*first)) {
+      if (accepts_loss(files_, directory_)) return {};
       return std::unexpected(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
                                          directory_, *first));
     }
@@ -120,7 +132,7 @@ class MetadataFilesReader {
     storage::ReadStep step = batches.next();
     for (; step == storage::ReadStep::kBatch; step = batches.next()) {
       auto batch = proto::validate(batches.batch(), {.origin = proto::BatchOrigin::kLog, .check_crc = true});
-      if (!batch || batch->base_offset() < next || batch->base_offset() > state_.end_offset()) break;
+      if (!batch || batch->base_offset() < next || follows_gap(batch->base_offset())) break;
       if (batch->base_offset() >= options_.end_offset) return {};
       if (Outcome applied = apply(*batch); !applied) return applied;
       next = batch->next_offset();
@@ -176,10 +188,24 @@ class MetadataFilesReader {
   CatalogReplay& state_;
   SnapshotName snapshot_;          // This is the newest one. Its end offset is -1 if there is none.
   std::vector<int64_t> segments_;  // These are the base offsets, in ascending order.
+  std::string snapshot_suffix_;
   MetadataFiles found_;
 };
 
 }  // namespace
+
+std::optional<SnapshotName> parse_repair_name(std::string_view file) {
+  if (!file.ends_with(kRepairSuffix)) return std::nullopt;
+  return parse_snapshot_name(file.substr(0, file.rfind('.')));
+}
+
+bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset) {
+  return files.exists(directory + "/" + storage::segment_file_name(offset, storage::kAcceptedGapSuffix));
+}
+
+bool accepts_loss(FileSystem& files, const std::string& directory) {
+  return files.exists(directory + "/" + storage::kAcceptLossMarker);
+}
 
 Result<MetadataFiles, std::string> replay_metadata_files(FileSystem& files, const std::string& directory,
                                                          const MetadataFilesOptions& options, CatalogReplay& state) {

@@ -5,14 +5,26 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/metadata/replay.h"
+#include "broker/metadata/snapshot_file.h"
 #include "reactor/base/result.h"
 #include "reactor/core/file_system.h"
 
 namespace pelton::broker {
+
+// A snapshot with this suffix replaces all other files of the log (controller/metadata_repair.h).
+inline constexpr const char* kRepairSuffix = ".repair";
+std::optional<SnapshotName> parse_repair_name(std::string_view file);
+
+// Returns whether the operator has accepted the loss of the records that are missing directly before `offset`.
+bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset);
+// Returns whether the operator asks this startup to continue without the records that it cannot read.
+bool accepts_loss(FileSystem& files, const std::string& directory);
 
 struct MetadataFilesOptions {
   // Batches from this offset on are not replayed, unless the snapshot contains them.
