@@ -16,7 +16,8 @@
 #include "proto/wire/wire.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/log_inspection.h"
+#include "storage/format/checkpoint.h"
+#include "storage/log/kept_files.h"
 
 namespace pelton::broker {
 namespace {

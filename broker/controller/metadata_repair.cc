@@ -15,7 +15,6 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/kept_files.h"
-#include "storage/log/log_inspection.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {
@@ -96,7 +95,7 @@ Result<std::unique_ptr<Partition>, std::string> reopen_metadata_log(BrokerShard&
   auto partition = std::make_unique<Partition>(here.notices, here.partitions->watch_turns(), old.id(), old.topic_id(),
                                                std::max(elected, old.leader_epoch()), /*always_synced=*/true);
   auto log = old.log().home()->load_log(here.storage, *partition, old.id(), old.config(), &old.log());
-  if (!log) return std::unexpected(log.error());
+  if (!log) return std::unexpected(log.error().text);
   (*log)->take_over_from(old.log());
   (*log)->keep_open();
   partition->attach(std::move(*log), old.config());

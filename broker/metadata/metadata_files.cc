@@ -13,7 +13,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/log_inspection.h"
+#include "storage/log/kept_files.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {

@@ -14,6 +14,8 @@ namespace pelton::storage {
 
 inline constexpr const char* kCutSuffix = ".cut";
 inline constexpr const char* kUnknownVersionSuffix = ".unknown-version";
+// An empty file with a segment's name and this suffix records that the operator accepted the gap before the segment.
+inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
 
 // A version number that is further than this above a known one is taken for damage, not for a future format.
 inline constexpr int kMaxVersionsAhead = 13;

@@ -20,9 +20,6 @@
 
 namespace pelton::storage {
 
-// An empty file with a segment's name and this suffix records that the operator accepted the gap before the segment.
-inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
-
 struct InspectionRequest {
   LoadOptions load;
   bool epochs_missing = false;  // A clean shutdown is not trusted then.

@@ -182,7 +182,7 @@ def restart_on_a_full_disk(context):
     with _broker_on_small_disk(context, overrides={"log.flush.interval.messages": 1000}) as (broker, disk):
         with Connection(broker.port) as connection:
             kept = _topic_with_records(connection, "kept", 3)
-            _topic_with_records(connection, "gone")
+            _topic_with_records(connection, "gone", partitions=3)
             _topic_with_records(connection, "bytes")
         for rack in ("a" * 5000, "b" * 5000):  # A new registration needs a new block in the metadata log.
             broker.kill9()
@@ -192,6 +192,7 @@ def restart_on_a_full_disk(context):
         with Connection(broker.port) as connection:
             _delete_topic(connection, "gone")
             _await_removal(disk, "gone")
+            _await_produce(connection, kept)  # The reserve has taken back what the two startups used.
             _fill(disk)  # On a disk with room, retention would wait for its regular check.
             _lower_retention(connection, "bytes", "retention.bytes")
             _await_removal(disk, "bytes")
