@@ -195,11 +195,18 @@ bool CatalogWriter::repair_log() {
 void CatalogWriter::watch_log() {
   watches_left_ = kWatches;
   Loop& loop = here_.shard.loop();
-  if (!stopped_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
+  if (!stopped_ && !watch_reading_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
 }
 
 void CatalogWriter::on_watch() {
-  if (!busy_) check_log();
+  if (stopped_) return;
+  // The files may have left the caches, and the shard must not wait for them.
+  bool suspicious = false;
+  watch_reading_ = !storage::run_lookup(
+      here_.storage, watch_read_, this, [](void* self) { static_cast<CatalogWriter*>(self)->on_watch(); },
+      [&] { suspicious = find_foreign_write(*here_.storage.files, *log_).has_value(); });
+  if (watch_reading_) return;
+  if (!busy_ && (suspicious || needs_repair_)) check_log();
   replaced_log_.reset();
   Loop& loop = here_.shard.loop();
   if (--watches_left_ > 0 && !failed_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);

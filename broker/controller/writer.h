@@ -34,6 +34,7 @@
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
+#include "storage/log/cold_read.h"
 
 namespace pelton::broker {
 
@@ -136,6 +137,8 @@ class CatalogWriter {
   Timer read_again_ = Timer::bind<&CatalogWriter::give_up_round>(this);
   Timer watch_ = Timer::bind<&CatalogWriter::on_watch>(this);
   int watches_left_ = 0;
+  std::unique_ptr<storage::ColdRead> watch_read_;
+  bool watch_reading_ = false;
   bool needs_repair_ = false;  // Nothing may be appended until repair_log() succeeds.
   bool refused_ = false;  // the metadata log did not take a batch of this round, or a shard did not follow
   bool removes_topics_ = false;  // this round
