@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "proto/records/crc32c.h"
+#include "storage/format/checkpoint.h"
 #include "storage/log/recovery.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
