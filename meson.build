@@ -40,7 +40,9 @@ unit_of = {'command' : [find_program('tools/unity_source'), '@INPUT@'], 'capture
 
 subdir('reactor')
 subdir('proto')
+subdir('client')
 subdir('storage')
 subdir('broker')
+subdir('tools')
 subdir('tests')
 subdir('bench')

@@ -6,6 +6,7 @@ unoptimized = ['optimization=0']
 
 subdir('support')
 subdir('unit')
+subdir('client')
 subdir('golden')
 subdir('sim')
 if get_option('fuzz')

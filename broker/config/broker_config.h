@@ -117,6 +117,7 @@ struct BrokerConfig {
   int64_t max_startup_time_ms = std::numeric_limits<int64_t>::max();  // server.max.startup.time.ms
   int64_t groups_max_bytes = -1;                // pelton.groups.max.bytes; -1 = a share of the machine's memory
   std::string send_path = "auto";               // pelton.fetch.send.path: auto, sendfile, splice, copy
+  std::string io_backend = "auto";              // pelton.io.backend: auto, io_uring, epoll
   std::string cache_probe = "auto";             // pelton.page.cache.probe: auto, mincore
 
   // The texts behind all this, and those of keys that do nothing: what DescribeConfigs tells.

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -75,6 +76,15 @@ struct AcceptOp {
   Completion done;
 };
 
+// Looks up a host name without blocking the loop. The result is 0, -ECANCELED, or -ENOENT with the reason in `failure`.
+struct ResolveOp {
+  explicit ResolveOp(Completion on_done) : done(on_done) {}
+  Completion done;
+  std::string host;
+  std::vector<std::string> addresses;  // These are numeric, in the resolver's order of preference.
+  std::string failure;
+};
+
 // Any operation without data of its own: sync, unlink, poll.
 struct Op {
   explicit Op(Completion on_done) : done(on_done) {}
@@ -125,6 +135,14 @@ class Io {
   virtual Result<SocketFd> listen(const SocketAddress& address, int backlog) = 0;
   // On a port where another Io of the process listens already: the kernel shares the connections out.
   virtual Result<SocketFd> listen_too(const SocketAddress& address, int backlog) { return listen(address, backlog); }
+  // Starts to connect a new socket, with TCP_NODELAY. poll_writable() completes when the attempt has ended, and
+  // shutdown() aborts the attempt. The caller closes the socket in every case.
+  virtual Result<SocketFd> start_connect(const SocketAddress& address) = 0;
+  // Returns how the attempt has ended.
+  virtual Status connect_result(SocketFd socket) = 0;
+  virtual void resolve(ResolveOp& op) = 0;
+  // Makes a pending lookup complete in the next poll(), with -ECANCELED unless it has already ended.
+  virtual void cancel_resolve(ResolveOp& op) = 0;
   virtual Result<SocketAddress> local_address(SocketFd socket) = 0;
   virtual Result<SocketAddress> peer_address(SocketFd socket) = 0;
   // 0 leaves the kernel's own tuning on.

@@ -87,6 +87,9 @@ class Loop {
 
   // One turn. `wait` = sleep for work if there is none. Returns whether anything ran.
   bool run_turn(bool wait);
+  // Returns until when the loop could sleep, for a caller that waits in an event loop of its own. As in Io::poll, a
+  // time in the past means that there is work, and nullopt that there is no deadline.
+  std::optional<uint64_t> sleep_deadline() { return wait_deadline(true); }
   // Turns until stop() is called from a completion, timer or message of this loop.
   void run();
   void stop() { stopped_ = true; }

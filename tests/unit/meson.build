@@ -3,6 +3,7 @@
 unit_programs = []
 subdir('reactor')
 subdir('proto')
+subdir('client')
 subdir('storage')
 subdir('broker')
 subdir('bench')

@@ -1,0 +1,111 @@
+// The consumer reads the partitions that the application assigns to it. A background thread fetches ahead.
+// Every method may be called from any number of threads at once.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "pelton/error.h"
+#include "pelton/properties.h"
+#include "pelton/types.h"
+
+namespace pelton::client {
+
+// All views point into the fetched data, and are valid as long as the ConsumerRecords that hold this record.
+struct ConsumerRecord {
+  std::string_view topic;
+  int32_t partition = 0;
+  int32_t leader_epoch = -1;
+  int64_t offset = 0;
+  int64_t timestamp = -1;
+  bool log_append_time = false;  // The broker set the timestamp, not the producer.
+  NullableBytes key;
+  NullableBytes value;
+  std::string_view encoded_headers;
+
+  // Decodes the headers.
+  [[nodiscard]] std::vector<Header> headers() const;
+};
+
+// The result of one poll(). It keeps its data alive, even after the consumer is gone.
+class ConsumerRecords {
+ public:
+  ConsumerRecords() = default;
+  ConsumerRecords(std::shared_ptr<const ConsumerRecord> first, size_t size) : first_(std::move(first)), size_(size) {}
+
+  [[nodiscard]] const ConsumerRecord* begin() const { return first_.get(); }
+  [[nodiscard]] const ConsumerRecord* end() const { return first_.get() + size_; }
+  [[nodiscard]] size_t size() const { return size_; }
+  [[nodiscard]] bool empty() const { return size_ == 0; }
+  const ConsumerRecord& operator[](size_t index) const { return first_.get()[index]; }
+
+ private:
+  std::shared_ptr<const ConsumerRecord> first_;
+  size_t size_ = 0;
+};
+
+struct ConsumerOptions {
+  LogSink log{};
+};
+
+namespace detail {
+class ConsumerCore;
+}
+
+// Calls that need a broker's response wait up to default.api.timeout.ms.
+class Consumer {
+ public:
+  using Partitions = std::vector<TopicPartition>;
+  using Offsets = std::map<TopicPartition, int64_t>;
+  using Commits = std::map<TopicPartition, CommittedOffset>;
+
+  static Expected<Consumer> create(const Properties& properties, ConsumerOptions options = {});
+  Consumer(Consumer&& other) noexcept;
+  Consumer& operator=(Consumer&& other) noexcept;
+  // Calls close().
+  ~Consumer();
+
+  // Replaces the assignment. A new partition starts at its committed offset, or where auto.offset.reset says.
+  Error assign(const Partitions& partitions);
+  [[nodiscard]] Partitions assignment() const;
+  Error seek(const TopicPartition& partition, int64_t offset);
+  Error seek_to_beginning(const Partitions& partitions);
+  Error seek_to_end(const Partitions& partitions);
+  Error pause(const Partitions& partitions);
+  Error resume(const Partitions& partitions);
+  // Returns the offset of the next record that poll() will return.
+  Expected<int64_t> position(const TopicPartition& partition);
+
+  // Returns up to max.poll.records records, or none after the timeout.
+  Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout);
+  // Makes the current or the next poll() return at once.
+  void wakeup();
+
+  // These need group.id. The first one commits the positions of all assigned partitions.
+  Error commit();
+  Error commit(const Commits& offsets);
+  // Partitions without a committed offset are absent from the result.
+  Expected<Commits> committed(const Partitions& partitions);
+
+  Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
+  Expected<Offsets> beginning_offsets(const Partitions& partitions);
+  Expected<Offsets> end_offsets(const Partitions& partitions);
+  // Returns the first offset at or after each timestamp. Partitions without such a record are absent from the result.
+  Expected<Offsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
+
+  [[nodiscard]] Metrics metrics() const;
+  Error close();
+
+ private:
+  explicit Consumer(std::shared_ptr<detail::ConsumerCore> core);
+  std::shared_ptr<detail::ConsumerCore> core_;
+};
+
+}  // namespace pelton::client

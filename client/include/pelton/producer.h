@@ -1,0 +1,94 @@
+// The producer. send() copies a record into a batch and returns; the sender delivers the batches to the brokers.
+// Every method may be called from any number of threads at once.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "pelton/delivery.h"
+#include "pelton/error.h"
+#include "pelton/properties.h"
+#include "pelton/types.h"
+
+namespace pelton::client {
+
+// The views have to be valid only during send().
+struct ProducerRecord {
+  std::string_view topic;
+  NullableBytes key{};
+  NullableBytes value{};
+  std::vector<Header> headers{};
+  std::optional<int32_t> partition{};  // If it is not set, the partitioner chooses.
+  std::optional<int64_t> timestamp{};  // Milliseconds since the epoch. If it is not set, the current time is used.
+};
+
+// Returns the partition for a record. It runs inside send().
+using Partitioner = std::function<int32_t(const ProducerRecord& record, const std::vector<PartitionInfo>& partitions)>;
+
+// Returns the partition that the Java producer chooses for a key. `partition_count` must be positive.
+int32_t partition_for_key(std::string_view key, int32_t partition_count);
+
+class ProducerInterceptor {
+ public:
+  virtual ~ProducerInterceptor() = default;
+  // Runs at the start of send() and may change the record. New views must stay valid until send() returns.
+  virtual void on_send(ProducerRecord& /*record*/) {}
+  // Runs before the record's callback, on the same thread.
+  virtual void on_acknowledgement(const RecordMetadata& /*metadata*/, const Error& /*error*/) {}
+};
+
+struct ProducerOptions {
+  // If this is false, the producer starts no thread. The application then watches descriptor() and calls poll().
+  bool sender_thread = true;
+  Partitioner partitioner{};
+  std::vector<std::shared_ptr<ProducerInterceptor>> interceptors{};
+  LogSink log{};
+};
+
+namespace detail {
+class ProducerCore;
+}
+
+class Producer {
+ public:
+  static Expected<Producer> create(const Properties& properties, ProducerOptions options = {});
+  Producer(Producer&& other) noexcept;
+  Producer& operator=(Producer&& other) noexcept;
+  // Calls close().
+  ~Producer();
+
+  // Queues a record. The callback runs exactly once: on the sender thread, or inside this call if the record cannot be
+  // queued. The call waits up to max.block.ms for metadata and memory, but never inside a callback or without a sender
+  // thread. The returned error is the one that the callback has then already received.
+  Error send(const ProducerRecord& record, DeliveryCallback callback);
+  DeliveryFuture send(const ProducerRecord& record);
+
+  // Sends all queued records without lingering, and waits until their callbacks have run. Inside a callback or without
+  // a sender thread it does not wait, and returns kWouldBlock while records are outstanding.
+  Error flush();
+  Error flush(std::chrono::milliseconds timeout);
+
+  // Delivers the queued records, and fails those that are left after the timeout with kClosed.
+  Error close();
+  Error close(std::chrono::milliseconds timeout);
+
+  Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
+  [[nodiscard]] Metrics metrics() const;
+
+  // Without a sender thread, returns a descriptor that is readable whenever poll() has work, timers included. It
+  // returns -1 otherwise. Do not read or close it.
+  [[nodiscard]] int descriptor() const;
+  // Without a sender thread, does the sender's work and runs callbacks. It waits up to `timeout` if there is no work.
+  Error poll(std::chrono::milliseconds timeout = {});
+
+ private:
+  explicit Producer(std::shared_ptr<detail::ProducerCore> core);
+  std::shared_ptr<detail::ProducerCore> core_;
+};
+
+}  // namespace pelton::client

@@ -1,0 +1,2 @@
+subdir('producer')
+subdir('consumer')

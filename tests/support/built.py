@@ -1,0 +1,14 @@
+"""Finds the programs that tools/build has made."""
+
+import os
+from pathlib import Path
+
+_ROOT = Path(__file__).resolve().parents[2]
+
+
+def built(target):
+    """Returns the path of a target, such as "tools/pelton-cli", in PELTON_BUILD_DIR or else in build/release."""
+    path = _ROOT / os.environ.get("PELTON_BUILD_DIR", "build/release") / target
+    if not path.exists():
+        raise FileNotFoundError(f"{path} does not exist; run tools/build release {target}")
+    return path
