@@ -4,7 +4,7 @@ project(
   version : '0.1.0',
   license : 'Apache-2.0',
   meson_version : '>=1.0.0',
-  default_options : ['cpp_std=none', 'warning_level=2', 'werror=true', 'b_ndebug=false'],
+  default_options : ['cpp_std=none', 'warning_level=2', 'werror=true', 'b_ndebug=false', 'pkgconfig.relocatable=true'],
 )
 
 compiler = meson.get_compiler('cpp')
@@ -37,12 +37,22 @@ sanitized = get_option('b_sanitize') != 'none'
 # are compiled as one unit. These are the arguments of a custom_target that writes such a unit.
 folder_units = get_option('folder_units')
 unit_of = {'command' : [find_program('tools/unity_source'), '@INPUT@'], 'capture' : true}
+if meson.is_subproject()
+  # A unit names its sources relative to the top build directory. A user's newer compiler may have new warnings.
+  add_project_arguments('-iquote', '.', '-Wno-error', language : 'cpp')
+endif
 
 subdir('reactor')
 subdir('proto')
 subdir('client')
-subdir('storage')
-subdir('broker')
-subdir('tools')
-subdir('tests')
-subdir('bench')
+# A project that uses Pelton as a subproject needs only the client library.
+if not meson.is_subproject()
+  subdir('storage')
+  subdir('broker')
+  subdir('tools')
+  alias_target('installed', broker_program, get_variable('cli_program', client_library), client_library)
+  if get_option('tests')
+    subdir('tests')
+    subdir('bench')
+  endif
+endif

@@ -56,11 +56,12 @@ command_line_lib = static_library(
   dependencies : [base_dep, dependency('CLI11')],
 )
 
-executable(
+broker_program = executable(
   'pelton',
   'server/main.cc',
   cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
   link_args : broker_link_args,
   link_with : command_line_lib,
   dependencies : broker_allocator + [broker_dep],
+  install : true,
 )

@@ -5,7 +5,7 @@ client_uses = declare_dependency(
 client_libs = {}
 foreach folder : ['config', 'runtime', 'net', 'producer', 'consumer', 'admin']
   subdir(folder)
-  unit = folder_units ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
+  unit = folder_units and sources.length() > 0 ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
   client_libs += {folder : static_library('client_' + folder, unit, dependencies : client_uses)}
 endforeach
 
@@ -15,5 +15,51 @@ client_net_dep = declare_dependency(
   dependencies : client_uses,
 )
 producer_dep = declare_dependency(link_with : client_libs['producer'], dependencies : client_net_dep)
-consumer_dep = declare_dependency(link_with : [client_libs['consumer'], client_libs['admin']], dependencies : client_net_dep)
+consumer_dep = declare_dependency(
+  link_with : [client_libs['consumer'], client_libs['admin']],
+  dependencies : client_net_dep,
+)
 client_dep = declare_dependency(dependencies : [producer_dep, consumer_dep])
+
+# The installed library exports only the public API.
+whole = []
+foreach _, part : client_libs
+  whole += part
+endforeach
+client_library = shared_library(
+  'pelton',
+  link_whole : whole,
+  dependencies : declare_dependency(
+    link_with : [base_lib, reactor_libs, wire_lib, messages_lib, compression_lib, records_lib],
+    dependencies : threads_dep,
+  ),
+  # A name lookup may outlive its client, so the library's code must never be unloaded.
+  link_args : ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete'],
+  link_depends : 'exports.map',
+  version : meson.project_version(),
+  install : true,
+)
+pelton_dep = declare_dependency(link_with : client_library, include_directories : 'include', dependencies : threads_dep)
+meson.override_dependency('pelton', pelton_dep)
+
+install_subdir('include/pelton', install_dir : get_option('includedir'))
+import('pkgconfig').generate(
+  name : 'pelton',
+  description : 'Producer, consumer and admin client for the Apache Kafka protocol',
+  libraries : ['-L${libdir}', '-lpelton', '-pthread'],
+)
+
+# The CMake files find the headers relative to themselves, so an installation can be moved.
+include_from_lib = get_option('includedir')
+foreach _ : get_option('libdir').split('/')
+  include_from_lib = '..' / include_from_lib
+endforeach
+foreach name : ['pelton-config.cmake', 'pelton-config-version.cmake']
+  configure_file(
+    input : name + '.in',
+    output : name,
+    format : 'cmake@',
+    configuration : {'version' : meson.project_version(), 'include_from_lib' : include_from_lib},
+    install_dir : get_option('libdir') / 'cmake/pelton',
+  )
+endforeach
