@@ -162,6 +162,141 @@ TEST(SimIo, NobodyListens) {
   EXPECT_TRUE(machine.run([&] { return client->broken(Side::kClient); }));
 }
 
+// One outbound connection attempt.
+struct Dialed {
+  Dialed(Machine& on, const SocketAddress& address) : machine(on), socket(*machine.io.start_connect(address)) {
+    machine.io.poll_writable(socket, op);
+  }
+  ~Dialed() { machine.io.close(socket); }
+  bool wait() {
+    return machine.run([this] { return ended.times == 1; });
+  }
+  int error() const {
+    Status result = machine.io.connect_result(socket);
+    return result ? 0 : result.error().code;
+  }
+
+  Machine& machine;
+  SocketFd socket;
+  Ended ended;
+  Op op{Completion::bind<&Ended::on_done>(&ended)};
+};
+
+TEST(SimIo, AnOutboundConnectionCarriesBytesBothWays) {
+  Machine machine(11);
+  SocketFd listener = *machine.io.listen({"127.0.0.1", 9092}, 10);
+  Dialed dialed(machine, {"127.0.0.1", 9092});
+  char byte = 'q';
+  iovec piece{&byte, 1};
+  EXPECT_EQ(machine.io.try_send(dialed.socket, &piece, 1, false), -EAGAIN);
+  ASSERT_TRUE(dialed.wait());
+  EXPECT_EQ(dialed.error(), 0);
+  EXPECT_EQ(*machine.io.peer_address(dialed.socket), (SocketAddress{"127.0.0.1", 9092}));
+
+  auto server = machine.network.listener(listener).waiting.front();
+  ASSERT_TRUE(machine.run([&] { return machine.io.try_send(dialed.socket, &piece, 1, false) == 1; }));
+  uint8_t received[1] = {};
+  ASSERT_TRUE(machine.run([&] { return server->recv(Side::kServer, received) == 1; }));
+  EXPECT_EQ(received[0], 'q');
+
+  byte = 'r';
+  ASSERT_EQ(server->send(Side::kServer, &piece, 1), 1);
+  Ended ended;
+  RecvOp op(Completion::bind<&Ended::on_done>(&ended));
+  op.into = received;
+  machine.io.recv(dialed.socket, op);
+  ASSERT_TRUE(machine.run([&] { return ended.times == 1; }));
+  EXPECT_EQ(received[0], 'r');
+
+  server->drop_responses();
+  ASSERT_EQ(server->send(Side::kServer, &piece, 1), 1);
+  ASSERT_EQ(server->send(Side::kClient, &piece, 1), 1);
+  EXPECT_FALSE(machine.run([&] { return server->unread(Side::kClient); }));
+  EXPECT_TRUE(server->unread(Side::kServer));
+}
+
+TEST(SimIo, AnotherPortOrHostRefusesTheConnection) {
+  Machine machine(12);
+  ASSERT_TRUE(machine.io.listen({"127.0.0.1", 9092}, 10));
+  for (const SocketAddress& address : {SocketAddress{"127.0.0.1", 1}, SocketAddress{"::1", 9092}}) {
+    Dialed dialed(machine, address);
+    ASSERT_TRUE(dialed.wait());
+    EXPECT_EQ(dialed.error(), ECONNREFUSED);
+  }
+  EXPECT_FALSE(machine.io.start_connect({"not-numeric", 9092}));
+}
+
+TEST(SimIo, ASlowConnectionAttemptSucceeds) {
+  Machine machine(13);
+  machine.network.faults.slow_connect = 1;
+  ASSERT_TRUE(machine.io.listen({"127.0.0.1", 9092}, 10));
+  uint64_t began = machine.world.now_ns();
+  Dialed dialed(machine, {"127.0.0.1", 9092});
+  ASSERT_TRUE(dialed.wait());
+  EXPECT_EQ(dialed.error(), 0);
+  EXPECT_GE(machine.world.now_ns() - began, 100 * kMilli);
+}
+
+TEST(SimIo, AConnectionAttemptToABlackHoleTimesOut) {
+  Machine machine(14);
+  machine.network.add_black_hole("10.9.9.9");
+  Dialed dialed(machine, {"10.9.9.9", 9092});
+  EXPECT_FALSE(dialed.wait());
+  machine.world.spend(SimNetwork::kConnectTimeoutNs);
+  ASSERT_TRUE(dialed.wait());
+  EXPECT_EQ(dialed.error(), ETIMEDOUT);
+}
+
+TEST(SimIo, ShutdownAbortsAConnectionAttempt) {
+  Machine machine(15);
+  SocketFd listener = *machine.io.listen({"127.0.0.1", 9092}, 10);
+  Dialed dialed(machine, {"127.0.0.1", 9092});
+  machine.io.shutdown(dialed.socket);
+  EXPECT_EQ(dialed.ended.times, 0);
+  ASSERT_TRUE(dialed.wait());
+  EXPECT_EQ(dialed.error(), ECONNRESET);
+  EXPECT_FALSE(machine.run([&] { return !machine.network.listener(listener).waiting.empty(); }));
+}
+
+TEST(SimIo, ResolvesKnownNamesAndNumericAddresses) {
+  Machine machine(16);
+  machine.network.add_name("broker", {"::1", "127.0.0.1"});
+  Ended ended;
+  ResolveOp op(Completion::bind<&Ended::on_done>(&ended));
+  auto resolve = [&](const char* host) {
+    ended = {};
+    op.host = host;
+    machine.io.resolve(op);
+    EXPECT_EQ(ended.times, 0);
+    EXPECT_TRUE(machine.run([&] { return ended.times == 1; }));
+    return ended.result;
+  };
+  EXPECT_EQ(resolve("broker"), 0);
+  EXPECT_EQ(op.addresses, (std::vector<std::string>{"::1", "127.0.0.1"}));
+  EXPECT_EQ(resolve("10.1.2.3"), 0);
+  EXPECT_EQ(op.addresses, std::vector<std::string>{"10.1.2.3"});
+  EXPECT_EQ(resolve("unknown"), -ENOENT);
+  EXPECT_NE(op.failure, "");
+  machine.network.faults.failed_lookup = 1;
+  EXPECT_EQ(resolve("broker"), -ENOENT);
+}
+
+TEST(SimIo, ACancelledLookupCompletesOnce) {
+  Machine machine(17);
+  machine.network.faults.slow_lookup = 1;
+  Ended ended;
+  ResolveOp op(Completion::bind<&Ended::on_done>(&ended));
+  op.host = "127.0.0.1";
+  machine.io.resolve(op);
+  machine.io.cancel_resolve(op);
+  machine.io.cancel_resolve(op);
+  EXPECT_EQ(ended.times, 0);
+  machine.run([] { return true; });
+  EXPECT_EQ(ended.times, 1);
+  EXPECT_EQ(ended.result, -ECANCELED);
+  EXPECT_FALSE(machine.run([&] { return ended.times > 1; }));
+}
+
 TEST(SimIo, SyncTakesTimeAndMakesDurable) {
   Machine machine(5);
   ASSERT_TRUE(write_file_atomically(machine.disk, "/a", ""));

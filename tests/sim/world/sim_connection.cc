@@ -21,6 +21,14 @@ SimConnection::SimConnection(World& world, uint64_t id, SocketAddress client, So
   end(Side::kServer).address = std::move(server);
 }
 
+void SimConnection::end_connect(int error) {
+  if (!std::exchange(connecting_, false)) return;
+  world_.trace("connection attempt ends", id_, static_cast<uint64_t>(error));
+  connect_error_ = error;
+  if (error != 0) break_end(Side::kClient);
+  notify(Side::kClient);
+}
+
 size_t SimConnection::room(Side from) const {
   const End& to = end(other(from));
   size_t used = to.arrived.size() + to.under_way;
@@ -28,15 +36,18 @@ size_t SimConnection::room(Side from) const {
 }
 
 bool SimConnection::writable(Side side) const {
+  if (side == Side::kClient && connecting_) return false;
   return end(side).broken || end(side).finished || room(side) > 0;
 }
 
 bool SimConnection::readable(Side side) const {
+  if (side == Side::kClient && connecting_) return false;
   const End& at = end(side);
   return at.broken || at.peer_finished || !at.arrived.empty();
 }
 
 int64_t SimConnection::send(Side from, const iovec* pieces, int count) {
+  if (from == Side::kClient && connecting_) return -EAGAIN;
   if (end(from).broken) return -ECONNRESET;
   if (end(from).finished) return -EPIPE;
   size_t space = room(from);
@@ -59,8 +70,8 @@ void SimConnection::deliver(Side to, std::function<void()> event) {
   End& at = end(to);
   at.last_arrival_ns = std::max(at.last_arrival_ns,
                                 world_.now_ns() + world_.latency(kLeastDelay, kMostDelay));
-  world_.at(at.last_arrival_ns, [self = shared_from_this(), moved = std::move(event)] {
-    if (!self->cut_) moved();
+  world_.at(at.last_arrival_ns, [self = shared_from_this(), to, moved = std::move(event)] {
+    if (!self->cut_ && !(to == Side::kClient && self->drops_responses_)) moved();
   });
 }
 
@@ -100,6 +111,11 @@ void SimConnection::finish(Side side) {
 }
 
 void SimConnection::close(Side side) {
+  // Linux aborts a connection attempt on shutdown(2), and reports ECONNRESET.
+  if (side == Side::kClient && connecting_) {
+    end_connect(ECONNRESET);
+    return reset(side);
+  }
   finish(side);
   end(side).closed = true;
 }

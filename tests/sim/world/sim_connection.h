@@ -29,6 +29,12 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   uint64_t id() const { return id_; }
   const SocketAddress& address(Side side) const { return end(side).address; }
 
+  // Between these two calls the client's end is neither writable nor readable. `error` is 0 or an errno.
+  void begin_connect() { connecting_ = true; }
+  void end_connect(int error);
+  bool connecting() const { return connecting_; }
+  int connect_error() const { return connect_error_; }
+
   // Bytes taken (maybe fewer than given), -EAGAIN when the buffer is full, -EPIPE, -ECONNRESET.
   int64_t send(Side from, const iovec* pieces, int count);
   // Bytes received (maybe fewer than there are), 0 = the peer has finished, -EAGAIN, -ECONNRESET.
@@ -45,10 +51,13 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   // The connection breaks: at once on this side, a little later on the other one.
   void reset(Side side);
   bool broken(Side side) const { return end(side).broken; }
+  bool closed(Side side) const { return end(side).closed; }
   // The machine of this side is gone without a word.
   void vanish(Side side);
   // The way between the two is lost without a word: nothing arrives any more, and neither end is told.
   void cut() { cut_ = true; }
+  // Requests still reach the server, but nothing reaches the client any more.
+  void drop_responses() { drops_responses_ = true; }
   bool unread(Side side) const { return !end(side).arrived.empty(); }
 
   // Called when an end may have become readable or writable.
@@ -81,6 +90,9 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   World& world_;
   uint64_t id_;
   bool cut_ = false;
+  bool drops_responses_ = false;
+  bool connecting_ = false;
+  int connect_error_ = 0;
   End ends_[2];
 };
 

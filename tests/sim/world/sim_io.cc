@@ -118,6 +118,48 @@ void SimIo::finish_accept(Acceptor& acceptor) {
   last->op->done.run();
 }
 
+// ---------------------------------------------------------------- connecting
+
+Result<SocketFd> SimIo::start_connect(const SocketAddress& address) {
+  auto connection = network_.dial(address);
+  if (!connection) return std::unexpected(connection.error());
+  SocketFd fd = network_.next_fd();
+  (*connection)->watch(Side::kClient, [this, fd] { touch(fd); });
+  sockets_[fd] = {.connection = std::move(*connection), .side = Side::kClient};
+  return fd;
+}
+
+Status SimIo::connect_result(SocketFd fd) {
+  const SimConnection& connection = *socket(fd).connection;
+  CHECK(!connection.connecting(), "the result of a connection attempt was read before its end");
+  if (connection.connect_error() != 0) return sys_error(connection.connect_error());
+  return {};
+}
+
+void SimIo::resolve(ResolveOp& op) {
+  op.done.mark_started();
+  op.addresses.clear();
+  op.failure.clear();
+  uint64_t id = next_lookup_++;
+  lookups_[id] = &op;
+  world_.after(network_.lookup_delay_ns(), [this, id, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired() && !dead_) finish_lookup(id);
+  });
+}
+
+void SimIo::finish_lookup(uint64_t id) {
+  auto lookup = lookups_.extract(id);
+  if (lookup.empty()) return;
+  ResolveOp& op = *lookup.mapped();
+  op.addresses = network_.look_up(op.host);
+  if (op.addresses.empty()) op.failure = "Name or service not known";
+  end(op.done, op.addresses.empty() ? -ENOENT : 0);
+}
+
+void SimIo::cancel_resolve(ResolveOp& op) {
+  if (std::erase_if(lookups_, [&](const auto& lookup) { return lookup.second == &op; }) > 0) end(op.done, -ECANCELED);
+}
+
 // ---------------------------------------------------------------- sockets
 
 SimIo::Socket& SimIo::socket(SocketFd fd) {
@@ -141,12 +183,13 @@ void SimIo::leave(SocketFd fd) {
 
 Result<SocketAddress> SimIo::local_address(SocketFd fd) {
   if (network_.is_listener(fd)) return network_.listener(fd).address;
-  return socket(fd).connection->address(Side::kServer);
+  return socket(fd).connection->address(socket(fd).side);
 }
 
 Result<SocketAddress> SimIo::peer_address(SocketFd fd) {
-  if (socket(fd).connection->broken(Side::kServer)) return sys_error(ENOTCONN);
-  return socket(fd).connection->address(Side::kClient);
+  const Socket& at = socket(fd);
+  if (at.connection->broken(at.side)) return sys_error(ENOTCONN);
+  return at.connection->address(other(at.side));
 }
 
 void SimIo::touch(SocketFd fd) {
@@ -180,7 +223,7 @@ void SimIo::poll_writable(SocketFd fd, Op& op) {
 void SimIo::attempt(Socket& at) {
   if (at.recv != nullptr) attempt_recv(at);
   if (at.send != nullptr) attempt_send(at);
-  if (at.writable != nullptr && (at.shut_down || at.connection->writable(Side::kServer)))
+  if (at.writable != nullptr && (at.shut_down || at.connection->writable(at.side)))
     end(std::exchange(at.writable, nullptr)->done, 0);
 }
 
@@ -190,13 +233,13 @@ void SimIo::attempt_recv(Socket& at) {
     at.recv = nullptr;
     return end(op.done, 0);
   }
-  if (!at.connection->readable(Side::kServer)) return;
+  if (!at.connection->readable(at.side)) return;
   at.recv = nullptr;
   op.lease = {};
-  if (!op.into.empty()) return end(op.done, at.connection->recv(Side::kServer, op.into));
+  if (!op.into.empty()) return end(op.done, at.connection->recv(at.side, op.into));
   if (lent_.size() >= shape_.leases) return end(op.done, -ENOBUFS);
   Lease lent = lend();
-  int64_t got = at.connection->recv(Side::kServer, {lent.data, lent.capacity});
+  int64_t got = at.connection->recv(at.side, {lent.data, lent.capacity});
   if (got > 0) {
     lent.size = static_cast<uint32_t>(got);
     op.lease = lent;
@@ -220,7 +263,7 @@ Lease SimIo::lend() {
 
 void SimIo::attempt_send(Socket& at) {
   SendOp& op = *at.send;
-  int64_t sent = at.shut_down ? -EPIPE : at.connection->send(Side::kServer, op.pieces, op.count);
+  int64_t sent = at.shut_down ? -EPIPE : at.connection->send(at.side, op.pieces, op.count);
   if (sent == -EAGAIN) return;
   at.send = nullptr;
   end(op.done, sent);
@@ -232,19 +275,20 @@ void SimIo::release(const Lease& lease) {
 
 int64_t SimIo::try_send(SocketFd fd, const iovec* pieces, int count, bool) {
   if (world_.chance(0.02)) return -EAGAIN;
-  return socket(fd).connection->send(Side::kServer, pieces, count);
+  return socket(fd).connection->send(socket(fd).side, pieces, count);
 }
 
 int64_t SimIo::try_sendfile(SocketFd fd, FileFd file, uint64_t position, size_t length) {
   SimConnection& connection = *socket(fd).connection;
   auto from = disk_.file(file);
-  if (!connection.writable(Side::kServer)) return -EAGAIN;
+  Side side = socket(fd).side;
+  if (!connection.writable(side)) return -EAGAIN;
   if (disk_.read_fails()) return -EIO;
-  std::vector<uint8_t> bytes(std::min(length, std::max<size_t>(connection.room(Side::kServer), 1)));
+  std::vector<uint8_t> bytes(std::min(length, std::max<size_t>(connection.room(side), 1)));
   size_t got = from->read(bytes, position);
   if (got == 0) return 0;
   iovec piece{bytes.data(), got};
-  return connection.send(Side::kServer, &piece, 1);
+  return connection.send(side, &piece, 1);
 }
 
 std::optional<Pipe> SimIo::borrow_pipe() {
@@ -275,17 +319,17 @@ int64_t SimIo::try_drain(SocketFd fd, const Pipe& pipe, size_t length, bool) {
   if (world_.chance(0.02)) return -EAGAIN;
   std::vector<uint8_t>& held = pipes_.at(pipe.out);
   iovec piece{held.data(), std::min(length, held.size())};
-  int64_t sent = socket(fd).connection->send(Side::kServer, &piece, 1);
+  int64_t sent = socket(fd).connection->send(socket(fd).side, &piece, 1);
   if (sent > 0) held.erase(held.begin(), held.begin() + sent);
   return sent;
 }
 
-void SimIo::finish_sending(SocketFd fd) { socket(fd).connection->finish(Side::kServer); }
+void SimIo::finish_sending(SocketFd fd) { socket(fd).connection->finish(socket(fd).side); }
 
 void SimIo::shutdown(SocketFd fd) {
   Socket& at = socket(fd);
   at.shut_down = true;
-  at.connection->close(Side::kServer);
+  at.connection->close(at.side);
   touch(fd);
 }
 
@@ -297,11 +341,11 @@ void SimIo::close(SocketFd fd) {
   Socket& at = socket(fd);
   CHECK(at.recv == nullptr && at.send == nullptr && at.writable == nullptr,
         "closed a socket with operations under way");
-  at.connection->unwatch(Side::kServer);
-  if (at.connection->unread(Side::kServer))
-    at.connection->reset(Side::kServer);
+  at.connection->unwatch(at.side);
+  if (at.connection->unread(at.side))
+    at.connection->reset(at.side);
   else
-    at.connection->close(Side::kServer);
+    at.connection->close(at.side);
   sockets_.erase(fd);
   network_.closed(fd);
 }

@@ -1,4 +1,4 @@
-// SimIo: the Io of one shard of a simulated broker, over the world's clock, disk and network.
+// SimIo: the Io of one shard of a simulated broker, or of a client, over the world's clock, disk and network.
 //
 // Owner: the simulated process. Lifetime: after die() nothing is delivered any more; the object stays for
 // as long as the dead shard, whose operations point here, is kept.
@@ -37,6 +37,7 @@ class SimIo : public Io {
   void wait_in_poll(bool wait) { waits_ = wait; }
   // Until when the loop would sleep now: 0 = it would not, UINT64_MAX = for good.
   uint64_t wants() const;
+  size_t open_sockets() const { return sockets_.size(); }
   uint32_t leases_out() const { return static_cast<uint32_t>(lent_.size()); }
 
   // --- Io ---
@@ -47,6 +48,10 @@ class SimIo : public Io {
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override;
   void wake() override { woken_ = true; }
   Result<SocketFd> listen(const SocketAddress& address, int backlog) override;
+  Result<SocketFd> start_connect(const SocketAddress& address) override;
+  Status connect_result(SocketFd socket) override;
+  void resolve(ResolveOp& op) override;
+  void cancel_resolve(ResolveOp& op) override;
   Result<SocketAddress> local_address(SocketFd socket) override;
   Result<SocketAddress> peer_address(SocketFd socket) override;
   void set_buffer_sizes(SocketFd, int, int) override {}
@@ -83,6 +88,7 @@ class SimIo : public Io {
   struct Acceptor;
   struct Socket {
     SimNetwork::ConnectionPtr connection;
+    Side side = Side::kServer;
     RecvOp* recv = nullptr;
     SendOp* send = nullptr;
     Op* writable = nullptr;
@@ -97,6 +103,7 @@ class SimIo : public Io {
   void attempt(Socket& at);
   void attempt_recv(Socket& at);
   void attempt_send(Socket& at);
+  void finish_lookup(uint64_t id);
   Lease lend();
   void poll_acceptors();
   void deliver_accepted(Acceptor& acceptor);
@@ -122,6 +129,10 @@ class SimIo : public Io {
   // A buffer of its own for each lease, so that a use after its release is found.
   std::map<uint32_t, std::unique_ptr<uint8_t[]>> lent_;
   uint32_t next_lease_ = 0;
+  std::map<uint64_t, ResolveOp*> lookups_;
+  uint64_t next_lookup_ = 0;
+  // The event of a cancelled lookup may fire after this object has been destroyed.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::map<int, std::vector<uint8_t>> pipes_;  // what is in them
   int next_pipe_ = 0;
 };

@@ -1,12 +1,23 @@
 #include "tests/sim/world/sim_network.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <iterator>
 #include <utility>
+
+#include <arpa/inet.h>
 
 #include "reactor/base/check.h"
 
 namespace pelton::sim {
+namespace {
+
+bool is_numeric_host(const std::string& host) {
+  in6_addr parsed{};
+  return ::inet_pton(AF_INET, host.c_str(), &parsed) == 1 || ::inet_pton(AF_INET6, host.c_str(), &parsed) == 1;
+}
+
+}  // namespace
 
 Result<SocketFd> SimNetwork::listen(const SocketAddress& address, int backlog) {
   SocketFd fd = next_fd();
@@ -29,28 +40,75 @@ void SimNetwork::close_listener(SocketFd fd) {
   listeners_.erase(fd);
 }
 
-SimNetwork::ConnectionPtr SimNetwork::connect(uint16_t port) {
+SimNetwork::ConnectionPtr SimNetwork::new_connection(SocketAddress server) {
   uint64_t id = next_connection_++;
   SocketAddress client{"10.0.0." + std::to_string(1 + id % 250),
                        static_cast<uint16_t>(20'000 + id % 20'000)};
-  auto connection =
-      std::make_shared<SimConnection>(world_, id, std::move(client), SocketAddress{"127.0.0.1", port});
-  world_.after(world_.latency(20 * kMicro, 2 * kMilli),
-               [this, connection, port] { arrive(connection, port); });
+  return std::make_shared<SimConnection>(world_, id, std::move(client), std::move(server));
+}
+
+SimNetwork::ConnectionPtr SimNetwork::connect(uint16_t port) {
+  ConnectionPtr connection = new_connection({"127.0.0.1", port});
+  world_.after(world_.latency(20 * kMicro, 2 * kMilli), [this, connection] {
+    if (!connection->broken(Side::kClient) && !arrive(connection)) connection->reset(Side::kServer);
+  });
   return connection;
 }
 
-void SimNetwork::arrive(const ConnectionPtr& connection, uint16_t port) {
-  if (connection->broken(Side::kClient)) return;  // given up
+Result<SimNetwork::ConnectionPtr> SimNetwork::dial(const SocketAddress& address) {
+  if (!is_numeric_host(address.host)) return sys_error(EINVAL);
+  ConnectionPtr connection = new_connection(address);
+  connection->begin_connect();
+  dialed_.push_back(connection);
+  if (black_holes_.contains(address.host) || world_.chance(faults.black_hole)) {
+    world_.count(Fault::kBlackHole);
+    world_.after(kConnectTimeoutNs, [connection] { connection->end_connect(ETIMEDOUT); });
+    return connection;
+  }
+  uint64_t delay_ns = world_.chance(faults.slow_connect) ? world_.between(100 * kMilli, 3 * kSecond)
+                                                         : world_.latency(20 * kMicro, 2 * kMilli);
+  world_.after(delay_ns, [this, connection] {
+    if (!connection->connecting()) return;
+    int error = arrive(connection) ? 0 : ECONNREFUSED;
+    if (error != 0) world_.count(Fault::kRefusal);
+    world_.after(world_.latency(20 * kMicro, 2 * kMilli), [connection, error] { connection->end_connect(error); });
+  });
+  return connection;
+}
+
+SimNetwork::ConnectionPtr SimNetwork::any_dialed() {
+  std::erase_if(dialed_, [](const std::weak_ptr<SimConnection>& dialed) {
+    ConnectionPtr connection = dialed.lock();
+    return !connection || connection->broken(Side::kClient) || connection->closed(Side::kClient);
+  });
+  return dialed_.empty() ? nullptr : dialed_[world_.below(dialed_.size())].lock();
+}
+
+std::vector<std::string> SimNetwork::look_up(const std::string& name) {
+  if (is_numeric_host(name)) return {name};
+  if (world_.chance(faults.failed_lookup)) {
+    world_.count(Fault::kFailedLookup);
+    return {};
+  }
+  auto found = names_.find(name);
+  return found == names_.end() ? std::vector<std::string>() : found->second;
+}
+
+uint64_t SimNetwork::lookup_delay_ns() {
+  return world_.chance(faults.slow_lookup) ? world_.between(kSecond, 5 * kSecond)
+                                           : world_.latency(100 * kMicro, 20 * kMilli);
+}
+
+bool SimNetwork::arrive(const ConnectionPtr& connection) {
   std::vector<Listener*> there;
   for (auto& [fd, each] : listeners_)
-    if (each.address.port == port) there.push_back(&each);
+    if (each.address == connection->address(Side::kServer)) there.push_back(&each);
   Listener* chosen = there.empty() ? nullptr : there[world_.below(there.size())];
-  if (chosen == nullptr || chosen->waiting.size() >= chosen->backlog)
-    return connection->reset(Side::kServer);
+  if (chosen == nullptr || chosen->waiting.size() >= chosen->backlog) return false;
   world_.trace("connection arrives", connection->id());
   chosen->waiting.push_back(connection);
   if (chosen->changed) chosen->changed();
+  return true;
 }
 
 SocketFd SimNetwork::accepted(const ConnectionPtr& connection) {

@@ -9,7 +9,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "reactor/core/io.h"
@@ -29,6 +31,19 @@ class SimNetwork {
     std::deque<ConnectionPtr> waiting;  // connected, not accepted
     std::function<void()> changed;
   };
+
+  // The chances that an outbound connection attempt or a name lookup goes wrong.
+  struct Faults {
+    double black_hole = 0;
+    double slow_connect = 0;
+    double slow_lookup = 0;
+    double failed_lookup = 0;
+  };
+
+  // Linux ends an unanswered connection attempt after this time, with its default of 6 SYN retries.
+  static constexpr uint64_t kConnectTimeoutNs = 127 * kSecond;
+
+  Faults faults;
 
   explicit SimNetwork(World& world) : world_(world) {}
 
@@ -50,15 +65,27 @@ class SimNetwork {
   // --- the clients' side ---
   // A connection under way: sends at once, breaks when nobody listens.
   ConnectionPtr connect(uint16_t port);
+  // Starts a connection with a handshake, as connect(2) does. A listener must have both the host and the port.
+  Result<ConnectionPtr> dial(const SocketAddress& address);
+  // Returns the addresses of a name, or none if the lookup fails. A numeric address resolves to itself.
+  std::vector<std::string> look_up(const std::string& name);
+  uint64_t lookup_delay_ns();
+  void add_name(const std::string& name, std::vector<std::string> addresses) { names_[name] = std::move(addresses); }
 
   // --- faults ---
+  // Connection attempts to this host get no response.
+  void add_black_hole(const std::string& host) { black_holes_.insert(host); }
+  // Returns an open connection that was started by dial(), or null if there is none.
+  ConnectionPtr any_dialed();
   // Breaks one connection, as drawn, or the way between its ends.
   void break_one();
   // The process with all listeners and served connections is gone.
   void crash(CrashKind kind);
 
  private:
-  void arrive(const ConnectionPtr& connection, uint16_t port);
+  ConnectionPtr new_connection(SocketAddress server);
+  // Returns whether a listener has taken the connection.
+  bool arrive(const ConnectionPtr& connection);
 
   struct Served {
     ConnectionPtr connection;
@@ -69,6 +96,9 @@ class SimNetwork {
   World& world_;
   std::map<SocketFd, Listener> listeners_;
   std::map<SocketFd, Served> served_;
+  std::vector<std::weak_ptr<SimConnection>> dialed_;
+  std::map<std::string, std::vector<std::string>> names_;
+  std::set<std::string> black_holes_;
   uint64_t next_connection_ = 1;
   SocketFd next_fd_ = 1'000'000;  // far from the disk's descriptors: mixing them up shows
   uint16_t next_port_ = 40'000;

@@ -29,6 +29,9 @@ enum class Fault : size_t {
   kMemberSlept,       // past its session
   kTopicMadeAgain,    // under the name of a deleted one
   kSegmentMerge,      // It is no fault, but the other faults must be able to meet one.
+  kRefusal,           // Nothing listens where the client library connects.
+  kBlackHole,         // A connection attempt gets no response.
+  kFailedLookup,      // A host name does not resolve.
   kCount
 };
 
@@ -37,7 +40,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "resets",        "silences",     "stalls",                  "slow syncs",
     "failed syncs",  "failed reads", "failed writes",           "writes without space",
     "failed starts", "dead members", "sleeping members",        "topics made again",
-    "segment merges",
+    "segment merges", "refused connections", "black holes", "failed lookups",
 };
 
 struct Tally {
