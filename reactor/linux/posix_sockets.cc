@@ -147,21 +147,54 @@ Status wait_free(const SocketAddress& address, std::chrono::milliseconds patienc
 
 Result<std::string, std::string> look_up(const std::string& host) {
   if (host.empty()) return host;
+  auto addresses = look_up_all(host);
+  if (!addresses) return std::unexpected(addresses.error());
+  auto v4 = std::ranges::find_if(*addresses, [](const std::string& address) { return !address.contains(':'); });
+  return v4 != addresses->end() ? *v4 : addresses->front();
+}
+
+Result<std::vector<std::string>, std::string> look_up_all(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   int error = getaddrinfo(host.c_str(), nullptr, &hints, &found);
   if (error != 0) return std::unexpected(error == EAI_SYSTEM ? to_string(SysError{errno}) : gai_strerror(error));
-  std::string address;
+  std::vector<std::string> addresses;
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
     char text[NI_MAXHOST];
     if (getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST) != 0) continue;
-    if (address.empty() || one->ai_family == AF_INET) address = text;
-    if (one->ai_family == AF_INET) break;
+    if (std::ranges::count(addresses, std::string_view(text)) == 0) addresses.emplace_back(text);
   }
   freeaddrinfo(found);
-  if (address.empty()) return std::unexpected(std::string("the host has no IP address"));
-  return address;
+  if (addresses.empty()) return std::unexpected(std::string("the host has no IP address"));
+  return addresses;
+}
+
+bool is_numeric_host(const std::string& host) { return !host.contains('\0') && parse({host, 0}).has_value(); }
+
+Result<SocketFd> start_connect(const SocketAddress& address) {
+  Result<RawAddress> raw = parse(address);
+  if (!raw) return std::unexpected(raw.error());
+  int fd = ::socket(raw->storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return last_sys_error();
+  if (set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1) &&
+      (::connect(fd, raw->get(), raw->length) == 0 || errno == EINPROGRESS || errno == EINTR))
+    return fd;
+  int error = errno;
+  ::close(fd);
+  return sys_error(error);
+}
+
+Status connect_result(SocketFd socket) {
+  int error = 0;
+  socklen_t length = sizeof error;
+  if (::getsockopt(socket, SOL_SOCKET, SO_ERROR, &error, &length) != 0) return last_sys_error();
+  if (error != 0) return sys_error(error);
+  Result<SocketAddress> peer = peer_address(socket);
+  if (!peer) return std::unexpected(peer.error());
+  // If nothing listens on a local port, the kernel may pick that port as the source and connect the socket to itself.
+  if (local_address(socket).value_or(SocketAddress{}) == *peer) return sys_error(ECONNREFUSED);
+  return {};
 }
 
 Result<SocketAddress> local_address(SocketFd socket) {

@@ -6,6 +6,8 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string>
+#include <vector>
 
 #include "reactor/core/io.h"
 
@@ -28,6 +30,12 @@ Status wait_free(const SocketAddress& address, std::chrono::milliseconds patienc
 // The numeric address of a host's name (IPv4 before IPv6); numeric ones and the empty one stay. Blocking. The
 // error says why there is none.
 Result<std::string, std::string> look_up(const std::string& host);
+// Returns all numeric addresses of a name, in the order of preference. It blocks.
+Result<std::vector<std::string>, std::string> look_up_all(const std::string& host);
+bool is_numeric_host(const std::string& host);
+// These implement the Io methods of the same names. The socket is non-blocking.
+Result<SocketFd> start_connect(const SocketAddress& address);
+Status connect_result(SocketFd socket);
 Result<SocketAddress> local_address(SocketFd socket);
 Result<SocketAddress> peer_address(SocketFd socket);
 void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "reactor/core/io.h"
 
@@ -33,6 +34,8 @@ class ByteStream : public ByteSource {
   virtual bool can_move() const = 0;
   // For that shard's make_stream: what it has to know beside the socket; null when that is nothing.
   virtual std::unique_ptr<TlsSession> take_tls() = 0;
+  // Explains a TLS failure that recv() has reported. It is empty if there was none.
+  virtual std::string failure() const { return {}; }
 };
 
 // The socket's own bytes.

@@ -43,8 +43,8 @@ int find_anchor(X509** issuer, X509_STORE_CTX* verification, X509* certificate) 
   return X509_up_ref(found);
 }
 
-// A trusted CA is a name and a key, so its dates do not count (RFC 5280, section 6.1.1). The dates of the client's own
-// certificate, and of the intermediate CAs that the client sends, do.
+// A trusted CA is a name and a key, so its dates do not count (RFC 5280, section 6.1.1). The dates of the peer's own
+// certificate, and of the intermediate CAs that the peer sends, do.
 int ignore_anchor_dates(int valid, X509_STORE_CTX* verification) {
   int error = X509_STORE_CTX_get_error(verification);
   if (valid == 1 || (error != X509_V_ERR_CERT_HAS_EXPIRED && error != X509_V_ERR_CERT_NOT_YET_VALID)) return valid;
@@ -66,14 +66,18 @@ bool announce(SSL_CTX* context, const std::vector<Certificate>& anchors) {
 
 }  // namespace
 
-bool trust_clients_of(SSL_CTX* context, const std::vector<Certificate>& anchors) {
+bool add_trust_anchors(SSL_CTX* context, const std::vector<Certificate>& anchors) {
   X509_STORE* store = SSL_CTX_get_cert_store(context);
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
   X509_STORE_set_get_issuer(store, &find_anchor);
   X509_STORE_set_verify_cb(store, &ignore_anchor_dates);
   for (const Certificate& anchor : anchors)
     if (X509_STORE_add_cert(store, anchor.get()) != 1) return false;
-  return announce(context, anchors);
+  return true;
+}
+
+bool trust_clients_of(SSL_CTX* context, const std::vector<Certificate>& anchors) {
+  return add_trust_anchors(context, anchors) && announce(context, anchors);
 }
 
 }  // namespace pelton

@@ -1,4 +1,4 @@
-// Verification of client certificates by the rules of Java's PKIX trust manager, where OpenSSL's defaults differ.
+// Verification of a peer's certificate by the rules of Java's PKIX trust manager, where OpenSSL's defaults differ.
 #pragma once
 
 #include <vector>
@@ -7,8 +7,10 @@
 
 namespace pelton {
 
-// Makes each of `anchors` a trust anchor of `context`, whether it is a root, an intermediate CA or a client's own
+// Makes each of `anchors` a trust anchor of `context`, whether it is a root, an intermediate CA or a peer's own
 // certificate. On failure, the reason is in OpenSSL's error queue.
+[[nodiscard]] bool add_trust_anchors(SSL_CTX* context, const std::vector<Certificate>& anchors);
+// The same for a server, which also tells its clients the names of the anchors.
 [[nodiscard]] bool trust_clients_of(SSL_CTX* context, const std::vector<Certificate>& anchors);
 
 }  // namespace pelton

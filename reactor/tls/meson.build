@@ -1,5 +1,6 @@
 sources = files(
   'client_trust.cc',
+  'dialer.cc',
   'handshake_line.cc',
   'make_stream.cc',
   'tls_context.cc',

@@ -115,4 +115,24 @@ Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSetti
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), std::move(certificates)));
 }
 
+Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make_client(const TlsSettings& settings) {
+  ERR_clear_error();
+  Context context(SSL_CTX_new(TLS_client_method()));
+  if (!context) return failure("cannot create the OpenSSL context");
+  SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+  SSL_CTX_set_mode(context.get(), SSL_MODE_NO_AUTO_CHAIN);
+  // Connections are long-lived, so session tickets are discarded and every connection verifies the server anew.
+  SSL_CTX_set_session_cache_mode(context.get(), SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
+  if (auto done = set_protocol(context.get(), settings); !done) return std::unexpected(done.error());
+  if (settings.certificate != nullptr || settings.key != nullptr) {
+    auto done = add_identity(context.get(), settings.certificate.get(), settings.key.get(), settings.chain);
+    if (!done) return std::unexpected(done.error());
+  }
+  bool trusts = settings.trusted.empty() ? SSL_CTX_set_default_verify_paths(context.get()) == 1
+                                         : add_trust_anchors(context.get(), settings.trusted);
+  if (!trusts) return failure("the trusted certificates cannot be used");
+  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), {}));
+}
+
 }  // namespace pelton

@@ -1,5 +1,5 @@
-// TlsContext: what the TLS connections of a listener have in common: certificate, key, whom to trust, versions and
-// ciphers, complete and checked.
+// TlsContext: what the TLS connections of a listener or a client have in common: certificate, key, whom to trust,
+// versions and ciphers, complete and checked.
 //
 // Owner: whoever holds the shared pointer; immutable, so any shard may use it (OpenSSL counts references atomically).
 // Lifetime: a connection keeps the context it began with, also when a newer one has taken its place.
@@ -51,10 +51,15 @@ class TlsContext {
  public:
   // The error is the end of a sentence: "the key does not belong to the certificate".
   static Result<std::shared_ptr<const TlsContext>, std::string> make(TlsSettings settings);
+  // Makes a context for outbound connections, which always verifies the server's chain against `trusted` or, if that is
+  // empty, against the system's trust store. The key is optional. `alternatives`, `client_auth` and `kernel_offload`
+  // are ignored.
+  static Result<std::shared_ptr<const TlsContext>, std::string> make_client(const TlsSettings& settings);
 
+  bool is_client() const { return certificates_.empty(); }
   // For SSL_new, which takes it without const and changes only the count of references.
   SSL_CTX* get() const { return context_.get(); }
-  // The leaf certificates, one for each key and in the order of the settings. There is at least one.
+  // The leaf certificates, one for each key and in the order of the settings. A server has at least one, a client none.
   const std::vector<Certificate>& certificates() const { return certificates_; }
   const X509* certificate() const { return certificates_.front().get(); }
   bool kernel_offload() const { return (SSL_CTX_get_options(context_.get()) & SSL_OP_ENABLE_KTLS) != 0; }

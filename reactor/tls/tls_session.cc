@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include <fmt/format.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 
@@ -24,6 +25,19 @@ void copy_record(void* to, const void* from, size_t size) {
   std::memcpy(out, in, size);
 }
 
+std::string_view advice_for_certificate(long verify_result) {
+  switch (verify_result) {
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+      return "connect by a name that the certificate lists, or add this host to its subject alternative names";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+      return "renew the certificate, or correct this machine's clock";
+    default:
+      return "check that ssl.truststore.location names the CA that issued it";
+  }
+}
+
 }  // namespace
 
 TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, SocketFd socket, bool may_offload,
@@ -38,7 +52,10 @@ TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, SocketFd socke
   SSL_set0_wbio(ssl_.get(), may_offload ? BIO_new_socket(socket, BIO_NOCLOSE) : make_memory_bio());
   SSL_set_msg_callback(ssl_.get(), &on_message);
   SSL_set_msg_callback_arg(ssl_.get(), this);
-  SSL_set_accept_state(ssl_.get());
+  if (is_client())
+    SSL_set_connect_state(ssl_.get());
+  else
+    SSL_set_accept_state(ssl_.get());
 }
 
 TlsSession::~TlsSession() = default;
@@ -49,6 +66,20 @@ std::optional<DirectSocket> TlsSession::direct_socket() const {
 }
 
 // ---------------------------------------------------------------- handshake
+
+bool TlsSession::expect_server(std::string host, bool verify_host_name) {
+  X509_VERIFY_PARAM* checks = SSL_get0_param(ssl_.get());
+  if (posix::is_numeric_host(host))
+    return !verify_host_name || X509_VERIFY_PARAM_set1_ip_asc(checks, host.c_str()) == 1;
+  // Certificates and SNI omit the final dot of an absolute name.
+  if (host.ends_with('.')) host.pop_back();
+  // OpenSSL would skip the check for an empty name, and accept every subdomain of a name that starts with a dot.
+  if (host.empty() || host.starts_with('.') || host.contains('\0')) return false;
+  bool accepted = SSL_set_tlsext_host_name(ssl_.get(), host.c_str()) == 1 &&
+                  (!verify_host_name || X509_VERIFY_PARAM_set1_host(checks, host.data(), host.size()) == 1);
+  ERR_clear_error();
+  return accepted;
+}
 
 TlsSession::Step TlsSession::handshake() {
   ERR_clear_error();
@@ -87,6 +118,54 @@ void TlsSession::note_failure() {
   ERR_clear_error();
 }
 
+int TlsSession::failure_code() const {
+  if (!is_client()) return -EPROTO;
+  // A server that has sent data has accepted the client.
+  if (has_read_plain_) return -ECONNABORTED;
+  switch (failure_reason_) {
+    case 0:
+    case SSL_AD_REASON_OFFSET + SSL_AD_CLOSE_NOTIFY:
+    case SSL_R_TLSV1_ALERT_INTERNAL_ERROR:
+    case SSL_R_TLSV1_ALERT_USER_CANCELLED:
+    case SSL_R_SSLV3_ALERT_BAD_RECORD_MAC:
+    case SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC:
+      return -ECONNABORTED;
+    default:
+      return -EPROTO;
+  }
+}
+
+std::string TlsSession::explain_failure() const {
+  if (!is_client()) return std::string(failure_);
+  switch (failure_reason_) {
+    case SSL_R_CERTIFICATE_VERIFY_FAILED: {
+      long result = SSL_get_verify_result(ssl_.get());
+      return fmt::format("the server's certificate was rejected ({}); {}", X509_verify_cert_error_string(result),
+                         advice_for_certificate(result));
+    }
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+      return fmt::format("the server refused the handshake ({}); it may require a client certificate "
+                         "(ssl.keystore.location) or other cipher suites (ssl.cipher.suites)",
+                         failure_);
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+      return fmt::format("the server {} ({}); set ssl.keystore.location to a key and a certificate that it trusts",
+                         SSL_get_certificate(ssl_.get()) == nullptr ? "requires a client certificate"
+                                                                    : "rejected the client certificate",
+                         failure_);
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+      return fmt::format("client and server have no TLS version in common ({}); check ssl.enabled.protocols", failure_);
+    default:
+      return std::string(failure_);
+  }
+}
+
 // ---------------------------------------------------------------- receiving
 
 int64_t TlsSession::read(MutableBytes into) {
@@ -96,6 +175,7 @@ int64_t TlsSession::read(MutableBytes into) {
     size_t got = 0;
     int result = SSL_read_ex(ssl_.get(), into.data() + total, into.size() - total, &got);
     total += got;
+    has_read_plain_ |= got > 0;
     if (result == 1) continue;
     int error = SSL_get_error(ssl_.get(), result);
     if (!refused_ && (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)) break;
@@ -116,8 +196,8 @@ uint32_t TlsSession::least_input_for(uint32_t plain_bytes) const {
 
 void TlsSession::note_end(int error) {
   input_ = {};
-  end_ = error == SSL_ERROR_ZERO_RETURN ? 0 : -EPROTO;
-  if (*end_ != 0) note_failure();
+  if (error != SSL_ERROR_ZERO_RETURN) note_failure();
+  end_ = error == SSL_ERROR_ZERO_RETURN ? 0 : failure_code();
 }
 
 // ---------------------------------------------------------------- sending
@@ -210,7 +290,7 @@ int TlsSession::on_bio_read(BIO* bio, char* into, size_t size, size_t* got) {
   auto& session = *static_cast<TlsSession*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
   *got = std::min(size, session.input_.size());
-  if (session.hello_size_ < kHelloHead) session.look_at_hello(session.input_.first(*got));
+  if (session.hello_size_ < kHelloHead && !session.is_client()) session.look_at_hello(session.input_.first(*got));
   // Another message behind a demand for new keys would make OpenSSL send some, which the kernel does not get.
   if (session.refused_ || (session.offloaded_ && session.asked_for_keys_) || *got == 0) {
     *got = 0;

@@ -1,4 +1,5 @@
-// TlsSession: the server's TLS state of one connection, without loop and Io: cipher text in, plain bytes out, and back.
+// TlsSession: the TLS state of one connection, without loop and Io: cipher text in, plain bytes out, and back. The
+// context decides whether it is the server or the client.
 //
 // What it receives is given to it. What it has to send it keeps until that is taken, with one exception: as long as the
 // kernel may take over the encryption, the handshake is written to the socket by OpenSSL, which then hands the keys to
@@ -57,6 +58,11 @@ class TlsSession {
   TlsSession& operator=(const TlsSession&) = delete;
   ~TlsSession();
 
+  bool is_client() const { return context_->is_client(); }
+  // A client calls this before the handshake. It sends a name, but not an IP address, as SNI. With `verify_host_name`
+  // the server's certificate must be issued for `host`. Returns false if `host` is not valid.
+  [[nodiscard]] bool expect_server(std::string host, bool verify_host_name);
+
   // A step of it; any thread may compute it while nobody else uses the session.
   Step handshake();
   // The next step may hold a shard up: it signs, with a key that is neither P-256 nor Ed25519.
@@ -64,6 +70,10 @@ class TlsSession {
   // Why it failed, in OpenSSL's words; empty when the peer just went away.
   std::string_view failure() const { return failure_; }
   int failure_reason() const { return failure_reason_; }  // as ERR_GET_REASON gives it; 0: none
+  // Returns -EPROTO, except that a client gets -ECONNABORTED if a new connection may well succeed.
+  int failure_code() const;
+  // Returns failure(), for a client with the result of the certificate check and with advice.
+  std::string explain_failure() const;
   bool offloaded() const { return offloaded_; }
   std::optional<DirectSocket> direct_socket() const;
 
@@ -71,7 +81,7 @@ class TlsSession {
   void feed(Bytes received) { input_ = received; }
   bool is_fed() const { return !input_.empty(); }
   // Plain bytes: as many as there are and `into` takes; 0: the peer has finished; -EAGAIN: more cipher text is needed;
-  // -EPROTO: it broke the protocol.
+  // failure_code(): it broke the protocol or sent an alert.
   int64_t read(MutableBytes into);
   // When read() has nothing: how many bytes it has to be fed with at the least to give so many.
   uint32_t least_input_for(uint32_t plain_bytes) const;
@@ -127,6 +137,7 @@ class TlsSession {
   uint64_t records_ = 0;        // with the current key
   uint64_t sent_before_ = 0;    // bytes that earlier senders gave to the kernel
   bool told_end_ = false;
+  bool has_read_plain_ = false;
   bool offloaded_ = false;
   bool asked_for_keys_ = false;
   int key_updates_ = 0;

@@ -75,10 +75,23 @@ void TlsStream::handshake(HandshakeLine& line, Completion& done) {
   receive();
 }
 
+void TlsStream::client_handshake(Completion& done) {
+  done.mark_started();
+  handshake_done_ = &done;
+  loop_.io().poll_writable(socket_, writable_);
+}
+
+void TlsStream::wait_for_step() {
+  if (line_ != nullptr) return line_->wait(*this, session_->signs_slowly());
+  compute();
+  then();
+}
+
 void TlsStream::on_handshake_received(int32_t result) {
   if (result <= 0) return end_handshake(result == 0 ? -ECONNRESET : result);
   const uint8_t* first = has_lease_ ? cipher_.lease.data : own_buffer_.get();
-  if (!std::exchange(has_begun_, true) && *first != kHandshakeRecord) return end_handshake(-ENOPROTOOPT);
+  bool is_tls = *first == kHandshakeRecord || (session_->is_client() && *first == SSL3_RT_ALERT);
+  if (!std::exchange(has_begun_, true) && !is_tls) return end_handshake(-ENOPROTOOPT);
   wait_for_step();
 }
 
@@ -86,7 +99,7 @@ void TlsStream::then() {
   if (given_up_) return end_handshake(-ECONNRESET);
   bool output_waits = cipher_socket_.send_output(*session_) == -EAGAIN;
   if (!session_->is_fed()) give_back_input();
-  if (step_ == TlsSession::Step::kFailed) return end_handshake(-EPROTO);
+  if (step_ == TlsSession::Step::kFailed) return end_handshake(session_->failure_code());
   if (step_ == TlsSession::Step::kSend || output_waits) return loop_.io().poll_writable(socket_, writable_);
   if (step_ == TlsSession::Step::kReceive) return receive();
   make_sender();

@@ -31,6 +31,9 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   // `done`: 0, or the reason why there is no connection: -EPROTO (see session().failure()), -ENOPROTOOPT (the client
   // does not speak TLS), -ECONNRESET (it went away) or another errno. Computing waits in `line`.
   void handshake(HandshakeLine& line, Completion& done);
+  // The same for a session with a client context. It computes on the loop's thread. -EPROTO means that retrying will
+  // not help, and other TLS failures are -ECONNABORTED.
+  void client_handshake(Completion& done);
   // Nobody needs it any more: what waits in the line is not computed. The handshake ends when the socket is shut down.
   void give_up_handshake() { given_up_ = true; }
 
@@ -39,6 +42,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   bool finish() override;
   bool can_move() const override;
   std::unique_ptr<TlsSession> take_tls() override;
+  std::string failure() const override { return session_->explain_failure(); }
   const TlsSession& session() const { return *session_; }
 
  private:
@@ -53,7 +57,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   void give_back_input();
   void on_turn(int32_t result);
   void on_handshake_received(int32_t result);
-  void wait_for_step() { line_->wait(*this, session_->signs_slowly()); }
+  void wait_for_step();
   void compute() override { step_ = session_->handshake(); }
   void then() override;
   bool is_wanted() const override { return !given_up_; }
@@ -78,7 +82,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
 
   // Of the handshake.
   Completion* handshake_done_ = nullptr;
-  HandshakeLine* line_ = nullptr;
+  HandshakeLine* line_ = nullptr;      // It is null for a client.
   TlsSession::Step step_ = TlsSession::Step::kReceive;
   Op writable_;
   bool has_begun_ = false;             // the peer's first bytes were TLS

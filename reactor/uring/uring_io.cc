@@ -19,7 +19,6 @@ namespace pelton {
 // ---------------------------------------------------------------- life
 
 Result<std::unique_ptr<UringIo>, std::string> UringIo::create(const UringOptions& options) {
-  posix::ignore_sigpipe();
   std::unique_ptr<UringIo> io(new UringIo(options));
   if (auto ready = io->set_up(); !ready) return std::unexpected(ready.error());
   return io;
@@ -82,10 +81,11 @@ void UringIo::poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) {
   held_.let_go_overdue();
   ring_.poll(earliest(deadline_ns));
   ready.splice(ready.end(), ended_);
+  resolver_.collect(ready);
 }
 
 std::optional<uint64_t> UringIo::earliest(std::optional<uint64_t> deadline_ns) const {
-  if (!ended_.empty()) return 0;
+  if (!ended_.empty() || resolver_.has_ended()) return 0;
   for (std::optional<uint64_t> own : {acceptors_.next_ns(), held_.next_ns()})
     if (own) deadline_ns = std::min(*own, deadline_ns.value_or(UINT64_MAX));
   return deadline_ns;
@@ -145,6 +145,8 @@ Result<SocketFd> UringIo::listen(const SocketAddress& address, int backlog) {
 Result<SocketFd> UringIo::listen_too(const SocketAddress& address, int backlog) {
   return posix::listen(address, backlog, posix::ListenerMode::kBlocking, posix::PortUse::kShared);
 }
+Result<SocketFd> UringIo::start_connect(const SocketAddress& address) { return posix::start_connect(address); }
+Status UringIo::connect_result(SocketFd socket) { return posix::connect_result(socket); }
 Result<SocketAddress> UringIo::local_address(SocketFd socket) { return posix::local_address(socket); }
 Result<SocketAddress> UringIo::peer_address(SocketFd socket) { return posix::peer_address(socket); }
 void UringIo::set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) {

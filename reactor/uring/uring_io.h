@@ -6,7 +6,7 @@
 // the destructor cancels (its own).
 // Invariants: nothing runs inside the drain of the ring: what ended goes to a list that poll() hands
 // out. Everything started in a turn is submitted by one system call, the one that waits.
-// The process ignores SIGPIPE from the first UringIo on, since sendfile cannot suppress it.
+// A program that sends files must call posix::ignore_sigpipe(), because sendfile and splice cannot suppress SIGPIPE.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,7 @@
 #include "reactor/linux/page_cache.h"
 #include "reactor/linux/pipe_pool.h"
 #include "reactor/linux/posix_files.h"
+#include "reactor/linux/resolver.h"
 #include "reactor/uring/uring_acceptors.h"
 #include "reactor/uring/uring_buffers.h"
 #include "reactor/uring/uring_reads.h"
@@ -60,6 +61,10 @@ class UringIo final : public Io {
 
   Result<SocketFd> listen(const SocketAddress& address, int backlog) override;
   Result<SocketFd> listen_too(const SocketAddress& address, int backlog) override;
+  Result<SocketFd> start_connect(const SocketAddress& address) override;
+  Status connect_result(SocketFd socket) override;
+  void resolve(ResolveOp& op) override { resolver_.resolve(op); }
+  void cancel_resolve(ResolveOp& op) override { resolver_.cancel(op); }
   Result<SocketAddress> local_address(SocketFd socket) override;
   Result<SocketAddress> peer_address(SocketFd socket) override;
   void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) override;
@@ -118,6 +123,7 @@ class UringIo final : public Io {
   UringAcceptors acceptors_;
   UringReads reads_;
   HeldReceives held_;
+  Resolver resolver_{*this};
 
   int wake_fd_ = -1;
   uint64_t wake_count_ = 0;

@@ -208,6 +208,10 @@ class TestIo final : public Io {
 
   // Storage knows no sockets.
   Result<SocketFd> listen(const SocketAddress&, int) override { return sys_error(ENOSYS); }
+  Result<SocketFd> start_connect(const SocketAddress&) override { return sys_error(ENOSYS); }
+  Status connect_result(SocketFd) override { return sys_error(ENOSYS); }
+  void resolve(ResolveOp&) override { FAIL(); }
+  void cancel_resolve(ResolveOp&) override { FAIL(); }
   Result<SocketAddress> local_address(SocketFd) override { return sys_error(ENOSYS); }
   Result<SocketAddress> peer_address(SocketFd) override { return sys_error(ENOSYS); }
   void set_buffer_sizes(SocketFd, int, int) override {}

@@ -1,0 +1,18 @@
+// Reads the ssl.* properties of a client.
+#pragma once
+
+#include <memory>
+
+#include "client/config/property_reader.h"
+
+namespace pelton {
+class TlsContext;
+}
+
+namespace pelton::client::detail {
+
+// Asks for every ssl.* property except ssl.endpoint.identification.algorithm. If TLS is enabled, it also reads the
+// stores from disk. Returns null if TLS is not enabled, or after it has called reader.fail().
+std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool enabled);
+
+}  // namespace pelton::client::detail
