@@ -1,1 +1,7 @@
-sources = files()
+sources = files(
+  'epoll_acceptors.cc',
+  'epoll_buffers.cc',
+  'epoll_io.cc',
+  'epoll_set.cc',
+  'file_workers.cc',
+)

@@ -1,7 +1,7 @@
 // HeldReceives: receives that the kernel ends only when what they await has come (RecvOp::awaited, SO_RCVLOWAT), so
 // that a large request wakes the shard once and not for each packet.
 //
-// Owner: one UringIo. Invariants: few are held, and none for long. What has come lies in the machine's memory for TCP
+// Owner: one Io. Invariants: few are held, and none for long. What has come lies in the machine's memory for TCP
 // meanwhile, and may be something else than was awaited (a TLS alert). A socket is as before when its receive has
 // ended: the next to read may be another shard.
 #pragma once

@@ -3,8 +3,10 @@ sources = files(
   'doorbell.cc',
   'file_lock.cc',
   'held_receives.cc',
+  'linux_io.cc',
   'page_cache.cc',
   'pipe_pool.cc',
   'posix_files.cc',
   'posix_sockets.cc',
+  'resolver.cc',
 )

@@ -1,4 +1,4 @@
-// PosixFiles: FileSystem over system calls, shared by the io_uring and the poll backend.
+// PosixFiles: FileSystem over system calls, shared by the io_uring and epoll backends.
 //
 // Owner shard: none; it holds no state, so any thread may use its own or a shared one.
 // Invariant: every descriptor it opens is close-on-exec; EINTR never reaches the caller.

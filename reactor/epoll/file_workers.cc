@@ -1,0 +1,167 @@
+#include "reactor/epoll/file_workers.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "reactor/base/check.h"
+#include "reactor/linux/pipe_pool.h"
+#include "reactor/linux/posix_files.h"
+
+namespace pelton {
+namespace {
+
+using JobKind = FileJob::Kind;
+
+bool is_read(const FileJob& job) {
+  return job.kind == JobKind::kRead || job.kind == JobKind::kReadAhead || job.kind == JobKind::kFill ||
+         job.kind == JobKind::kLookUp;
+}
+
+void prefetch(const FileRange& range) {
+  (void)::posix_fadvise(range.file, static_cast<off_t>(range.position), static_cast<off_t>(range.length),
+                        POSIX_FADV_WILLNEED);
+}
+
+int64_t negated_errno(int result) { return result == 0 ? 0 : -errno; }
+
+int64_t perform(const FileJob& job) {
+  const FileRange& range = job.range;
+  switch (job.kind) {
+    case JobKind::kRead: {
+      if (range.length > 0) prefetch(range);
+      Result<size_t> got = PosixFiles().pread(range.file, job.into, job.position);
+      return got ? static_cast<int64_t>(*got) : -got.error().code;
+    }
+    case JobKind::kReadAhead: prefetch(range); return 0;
+    case JobKind::kFill: return posix::fill_pipe(job.pipe, range.file, range.position, range.length);
+    case JobKind::kLookUp: {
+      struct stat unused{};
+      return negated_errno(::stat(job.path, &unused));
+    }
+    case JobKind::kWriteBack: PosixFiles().start_writeback(range.file, range.position, range.length); return 0;
+    case JobKind::kSync: return negated_errno(::fdatasync(range.file));
+    // fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
+    case JobKind::kSyncDirectory: return negated_errno(::fsync(range.file));
+    case JobKind::kUnlink: return negated_errno(::unlink(job.path));
+    case JobKind::kRemoveDirectory: return negated_errno(::rmdir(job.path));
+  }
+  std::unreachable();
+}
+
+}  // namespace
+
+FileWorkers::FileWorkers(uint32_t most_threads, uint32_t most_reads, const int& wake_fd)
+    : most_threads_(most_threads), most_reads_(most_reads), wake_fd_(wake_fd) {
+  CHECK(most_reads > 0, "reads need a thread");
+  (void)::sched_getaffinity(0, sizeof cores_, &cores_);
+}
+
+FileWorkers::~FileWorkers() {
+  {
+    std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  has_work_.notify_all();
+  for (pthread_t thread : threads_) ::pthread_join(thread, nullptr);
+}
+
+bool FileWorkers::submit(const FileJob& job) {
+  if (job.kind == JobKind::kReadAhead && unfinished_reads_ >= most_reads_ + kMostWaitingReads) return false;
+  // A write-back keeps its thread for as long as the disk's queue is full, and syncs need the same threads.
+  if (job.kind == JobKind::kWriteBack && std::exchange(writes_back_, true)) return false;
+  if (job.done != nullptr) job.done->mark_started();
+  Entry& entry = unused_.empty() ? entries_.emplace_back() : unused_.front();
+  entry.unlink();
+  entry.job = job;
+  if (is_read(job)) ++unfinished_reads_;
+
+  std::unique_lock lock(mutex_);
+  (is_read(job) ? reads_ : writes_).push_back(entry);
+  ++(is_read(job) ? active_reads_ : active_writes_);
+  size_t useful_threads = active_writes_ + std::min<size_t>(active_reads_, most_reads_);
+  lock.unlock();
+  has_work_.notify_one();
+  if (threads_.size() < std::min<size_t>(useful_threads, most_threads_)) start_thread();
+  if (threads_.empty()) {
+    lock.lock();
+    run(*take_next(), lock);
+  }
+  return true;
+}
+
+void FileWorkers::collect(ReadyList& ended) {
+  if (entries_.empty()) return;
+  std::lock_guard lock(mutex_);
+  for (const Entry& entry : finished_) {
+    if (is_read(entry.job)) --unfinished_reads_;
+    if (entry.job.kind == JobKind::kWriteBack) writes_back_ = false;
+    if (entry.job.done == nullptr) continue;
+    entry.job.done->set_result(entry.result);
+    ended.push_back(*entry.job.done);
+  }
+  unused_.splice(unused_.begin(), finished_);
+}
+
+// The new thread inherits the signal mask, so there is no moment at which it could take a signal.
+void FileWorkers::start_thread() {
+  sigset_t all;
+  sigset_t before;
+  ::sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  auto body = [](void* self) -> void* {
+    static_cast<FileWorkers*>(self)->work();
+    return nullptr;
+  };
+  pthread_t thread{};
+  if (::pthread_create(&thread, nullptr, body, this) == 0) threads_.push_back(thread);
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+void FileWorkers::work() {
+  ::pthread_setname_np(::pthread_self(), "file-worker");
+  (void)::sched_setaffinity(0, sizeof cores_, &cores_);
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    if (Entry* entry = take_next())
+      run(*entry, lock);
+    else
+      has_work_.wait(lock);
+  }
+}
+
+// Writes go first, except that one read may always run, so that a steady stream of syncs cannot starve the readers.
+FileWorkers::Entry* FileWorkers::take_next() {
+  bool takes_read = !reads_.empty() && running_reads_ < (writes_.empty() ? most_reads_ : 1);
+  IntrusiveList<Entry>& queue = takes_read ? reads_ : writes_;
+  if (queue.empty()) return nullptr;
+  if (takes_read) ++running_reads_;
+  Entry& entry = queue.front();
+  queue.pop_front();
+  return &entry;
+}
+
+void FileWorkers::run(Entry& entry, std::unique_lock<std::mutex>& lock) {
+  lock.unlock();
+  int64_t result = 0;
+  do result = perform(entry.job);
+  while (result == -EINTR);
+  lock.lock();
+  entry.result = static_cast<int32_t>(result);
+  if (is_read(entry.job)) --running_reads_;
+  --(is_read(entry.job) ? active_reads_ : active_writes_);
+  bool is_first = finished_.empty();
+  finished_.push_back(entry);
+  if (!is_first) return;
+  lock.unlock();
+  (void)::eventfd_write(wake_fd_, 1);
+  lock.lock();
+}
+
+}  // namespace pelton
