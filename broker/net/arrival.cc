@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "broker/net/connection_set.h"
-#include "broker/security/subject_name.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/check.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/subject_name.h"
 
 namespace pelton::broker {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "broker/config/config_value.h"
 #include "broker/config/keys.h"
-#include "reactor/tls/tls_objects.h"
+#include "reactor/tls/cipher_names.h"
 
 namespace pelton::broker {
 namespace {
@@ -20,40 +20,16 @@ std::unexpected<TlsFault> fail(const SslTexts& texts, std::string_view key, std:
   return std::unexpected(TlsFault{texts.at(key).name, texts.complaint(key, why)});
 }
 
-struct Suite {
-  std::string standard;  // Java's name, and the IANA's
-  std::string openssl;
-  bool for_1_3 = false;
-};
-
-// Those that OpenSSL offers by default: all others are weak.
-std::vector<Suite> known_suites() {
-  std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> context(SSL_CTX_new(TLS_server_method()));
-  std::vector<Suite> suites;
-  STACK_OF(SSL_CIPHER)* ciphers = SSL_CTX_get_ciphers(context.get());
-  for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); ++i) {
-    const SSL_CIPHER* cipher = sk_SSL_CIPHER_value(ciphers, i);
-    suites.push_back({SSL_CIPHER_standard_name(cipher), SSL_CIPHER_get_name(cipher),
-                      std::string_view(SSL_CIPHER_get_version(cipher)) == "TLSv1.3"});
-  }
-  return suites;
-}
-
-std::string why_unknown(const std::string& name, const std::vector<Suite>& suites) {
-  if (auto found = std::ranges::find(suites, name, &Suite::openssl); found != suites.end())
+std::string why_unknown(const std::string& name, const std::vector<CipherSuite>& suites) {
+  if (auto found = std::ranges::find(suites, name, &CipherSuite::openssl); found != suites.end())
     return fmt::format("{} is an OpenSSL name; use the standard name {}", name, found->standard);
   std::vector<std::string_view> names;
-  for (const Suite& suite : suites) names.push_back(suite.standard);
+  for (const CipherSuite& suite : suites) names.push_back(suite.standard);
   std::string_view near = suggest_key(name, names);
   if (!near.empty()) return fmt::format("unknown cipher suite {}; did you mean {}?", name, near);
   return fmt::format("cipher suite {} is unknown or no longer secure; a widely supported suite is "
                      "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
                      name);
-}
-
-void append(std::string& list, const std::string& name) {
-  if (!list.empty()) list.push_back(':');
-  list.append(name);
 }
 
 Result<void, TlsFault> read_protocols(const SslTexts& texts, TlsVersions& versions) {
@@ -80,11 +56,11 @@ Result<TlsVersions, TlsFault> tls_versions(const SslTexts& texts) {
   if (auto done = read_protocols(texts, versions); !done) return std::unexpected(done.error());
   std::vector<std::string> names = split_list(texts.value(kSuites));
   if (names.empty()) return versions;
-  std::vector<Suite> suites = known_suites();
+  std::vector<CipherSuite> suites = known_cipher_suites();
   for (const std::string& name : names) {
-    auto found = std::ranges::find(suites, name, &Suite::standard);
+    auto found = std::ranges::find(suites, name, &CipherSuite::standard);
     if (found == suites.end()) return fail(texts, kSuites, why_unknown(name, suites));
-    append(found->for_1_3 ? versions.ciphersuites : versions.ciphers, found->openssl);
+    found->append_to(found->for_1_3 ? versions.ciphersuites : versions.ciphers);
   }
   if (versions.ciphers.empty()) versions.min = TLS1_3_VERSION;
   if (versions.ciphersuites.empty()) versions.max = TLS1_2_VERSION;

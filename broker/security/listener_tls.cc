@@ -10,13 +10,13 @@
 #include <openssl/x509v3.h>
 
 #include "broker/config/config_value.h"
-#include "broker/security/certificate_info.h"
 #include "broker/security/cipher_suites.h"
-#include "broker/security/key_entries.h"
-#include "broker/security/key_store.h"
 #include "broker/security/server_keys.h"
-#include "broker/security/subject_name.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/certificate_info.h"
+#include "reactor/tls/key_entries.h"
+#include "reactor/tls/key_store.h"
+#include "reactor/tls/subject_name.h"
 
 namespace pelton::broker {
 namespace {

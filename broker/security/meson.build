@@ -1,15 +1,8 @@
 sources = files(
-  'certificate_info.cc',
   'cipher_suites.cc',
   'handshake_probe.cc',
-  'key_entries.cc',
-  'key_store.cc',
   'listener_tls.cc',
-  'pem_store.cc',
-  'pem_text.cc',
-  'pkcs12_store.cc',
   'principal_mapping.cc',
   'server_keys.cc',
   'store_files.cc',
-  'subject_name.cc',
 )

@@ -8,8 +8,8 @@
 #include <set>
 #include <utility>
 
-#include "broker/security/certificate_info.h"
 #include "broker/security/handshake_probe.h"
+#include "reactor/tls/certificate_info.h"
 
 namespace pelton::broker {
 namespace {

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/security/key_entries.h"
 #include "reactor/base/result.h"
+#include "reactor/tls/key_entries.h"
 #include "reactor/tls/tls_context.h"
 
 namespace pelton::broker {

@@ -9,13 +9,9 @@
 #include <string>
 
 #include "broker/config/ssl_texts.h"
+#include "reactor/tls/store_file.h"
 
 namespace pelton::broker {
-
-struct StoreFile {
-  std::string bytes;
-  std::string error;  // why it cannot be read: the end of a sentence
-};
 
 using TlsDigest = std::array<uint8_t, 32>;
 

@@ -1,4 +1,4 @@
-#include "broker/security/key_store.h"
+#include "reactor/tls/key_store.h"
 
 #include <algorithm>
 #include <cstdlib>

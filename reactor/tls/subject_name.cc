@@ -1,4 +1,4 @@
-#include "broker/security/subject_name.h"
+#include "reactor/tls/subject_name.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <openssl/objects.h>
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 // The attributes that RFC 2253 has names for; others are told by number, with their value in hexadecimal.
@@ -86,4 +86,4 @@ std::string subject_name(const X509* certificate) {
   return name;
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "broker/security/key_store.h"
+#include "reactor/tls/key_store.h"
 #include "reactor/tls/tls_context.h"
 
-namespace pelton::broker {
+namespace pelton {
 
 struct KeyEntry {
   std::string label;  // Names the entry in messages.
@@ -19,4 +19,4 @@ struct KeyEntry {
 // Where several certificates fit, one that is valid at `now_s` is preferred.
 std::vector<KeyEntry> key_entries_of(const KeyStore& store, int64_t now_s, std::vector<std::string>& warnings);
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -3,11 +3,11 @@
 
 #include <string_view>
 
-#include "broker/security/key_store.h"
 #include "reactor/base/result.h"
+#include "reactor/tls/key_store.h"
 
-namespace pelton::broker {
+namespace pelton {
 
 Result<KeyStore, StoreFault> read_pem_store(std::string_view bytes, const StorePasswords& passwords, StoreUse use);
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -1,4 +1,4 @@
-#include "broker/security/certificate_info.h"
+#include "reactor/tls/certificate_info.h"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -6,10 +6,10 @@
 
 #include <ctime>
 
-#include "broker/security/subject_name.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/subject_name.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 int64_t epoch_seconds(const ASN1_TIME* time) {
@@ -50,6 +50,8 @@ bool allows_server_use(X509* certificate) {
          (X509_get_key_usage(certificate) & KU_DIGITAL_SIGNATURE) != 0;
 }
 
+bool allows_client_use(X509* certificate) { return X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1; }
+
 std::string certificate_label(const X509* certificate) {
   const EVP_PKEY* key = X509_get0_pubkey(certificate);
   const char* type = EVP_PKEY_get0_type_name(key);
@@ -57,4 +59,4 @@ std::string certificate_label(const X509* certificate) {
                      EVP_PKEY_get_bits(key));
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -1,4 +1,4 @@
-#include "broker/security/pem_store.h"
+#include "reactor/tls/pem_store.h"
 
 #include <fmt/format.h>
 #include <openssl/pem.h>
@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
-#include "broker/security/pem_text.h"
+#include "reactor/tls/pem_text.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 using Bio = std::unique_ptr<BIO, FreeWith<BIO_free_all>>;
@@ -66,4 +66,4 @@ Result<KeyStore, StoreFault> read_pem_store(std::string_view bytes, const StoreP
   return store;
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -7,7 +7,7 @@
 
 #include "reactor/tls/tls_objects.h"
 
-namespace pelton::broker {
+namespace pelton {
 
 // Returns another reference to the same object.
 Certificate share(const Certificate& certificate);
@@ -23,10 +23,11 @@ std::string utc_date(int64_t seconds);
 // Returns "expired on ..." or "is not valid before ...", or nothing if the certificate is valid at `now_s`.
 std::optional<std::string> validity_problem(const X509* certificate, int64_t now_s);
 
-// Whether the key usage and the extended key usage allow a TLS server to sign handshakes.
+// Whether the key usage and the extended key usage allow a TLS server or client to sign handshakes.
 bool allows_server_use(X509* certificate);
+bool allows_client_use(X509* certificate);
 
 // Returns, for example, "CN=broker (RSA, 2048 bits)".
 std::string certificate_label(const X509* certificate);
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -1,4 +1,4 @@
-#include "broker/security/pkcs12_store.h"
+#include "reactor/tls/pkcs12_store.h"
 
 #include <fmt/format.h>
 #include <openssl/pkcs12.h>
@@ -12,7 +12,7 @@
 
 #include "reactor/base/printable.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 // Java marks the certificate of a trusted certificate entry with this attribute.
@@ -193,4 +193,4 @@ Result<KeyStore, StoreFault> read_pkcs12_store(std::string_view bytes, const Sto
   return Pkcs12Reader(passwords, use).read(bytes);
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

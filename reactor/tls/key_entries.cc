@@ -1,4 +1,4 @@
-#include "broker/security/key_entries.h"
+#include "reactor/tls/key_entries.h"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -8,10 +8,10 @@
 #include <optional>
 #include <utility>
 
-#include "broker/security/certificate_info.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/certificate_info.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 constexpr size_t kMaxChainLength = 32;
@@ -85,4 +85,4 @@ std::vector<KeyEntry> key_entries_of(const KeyStore& store, int64_t now_s, std::
   return entries;
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -1,6 +1,6 @@
-#include "broker/security/pem_text.h"
+#include "reactor/tls/pem_text.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 constexpr std::string_view kBegin = "-----BEGIN ";
@@ -45,4 +45,4 @@ std::string normal_pem(std::string_view text) {
   }
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

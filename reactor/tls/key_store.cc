@@ -1,4 +1,4 @@
-#include "broker/security/key_store.h"
+#include "reactor/tls/key_store.h"
 
 #include <climits>
 #include <utility>
@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <openssl/err.h>
 
-#include "broker/security/pem_store.h"
-#include "broker/security/pkcs12_store.h"
+#include "reactor/tls/pem_store.h"
+#include "reactor/tls/pkcs12_store.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 using enum StoreFault::Blame;
@@ -41,4 +41,4 @@ Result<KeyStore, StoreFault> read_key_store(std::string_view bytes, const StoreP
   return store;
 }
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -6,8 +6,8 @@
 
 #include <openssl/x509.h>
 
-namespace pelton::broker {
+namespace pelton {
 
 std::string subject_name(const X509* certificate);
 
-}  // namespace pelton::broker
+}  // namespace pelton

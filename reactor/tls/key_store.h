@@ -2,7 +2,7 @@
 // told apart by what is in them, whatever ssl.keystore.type says: JKS is Apache Kafka's default, and keytool has
 // written PKCS12 under that name since Java 9.
 //
-// A reader of a format only yields entries. key_entries.h pairs keys with chains, and server_keys.h selects among them.
+// A reader of a format only yields entries. key_entries.h pairs keys with chains, and the caller selects among them.
 //
 // Pure functions; any thread. They compute (opening a PKCS12 file takes milliseconds), so not on a shard.
 #pragma once
@@ -15,7 +15,7 @@
 #include "reactor/base/result.h"
 #include "reactor/tls/tls_objects.h"
 
-namespace pelton::broker {
+namespace pelton {
 
 struct StorePasswords {
   std::string store;  // PKCS12's
@@ -55,4 +55,4 @@ enum class StoreUse : uint8_t { kKeystore, kTruststore };
 Result<KeyStore, StoreFault> read_key_store(std::string_view bytes, const StorePasswords& passwords,
                                             std::string_view path, StoreUse use = StoreUse::kKeystore);
 
-}  // namespace pelton::broker
+}  // namespace pelton

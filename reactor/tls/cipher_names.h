@@ -1,0 +1,21 @@
+// Translates the names of cipher suites from Apache Kafka's ssl.cipher.suites to OpenSSL's.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace pelton {
+
+struct CipherSuite {
+  std::string standard;  // The name that Java and the IANA use.
+  std::string openssl;
+  bool for_1_3 = false;
+
+  // Appends the suite to one of OpenSSL's lists.
+  void append_to(std::string& list) const { list.append(list.empty() ? "" : ":").append(openssl); }
+};
+
+// Returns the suites that OpenSSL offers by default. All others are weak.
+std::vector<CipherSuite> known_cipher_suites();
+
+}  // namespace pelton
