@@ -25,13 +25,12 @@ Result<std::unique_ptr<UringIo>, std::string> UringIo::create(const UringOptions
 }
 
 UringIo::UringIo(const UringOptions& options)
-    : options_(options),
-      page_cache_(options.force_cache_probe),
+    : LinuxIo(options.force_cache_probe),
+      options_(options),
       ring_(this,
             [](void* self, const io_uring_cqe& entry) { static_cast<UringIo*>(self)->on_entry(entry); }),
       acceptors_(ring_, ended_),
-      reads_(ring_, options.max_cold_reads),
-      random_state_(posix::entropy()) {}
+      reads_(ring_, options.max_cold_reads) {}
 
 Result<void, std::string> UringIo::set_up() {
   HostFacts facts = read_host_facts();
@@ -56,18 +55,7 @@ std::string UringIo::features() const {
       "{}/{}, at most {}+{} kernel workers; page cache probe: {}",
       kernel_release_, options_.receive_buffers, options_.receive_buffer_size / 1024,
       options_.sq_entries, options_.cq_entries, options_.max_file_workers, options_.max_other_workers,
-      page_cache_.uses_cachestat() ? "cachestat" : "mincore");
-}
-
-uint64_t UringIo::now_ns() { return posix::monotonic_ns(); }
-int64_t UringIo::wall_ms() { return posix::wall_ms(); }
-
-// splitmix64
-uint64_t UringIo::random() {
-  uint64_t mixed = random_state_ += 0x9E3779B97F4A7C15u;
-  mixed = (mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9u;
-  mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EBu;
-  return mixed ^ (mixed >> 31);
+      cache_probe());
 }
 
 // ---------------------------------------------------------------- one poll
@@ -145,15 +133,6 @@ Result<SocketFd> UringIo::listen(const SocketAddress& address, int backlog) {
 Result<SocketFd> UringIo::listen_too(const SocketAddress& address, int backlog) {
   return posix::listen(address, backlog, posix::ListenerMode::kBlocking, posix::PortUse::kShared);
 }
-Result<SocketFd> UringIo::start_connect(const SocketAddress& address) { return posix::start_connect(address); }
-Status UringIo::connect_result(SocketFd socket) { return posix::connect_result(socket); }
-Result<SocketAddress> UringIo::local_address(SocketFd socket) { return posix::local_address(socket); }
-Result<SocketAddress> UringIo::peer_address(SocketFd socket) { return posix::peer_address(socket); }
-void UringIo::set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) {
-  posix::set_buffer_sizes(socket, send_bytes, receive_bytes);
-}
-void UringIo::cork(SocketFd socket, bool on) { posix::cork(socket, on); }
-void UringIo::limit_unsent(SocketFd socket, uint32_t bytes) { posix::limit_unsent(socket, bytes); }
 
 void UringIo::accept(SocketFd listener, AcceptOp& op) { acceptors_.accept(listener, op); }
 void UringIo::stop_accept(AcceptOp& op) { acceptors_.stop(op); }
@@ -211,13 +190,6 @@ void UringIo::send(SocketFd socket, SendOp& op) {
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
 }
 
-int64_t UringIo::try_send(SocketFd socket, const iovec* pieces, int count, bool more) {
-  return posix::try_send(socket, pieces, count, more);
-}
-int64_t UringIo::try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) {
-  return posix::try_sendfile(socket, file, position, length);
-}
-
 // The pipe is what the kernel's workers are counted by, so at most max_other_workers fill at a time.
 void UringIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) {
   op.done.mark_started();
@@ -227,10 +199,6 @@ void UringIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t leng
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
 }
 
-int64_t UringIo::try_drain(SocketFd socket, const Pipe& pipe, size_t length, bool more) {
-  return posix::try_drain_pipe(socket, pipe, length, more);
-}
-
 void UringIo::poll_writable(SocketFd socket, Op& op) {
   op.done.mark_started();
   io_uring_sqe& sqe = ring_.next();
@@ -238,21 +206,12 @@ void UringIo::poll_writable(SocketFd socket, Op& op) {
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kReadiness));
 }
 
-bool UringIo::encrypts_tls() { return posix::has_kernel_tls(); }
-void UringIo::finish_sending(SocketFd socket) { (void)::shutdown(socket, SHUT_WR); }
-void UringIo::shutdown(SocketFd socket) { (void)::shutdown(socket, SHUT_RDWR); }
-void UringIo::close(SocketFd socket) { files_.close(socket); }
-
 // ---------------------------------------------------------------- files
-
-int64_t UringIo::try_read(FileFd file, MutableBytes into, uint64_t position) {
-  return page_cache_.read(file, into, position);
-}
 
 void UringIo::read(FileFd file, uint64_t position, ReadOp& op) { read_with({.file = file}, position, op); }
 void UringIo::read_with(FileRange around, uint64_t position, ReadOp& op) {
   // What is in the page cache does not stand in line behind what is not.
-  int64_t got = reads_.full() ? page_cache_.read(around.file, op.into, position) : -EAGAIN;
+  int64_t got = reads_.full() ? PageCache::read(around.file, op.into, position) : -EAGAIN;
   if (got < 0) return reads_.read(around, position, op);
   op.done.mark_started();
   end(op.done, static_cast<int32_t>(got));
@@ -299,10 +258,6 @@ void UringIo::remove_directory(const char* path, Op& op) {
   io_uring_sqe& sqe = ring_.next();
   io_uring_prep_unlinkat(&sqe, AT_FDCWD, path, AT_REMOVEDIR);
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
-}
-
-bool UringIo::cached(FileFd file, uint64_t position, size_t length) {
-  return page_cache_.cached(file, position, length);
 }
 
 }  // namespace pelton

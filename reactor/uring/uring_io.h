@@ -16,9 +16,7 @@
 
 #include "reactor/core/io.h"
 #include "reactor/linux/held_receives.h"
-#include "reactor/linux/page_cache.h"
-#include "reactor/linux/pipe_pool.h"
-#include "reactor/linux/posix_files.h"
+#include "reactor/linux/linux_io.h"
 #include "reactor/linux/resolver.h"
 #include "reactor/uring/uring_acceptors.h"
 #include "reactor/uring/uring_buffers.h"
@@ -42,7 +40,7 @@ struct UringOptions {
   bool force_cache_probe = false;
 };
 
-class UringIo final : public Io {
+class UringIo final : public LinuxIo {
  public:
   // The error is one line for the operator: what forbids io_uring, and how to allow it.
   static Result<std::unique_ptr<UringIo>, std::string> create(const UringOptions& options = {});
@@ -51,48 +49,25 @@ class UringIo final : public Io {
   // One line for the start-up log.
   std::string features() const;
 
-  uint64_t now_ns() override;
-  int64_t wall_ms() override;
-  uint64_t random() override;
-  FileSystem& files() override { return files_; }
-
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override;
   void wake() override;
 
   Result<SocketFd> listen(const SocketAddress& address, int backlog) override;
   Result<SocketFd> listen_too(const SocketAddress& address, int backlog) override;
-  Result<SocketFd> start_connect(const SocketAddress& address) override;
-  Status connect_result(SocketFd socket) override;
   void resolve(ResolveOp& op) override { resolver_.resolve(op); }
   void cancel_resolve(ResolveOp& op) override { resolver_.cancel(op); }
-  Result<SocketAddress> local_address(SocketFd socket) override;
-  Result<SocketAddress> peer_address(SocketFd socket) override;
-  void set_buffer_sizes(SocketFd socket, int send_bytes, int receive_bytes) override;
-  void cork(SocketFd socket, bool on) override;
-  void limit_unsent(SocketFd socket, uint32_t bytes) override;
   void accept(SocketFd listener, AcceptOp& op) override;
   void stop_accept(AcceptOp& op) override;
   void recv(SocketFd socket, RecvOp& op) override;
   uint32_t lease_bytes() const override { return buffers_.buffer_size(); }
   std::optional<Lease> lease() override { return buffers_.take(); }
-  bool encrypts_tls() override;
   bool leases_are_scarce() const override { return buffers_.scarce(); }
   void release(const Lease& lease) override;
   void send(SocketFd socket, SendOp& op) override;
-  int64_t try_send(SocketFd socket, const iovec* pieces, int count, bool more) override;
-  int64_t try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) override;
-  std::optional<Pipe> borrow_pipe() override { return pipes_.borrow(); }
-  void give_back(const Pipe& pipe, bool empty) override { pipes_.give_back(pipe, empty); }
   void fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) override;
-  int64_t try_drain(SocketFd socket, const Pipe& pipe, size_t length, bool more) override;
   void poll_writable(SocketFd socket, Op& op) override;
-  void finish_sending(SocketFd socket) override;
-  void shutdown(SocketFd socket) override;
-  void close(SocketFd socket) override;
 
-  int64_t try_open(const std::string& path, OpenMode mode) override { return PosixFiles::try_open(path, mode); }
   void look_up(const char* path, Op& op) override { reads_.look_up(path, op); }
-  int64_t try_read(FileFd file, MutableBytes into, uint64_t position) override;
   void read(FileFd file, uint64_t position, ReadOp& op) override;
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
@@ -101,7 +76,6 @@ class UringIo final : public Io {
   void sync_directory(FileFd directory, Op& op) override;
   void unlink(const char* path, Op& op) override;
   void remove_directory(const char* path, Op& op) override;
-  bool cached(FileFd file, uint64_t position, size_t length) override;
 
  private:
   explicit UringIo(const UringOptions& options);
@@ -114,9 +88,6 @@ class UringIo final : public Io {
 
   UringOptions options_;
   std::string kernel_release_;
-  PosixFiles files_;
-  PageCache page_cache_;
-  PipePool pipes_;
   UringBuffers buffers_;
   ReadyList ended_;
   UringRing ring_;
@@ -129,7 +100,6 @@ class UringIo final : public Io {
   uint64_t wake_count_ = 0;
   bool wake_armed_ = false;
   bool writes_back_ = false;
-  uint64_t random_state_;
 };
 
 }  // namespace pelton

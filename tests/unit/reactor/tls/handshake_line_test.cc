@@ -10,7 +10,7 @@
 
 #include "reactor/core/mailbox.h"
 #include "reactor/core/shard.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::handshake_line_test {
 namespace {
@@ -33,7 +33,7 @@ struct Step final : HandshakeStep {
 };
 
 struct HandshakeLineTest : testing::Test {
-  test::PollIo io;
+  test::TestIo io;
   Mailboxes mailboxes{1};
   Shard shard{0, io, mailboxes};
   HandshakeLine line{shard.loop()};
@@ -96,7 +96,7 @@ TEST_F(HandshakeLineTest, TheShardHelpsWhenManyWait) {
 }
 
 // Its clock moves with what is computed.
-struct ClockedIo final : test::PollIo {
+struct ClockedIo final : test::TestIo {
   uint64_t now_ns() override { return now; }
   uint64_t now = 1;
 };
