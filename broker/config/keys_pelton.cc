@@ -30,6 +30,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "Memory limit for group members and committed offsets; -1 = 1/8 of the machine's memory, regardless of "
          "container limits.",
          number<&B::groups_max_bytes>),
+    acts("pelton.io.backend", one_of(kString, "auto,io_uring,epoll"), "auto", kLow, kReadOnly,
+         "The kernel interface of the event loops. auto: io_uring if the host allows it, otherwise epoll with a "
+         "warning. io_uring: startup fails without it. epoll: never use io_uring.",
+         text<&B::io_backend>),
     acts("pelton.log.level", one_of(kString, "trace,debug,info,warn,error"), "info", kLow, kReadOnly,
          "Minimum level of the messages that are logged.",
          text<&B::log_level>),

@@ -23,6 +23,7 @@
 #include "broker/listener/tls_watch.h"
 #include "broker/server/server.h"
 #include "broker/service/command_line.h"
+#include "broker/service/io_backend.h"
 #include "broker/service/liveness.h"
 #include "broker/service/own_addresses.h"
 #include "broker/service/shutdown_progress.h"
@@ -33,7 +34,7 @@
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
 #include "reactor/core/cores.h"
-#include "reactor/uring/uring_io.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
 namespace {
@@ -51,16 +52,6 @@ LogLevel level_of(const std::string& name) {
 
 // Cores this process may use, not those of the machine.
 int usable_cores() { return std::max(static_cast<int>(allowed_cores().size()), 1); }
-
-Result<std::vector<std::unique_ptr<UringIo>>, std::string> make_ios(const BrokerConfig& config) {
-  std::vector<std::unique_ptr<UringIo>> ios;
-  for (int i = 0; i < config.shards; ++i) {
-    auto io = UringIo::create({.force_cache_probe = config.cache_probe == "mincore"});
-    if (!io) return std::unexpected(io.error());
-    ios.push_back(std::move(*io));
-  }
-  return ios;
-}
 
 // Starts the stop; the process ends if the stop gets stuck.
 void stop(Server& server, const SystemdNotify& manager) {
@@ -84,11 +75,11 @@ void stop(Server& server, const SystemdNotify& manager) {
 // As if somebody had: the thread that waits for signals gets it.
 void ask_to_stop() { kill(getpid(), SIGTERM); }
 
-void log_start_up(const Server& server, const UringIo& io, int64_t started_ms) {
-  log_info("pelton {} node.id={} cluster.id={} data={} shards={} ready in {} ms", PELTON_VERSION,
+void log_start_up(const Server& server, const ShardIos& ios, int64_t started_ms) {
+  log_info("pelton {} node.id={} cluster.id={} data={} shards={} ready in {} ms using {}", PELTON_VERSION,
            server.config().node_id, server.log_dirs().cluster_id(), fmt::join(server.config().log_dirs, ","),
-           server.config().shards, started_ms);
-  log_info("io_uring: {}", io.features());
+           server.config().shards, started_ms, ios.backend);
+  log_info("{}: {}", ios.backend, ios.features);
 }
 
 // What the host is told of before it is asked for much.
@@ -145,10 +136,10 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     return kExitStart;
   };
   if (auto prepared = prepare_addresses(config); !prepared) return fail(prepared.error());
-  auto ios = make_ios(config);
+  auto ios = make_shard_ios(config);
   if (!ios) return fail(ios.error());
   std::vector<Io*> io_pointers;
-  for (auto& io : *ios) io_pointers.push_back(io.get());
+  for (auto& io : ios->ios) io_pointers.push_back(io.get());
   auto server = Server::open(config, io_pointers, {.give_up = &ask_to_stop});
   if (!server) return fail(server.error());
   (*server)->use_tls(std::move(*tls));
@@ -162,8 +153,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)
     give_up("cannot start the shard threads: " + to_string(running.error()));
   auto took = std::chrono::steady_clock::now() - started;
-  log_start_up(**server, *ios->front(),
-               std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
+  log_start_up(**server, *ios, std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
   manager.ready(fmt::format("Ready; cluster {}, {} shards", (*server)->log_dirs().cluster_id(),
                             config.shards));
   // Until the process ends: a shard may answer as long as its thread runs.
@@ -179,6 +169,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
 }
 
 int run(int argc, char** argv) {
+  posix::ignore_sigpipe();  // sendfile and splice cannot suppress it.
   auto sources = read_command_line(argc, argv, PELTON_VERSION);
   if (!sources) return sources.error();
   std::vector<std::string> notices;

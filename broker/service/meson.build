@@ -1,4 +1,5 @@
 sources = files(
+  'io_backend.cc',
   'liveness.cc',
   'own_addresses.cc',
   'shutdown_progress.cc',
