@@ -19,6 +19,7 @@ namespace pelton::client::detail {
 struct Endpoint {
   std::string host;
   uint16_t port = 0;
+  [[nodiscard]] std::string to_string() const;  // "host:9092" or "[::1]:9092"
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };
 

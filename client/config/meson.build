@@ -1,1 +1,1 @@
-sources = files()
+sources = files('client_config.cc', 'errors.cc', 'properties.cc', 'property_reader.cc', 'tls_config.cc')

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -37,6 +39,10 @@ class PropertyReader {
   [[nodiscard]] Error finish() const;
 
  private:
+  // Marks the property as known, and returns its trimmed value if it is set and no error has occurred.
+  std::optional<std::string_view> find(std::string_view name);
+  void reject(std::string_view name, std::string_view value, std::string_view expected);
+
   const Properties& properties_;
   std::set<std::string, std::less<>> known_;
   Error error_;

@@ -42,22 +42,12 @@ class ClusterListener {
   virtual void on_fatal_error(const Error& error) = 0;
 };
 
-struct NetworkCounters {
-  uint64_t connections_created = 0;
-  uint64_t connections_closed = 0;
-  uint64_t requests = 0;
-  uint64_t responses = 0;
-  uint64_t requests_in_flight = 0;
-  uint64_t outgoing_bytes = 0;
-  uint64_t incoming_bytes = 0;
-  uint64_t metadata_refreshed_ns = 0;
-};
-
 class Cluster {
  public:
   // `config` and `listener` must outlive the cluster.
   Cluster(Loop& loop, const ClientConfig& config, ClusterListener& listener);
-  // Calls close(). If operations are still pending in the kernel, it runs the Io until they have ended.
+  // Calls close(). If operations are still pending in the kernel, it runs the loop until they have ended, so the owner
+  // must have cancelled its own timers and posted tasks.
   ~Cluster();
 
   // Adds a topic to the refreshed set, and fetches its metadata at once if it is new.
@@ -84,7 +74,7 @@ class Cluster {
   using ConnectionHandler = std::move_only_function<void(Expected<Connection*> connection)>;
   void with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHandler use);
 
-  // Returns the most recent connection failure, which explains a timeout. A later success clears it.
+  // Returns the most recent connection failure, which explains a timeout. A later success with that broker clears it.
   [[nodiscard]] const Error& last_connection_error() const;
   [[nodiscard]] const NetworkCounters& counters() const;
 

@@ -5,13 +5,16 @@
 // be destroyed only when it is idle().
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "client/config/client_config.h"
 #include "client/net/response.h"
 #include "pelton/error.h"
+#include "proto/messages/api.h"
 #include "proto/wire/wire.h"
 #include "reactor/core/loop.h"
 
@@ -25,8 +28,73 @@ struct RequestOptions {
   int64_t extra_timeout_ms = 0;  // It is added to request.timeout.ms, for requests that the broker may hold.
 };
 
+struct NetworkCounters {
+  uint64_t connections_created = 0;
+  uint64_t connections_closed = 0;
+  uint64_t requests = 0;
+  uint64_t responses = 0;
+  uint64_t requests_in_flight = 0;
+  uint64_t outgoing_bytes = 0;
+  uint64_t incoming_bytes = 0;
+  uint64_t metadata_refreshed_ns = 0;
+};
+
+class Connection;
+
+// A listener may call any function of the connection, but must not destroy it.
+class ConnectionListener {
+ public:
+  virtual ~ConnectionListener() = default;
+  // Reports that can_send() is true: after the setup, and after responses, writes or the end of a throttle time.
+  virtual void on_can_send(Connection& connection) = 0;
+  // Reports a failed attempt or a lost connection, after the handlers of its requests have run. `error` is empty if the
+  // connection was closed for being idle. The connection stays down until connect() is called again.
+  virtual void on_disconnected(Connection& connection, const Error& error) = 0;
+};
+
+// The hook for SASL. It runs on every new connection, between version negotiation and readiness.
+class Authenticator {
+ public:
+  virtual ~Authenticator() = default;
+  // Exchanges requests with send(), although can_send() is false, and then calls finish_authentication().
+  virtual void authenticate(Connection& connection) = 0;
+};
+
 class Connection {
  public:
+  // `config`, `listener` and `counters` must outlive the connection. Several connections may share their counters.
+  Connection(Loop& loop, const ClientConfig& config, Endpoint endpoint, ConnectionListener& listener,
+             NetworkCounters* counters = nullptr);
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+  ~Connection();
+
+  // Starts one attempt, once the reconnect backoff has passed. It does nothing if the connection is active().
+  void connect();
+  // Drops the connection. From the loop, the outstanding handlers and the listener then receive `reason`.
+  void disconnect(Error reason);
+  // Drops the connection without notifying the listener. The outstanding handlers run with kClosed inside this call.
+  // The loop must then run until the connection is idle(). connect() may be called again.
+  void close();
+  // Returns whether the connection is established or an attempt has been requested.
+  [[nodiscard]] bool active() const;
+  // Returns whether the connection is down and no operation is pending.
+  [[nodiscard]] bool idle() const;
+  // Returns whether the most recent attempt completed its setup, even if the connection has been lost since.
+  [[nodiscard]] bool was_established() const;
+  [[nodiscard]] size_t in_flight() const;
+
+  [[nodiscard]] const Endpoint& endpoint() const;
+  // Sets the address for the next attempt.
+  void set_endpoint(Endpoint endpoint);
+  // Lets the next attempt start at once.
+  void skip_backoff();
+
+  // `authenticator` must outlive the connection.
+  void set_authenticator(Authenticator* authenticator);
+  // Makes the connection ready, or drops it if there is an error. It does nothing if the connection has been lost.
+  void finish_authentication(Error error);
+
   // Returns whether the connection is established, is below its limit of requests in flight, and is not waiting for a
   // full socket.
   [[nodiscard]] bool can_send() const;
@@ -50,6 +118,10 @@ class Connection {
   // Returns the place for the request's body.
   MutableBytes enqueue(proto::ApiKey key, int16_t version, size_t body_bytes, ResponseHandler handler,
                        const RequestOptions& options);
+
+  friend class Response;
+  struct State;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace pelton::client::detail

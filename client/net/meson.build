@@ -1,1 +1,6 @@
-sources = files()
+sources = files('api_versions.cc', 'buffers.cc', 'cluster.cc', 'connection.cc', 'topic_update.cc')
+# ApiVersions requests report the library's version.
+client_uses = declare_dependency(
+  dependencies : client_uses,
+  compile_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
+)

@@ -1,0 +1,123 @@
+#include "client/config/client_config.h"
+
+#include <algorithm>
+#include <atomic>
+#include <charconv>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "client/config/tls_config.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/printable.h"
+
+namespace pelton::client::detail {
+namespace {
+
+// Accepts "host:port" and "[address]:port". As in Java, a prefix such as "PLAINTEXT://" is ignored.
+std::optional<Endpoint> parse_endpoint(std::string_view text) {
+  if (size_t scheme = text.find("://"); scheme != std::string_view::npos) text.remove_prefix(scheme + 3);
+  size_t colon = text.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  std::string_view host = text.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  auto is_invalid = [](char c) { return c <= ' ' || c > '~' || c == '[' || c == ']' || c == '@' || c == '/'; };
+  if (host.empty() || std::ranges::any_of(host, is_invalid)) return std::nullopt;
+  uint16_t port = 0;
+  auto [end, error] = std::from_chars(text.data() + colon + 1, text.data() + text.size(), port);
+  if (error != std::errc() || end != text.data() + text.size() || port == 0) return std::nullopt;
+  return Endpoint{std::string(host), port};
+}
+
+std::vector<Endpoint> read_bootstrap_servers(PropertyReader& reader) {
+  std::vector<Endpoint> servers;
+  for (const std::string& item : reader.list("bootstrap.servers")) {
+    if (std::optional<Endpoint> endpoint = parse_endpoint(item)) {
+      servers.push_back(std::move(*endpoint));
+    } else {
+      // Whatever precedes an '@' may be a password.
+      std::string_view shown = std::string_view(item).substr(item.rfind('@') + 1);
+      reader.fail(fmt::format("Invalid address \"{}{}\" in bootstrap.servers: expected host:port",
+                              shown.size() < item.size() ? "...@" : "", printable(shown)));
+    }
+  }
+  if (servers.empty()) reader.fail("bootstrap.servers is required: set it to a list such as \"localhost:9092\"");
+  return servers;
+}
+
+void read_security(PropertyReader& reader, ClientConfig& config) {
+  size_t protocol = reader.choice("security.protocol", {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, 0);
+  if (protocol >= 2) reader.fail("This client does not support SASL: set security.protocol to PLAINTEXT or SSL");
+  config.tls = read_tls_config(reader, protocol == 1);
+  config.verify_host_name = reader.choice("ssl.endpoint.identification.algorithm", {"https", "", "none"}, 0) == 0;
+  // The Java clients also ignore these unless the protocol is a SASL one.
+  reader.ignore({"sasl.mechanism", "sasl.jaas.config", "sasl.kerberos.service.name",
+                 "sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class"});
+}
+
+void read_connection_settings(PropertyReader& reader, std::string_view kind, ClientConfig& config) {
+  auto milliseconds = [&](std::string_view name, int64_t& field, int64_t min = 0) {
+    field = reader.number(name, field, min, INT64_MAX);
+  };
+  auto bytes = [&](std::string_view name, int32_t& field, int64_t min) {
+    field = static_cast<int32_t>(reader.number(name, field, min));
+  };
+  bytes("pelton.max.response.bytes", config.max_response_bytes, 1024);
+  bytes("send.buffer.bytes", config.send_buffer_bytes, -1);
+  bytes("receive.buffer.bytes", config.receive_buffer_bytes, -1);
+  config.request_timeout_ms = reader.number("request.timeout.ms", config.request_timeout_ms);
+  milliseconds("socket.connection.setup.timeout.ms", config.connection_setup_timeout_ms);
+  milliseconds("socket.connection.setup.timeout.max.ms", config.connection_setup_timeout_max_ms);
+  if (kind == "adminclient") config.connections_max_idle_ms = 300'000;
+  milliseconds("connections.max.idle.ms", config.connections_max_idle_ms, -1);
+  milliseconds("reconnect.backoff.ms", config.reconnect_backoff_ms);
+  // As in Java, setting only the initial backoff turns the exponential growth off.
+  if (reader.is_set("reconnect.backoff.ms")) config.reconnect_backoff_max_ms = config.reconnect_backoff_ms;
+  milliseconds("reconnect.backoff.max.ms", config.reconnect_backoff_max_ms);
+  milliseconds("retry.backoff.ms", config.retry_backoff_ms);
+  milliseconds("retry.backoff.max.ms", config.retry_backoff_max_ms);
+  milliseconds("metadata.max.age.ms", config.metadata_max_age_ms);
+  config.rebootstrap = reader.choice("metadata.recovery.strategy", {"none", "rebootstrap"}, 1) == 1;
+  milliseconds("metadata.recovery.rebootstrap.trigger.ms", config.rebootstrap_trigger_ms);
+}
+
+}  // namespace
+
+std::string Endpoint::to_string() const {
+  return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
+}
+
+void ClientConfig::log(LogLevel level, std::string_view message) const {
+  if (log_sink) log_sink(level, message);
+}
+
+ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, LogSink log) {
+  static std::atomic<uint64_t> unnamed_clients{0};
+  ClientConfig config;
+  config.log_sink = std::move(log);
+  config.bootstrap_servers = read_bootstrap_servers(reader);
+  config.client_id = reader.text("client.id");
+  if (config.client_id.empty()) config.client_id = fmt::format("{}-{}", kind, ++unnamed_clients);
+  if (config.client_id.size() > INT16_MAX) reader.fail("client.id must not be longer than 32767 bytes");
+  config.client_rack = reader.text("client.rack");
+  size_t backend = reader.choice("pelton.io.backend", {"auto", "epoll", "io_uring"}, 0);
+  if (backend != 0) config.io_backend = backend == 1 ? "epoll" : "io_uring";
+  read_security(reader, config);
+  read_connection_settings(reader, kind, config);
+  reader.ignore({"client.dns.lookup", "enable.metrics.push", "metric.reporters", "metrics.num.samples",
+                 "metrics.recording.level", "metrics.sample.window.ms", "auto.include.jmx.reporter",
+                 "security.providers", "metadata.cluster.check.enable"});
+  return config;
+}
+
+uint64_t backoff_ns(int64_t initial_ms, int64_t max_ms, int32_t attempts, uint64_t random) {
+  uint64_t max = ns_of_ms(max_ms);
+  uint64_t delay = ns_of_ms(initial_ms);
+  if (delay >= max) return max;
+  for (int32_t i = 0; i < attempts && delay != 0 && delay < max; ++i) delay *= 2;
+  delay = std::min(delay, max);
+  return std::min(max, delay - delay / 5 + random % (2 * (delay / 5) + 1));
+}
+
+}  // namespace pelton::client::detail

@@ -1,0 +1,113 @@
+#include "client/config/property_reader.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "reactor/base/nearest_name.h"
+#include "reactor/base/printable.h"
+
+namespace pelton::client::detail {
+namespace {
+
+std::string_view without_blanks(std::string_view text) {
+  constexpr std::string_view kBlanks = " \t\r\n\f";
+  size_t first = text.find_first_not_of(kBlanks);
+  if (first == std::string_view::npos) return {};
+  return text.substr(first, text.find_last_not_of(kBlanks) + 1 - first);
+}
+
+bool equal_ignoring_case(std::string_view a, std::string_view b) {
+  auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  return std::ranges::equal(a, b, {}, lower, lower);
+}
+
+}  // namespace
+
+bool PropertyReader::is_set(std::string_view name) const { return properties_.entries().contains(name); }
+
+std::optional<std::string_view> PropertyReader::find(std::string_view name) {
+  known_.emplace(name);
+  auto found = properties_.entries().find(name);
+  if (error_ || found == properties_.entries().end()) return std::nullopt;
+  return without_blanks(found->second);
+}
+
+// Secrets are read with text(), which accepts every value, so this never prints one.
+void PropertyReader::reject(std::string_view name, std::string_view value, std::string_view expected) {
+  fail(fmt::format("Invalid value \"{}\" for {}: expected {}", printable(value.substr(0, 100)), name, expected));
+}
+
+int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t min, int64_t max) {
+  std::optional<std::string_view> value = find(name);
+  if (!value) return fallback;
+  int64_t result = 0;
+  auto [end, error] = std::from_chars(value->data(), value->data() + value->size(), result);
+  if (error == std::errc() && end == value->data() + value->size() && result >= min && result <= max) return result;
+  reject(name, *value, fmt::format("an integer from {} to {}", min, max));
+  return fallback;
+}
+
+bool PropertyReader::flag(std::string_view name, bool fallback) {
+  return choice(name, {"false", "true"}, fallback ? 1 : 0) == 1;
+}
+
+std::string PropertyReader::text(std::string_view name, std::string_view fallback) {
+  return std::string(find(name).value_or(fallback));
+}
+
+std::vector<std::string> PropertyReader::list(std::string_view name, std::string_view fallback) {
+  std::vector<std::string> items;
+  for (std::string_view rest = find(name).value_or(fallback); !rest.empty();) {
+    size_t comma = std::min(rest.find(','), rest.size());
+    std::string_view item = without_blanks(rest.substr(0, comma));
+    if (!item.empty()) items.emplace_back(item);
+    rest.remove_prefix(std::min(comma + 1, rest.size()));
+  }
+  return items;
+}
+
+size_t PropertyReader::choice(std::string_view name, std::initializer_list<std::string_view> choices, size_t fallback) {
+  std::optional<std::string_view> value = find(name);
+  if (!value) return fallback;
+  size_t index = 0;
+  for (std::string_view candidate : choices) {
+    if (equal_ignoring_case(candidate, *value)) return index;
+    ++index;
+  }
+  reject(name, *value, fmt::format("one of {}", fmt::join(choices, ", ")));
+  return fallback;
+}
+
+void PropertyReader::ignore(std::initializer_list<std::string_view> names) {
+  for (std::string_view name : names) known_.emplace(name);
+}
+
+void PropertyReader::refuse(std::string_view name, std::string_view instead) {
+  if (find(name)) fail(fmt::format("The property {} is not supported: {}", name, instead));
+}
+
+void PropertyReader::fail(std::string message) {
+  if (!error_) error_ = Error(ErrorCode::kInvalidProperty, std::move(message));
+}
+
+Error PropertyReader::finish() const {
+  for (const auto& [name, value] : properties_.entries()) {
+    if (known_.contains(name)) continue;
+    NearestName nearest(name);
+    for (const std::string& known : known_) nearest.consider(known);
+    // A misspelt required property also causes the error that it is missing, and then the suggestion helps more.
+    bool explains_error = !nearest.found().empty() && !is_set(nearest.found()) &&
+                          error_.message().starts_with(nearest.found());
+    if (error_ && !explains_error) continue;
+    std::string message = fmt::format("Unknown property \"{}\"", printable(name));
+    if (!nearest.found().empty()) message += fmt::format("; did you mean \"{}\"?", nearest.found());
+    return {ErrorCode::kInvalidProperty, std::move(message)};
+  }
+  return error_;
+}
+
+}  // namespace pelton::client::detail

@@ -1,0 +1,33 @@
+// BrokerVersions: the versions of each API that one broker supports.
+#pragma once
+
+#include <array>
+#include <cstdint>
+
+#include "pelton/error.h"
+#include "proto/messages/api_versions.h"
+#include "reactor/base/bytes.h"
+
+namespace pelton::client::detail {
+
+class BrokerVersions {
+ public:
+  // Later versions of ApiVersions add nothing that the client uses, and would cost older brokers a round trip.
+  static constexpr int16_t kFirstRequestVersion = 3;
+
+  // Returns the version to try after a broker has rejected version `rejected` with the response `body`.
+  static int16_t fallback_version(Bytes body, int16_t rejected);
+
+  void assign(const proto::ApiVersionsResponse& response);
+  // Returns the highest stable version from `min` to `max` that the broker supports.
+  [[nodiscard]] Expected<int16_t> choose(proto::ApiKey key, int16_t min, int16_t max) const;
+
+ private:
+  struct Range {
+    int16_t min = 0;
+    int16_t max = -1;
+  };
+  std::array<Range, 256> ranges_;
+};
+
+}  // namespace pelton::client::detail

@@ -1,0 +1,64 @@
+// The memory of a connection: its encoded requests and its received responses. It belongs to the loop thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "reactor/base/bytes.h"
+
+namespace pelton::client::detail {
+
+// Uninitialized memory that grows with realloc(), which moves large blocks without copying them.
+class GrowingBuffer {
+ public:
+  GrowingBuffer() = default;
+  GrowingBuffer(const GrowingBuffer&) = delete;
+  GrowingBuffer& operator=(const GrowingBuffer&) = delete;
+  ~GrowingBuffer() { release(); }
+
+  [[nodiscard]] uint8_t* data() const { return data_; }
+  [[nodiscard]] size_t capacity() const { return capacity_; }
+  // Keeps the contents.
+  void reserve(size_t capacity);
+  void release();
+
+ private:
+  uint8_t* data_ = nullptr;
+  size_t capacity_ = 0;
+};
+
+// Collects the bytes of response frames. A frame is contiguous, and a large one is received directly into its place.
+class ReceiveBuffer {
+ public:
+  // This much is received at once while the next frame is small or its size is unknown.
+  static constexpr size_t kWindowBytes = 64 * 1024;
+
+  [[nodiscard]] Bytes unread() const;
+  void consume(size_t bytes) { begin_ += bytes; }
+
+  // Returns where to receive next, and invalidates unread() unless it was retained. `frame_bytes` is the size of the
+  // incomplete frame that unread() starts with, or 0. The memory grows with the bytes that have arrived, not with that
+  // announced size.
+  MutableBytes prepare(size_t frame_bytes);
+  void commit(size_t bytes) { end_ += bytes; }
+
+  // Keeps all bytes received so far valid and unchanged. Any thread may release the result.
+  std::shared_ptr<const void> retain();
+  // Drops the contents and the memory.
+  void reset();
+
+ private:
+  static constexpr size_t kMaxSpareBuffers = 4;
+
+  std::shared_ptr<GrowingBuffer> take_free_buffer();
+
+  std::shared_ptr<GrowingBuffer> current_;
+  std::vector<std::shared_ptr<GrowingBuffer>> spare_;  // These were retained, and are free once nothing shares them.
+  size_t begin_ = 0;
+  size_t end_ = 0;
+  bool retained_ = false;
+};
+
+}  // namespace pelton::client::detail
