@@ -1,0 +1,162 @@
+#include "tools/cli/clients.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <mutex>
+#include <span>
+
+#include "tools/cli/terminal.h"
+
+namespace pelton::cli {
+namespace {
+
+constexpr const char* kDefaultAddress = "127.0.0.1:9092";
+constexpr const char* kFirstContactTimeoutMs = "5000";
+
+// A client rejects a property that it does not know. So that one file can serve all commands, a client does not receive
+// the properties of the other kinds of client. A misspelt name is in no list, and is still reported.
+constexpr std::string_view kProducerProperties[] = {
+    "acks",
+    "batch.size",
+    "buffer.memory",
+    "compression.gzip.level",
+    "compression.lz4.level",
+    "compression.type",
+    "compression.zstd.level",
+    "delivery.timeout.ms",
+    "enable.idempotence",
+    "key.serializer",
+    "linger.ms",
+    "max.block.ms",
+    "max.in.flight.requests.per.connection",
+    "max.request.size",
+    "metadata.max.idle.ms",
+    "partitioner.adaptive.partitioning.enable",
+    "partitioner.availability.timeout.ms",
+    "partitioner.ignore.keys",
+    "retries",
+    "value.serializer",
+};
+constexpr std::string_view kConsumerProperties[] = {
+    "allow.auto.create.topics", "auto.offset.reset",  "check.crcs",
+    "fetch.max.bytes",          "fetch.max.wait.ms",  "fetch.min.bytes",
+    "isolation.level",          "key.deserializer",   "max.partition.fetch.bytes",
+    "max.poll.records",         "value.deserializer",
+};
+// The tool never joins a group and never commits an offset.
+constexpr std::string_view kGroupProperties[] = {
+    "auto.commit.interval.ms", "enable.auto.commit",   "group.id",           "group.instance.id", "group.protocol",
+    "heartbeat.interval.ms",   "max.poll.interval.ms", "session.timeout.ms",
+};
+
+enum class ClientKind { kProducer, kConsumer, kAdmin };
+
+bool applies_to(ClientKind kind, std::string_view name) {
+  auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
+  if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
+  if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer;
+  if (name == "default.api.timeout.ms") return kind != ClientKind::kProducer;
+  return !is_in(kGroupProperties);
+}
+
+client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) {
+  client::Properties properties;
+  for (const auto& [name, value] : all) {
+    if (applies_to(kind, name)) properties.set(name, value);
+  }
+  return properties;
+}
+
+// Prints the library's warnings, such as a lost connection, but at most one in 5 s.
+client::LogSink warning_printer() {
+  struct State {
+    std::mutex mutex;
+    std::chrono::steady_clock::time_point quiet_until;
+  };
+  return [state = std::make_shared<State>()](client::LogLevel level, std::string_view message) {
+    if (level < client::LogLevel::kWarn) return;
+    std::lock_guard lock(state->mutex);
+    auto now = std::chrono::steady_clock::now();
+    if (now < state->quiet_until) return;
+    state->quiet_until = now + std::chrono::seconds(5);
+    report(fmt::format("warning: {}", message));
+  };
+}
+
+}  // namespace
+
+Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(arguments.pairs("--command-property")) {
+  if (arguments.has("--command-config")) {
+    if (auto file = client::Properties::load(arguments.text("--command-config"))) {
+      properties_.insert(file->entries().begin(), file->entries().end());
+    } else {
+      arguments.fail(file.error().message());
+    }
+  }
+  set_from_option("bootstrap.servers", "--bootstrap-server");
+  set_default("bootstrap.servers", kDefaultAddress);
+  set_default("client.id", "pelton-cli");
+  set_default("allow.auto.create.topics", "false");
+}
+
+void Clients::set_from_option(const std::string& name, std::string_view option) {
+  if (arguments_.has(option)) set(name, arguments_.text(option));
+}
+
+std::string Clients::get(const std::string& name) const {
+  return properties_.contains(name) ? properties_.at(name) : "";
+}
+
+template <class Client, class Options>
+Expected<Client> Clients::create(const client::Properties& properties) {
+  if (arguments_.error()) return arguments_.error();
+  Expected<Client> created = Client::create(properties, Options{.log = warning_printer()});
+  if (!created) return created;
+  if (Error error = check_reachable()) return error;
+  return created;
+}
+
+Expected<client::Producer> Clients::producer() {
+  return create<client::Producer, client::ProducerOptions>(properties_for(ClientKind::kProducer, properties_));
+}
+
+Expected<client::Consumer> Clients::consumer() {
+  return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kConsumer, properties_));
+}
+
+Expected<client::Admin> Clients::admin() {
+  return create<client::Admin, client::AdminOptions>(properties_for(ClientKind::kAdmin, properties_));
+}
+
+Error Clients::check_reachable() {
+  if (reachable_) return {};
+  Arguments::Pairs settings = properties_;
+  settings.emplace("default.api.timeout.ms", kFirstContactTimeoutMs);
+  settings["request.timeout.ms"] = settings["default.api.timeout.ms"];
+  auto probe = client::Admin::create(properties_for(ClientKind::kAdmin, settings), {.log = warning_printer()});
+  // The real client has accepted the properties. If only the probe rejects one, the command runs without the check.
+  if (!probe) return {};
+  // The metadata of one topic is the cheapest request. An error code from the broker is a response too.
+  auto topic = probe->describe_topic(arguments_.text("--topic", "__consumer_offsets"));
+  reachable_ = topic.error().code() >= ErrorCode::kUnknownServerError;
+  if (reachable_) return {};
+  return {topic.error().code(),
+          fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), topic.error().message())};
+}
+
+Expected<client::Consumer::Partitions> partitions_of(client::Consumer& consumer, const std::string& topic) {
+  auto infos = consumer.partitions_for(topic);
+  if (!infos && infos.error().code() != ErrorCode::kUnknownTopicOrPartition) return infos.error();
+  if (!infos || infos->empty()) {
+    return Error(ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' does not exist", topic));
+  }
+  client::Consumer::Partitions partitions;
+  for (const client::PartitionInfo& info : *infos) partitions.push_back({topic, info.partition});
+  std::sort(partitions.begin(), partitions.end());
+  return partitions;
+}
+
+}  // namespace pelton::cli

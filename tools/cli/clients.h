@@ -1,0 +1,44 @@
+// Creates the library's clients from the options that all commands share.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pelton/admin.h"
+#include "pelton/consumer.h"
+#include "pelton/producer.h"
+#include "tools/cli/command.h"
+
+namespace pelton::cli {
+
+// Each factory returns the usage error of the Arguments, if there is one. Otherwise it checks the properties, and then
+// that a broker responds, because the clients themselves would retry silently for a minute or more.
+class Clients {
+ public:
+  explicit Clients(Arguments& arguments);
+
+  void set(const std::string& name, const std::string& value) { properties_[name] = value; }
+  void set_default(const std::string& name, const std::string& value) { properties_.emplace(name, value); }
+  // Sets the property to the value of the option, if the option is present.
+  void set_from_option(const std::string& name, std::string_view option);
+  [[nodiscard]] std::string get(const std::string& name) const;
+
+  Expected<client::Producer> producer();
+  Expected<client::Consumer> consumer();
+  Expected<client::Admin> admin();
+
+ private:
+  template <class Client, class Options>
+  Expected<Client> create(const client::Properties& properties);
+  Error check_reachable();
+
+  Arguments& arguments_;
+  Arguments::Pairs properties_;
+  bool reachable_ = false;
+};
+
+// Returns the partitions of a topic in ascending order. It is an error if the topic does not exist.
+Expected<client::Consumer::Partitions> partitions_of(client::Consumer& consumer, const std::string& topic);
+
+}  // namespace pelton::cli

@@ -1,0 +1,155 @@
+#include "tools/cli/command.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <utility>
+
+namespace pelton::cli {
+namespace {
+
+constexpr Option kSharedOptions[] = {
+    {"--bootstrap-server", "HOST:PORT", "The brokers to connect to, separated by commas (default: 127.0.0.1:9092)."},
+    {"--command-config", "FILE", "Read client properties from this file."},
+    {"--command-property", "NAME=VALUE", "Set a client property. It overrides the file.", true},
+    {"--help", "", "Print this help."},
+};
+
+const Option* find_option(const Command& command, std::string_view name) {
+  for (const Option& option : command.options) {
+    if (option.name == name) return &option;
+  }
+  for (const Option& option : kSharedOptions) {
+    if (option.name == name) return &option;
+  }
+  return nullptr;
+}
+
+std::string option_lines(std::span<const Option> options) {
+  std::string lines;
+  for (const Option& option : options) {
+    lines += fmt::format("  {:<32} {}{}\n", fmt::format("{} {}", option.name, option.placeholder), option.help,
+                         option.repeatable ? " Repeatable." : "");
+  }
+  return lines;
+}
+
+}  // namespace
+
+std::string help_text(const Command& command) {
+  std::string text = fmt::format("Usage: pelton-cli {}", command.name);
+  if (const Option* option = find_option(command, command.positional)) {
+    text += fmt::format(" [{}] {}", option->name, option->placeholder);
+  }
+  text += fmt::format(" [OPTION]...\n\n{}\n\nOptions:\n{}{}", command.summary, option_lines(command.options),
+                      option_lines(kSharedOptions));
+  if (!command.notes.empty()) text += fmt::format("\n{}\n", command.notes);
+  return text;
+}
+
+std::optional<int64_t> parse_integer(std::string_view text) {
+  int64_t value = 0;
+  auto [end, error] = std::from_chars(text.begin(), text.end(), value);
+  if (error != std::errc() || end != text.end()) return std::nullopt;
+  return value;
+}
+
+Arguments::Arguments(const Command& command, std::span<const std::string_view> words) {
+  for (size_t i = 0; i < words.size(); ++i) {
+    std::string_view word = words[i] == "-h" ? "--help" : words[i];
+    bool named = word.starts_with('-');
+    size_t equals = word.find('=');
+    const Option* option = find_option(command, named ? word.substr(0, equals) : command.positional);
+    if (option == nullptr || (!named && has(option->name))) {
+      fail(fmt::format("{} '{}'", named ? "unknown option" : "unexpected argument", word));
+    } else if (!named) {
+      add(*option, word);
+    } else if (option->placeholder.empty()) {
+      if (equals != std::string_view::npos) fail(fmt::format("{} takes no value", option->name));
+      add(*option, "");
+    } else if (equals != std::string_view::npos) {
+      add(*option, word.substr(equals + 1));
+    } else if (i + 1 < words.size() && !words[i + 1].starts_with("--")) {
+      add(*option, words[++i]);
+    } else {
+      fail(fmt::format("{} needs a value", option->name));
+    }
+  }
+}
+
+void Arguments::add(const Option& option, std::string_view value) {
+  if (has(option.name) && !option.repeatable) fail(fmt::format("{} is given more than once", option.name));
+  if (value.empty() && !option.placeholder.empty()) fail(fmt::format("{} must not be empty", option.name));
+  values_[option.name].push_back(value);
+}
+
+std::string Arguments::text(std::string_view name, std::string_view fallback) const {
+  return std::string(has(name) ? values_.at(name).front() : fallback);
+}
+
+std::string Arguments::required_text(std::string_view name) {
+  if (!has(name)) fail(fmt::format("{} is required", name));
+  return text(name);
+}
+
+std::optional<int64_t> Arguments::number(std::string_view name, int64_t min, int64_t max) {
+  if (!has(name)) return std::nullopt;
+  std::optional<int64_t> value = parse_integer(text(name));
+  if (value && *value >= min && *value <= max) return value;
+  std::string range = max == INT64_MAX ? fmt::format("of at least {}", min) : fmt::format("from {} to {}", min, max);
+  fail(fmt::format("{} must be an integer {}, not '{}'", name, range, text(name)));
+  return std::nullopt;
+}
+
+int64_t Arguments::required_number(std::string_view name, int64_t min, int64_t max) {
+  required_text(name);
+  return number(name, min, max).value_or(min);
+}
+
+Arguments::Pairs Arguments::pairs(std::string_view name) {
+  Pairs pairs;
+  if (!has(name)) return pairs;
+  for (std::string_view pair : values_.at(name)) {
+    size_t equals = pair.find('=');
+    if (equals == 0 || equals == std::string_view::npos) {
+      fail(fmt::format("{} needs the form NAME=VALUE, not '{}'", name, pair));
+    } else {
+      pairs[std::string(pair.substr(0, equals))] = pair.substr(equals + 1);
+    }
+  }
+  return pairs;
+}
+
+void Arguments::exclusive(const std::vector<std::string_view>& names) {
+  std::string_view first;
+  for (std::string_view name : names) {
+    if (!has(name)) continue;
+    if (!first.empty()) fail(fmt::format("{} and {} cannot be used together", first, name));
+    first = name;
+  }
+}
+
+void Arguments::fail(std::string message) {
+  if (!error_) error_ = Error(ErrorCode::kInvalidArgument, std::move(message));
+}
+
+std::optional<std::string> Settings::text(const std::string& name) {
+  auto entry = unread_.extract(name);
+  if (!entry) return std::nullopt;
+  return std::move(entry.mapped());
+}
+
+bool Settings::flag(const std::string& name, bool fallback) {
+  std::optional<std::string> value = text(name);
+  if (!value) return fallback;
+  if (*value != "true" && *value != "false") {
+    arguments_.fail(fmt::format("{} must be true or false, not '{}'", name, *value));
+  }
+  return *value == "true";
+}
+
+void Settings::finish() {
+  if (!unread_.empty()) arguments_.fail(fmt::format("unknown {} '{}'", option_, unread_.begin()->first));
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,98 @@
+// Describes the commands of pelton-cli, and parses a command line according to such a description.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pelton/error.h"
+
+namespace pelton::cli {
+
+using client::Error;
+using client::ErrorCode;
+using client::Expected;
+
+class Arguments;
+
+struct Option {
+  std::string_view name;
+  std::string_view placeholder;  // It is empty if the option takes no value.
+  std::string_view help;
+  bool repeatable = false;
+};
+
+struct Command {
+  std::string_view name;  // It has one or two words.
+  std::string_view summary;
+  std::string_view positional;  // The option whose value may also be given without its name.
+  std::vector<Option> options;  // The options that all commands share are not listed.
+  std::string_view notes;
+  Error (*run)(Arguments& arguments);
+};
+
+Command produce_command();
+Command consume_command();
+Command topic_list_command();
+Command topic_create_command();
+Command topic_describe_command();
+Command topic_delete_command();
+Command group_list_command();
+Command group_describe_command();
+Command perf_produce_command();
+Command perf_consume_command();
+Command perf_latency_command();
+
+std::string help_text(const Command& command);
+std::optional<int64_t> parse_integer(std::string_view text);
+
+// The options of one command line. It remembers the first usage error, and a getter returns its default after an error.
+// A command reads all of its options and checks error() before it has any effect.
+class Arguments {
+ public:
+  using Pairs = std::map<std::string, std::string>;
+
+  Arguments(const Command& command, std::span<const std::string_view> words);
+
+  [[nodiscard]] bool has(std::string_view name) const { return values_.contains(name); }
+  [[nodiscard]] std::string text(std::string_view name, std::string_view fallback = {}) const;
+  std::string required_text(std::string_view name);
+  std::optional<int64_t> number(std::string_view name, int64_t min, int64_t max = INT64_MAX);
+  int64_t required_number(std::string_view name, int64_t min, int64_t max = INT64_MAX);
+  // Returns the values of a repeatable option of the form NAME=VALUE. The last value for a name wins.
+  Pairs pairs(std::string_view name);
+  // Fails if more than one of the options is present.
+  void exclusive(const std::vector<std::string_view>& names);
+
+  void fail(std::string message);
+  [[nodiscard]] const Error& error() const { return error_; }
+
+ private:
+  void add(const Option& option, std::string_view value);
+
+  std::map<std::string_view, std::vector<std::string_view>> values_;
+  Error error_;
+};
+
+// Reads the NAME=VALUE settings of an option such as --reader-property. Errors go to the Arguments.
+class Settings {
+ public:
+  Settings(Arguments& arguments, std::string_view option)
+      : arguments_(arguments), option_(option), unread_(arguments.pairs(option)) {}
+
+  std::optional<std::string> text(const std::string& name);
+  bool flag(const std::string& name, bool fallback);
+  // Fails if a setting was never read.
+  void finish();
+
+ private:
+  Arguments& arguments_;
+  std::string_view option_;
+  Arguments::Pairs unread_;
+};
+
+}  // namespace pelton::cli

@@ -1,0 +1,222 @@
+// The consume command prints the records of a topic. It joins no group and commits no offsets.
+#include <fmt/format.h>
+
+#include <chrono>
+#include <ctime>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "tools/cli/clients.h"
+#include "tools/cli/record_printer.h"
+#include "tools/cli/terminal.h"
+
+namespace pelton::cli {
+namespace {
+
+using client::Consumer;
+
+// Accepts milliseconds since the epoch, or YYYY-MM-DDThh:mm:ss with optional .sss and an optional zone.
+std::optional<int64_t> parse_time(const std::string& text) {
+  if (std::optional<int64_t> milliseconds = parse_integer(text)) return milliseconds;
+  std::tm fields{};
+  const char* rest = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &fields);
+  if (rest == nullptr) return std::nullopt;
+  int64_t milliseconds = 0;
+  if (*rest == '.') {
+    for (int weight = 100; *++rest >= '0' && *rest <= '9'; weight /= 10) milliseconds += (*rest - '0') * weight;
+  }
+  std::tm zone{};
+  if (*rest != '\0') rest = ::strptime(rest, "%z", &zone);
+  int day = fields.tm_mday;
+  int64_t seconds = ::timegm(&fields) - zone.tm_gmtoff;
+  // timegm() moves a day that does not exist, such as February 30, into the next month.
+  if (rest == nullptr || *rest != '\0' || fields.tm_mday != day) return std::nullopt;
+  return seconds * 1000 + milliseconds;
+}
+
+struct StartPoint {
+  enum Kind { kBeginning, kEnd, kOffset, kTime };
+  Kind kind = kEnd;
+  int64_t value = 0;
+};
+
+StartPoint read_start_point(Arguments& arguments) {
+  arguments.exclusive({"--from-beginning", "--offset", "--from-time"});
+  if (arguments.has("--from-time")) {
+    int64_t time = parse_time(arguments.text("--from-time")).value_or(-1);
+    if (time < 0) arguments.fail("--from-time must be milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z");
+    return {StartPoint::kTime, time};
+  }
+  bool from_beginning = arguments.has("--from-beginning") || arguments.has("--exit-at-end");
+  std::string offset = arguments.text("--offset", from_beginning ? "earliest" : "latest");
+  if (offset == "earliest") return {StartPoint::kBeginning};
+  if (offset == "latest") return {StartPoint::kEnd};
+  int64_t number = parse_integer(offset).value_or(-1);
+  if (number < 0) arguments.fail("--offset must be earliest, latest, or a number of at least 0");
+  return {StartPoint::kOffset, number};
+}
+
+// Returns the offset at which each partition of `ends` starts.
+Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, const Consumer::Partitions& partitions,
+                                          const Consumer::Offsets& ends) {
+  if (start.kind == StartPoint::kEnd) return ends;
+  if (start.kind == StartPoint::kTime) {
+    Consumer::Offsets times;
+    for (const client::TopicPartition& partition : partitions) times[partition] = start.value;
+    auto found = consumer.offsets_for_times(times);
+    // A partition without such a record starts at its end.
+    if (found) found->insert(ends.begin(), ends.end());
+    return found;
+  }
+  auto offsets = consumer.beginning_offsets(partitions);
+  if (!offsets || start.kind == StartPoint::kBeginning) return offsets;
+  for (const auto& [partition, end] : ends) {
+    int64_t& offset = (*offsets)[partition];
+    if (start.value < offset || start.value > end) {
+      return Error(ErrorCode::kOffsetOutOfRange,
+                   fmt::format("offset {} is out of range: partition {} starts at {} and ends at {}", start.value,
+                               partition.partition, offset, end));
+    }
+    offset = start.value;
+  }
+  return offsets;
+}
+
+class ConsumeRun {
+ public:
+  explicit ConsumeRun(Arguments& arguments)
+      : topic_(arguments.required_text("--topic")),
+        partition_(arguments.number("--partition", 0, INT32_MAX)),
+        start_(read_start_point(arguments)),
+        remaining_(arguments.number("--max-messages", 0).value_or(INT64_MAX)),
+        timeout_ms_(arguments.number("--timeout-ms", 0, INT32_MAX)),
+        exit_at_end_(arguments.has("--exit-at-end")),
+        printer_(arguments) {}
+
+  Error assign(Consumer& consumer) {
+    auto partitions = partitions_of(consumer, topic_);
+    if (!partitions) return partitions.error();
+    if (partition_) std::erase_if(*partitions, [&](const auto& other) { return other.partition != *partition_; });
+    if (partitions->empty()) {
+      return {ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' has no partition {}", topic_, *partition_)};
+    }
+    auto ends = consumer.end_offsets(*partitions);
+    if (!ends) return ends.error();
+    auto starts = resolve_start(consumer, start_, *partitions, *ends);
+    if (!starts) return starts.error();
+    if (Error error = consumer.assign(*partitions)) return error;
+    for (const auto& [partition, offset] : *starts) {
+      if (Error error = consumer.seek(partition, offset)) return error;
+      if (exit_at_end_ && offset < (*ends)[partition]) unfinished_[partition.partition] = (*ends)[partition];
+    }
+    return {};
+  }
+
+  Error print_records(Consumer& consumer) {
+    auto last_record = std::chrono::steady_clock::now();
+    while (remaining_ > 0 && !(exit_at_end_ && unfinished_.empty()) && !interrupted() && !output_closed()) {
+      auto records = consumer.poll(kWaitSlice);
+      if (!records) return records.error();
+      if (!records->empty()) {
+        if (Error error = print_some(consumer, *records)) return error;
+        last_record = std::chrono::steady_clock::now();
+        continue;
+      }
+      if (Error error = check_positions(consumer)) return error;
+      auto idle = std::chrono::steady_clock::now() - last_record;
+      if (timeout_ms_ && idle >= std::chrono::milliseconds(*timeout_ms_)) break;
+    }
+    return {};
+  }
+
+ private:
+  Error print_some(Consumer& consumer, const client::ConsumerRecords& records) {
+    text_.clear();
+    for (const client::ConsumerRecord& record : records) {
+      if (exit_at_end_ && !is_before_end(record)) {
+        if (Error error = consumer.pause({{topic_, record.partition}})) return error;
+        continue;
+      }
+      printer_.append(record, text_);
+      if (--remaining_ == 0) break;
+    }
+    return print(text_);
+  }
+
+  // Also marks the partition as finished if no earlier record can follow.
+  bool is_before_end(const client::ConsumerRecord& record) {
+    auto found = unfinished_.find(record.partition);
+    if (found == unfinished_.end()) return false;
+    int64_t end = found->second;
+    if (record.offset >= end - 1) unfinished_.erase(found);
+    return record.offset < end;
+  }
+
+  // The last offsets of a partition hold no record if they were compacted away or belong to a transaction marker.
+  Error check_positions(Consumer& consumer) {
+    for (auto entry = unfinished_.begin(); entry != unfinished_.end();) {
+      auto position = consumer.position({topic_, entry->first});
+      if (!position) return position.error();
+      entry = *position >= entry->second ? unfinished_.erase(entry) : std::next(entry);
+    }
+    return {};
+  }
+
+  std::string topic_;
+  std::optional<int64_t> partition_;
+  StartPoint start_;
+  int64_t remaining_;
+  std::optional<int64_t> timeout_ms_;
+  bool exit_at_end_;
+  RecordPrinter printer_;
+  std::map<int32_t, int64_t> unfinished_;  // With --exit-at-end, the end offsets that have not been reached.
+  std::string text_;
+};
+
+Error run_consume(Arguments& arguments) {
+  ConsumeRun run(arguments);
+  Clients clients(arguments);
+  clients.set_from_option("isolation.level", "--isolation-level");
+  // If retention overtakes a slow reader, it continues with the oldest record that is left.
+  clients.set_default("auto.offset.reset", "earliest");
+  auto consumer = clients.consumer();
+  if (!consumer) return consumer.error();
+  if (Error error = run.assign(*consumer)) return error;
+  catch_interrupts();
+  return run.print_records(*consumer);
+}
+
+}  // namespace
+
+Command consume_command() {
+  return {
+      .name = "consume",
+      .summary = "Print the records of a topic.",
+      .positional = "--topic",
+      .options =
+          {
+              {"--topic", "TOPIC", "The topic to read."},
+              {"--partition", "N", "Read only this partition."},
+              {"--from-beginning", "", "Start at the oldest record. The default is to wait for new records."},
+              {"--offset", "OFFSET", "Start at this offset, or at 'earliest' or 'latest'."},
+              {"--from-time", "TIME", "Start at a time: milliseconds since 1970, or 2026-01-31T12:00:00Z."},
+              {"--exit-at-end", "", "Exit at the current end of the partitions. The default start is then 'earliest'."},
+              {"--max-messages", "N", "Exit after this many records."},
+              {"--timeout-ms", "MS", "Exit if no record arrives for this long."},
+              {"--isolation-level", "LEVEL", "Use read_uncommitted (the default) or read_committed."},
+              {"--json", "", "Print each record as a JSON object on one line."},
+              {"--formatter-property", "NAME=VALUE", "Set how a record is printed; see below.", true},
+          },
+      .notes = R"(Formatter properties, with their defaults:
+  print.timestamp=false   print.partition=false   print.offset=false   print.headers=false   print.key=false
+  print.value=true   key.separator=<tab>   headers.separator=,   line.separator=<newline>   null.literal=null
+
+Example:
+  pelton-cli consume chat --from-beginning --formatter-property print.key=true)",
+      .run = run_consume,
+  };
+}
+
+}  // namespace pelton::cli

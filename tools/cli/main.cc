@@ -1,0 +1,89 @@
+// pelton-cli: selects a command, runs it, and turns its outcome into an exit code.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <csignal>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/cli/command.h"
+#include "tools/cli/terminal.h"
+
+namespace pelton::cli {
+namespace {
+
+constexpr int kExitFailure = 1;
+constexpr int kExitUsage = 2;
+
+std::string overview(std::span<const Command> commands) {
+  std::string text =
+      "Usage: pelton-cli COMMAND [OPTION]...\n\n"
+      "A command-line client for Pelton and Apache Kafka.\n\nCommands:\n";
+  for (const Command& command : commands) text += fmt::format("  {:<16} {}\n", command.name, command.summary);
+  return text +
+         "\nExample:\n"
+         "  echo hello | pelton-cli produce greetings\n"
+         "  pelton-cli consume greetings --from-beginning\n\n"
+         "'pelton-cli COMMAND --help' lists the options of a command, and 'pelton-cli --version' prints the version.\n"
+         "The exit code is 0 on success, 1 on failure, and 2 for bad usage.\n";
+}
+
+int exit_code(const Error& error) {
+  if (!error) return 0;
+  report(error.message().empty() ? to_string(error.code()) : error.message());
+  return error.code() == ErrorCode::kInvalidProperty ? kExitUsage : kExitFailure;
+}
+
+int run_command(const Command& command, std::span<const std::string_view> words) {
+  Arguments arguments(command, words);
+  if (arguments.has("--help")) return exit_code(print(help_text(command)));
+  Error error = command.run(arguments);
+  if (!arguments.error()) return exit_code(error);
+  report(fmt::format("{}; see 'pelton-cli {} --help'", arguments.error().message(), command.name));
+  return kExitUsage;
+}
+
+int run_tool(std::span<const std::string_view> words) {
+  std::vector<Command> commands = {
+      produce_command(),        consume_command(),      topic_list_command(),   topic_create_command(),
+      topic_describe_command(), topic_delete_command(), group_list_command(),   group_describe_command(),
+      perf_produce_command(),   perf_consume_command(), perf_latency_command(),
+  };
+  if (words.empty()) {
+    print_to_stderr(overview(commands));
+    return kExitUsage;
+  }
+  if (words[0] == "--version") return exit_code(print("pelton-cli " PELTON_VERSION "\n"));
+
+  std::string family = fmt::format("{} ", words[0]);
+  std::string subcommands;
+  for (const Command& command : commands) {
+    if (command.name == words[0]) return run_command(command, words.subspan(1));
+    if (!command.name.starts_with(family)) continue;
+    std::string_view subcommand = command.name.substr(family.size());
+    if (words.size() > 1 && words[1] == subcommand) return run_command(command, words.subspan(2));
+    subcommands += fmt::format("{}{}", subcommands.empty() ? "" : ", ", subcommand);
+  }
+  if (words[0] == "help" || std::ranges::any_of(words, [](auto word) { return word == "--help" || word == "-h"; })) {
+    return exit_code(print(overview(commands)));
+  }
+  if (!subcommands.empty()) {
+    report(fmt::format("'{}' must be followed by one of: {}", words[0], subcommands));
+  } else if (words[0].starts_with('-')) {
+    report(fmt::format("a command must come before '{}'; see 'pelton-cli --help'", words[0]));
+  } else {
+    report(fmt::format("unknown command '{}'; see 'pelton-cli --help'", words[0]));
+  }
+  return kExitUsage;
+}
+
+}  // namespace
+}  // namespace pelton::cli
+
+int main(int argc, char** argv) {
+  // A closed pipe then shows as EPIPE, and the command can end normally.
+  std::signal(SIGPIPE, SIG_IGN);
+  return pelton::cli::run_tool(std::vector<std::string_view>(argv + 1, argv + argc));
+}

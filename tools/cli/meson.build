@@ -1,0 +1,15 @@
+sources = files(
+  'clients.cc',
+  'command.cc',
+  'consume.cc',
+  'deliveries.cc',
+  'format.cc',
+  'group.cc',
+  'main.cc',
+  'perf.cc',
+  'perf_report.cc',
+  'produce.cc',
+  'record_printer.cc',
+  'terminal.cc',
+  'topic.cc',
+)

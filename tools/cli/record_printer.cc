@@ -1,0 +1,81 @@
+#include "tools/cli/record_printer.h"
+
+#include <fmt/format.h>
+
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "tools/cli/format.h"
+
+namespace pelton::cli {
+namespace {
+
+std::string_view timestamp_type(const client::ConsumerRecord& record) {
+  return record.log_append_time ? "LogAppendTime" : "CreateTime";
+}
+
+std::string record_json(const client::ConsumerRecord& record) {
+  std::vector<std::string> headers;
+  for (const client::Header& header : record.headers()) {
+    headers.push_back(JsonObject().bytes("key", header.key).bytes("value", header.value).text());
+  }
+  return JsonObject()
+      .bytes("topic", record.topic)
+      .integer("partition", record.partition)
+      .integer("offset", record.offset)
+      .integer("timestamp", record.timestamp)
+      .bytes("timestamp_type", timestamp_type(record))
+      .raw("headers", json_array(headers))
+      .bytes("key", record.key)
+      .bytes("value", record.value)
+      .line();
+}
+
+}  // namespace
+
+RecordPrinter::RecordPrinter(Arguments& arguments) : json_(arguments.has("--json")) {
+  arguments.exclusive({"--json", "--formatter-property"});
+  Settings settings(arguments, "--formatter-property");
+  print_timestamp_ = settings.flag("print.timestamp", false);
+  print_partition_ = settings.flag("print.partition", false);
+  print_offset_ = settings.flag("print.offset", false);
+  print_headers_ = settings.flag("print.headers", false);
+  print_key_ = settings.flag("print.key", false);
+  print_value_ = settings.flag("print.value", true);
+  key_separator_ = settings.text("key.separator").value_or("\t");
+  line_separator_ = settings.text("line.separator").value_or("\n");
+  headers_separator_ = settings.text("headers.separator").value_or(",");
+  null_literal_ = settings.text("null.literal").value_or("null");
+  settings.finish();
+}
+
+void RecordPrinter::append(const client::ConsumerRecord& record, std::string& out) const {
+  if (json_) {
+    out += record_json(record);
+    return;
+  }
+  bool first = true;
+  auto add = [&](std::string_view field) {
+    if (!std::exchange(first, false)) out += key_separator_;
+    out += field;
+  };
+  if (print_timestamp_) add(fmt::format("{}:{}", timestamp_type(record), record.timestamp));
+  if (print_partition_) add(fmt::format("Partition:{}", record.partition));
+  if (print_offset_) add(fmt::format("Offset:{}", record.offset));
+  if (print_headers_) add(headers_text(record));
+  if (print_key_) add(record.key.value_or(null_literal_));
+  if (print_value_) add(record.value.value_or(null_literal_));
+  out += line_separator_;
+}
+
+std::string RecordPrinter::headers_text(const client::ConsumerRecord& record) const {
+  std::string text;
+  for (const client::Header& header : record.headers()) {
+    if (!text.empty()) text += headers_separator_;
+    text.append(header.key).append(":").append(header.value.value_or(null_literal_));
+  }
+  return text.empty() ? "NO_HEADERS" : text;
+}
+
+}  // namespace pelton::cli

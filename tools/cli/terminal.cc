@@ -1,0 +1,103 @@
+#include "tools/cli/terminal.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <system_error>
+
+#include "reactor/base/printable.h"
+
+namespace pelton::cli {
+namespace {
+
+constexpr size_t kReadBytes = 64 * 1024;
+constexpr size_t kMaxLineMib = 128;
+
+std::atomic<bool> interrupt_received = false;
+bool write_hit_closed_pipe = false;
+
+client::Error stream_error(std::string_view action, int code) {
+  return {client::ErrorCode::kSystem, fmt::format("cannot {}: {}", action, std::generic_category().message(code))};
+}
+
+// Returns the events that occurred, or 0 after the timeout or a signal.
+int wait_for_events(int descriptor, short events, std::chrono::milliseconds timeout) {
+  pollfd request{.fd = descriptor, .events = events, .revents = 0};
+  return ::poll(&request, 1, static_cast<int>(timeout.count())) > 0 ? request.revents : 0;
+}
+
+// Returns 0 or an errno value. After Ctrl-C it gives up on a reader that has stopped reading.
+int write_all(int descriptor, std::string_view text) {
+  while (!text.empty()) {
+    ssize_t written = ::write(descriptor, text.data(), text.size());
+    if (written < 0 && errno != EINTR && errno != EAGAIN) return errno;
+    if (written > 0) text.remove_prefix(static_cast<size_t>(written));
+    if (!text.empty() && wait_for_events(descriptor, POLLOUT, kWaitSlice) == 0 && interrupted()) break;
+  }
+  return 0;
+}
+
+}  // namespace
+
+void catch_interrupts() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { interrupt_received = true; };
+  action.sa_flags = static_cast<int>(SA_RESETHAND);
+  ::sigaction(SIGINT, &action, nullptr);
+  ::sigaction(SIGTERM, &action, nullptr);
+}
+
+bool interrupted() { return interrupt_received.load(std::memory_order_relaxed); }
+
+client::Error print(std::string_view text) {
+  int code = write_all(STDOUT_FILENO, text);
+  if (code == EPIPE) write_hit_closed_pipe = true;
+  return code == 0 || code == EPIPE ? client::Error() : stream_error("write to standard output", code);
+}
+
+bool output_closed() {
+  // poll(2) reports POLLERR on a pipe without a reader, so "consume | head" ends even if no further record arrives.
+  return write_hit_closed_pipe || (wait_for_events(STDOUT_FILENO, 0, {}) & POLLERR) != 0;
+}
+
+void print_to_stderr(std::string_view text) { write_all(STDERR_FILENO, text); }
+
+void report(std::string_view message) { print_to_stderr(fmt::format("pelton-cli: {}\n", printable(message))); }
+
+client::Expected<std::optional<std::string_view>> LineReader::next() {
+  if (auto line = take_line()) return line;
+  if (client::Error error = read_more()) return error;
+  return take_line();
+}
+
+std::optional<std::string_view> LineReader::take_line() {
+  scanned_ = std::min(buffer_.find('\n', scanned_), buffer_.size());
+  if (scanned_ == buffer_.size() && (!end_of_file_ || at_end())) return std::nullopt;
+  std::string_view line = std::string_view(buffer_).substr(start_, scanned_ - start_);
+  start_ = scanned_ = std::min(scanned_ + 1, buffer_.size());
+  return line;
+}
+
+client::Error LineReader::read_more() {
+  buffer_.erase(0, start_);
+  scanned_ -= start_;
+  start_ = 0;
+  size_t kept = buffer_.size();
+  if (kept > kMaxLineMib << 20) {
+    return {client::ErrorCode::kRecordTooLarge, fmt::format("a line of the input is longer than {} MiB", kMaxLineMib)};
+  }
+  if (end_of_file_ || wait_for_events(STDIN_FILENO, POLLIN, kWaitSlice) == 0) return {};
+  buffer_.resize(kept + kReadBytes);
+  ssize_t count = ::read(STDIN_FILENO, buffer_.data() + kept, kReadBytes);
+  int code = errno;
+  buffer_.resize(kept + static_cast<size_t>(std::max<ssize_t>(count, 0)));
+  end_of_file_ = count == 0;
+  return count >= 0 || code == EINTR || code == EAGAIN ? client::Error() : stream_error("read standard input", code);
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,47 @@
+// The standard streams and Ctrl-C. Results go to standard output, and everything else goes to standard error.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "pelton/error.h"
+
+namespace pelton::cli {
+
+// The longest time for which a command waits without checking interrupted().
+constexpr std::chrono::milliseconds kWaitSlice{100};
+
+// After this call, the first SIGINT or SIGTERM only sets interrupted(). A second one ends the process.
+void catch_interrupts();
+bool interrupted();
+
+// Writes to standard output without buffering. A closed pipe is not an error; output_closed() reports it.
+client::Error print(std::string_view text);
+bool output_closed();
+
+void print_to_stderr(std::string_view text);
+// Prints a message as one line on standard error, with control characters escaped.
+void report(std::string_view message);
+
+// Splits standard input into lines.
+class LineReader {
+ public:
+  // Returns the next line without its newline. The view is valid until the next call. It returns nothing at the end of
+  // the input, and if no whole line is available after one wait of at most kWaitSlice.
+  client::Expected<std::optional<std::string_view>> next();
+  [[nodiscard]] bool at_end() const { return end_of_file_ && start_ == buffer_.size(); }
+
+ private:
+  std::optional<std::string_view> take_line();
+  client::Error read_more();
+
+  std::string buffer_;
+  size_t start_ = 0;    // The next line starts here.
+  size_t scanned_ = 0;  // There is no newline between start_ and this position.
+  bool end_of_file_ = false;
+};
+
+}  // namespace pelton::cli

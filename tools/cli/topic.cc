@@ -1,0 +1,156 @@
+// The topic commands: list, create, describe and delete.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <string>
+#include <vector>
+
+#include "reactor/base/printable.h"
+#include "tools/cli/clients.h"
+#include "tools/cli/format.h"
+#include "tools/cli/terminal.h"
+
+namespace pelton::cli {
+namespace {
+
+std::string broker_list(const std::vector<int32_t>& ids) { return fmt::format("{}", fmt::join(ids, ",")); }
+
+std::string topic_json(const client::TopicDescription& topic, const Arguments::Pairs& configs) {
+  JsonObject settings;
+  for (const auto& [name, value] : configs) settings.bytes(name, value);
+  std::vector<std::string> partitions;
+  partitions.reserve(topic.partitions.size());
+  for (const client::PartitionInfo& info : topic.partitions) {
+    partitions.push_back(JsonObject()
+                             .integer("partition", info.partition)
+                             .integer("leader", info.leader)
+                             .raw("replicas", json_array({broker_list(info.replicas)}))
+                             .raw("isr", json_array({broker_list(info.in_sync_replicas)}))
+                             .text());
+  }
+  return JsonObject()
+      .bytes("topic", topic.name)
+      .bytes("id", topic.id)
+      .raw("internal", topic.internal ? "true" : "false")
+      .raw("configs", settings.text())
+      .raw("partitions", json_array(partitions))
+      .line();
+}
+
+std::string topic_text(const client::TopicDescription& topic, const Arguments::Pairs& configs) {
+  TableRows summary = {{"Topic:", topic.name}, {"ID:", topic.id}};
+  for (const auto& [name, value] : configs) summary.push_back({"Config:", fmt::format("{}={}", name, value)});
+  TableRows rows = {{"PARTITION", "LEADER", "REPLICAS", "ISR"}};
+  for (const client::PartitionInfo& info : topic.partitions) {
+    rows.push_back({std::to_string(info.partition), info.leader < 0 ? "" : std::to_string(info.leader),
+                    broker_list(info.replicas), broker_list(info.in_sync_replicas)});
+  }
+  return table(summary) + '\n' + table(rows);
+}
+
+Error run_topic_list(Arguments& arguments) {
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  auto topics = admin->list_topics();
+  if (!topics) return topics.error();
+  std::string text;
+  for (const client::TopicDescription& topic : *topics) {
+    if (topic.internal && arguments.has("--exclude-internal")) continue;
+    auto partitions = static_cast<int64_t>(topic.partitions.size());
+    text += arguments.has("--json") ? JsonObject().bytes("topic", topic.name).integer("partitions", partitions).line()
+                                    : printable(topic.name) + '\n';
+  }
+  return print(text);
+}
+
+Error run_topic_create(Arguments& arguments) {
+  client::NewTopic topic{
+      .name = arguments.required_text("--topic"),
+      .partitions = static_cast<int32_t>(arguments.number("--partitions", 1, INT32_MAX).value_or(-1)),
+      .replication_factor = static_cast<int16_t>(arguments.number("--replication-factor", 1, INT16_MAX).value_or(-1)),
+      .configs = arguments.pairs("--config"),
+  };
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  Error error = admin->create_topic(topic);
+  if (error.code() == ErrorCode::kTopicAlreadyExists && arguments.has("--if-not-exists")) return {};
+  return error ? error : print(fmt::format("Created topic {}.\n", printable(topic.name)));
+}
+
+Error run_topic_describe(Arguments& arguments) {
+  std::string name = arguments.required_text("--topic");
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  auto topic = admin->describe_topic(name);
+  if (!topic) return topic.error();
+  auto configs = admin->topic_configs(name);
+  if (!configs) return configs.error();
+  return print(arguments.has("--json") ? topic_json(*topic, *configs) : topic_text(*topic, *configs));
+}
+
+Error run_topic_delete(Arguments& arguments) {
+  std::string name = arguments.required_text("--topic");
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  Error error = admin->delete_topic(name);
+  if (error.code() == ErrorCode::kUnknownTopicOrPartition && arguments.has("--if-exists")) return {};
+  return error ? error : print(fmt::format("Deleted topic {}.\n", printable(name)));
+}
+
+}  // namespace
+
+Command topic_list_command() {
+  return {
+      .name = "topic list",
+      .summary = "List the topics.",
+      .options =
+          {
+              {"--exclude-internal", "", "Omit internal topics such as __consumer_offsets."},
+              {"--json", "", "Print each topic as a JSON object on one line."},
+          },
+      .run = run_topic_list,
+  };
+}
+
+Command topic_create_command() {
+  return {
+      .name = "topic create",
+      .summary = "Create a topic.",
+      .positional = "--topic",
+      .options =
+          {
+              {"--topic", "TOPIC", "The topic to create."},
+              {"--partitions", "N", "The number of partitions (default: the broker's num.partitions)."},
+              {"--replication-factor", "N", "The number of replicas (default: default.replication.factor)."},
+              {"--config", "NAME=VALUE", "Set a topic configuration, such as retention.ms.", true},
+              {"--if-not-exists", "", "Succeed if the topic exists already."},
+          },
+      .run = run_topic_create,
+  };
+}
+
+Command topic_describe_command() {
+  return {
+      .name = "topic describe",
+      .summary = "Show the configuration and the partitions of a topic.",
+      .positional = "--topic",
+      .options = {{"--topic", "TOPIC", "The topic to describe."}, {"--json", "", "Print a JSON object."}},
+      .run = run_topic_describe,
+  };
+}
+
+Command topic_delete_command() {
+  return {
+      .name = "topic delete",
+      .summary = "Delete a topic and its records.",
+      .positional = "--topic",
+      .options =
+          {
+              {"--topic", "TOPIC", "The topic to delete. It is a name, not a pattern."},
+              {"--if-exists", "", "Succeed if the topic does not exist."},
+          },
+      .run = run_topic_delete,
+  };
+}
+
+}  // namespace pelton::cli
