@@ -8,13 +8,13 @@
 #include <openssl/pem.h>
 
 #include "broker/security/principal_mapping.h"
-#include "broker/security/subject_name.h"
+#include "reactor/tls/subject_name.h"
 #include "reactor/tls/tls_objects.h"
 
 int main(int, char** arguments) {
   std::unique_ptr<BIO, pelton::FreeWith<BIO_free_all>> certificates(BIO_new_file(arguments[1], "r"));
   while (pelton::Certificate each{PEM_read_bio_X509(certificates.get(), nullptr, nullptr, nullptr)})
-    std::cout << pelton::broker::subject_name(each.get()) << '\n';
+    std::cout << pelton::subject_name(each.get()) << '\n';
   std::ifstream cases(arguments[2]);
   for (std::string line; std::getline(cases, line);) {
     if (line.starts_with('#')) continue;
