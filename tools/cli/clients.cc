@@ -28,7 +28,6 @@ constexpr std::string_view kProducerProperties[] = {
     "compression.zstd.level",
     "delivery.timeout.ms",
     "enable.idempotence",
-    "key.serializer",
     "linger.ms",
     "max.block.ms",
     "max.in.flight.requests.per.connection",
@@ -38,18 +37,25 @@ constexpr std::string_view kProducerProperties[] = {
     "partitioner.availability.timeout.ms",
     "partitioner.ignore.keys",
     "retries",
-    "value.serializer",
 };
 constexpr std::string_view kConsumerProperties[] = {
-    "allow.auto.create.topics", "auto.offset.reset",  "check.crcs",
-    "fetch.max.bytes",          "fetch.max.wait.ms",  "fetch.min.bytes",
-    "isolation.level",          "key.deserializer",   "max.partition.fetch.bytes",
-    "max.poll.records",         "value.deserializer",
+    "allow.auto.create.topics",
+    "auto.offset.reset",
+    "check.crcs",
+    "fetch.max.bytes",
+    "fetch.max.wait.ms",
+    "fetch.min.bytes",
+    "isolation.level",
+    "pelton.prefetch.bytes",
+    "max.partition.fetch.bytes",
+    "max.poll.records",
+    "pelton.max.decompressed.batch.bytes",
 };
 // The tool never joins a group and never commits an offset.
 constexpr std::string_view kGroupProperties[] = {
-    "auto.commit.interval.ms", "enable.auto.commit",   "group.id",           "group.instance.id", "group.protocol",
-    "heartbeat.interval.ms",   "max.poll.interval.ms", "session.timeout.ms",
+    "auto.commit.interval.ms", "enable.auto.commit", "group.id",
+    "group.instance.id",       "group.protocol",     "heartbeat.interval.ms",
+    "max.poll.interval.ms",    "session.timeout.ms", "partition.assignment.strategy",
 };
 
 enum class ClientKind { kProducer, kConsumer, kAdmin };
@@ -136,6 +142,8 @@ Error Clients::check_reachable() {
   Arguments::Pairs settings = properties_;
   settings.emplace("default.api.timeout.ms", kFirstContactTimeoutMs);
   settings["request.timeout.ms"] = settings["default.api.timeout.ms"];
+  // The admin client asks for an unknown topic several times, which must not delay the command.
+  settings["retry.backoff.ms"] = "1";
   auto probe = client::Admin::create(properties_for(ClientKind::kAdmin, settings), {.log = warning_printer()});
   // The real client has accepted the properties. If only the probe rejects one, the command runs without the check.
   if (!probe) return {};

@@ -25,7 +25,8 @@ std::optional<int64_t> parse_time(const std::string& text) {
   if (rest == nullptr) return std::nullopt;
   int64_t milliseconds = 0;
   if (*rest == '.') {
-    for (int weight = 100; *++rest >= '0' && *rest <= '9'; weight /= 10) milliseconds += (*rest - '0') * weight;
+    ++rest;
+    for (int weight = 100; *rest >= '0' && *rest <= '9'; weight /= 10) milliseconds += (*rest++ - '0') * weight;
   }
   std::tm zone{};
   if (*rest != '\0') rest = ::strptime(rest, "%z", &zone);

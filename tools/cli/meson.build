@@ -7,6 +7,7 @@ sources = files(
   'group.cc',
   'main.cc',
   'perf.cc',
+  'perf_clock.cc',
   'perf_report.cc',
   'produce.cc',
   'record_printer.cc',

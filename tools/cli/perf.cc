@@ -260,8 +260,9 @@ Command perf_produce_command() {
                   kIntervalOption,
                   kMetricsOption,
                   kJsonResultOption},
-      .notes = "Example:\n"
-               "  pelton-cli perf produce load --num-records 1000000 --record-size 100 --command-property acks=1",
+      .notes =
+          "Example:\n"
+          "  pelton-cli perf produce load --num-records 1000000 --record-size 100 --command-property acks=1",
       .run = run_perf_produce,
   };
 }

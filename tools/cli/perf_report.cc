@@ -60,6 +60,7 @@ PerfReport::PerfReport(Arguments& arguments, std::string_view verb)
       print_metrics_(arguments.has("--print-metrics")) {}
 
 void PerfReport::start() {
+  PerfClock::calibrate();
   start_cpu_seconds_ = process_cpu_seconds();
   start_ = window_start_ = last_record_ = PerfClock::now();
 }

@@ -13,10 +13,9 @@
 #include "pelton/properties.h"
 #include "tools/cli/command.h"
 #include "tools/cli/format.h"
+#include "tools/cli/perf_clock.h"
 
 namespace pelton::cli {
-
-using PerfClock = std::chrono::steady_clock;
 
 // A histogram of constant size. Each power of two has 128 buckets, so a percentile is less than 1% too high.
 class Latencies {
@@ -47,8 +46,9 @@ class Latencies {
   uint64_t max_ns_ = 0;
 };
 
-// Only one thread at a time may use it.
-class PerfReport {
+// Only one thread at a time may use it. It is aligned because the sender thread updates it for each record, and must not
+// share a cache line with the variables of the thread that calls send().
+class alignas(64) PerfReport {
  public:
   // Reads --reporting-interval, --json and --print-metrics. `verb` is "sent" or "received".
   PerfReport(Arguments& arguments, std::string_view verb);
