@@ -1,1 +1,4 @@
-sources = files()
+sources = files(
+  'admin.cc',
+  'admin_groups.cc',
+)

@@ -48,7 +48,7 @@ used_schemas = [
   'record/metadata_records',
   'record/offset_records',
 ]
-# Only tests link these codecs, so building the broker does not compile them.
+# Only tests link these codecs, so building the broker does not compile them. See also client_outputs below.
 other_schemas = [
   'api/add_offsets_to_txn',
   'api/add_partitions_to_txn',
@@ -118,6 +118,8 @@ other_schemas = [
 message_inputs = []
 message_outputs = ['api_key.h', 'api_table.cc', 'message_table.cc', 'error_code_values.h', 'error_code_table.cc']
 used_outputs = ['api_table.cc', 'error_code_table.cc']
+# The admin client links these codecs too. They are compiled separately, so that the broker does not link them.
+client_outputs = ['consumer_group_describe.cc']
 foreach schema : used_schemas + other_schemas
   name = schema.split('/')[1]
   message_inputs += files('../schema' / schema + '.schema')
@@ -158,6 +160,7 @@ generated_messages = custom_target(
 
 generated_headers = []
 used_files = []
+client_files = []
 other_files = []
 foreach output : generated_messages.to_list()
   name = output.full_path().split('/')[-1]
@@ -165,11 +168,13 @@ foreach output : generated_messages.to_list()
     generated_headers += output
   elif name in used_outputs
     used_files += output
+  elif name in client_outputs
+    client_files += output
   else
     other_files += output
   endif
 endforeach
 
 # Generated sources are always compiled as units, because nobody edits them one at a time.
-used_codecs = custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of)
+used_codecs = [custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of), client_files]
 other_codecs = custom_target(input : other_files, output : 'other_codecs.cc', kwargs : unit_of)

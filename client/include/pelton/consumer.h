@@ -52,7 +52,7 @@ class ConsumerRecords {
 };
 
 struct ConsumerOptions {
-  LogSink log{};
+  LogSink log{};  // It must not call the consumer.
 };
 
 namespace detail {
@@ -83,8 +83,11 @@ class Consumer {
   // Returns the offset of the next record that poll() will return.
   Expected<int64_t> position(const TopicPartition& partition);
 
-  // Returns up to max.poll.records records, or none after the timeout.
+  // Returns up to max.poll.records records, or none after the timeout. An error in a partition follows the records
+  // before it and leaves the position unchanged. The consumer stays usable, and tries that partition again.
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout);
+  // Returns the partition of the last error from poll(), unless that error concerned no single partition.
+  [[nodiscard]] std::optional<TopicPartition> failed_partition() const;
   // Makes the current or the next poll() return at once.
   void wakeup();
 
@@ -101,6 +104,7 @@ class Consumer {
   Expected<Offsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
 
   [[nodiscard]] Metrics metrics() const;
+  // Commits the positions if enable.auto.commit is set, and ends the background thread.
   Error close();
 
  private:

@@ -1,0 +1,136 @@
+// The admin client's life cycle and its operations on topics.
+#include "pelton/admin.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "client/admin/admin_core.h"
+#include "client/config/errors.h"
+#include "client/config/property_reader.h"
+#include "client/consumer/queries.h"
+#include "proto/messages/create_topics.h"
+#include "proto/messages/delete_topics.h"
+#include "proto/messages/describe_configs.h"
+
+namespace pelton::client {
+namespace {
+
+TopicDescription description_of(const detail::TopicReply& topic) {
+  return {std::string(topic.name.value_or("")), topic.topic_id.to_string(), topic.is_internal,
+          detail::partitions_of(topic)};
+}
+
+// Returns the error in a response that must contain exactly one result.
+template <class Results>
+Error only_result_error(const Results& results, std::string_view api, const std::string& context) {
+  if (results.size() != 1) return detail::incomplete_response(api);
+  return detail::broker_error(results[0].error_code, context, results[0].error_message.value_or(""));
+}
+
+}  // namespace
+
+Expected<Admin> Admin::create(const Properties& properties, AdminOptions options) {
+  detail::PropertyReader reader(properties);
+  detail::ClientConfig config = detail::read_client_config(reader, "adminclient", std::move(options.log));
+  config.allow_auto_create_topics = false;
+  int64_t timeout_ms = reader.number("default.api.timeout.ms", 60'000);
+  reader.ignore({"retries"});
+  if (Error error = reader.finish()) return error;
+  auto runtime = detail::Runtime::create(config, true);
+  if (!runtime) return runtime.error();
+  return Admin(std::make_shared<detail::AdminCore>(std::move(config), timeout_ms, std::move(*runtime)));
+}
+
+Admin::Admin(std::shared_ptr<detail::AdminCore> core) : core_(std::move(core)) {}
+Admin::Admin(Admin&& other) noexcept = default;
+Admin& Admin::operator=(Admin&& other) noexcept = default;
+Admin::~Admin() = default;
+
+Expected<std::vector<TopicDescription>> Admin::list_topics() {
+  return core_->query<std::vector<TopicDescription>>([](detail::Call& call, std::vector<TopicDescription>& result) {
+    detail::query_metadata(call, std::nullopt, false, [&](const proto::MetadataResponse& reply) {
+      for (const detail::TopicReply& topic : reply.topics) result.push_back(description_of(topic));
+      std::ranges::sort(result, {}, &TopicDescription::name);
+    });
+  });
+}
+
+Expected<TopicDescription> Admin::describe_topic(const std::string& name) {
+  if (Error error = detail::check_name("topic name", name)) return error;
+  return core_->query<TopicDescription>([&](detail::Call& call, TopicDescription& result) {
+    detail::query_topic(call, name, false, [&](const detail::TopicReply& topic) { result = description_of(topic); });
+  });
+}
+
+Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::string& name) {
+  using Request = proto::DescribeConfigsRequest;
+  using Configs = std::map<std::string, std::string>;
+  constexpr int8_t kTopicResource = 2, kSetOnTopic = 1;
+  if (Error error = detail::check_name("topic name", name)) return error;
+  return core_->query<Configs>([&](detail::Call& call, Configs& result) {
+    auto write = [&](int16_t, auto send) {
+      Request::DescribeConfigsResource resource{kTopicResource, name, std::nullopt};
+      send(Request{.resources = {&resource, 1}});
+    };
+    auto read = [&](const proto::DescribeConfigsResponse& reply, int16_t) {
+      if (Error error = only_result_error(reply.results, "DescribeConfigs", "topic " + name)) return call.fail(error);
+      for (const auto& entry : reply.results[0].configs) {
+        if (entry.config_source == kSetOnTopic) result.emplace(entry.name, entry.value.value_or(""));
+      }
+    };
+    call.request<Request, proto::DescribeConfigsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+// Every broker of a KRaft cluster forwards CreateTopics and DeleteTopics to the controller.
+Error Admin::create_topic(const NewTopic& topic) {
+  using Request = proto::CreateTopicsRequest;
+  if (Error error = detail::check_name("topic name", topic.name)) return error;
+  std::vector<Request::CreatableTopicConfig> configs;
+  for (const auto& [name, value] : topic.configs) {
+    if (Error error = detail::check_name("configuration name", name)) return error;
+    if (value.size() > INT16_MAX) return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
+    configs.push_back({name, value});
+  }
+  return core_->run([&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      Request::CreatableTopic entry{topic.name, topic.partitions, topic.replication_factor, {}, configs};
+      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms()});
+    };
+    auto read = [&](const proto::CreateTopicsResponse& reply, int16_t) {
+      if (Error error = only_result_error(reply.topics, "CreateTopics", "creating topic " + topic.name)) {
+        call.fail(error);
+      }
+    };
+    call.request<Request, proto::CreateTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+Error Admin::delete_topic(const std::string& name) {
+  using Request = proto::DeleteTopicsRequest;
+  if (Error error = detail::check_name("topic name", name)) return error;
+  return core_->run([&](detail::Call& call) {
+    auto write = [&](int16_t version, auto send) {
+      Request::DeleteTopicState topic{.name = name};
+      std::string_view view = name;
+      Request request = version >= 6 ? Request{.topics = {&topic, 1}} : Request{.topic_names = {&view, 1}};
+      request.timeout_ms = call.remaining_ms();
+      send(request);
+    };
+    auto read = [&](const proto::DeleteTopicsResponse& reply, int16_t) {
+      Error error = only_result_error(reply.responses, "DeleteTopics", "deleting topic " + name);
+      // A retry could delete a topic that has been created in the meantime.
+      if (error.code() == ErrorCode::kUnknownTopicOrPartition) return call.finish(error);
+      if (error) call.fail(error);
+    };
+    call.request<Request, proto::DeleteTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+Expected<std::map<TopicPartition, int64_t>> Admin::end_offsets(const std::vector<TopicPartition>& partitions) {
+  return detail::list_offsets(core_->caller(), core_->timeout_ms(),
+                              detail::with_timestamp(partitions, detail::kLatestOffset), false);
+}
+
+}  // namespace pelton::client

@@ -1,0 +1,43 @@
+// AdminCore: the settings and the thread of an admin client.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "client/config/client_config.h"
+#include "client/consumer/caller.h"
+
+namespace pelton::client::detail {
+
+// The admin client watches no topic and sends no Fetch, so it ignores the cluster's events.
+class AdminCore final : public ClusterListener {
+ public:
+  AdminCore(ClientConfig config, int64_t timeout_ms, std::unique_ptr<Runtime> runtime)
+      : config_(std::move(config)), timeout_ms_(timeout_ms), caller_(std::move(runtime), config_, *this) {
+    caller_.runtime().start("pelton-admin");
+  }
+  ~AdminCore() override { caller_.close(); }
+
+  Error run(Attempt attempt) { return caller_.run({timeout_ms_}, std::move(attempt)); }
+  // Runs attempts that fill in a result.
+  template <class T, class Fill>
+  Expected<T> query(Fill fill) {
+    T result{};
+    if (Error error = run([&](Call& call) { fill(call, result = T{}); })) return error;
+    return result;
+  }
+  Caller& caller() { return caller_; }
+  [[nodiscard]] int64_t timeout_ms() const { return timeout_ms_; }
+
+  void on_topic(const TopicMetadata&) override {}
+  void on_can_send(int32_t) override {}
+  void on_fatal_error(const Error&) override {}
+
+ private:
+  const ClientConfig config_;
+  const int64_t timeout_ms_;
+  Caller caller_;
+};
+
+}  // namespace pelton::client::detail

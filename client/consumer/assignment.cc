@@ -1,0 +1,130 @@
+#include "client/consumer/assignment.h"
+
+#include <utility>
+
+namespace pelton::client::detail {
+
+void Assignment::assign(const std::vector<TopicPartition>& wanted) {
+  std::map<TopicPartition, PartitionPtr> previous = std::exchange(partitions_, {});
+  for (const TopicPartition& id : wanted) {
+    if (auto kept = previous.extract(id)) {
+      partitions_.insert(std::move(kept));
+    } else if (!partitions_.contains(id)) {
+      auto partition = std::make_shared<AssignedPartition>();
+      partition->id = std::make_shared<const TopicPartition>(id);
+      drop_chunks(*partition);
+      partitions_.emplace(id, std::move(partition));
+    }
+  }
+  for (auto& [id, partition] : previous) {
+    partition->assigned = false;
+    drop_chunks(*partition);
+  }
+}
+
+void Assignment::seek(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+  drop_chunks(partition);
+  partition.must_back_off = false;
+  jump(partition, lookup, offset);
+}
+
+void Assignment::set_paused(AssignedPartition& partition, bool paused) {
+  if (std::exchange(partition.paused, paused) == paused) return;
+  update_ready(partition);
+  note_change(partition);
+}
+
+void Assignment::advance(AssignedPartition& partition) {
+  std::list<Chunk>& chunks = partition.chunks;
+  partition.position = chunks.front().reader.position();
+  if (chunks.front().reader.finished() && !chunks.front().error) pop_chunk(partition);
+  while (!chunks.empty() && !chunks.front().response && !chunks.front().error) {
+    partition.position = chunks.front().reader.position();
+    pop_chunk(partition);
+  }
+  update_ready(partition);
+}
+
+Error Assignment::take_error(AssignedPartition& partition) {
+  Error error = std::move(partition.chunks.front().error);
+  refetch(partition);
+  partition.must_back_off = true;
+  return error;
+}
+
+void Assignment::evict_paused() {
+  if (!ready_.empty() || has_room()) return;
+  for (auto& [id, partition] : partitions_) {
+    if (!partition->chunks.empty()) refetch(*partition);
+  }
+}
+
+std::vector<Assignment::PartitionPtr> Assignment::take_changed() {
+  for (const PartitionPtr& partition : changed_) partition->changed = false;
+  return std::exchange(changed_, {});
+}
+
+void Assignment::append(AssignedPartition& partition, Chunk chunk) {
+  if (chunk.response && chunk.response->chunks++ == 0) {
+    ++responses_;
+    buffered_bytes_ += chunk.response->bytes;
+  }
+  partition.chunks.push_back(std::move(chunk));
+  if (partition.chunks.size() == 1) update_ready(partition);
+}
+
+void Assignment::append_error(AssignedPartition& partition, Error error) {
+  if (std::exchange(partition.failed, true)) return;
+  append(partition, {.reader = {{}, {}, {}}, .error = std::move(error)});
+}
+
+void Assignment::jump(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+  partition.lookup = lookup;
+  partition.fetch_position = {offset};
+  partition.topic_id = {};
+  partition.generation = ++generation_;
+  if (partition.chunks.empty()) {
+    partition.position = {offset};
+    return;
+  }
+  // Only the last of consecutive jumps matters, so a broker cannot make the queue grow with them.
+  const Chunk& last = partition.chunks.back();
+  if (!last.response && partition.chunks.size() > 1 && !last.error) partition.chunks.pop_back();
+  append(partition, {.reader = {{}, {offset}, {}}});
+}
+
+void Assignment::note_change(AssignedPartition& partition) {
+  if (!std::exchange(partition.changed, true)) changed_.push_back(partition.shared_from_this());
+}
+
+void Assignment::update_ready(AssignedPartition& partition) {
+  partition.unlink();
+  if (!partition.paused && !partition.chunks.empty()) ready_.push_back(partition);
+}
+
+void Assignment::pop_chunk(AssignedPartition& partition) {
+  const std::shared_ptr<Prefetched>& response = partition.chunks.front().response;
+  if (response && --response->chunks == 0) {
+    --responses_;
+    buffered_bytes_ -= response->bytes;
+  }
+  partition.chunks.pop_front();
+}
+
+void Assignment::drop_chunks(AssignedPartition& partition) {
+  while (!partition.chunks.empty()) pop_chunk(partition);
+  partition.unlink();
+  partition.failed = false;
+  partition.generation = ++generation_;
+  note_change(partition);
+}
+
+void Assignment::refetch(AssignedPartition& partition) {
+  if (partition.chunks.front().response) partition.topic_id = partition.chunks.front().topic_id;
+  drop_chunks(partition);
+  if (partition.position.offset < 0) return;
+  partition.lookup = Lookup::kNone;
+  partition.fetch_position = partition.position;
+}
+
+}  // namespace pelton::client::detail

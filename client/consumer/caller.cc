@@ -1,0 +1,155 @@
+#include "client/consumer/caller.h"
+
+#include <algorithm>
+#include <future>
+
+namespace pelton::client::detail {
+
+bool is_transient(const Error& error) {
+  return error.retriable() || error.code() == ErrorCode::kNetwork || error.code() == ErrorCode::kTimedOut;
+}
+
+Error client_closed() { return {ErrorCode::kClosed, "the client is closed"}; }
+
+Call::Call(Caller& caller, CallOptions options, Attempt attempt, CallDone done)
+    : caller_(caller), options_(options), attempt_(std::move(attempt)), done_(std::move(done)) {}
+
+int32_t Call::remaining_ms() const {
+  uint64_t now = caller_.runtime().loop().now_ns();
+  return static_cast<int32_t>(std::min<uint64_t>((std::max(deadline_ns_, now) - now) / ms_to_ns(1), INT32_MAX));
+}
+
+void Call::connect(int32_t broker, std::move_only_function<void(Connection&)> use) {
+  if (finished_) return;
+  ++steps_;
+  caller_.cluster().with_connection(
+      broker, deadline_ns_, [self = shared_from_this(), use = std::move(use)](Expected<Connection*> to) mutable {
+        if (self->finished_) return;
+        if (to) {
+          use(**to);
+        } else {
+          self->fail(to.error());
+        }
+        self->end_step();
+      });
+}
+
+ResponseHandler Call::expect(ResponseHandler handler) {
+  ++steps_;
+  return [self = shared_from_this(), handler = std::move(handler)](Response& response) mutable {
+    if (self->finished_) return;
+    handler(response);
+    self->end_step();
+  };
+}
+
+void Call::attempt() {
+  auto self = shared_from_this();
+  failed_ = false;
+  ++attempts_;
+  ++steps_;
+  attempt_(*this);
+  end_step();
+}
+
+void Call::end_step() {
+  if (--steps_ > 0 || finished_) return;
+  if (!failed_) return finish({});
+  if (!options_.retries) return finish(last_error_);
+  Loop& loop = caller_.runtime().loop();
+  const ClientConfig& config = caller_.config_;
+  uint64_t wait = backoff_ns(config.retry_backoff_ms, config.retry_backoff_max_ms, attempts_ - 1, loop.io().random());
+  loop.timers().start(next_attempt_, loop.now_ns() + wait);
+}
+
+void Call::fail(const Error& error) {
+  // A broker may not know a new topic yet, but a topic that stays unknown should not cost the whole timeout.
+  constexpr int32_t kAttemptsForUnknownTopic = 4;
+  caller_.coordinator = {};
+  failed_ = true;
+  last_error_ = error;
+  bool unknown = error.code() == ErrorCode::kUnknownTopicOrPartition && attempts_ >= kAttemptsForUnknownTopic;
+  if (unknown || !is_transient(error)) finish(error);
+}
+
+void Call::on_deadline() {
+  const Error& cause = last_error_ ? last_error_ : caller_.cluster().last_connection_error();
+  std::string message = "the operation did not finish within " + std::to_string(options_.timeout_ms) + " ms";
+  finish({ErrorCode::kTimedOut, cause ? message + ": " + cause.message() : message});
+}
+
+void Call::finish(const Error& error) {
+  if (std::exchange(finished_, true)) return;
+  auto self = shared_from_this();
+  TimerWheel& timers = caller_.runtime().loop().timers();
+  timers.cancel(deadline_);
+  timers.cancel(next_attempt_);
+  caller_.remove(*this);
+  done_(error);
+}
+
+Caller::Caller(std::unique_ptr<Runtime> runtime, const ClientConfig& config, ClusterListener& listener)
+    : runtime_(std::move(runtime)), config_(config), cluster_(runtime_->loop(), config, listener) {}
+
+void Caller::start(CallOptions options, Attempt attempt, CallDone done) {
+  Loop& loop = runtime_->loop();
+  Calls& calls = options.ordered ? ordered_calls_ : calls_;
+  auto call = std::make_shared<Call>(*this, options, std::move(attempt), std::move(done));
+  call->place_ = calls.insert(calls.end(), call);
+  call->deadline_ns_ = loop.now_ns() + ms_to_ns(options.timeout_ms);
+  loop.timers().start(call->deadline_, call->deadline_ns_);
+  if (!options.ordered || calls.size() == 1) loop.timers().start(call->next_attempt_, loop.now_ns());
+}
+
+void Caller::remove(Call& call) {
+  Calls& calls = call.options_.ordered ? ordered_calls_ : calls_;
+  bool next_may_start = call.options_.ordered && call.place_ == calls.begin();
+  calls.erase(call.place_);
+  Loop& loop = runtime_->loop();
+  if (next_may_start && !calls.empty()) loop.timers().start(calls.front()->next_attempt_, loop.now_ns());
+}
+
+void Caller::post(CallOptions options, Attempt attempt, CallDone done) {
+  std::unique_lock lock(mutex_);
+  if (closed_) {
+    lock.unlock();
+    return done(client_closed());
+  }
+  runtime_->post([this, options, attempt = std::move(attempt), done = std::move(done)]() mutable {
+    start(options, std::move(attempt), std::move(done));
+  });
+}
+
+Error Caller::run(CallOptions options, Attempt attempt) {
+  if (!runtime_->may_wait()) return {ErrorCode::kWouldBlock, "the client's own thread cannot wait for a response"};
+  std::promise<Error> promise;
+  std::future<Error> result = promise.get_future();
+  // The result is published from a task of its own, after the handler that ended the call has returned.
+  post(options, std::move(attempt), [this, promise = std::move(promise)](const Error& error) mutable {
+    if (!runtime_->on_loop_thread() || error.code() == ErrorCode::kClosed) return promise.set_value(error);
+    runtime_->post([error, promise = std::move(promise)]() mutable { promise.set_value(error); });
+  });
+  return result.get();
+}
+
+void Caller::close(Task last) {
+  {
+    std::lock_guard lock(mutex_);
+    if (std::exchange(closed_, true)) return;
+  }
+  std::promise<void> promise;
+  std::future<void> closed = promise.get_future();
+  runtime_->post([this, last = std::move(last), promise = std::move(promise)]() mutable {
+    if (last) last();
+    for (Calls* calls : {&calls_, &ordered_calls_}) {
+      while (!calls->empty()) calls->back()->finish(client_closed());
+    }
+    cluster_.close();
+    // This task follows those that publish the results of earlier calls.
+    runtime_->post([promise = std::move(promise)]() mutable { promise.set_value(); });
+  });
+  closed.wait();
+  runtime_->stop();
+}
+
+}  // namespace pelton::client::detail

@@ -1,0 +1,94 @@
+// The public Consumer, which forwards to its ConsumerCore.
+#include "pelton/consumer.h"
+
+#include <string>
+
+#include "client/consumer/consumer_core.h"
+
+namespace pelton::client {
+
+Expected<Consumer> Consumer::create(const Properties& properties, ConsumerOptions options) {
+  auto config = detail::read_consumer_config(properties, std::move(options.log));
+  if (!config) return config.error();
+  auto runtime = detail::Runtime::create(config->client, true);
+  if (!runtime) return runtime.error();
+  return Consumer(std::make_shared<detail::ConsumerCore>(std::move(*config), std::move(*runtime)));
+}
+
+Consumer::Consumer(std::shared_ptr<detail::ConsumerCore> core) : core_(std::move(core)) {}
+Consumer::Consumer(Consumer&& other) noexcept = default;
+Consumer& Consumer::operator=(Consumer&& other) noexcept = default;
+Consumer::~Consumer() = default;
+
+Error Consumer::assign(const Partitions& partitions) { return core_->assign(partitions); }
+
+Consumer::Partitions Consumer::assignment() const { return core_->assignment(); }
+
+Error Consumer::seek(const TopicPartition& partition, int64_t offset) {
+  if (offset < 0) return {ErrorCode::kInvalidArgument, "an offset must not be negative"};
+  return core_->seek({partition}, detail::Lookup::kNone, offset);
+}
+
+Error Consumer::seek_to_beginning(const Partitions& partitions) {
+  return core_->seek(partitions.empty() ? assignment() : partitions, detail::Lookup::kEarliest);
+}
+
+Error Consumer::seek_to_end(const Partitions& partitions) {
+  return core_->seek(partitions.empty() ? assignment() : partitions, detail::Lookup::kLatest);
+}
+
+Error Consumer::pause(const Partitions& partitions) { return core_->set_paused(partitions, true); }
+
+Error Consumer::resume(const Partitions& partitions) { return core_->set_paused(partitions, false); }
+
+Expected<int64_t> Consumer::position(const TopicPartition& partition) { return core_->position(partition); }
+
+Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout) { return core_->poll(timeout); }
+
+std::optional<TopicPartition> Consumer::failed_partition() const { return core_->failed_partition(); }
+
+void Consumer::wakeup() { core_->wakeup(); }
+
+Error Consumer::commit() { return core_->commit_positions(); }
+
+Error Consumer::commit(const Commits& offsets) { return core_->commit(offsets); }
+
+Expected<Consumer::Commits> Consumer::committed(const Partitions& partitions) { return core_->committed(partitions); }
+
+Expected<std::vector<PartitionInfo>> Consumer::partitions_for(std::string_view topic) {
+  if (Error error = detail::check_name("topic name", topic)) return error;
+  const detail::ConsumerConfig& config = core_->config();
+  std::string name(topic);
+  std::vector<PartitionInfo> result;
+  Error error = core_->caller().run({config.api_timeout_ms}, [&](detail::Call& call) {
+    detail::query_topic(call, name, config.client.allow_auto_create_topics,
+                        [&](const detail::TopicReply& reply) { result = detail::partitions_of(reply); });
+  });
+  if (error) return error;
+  return result;
+}
+
+Expected<Consumer::Offsets> Consumer::beginning_offsets(const Partitions& partitions) {
+  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms,
+                              detail::with_timestamp(partitions, detail::kEarliestOffset),
+                              core_->config().read_committed);
+}
+
+Expected<Consumer::Offsets> Consumer::end_offsets(const Partitions& partitions) {
+  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms,
+                              detail::with_timestamp(partitions, detail::kLatestOffset), core_->config().read_committed);
+}
+
+Expected<Consumer::Offsets> Consumer::offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps) {
+  for (const auto& entry : timestamps) {
+    if (entry.second < 0) return Error(ErrorCode::kInvalidArgument, "a timestamp must not be negative");
+  }
+  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms, timestamps,
+                              core_->config().read_committed);
+}
+
+Metrics Consumer::metrics() const { return core_->metrics(); }
+
+Error Consumer::close() { return core_->close(); }
+
+}  // namespace pelton::client

@@ -1,0 +1,99 @@
+#include "client/consumer/consumer_config.h"
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "client/config/property_reader.h"
+
+namespace pelton::client::detail {
+namespace {
+
+// Parses an ISO 8601 duration of the form PnDTnHnMnS with whole numbers.
+std::optional<int64_t> parse_duration_ms(std::string_view text) {
+  if (!text.starts_with('P') || text.size() < 3 || text.ends_with('T')) return std::nullopt;
+  text.remove_prefix(1);
+  std::string_view units = "D";
+  bool in_time = false;
+  int64_t seconds = 0;
+  while (!text.empty()) {
+    if (!in_time && text.starts_with('T')) {
+      in_time = true;
+      units = "HMS";
+      text.remove_prefix(1);
+    }
+    uint32_t count = 0;
+    auto [unit, error] = std::from_chars(text.begin(), text.end(), count);
+    if (error != std::errc{} || unit == text.end() || !units.contains(*unit)) return std::nullopt;
+    seconds += int64_t{count} * (*unit == 'D' ? 86'400 : *unit == 'H' ? 3600 : *unit == 'M' ? 60 : 1);
+    units.remove_prefix(units.find(*unit) + 1);
+    text = {unit + 1, text.end()};
+  }
+  return seconds * 1000;
+}
+
+void read_offset_reset(PropertyReader& reader, ConsumerConfig& config) {
+  constexpr std::string_view kName = "auto.offset.reset", kByDuration = "by_duration:";
+  std::string value = reader.text(kName);
+  if (!value.starts_with(kByDuration)) {
+    config.offset_reset =
+        static_cast<OffsetReset>(reader.choice(kName, {"earliest", "latest", "by_duration:PnDTnHnMnS", "none"}, 1));
+    if (config.offset_reset != OffsetReset::kByDuration) return;
+  } else if (auto duration = parse_duration_ms(std::string_view(value).substr(kByDuration.size()))) {
+    config.offset_reset = OffsetReset::kByDuration;
+    config.reset_duration_ms = *duration;
+    return;
+  }
+  reader.fail("auto.offset.reset needs a duration in whole days, hours, minutes and seconds, as in by_duration:PT90M");
+}
+
+template <class T>
+void read_consumer_number(PropertyReader& reader, std::string_view name, T& value, int64_t min = 0) {
+  value = static_cast<T>(reader.number(name, static_cast<int64_t>(value), min));
+}
+
+}  // namespace
+
+Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log) {
+  PropertyReader reader(properties);
+  ConsumerConfig config;
+  config.client = read_client_config(reader, "consumer", std::move(log));
+  config.client.allow_auto_create_topics = reader.flag("allow.auto.create.topics", true);
+  read_consumer_number(reader, "default.api.timeout.ms", config.api_timeout_ms);
+
+  config.group_id = reader.text("group.id");
+  if (reader.is_set("group.id") && (config.group_id.empty() || config.group_id.size() > INT16_MAX)) {
+    reader.fail("group.id must have between 1 and 32767 bytes");
+  }
+  config.auto_commit = reader.flag("enable.auto.commit", !config.group_id.empty());
+  if (config.auto_commit && config.group_id.empty()) reader.fail("enable.auto.commit=true needs a group.id");
+  read_consumer_number(reader, "auto.commit.interval.ms", config.auto_commit_interval_ms);
+  read_offset_reset(reader, config);
+
+  read_consumer_number(reader, "fetch.min.bytes", config.fetch_min_bytes);
+  read_consumer_number(reader, "fetch.max.bytes", config.fetch_max_bytes);
+  read_consumer_number(reader, "fetch.max.wait.ms", config.fetch_max_wait_ms);
+  read_consumer_number(reader, "max.partition.fetch.bytes", config.partition_fetch_bytes);
+  read_consumer_number(reader, "pelton.prefetch.bytes", config.prefetch_bytes);
+  read_consumer_number(reader, "max.poll.records", config.max_poll_records, 1);
+  read_consumer_number(reader, "pelton.max.decompressed.batch.bytes", config.max_decompressed_bytes, 1);
+  config.read_committed = reader.choice("isolation.level", {"read_uncommitted", "read_committed"}, 0) == 1;
+  config.check_crcs = reader.flag("check.crcs", true);
+
+  // These govern group membership, which a consumer with assigned partitions does not have.
+  reader.ignore({"group.protocol", "group.instance.id", "group.remote.assignor", "partition.assignment.strategy",
+                 "session.timeout.ms", "heartbeat.interval.ms", "max.poll.interval.ms", "exclude.internal.topics"});
+  reader.refuse("key.deserializer", "keys are returned as bytes");
+  reader.refuse("value.deserializer", "values are returned as bytes");
+  if (Error error = reader.finish()) return error;
+
+  // A response also contains a header for each partition.
+  constexpr int64_t kHeaderRoom = 16 * 1024 * 1024;
+  int64_t needed = std::min<int64_t>(config.fetch_max_bytes + kHeaderRoom, INT32_MAX);
+  config.client.max_response_bytes = std::max(config.client.max_response_bytes, static_cast<int32_t>(needed));
+  return config;
+}
+
+}  // namespace pelton::client::detail

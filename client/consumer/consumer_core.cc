@@ -1,0 +1,287 @@
+#include "client/consumer/consumer_core.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <utility>
+
+namespace pelton::client::detail {
+namespace {
+
+// It keeps deadlines from overflowing.
+constexpr int64_t kLongestPollMs = int64_t{1} << 40;
+
+Error needs_group() { return {ErrorCode::kInvalidArgument, "committed offsets need the property group.id"}; }
+
+}  // namespace
+
+ConsumerCore::Access::~Access() { signal_fetcher(); }
+
+void ConsumerCore::Access::signal_fetcher() {
+  if (!core_.closed_ && core_.assignment_.fetcher_has_work()) core_.signal_.raise();
+}
+
+void ConsumerCore::Access::wait(uint64_t deadline_ns) {
+  signal_fetcher();
+  reading_.unlock();
+  uint64_t now = core_.now_ns();
+  if (deadline_ns > now) core_.assignment_.progress.wait_for(state, std::chrono::nanoseconds(deadline_ns - now));
+  if (reading_.try_lock()) return;
+  state.unlock();
+  reading_.lock();
+  state.lock();
+}
+
+// The cluster only stores the reference to the fetcher, which is constructed after it.
+ConsumerCore::ConsumerCore(ConsumerConfig config, std::unique_ptr<Runtime> runtime)
+    : config_(std::move(config)),
+      assignment_(config_.prefetch_bytes),
+      caller_(std::move(runtime), config_.client, fetcher_),
+      fetcher_(config_, assignment_, caller_),
+      signal_(caller_.runtime(), [this] { fetcher_.on_signal(); }) {
+  if (config_.auto_commit) next_commit_ns_ = now_ns() + ms_to_ns(config_.auto_commit_interval_ms);
+  caller_.runtime().start("pelton-consumer");
+}
+
+Error ConsumerCore::assign(const Partitions& partitions) {
+  for (const TopicPartition& partition : partitions) {
+    if (Error error = check_partition(partition)) return error;
+  }
+  Access access(*this);
+  if (closed_) return client_closed();
+  if (config_.auto_commit) commit_in_background(positions());
+  assignment_.assign(partitions);
+  assignment_.progress.notify_all();
+  return {};
+}
+
+ConsumerCore::Partitions ConsumerCore::assignment() {
+  std::lock_guard lock(assignment_.mutex);
+  Partitions result;
+  for (const auto& entry : assignment_.partitions()) result.push_back(entry.first);
+  return result;
+}
+
+Expected<AssignedPartition*> ConsumerCore::find(const TopicPartition& id) {
+  if (closed_) return client_closed();
+  auto found = assignment_.partitions().find(id);
+  if (found != assignment_.partitions().end()) return found->second.get();
+  return Error(ErrorCode::kInvalidArgument, partition_name(id) + " is not assigned to this consumer");
+}
+
+// Changes all of the partitions or none.
+template <class Change>
+Error ConsumerCore::change(const Partitions& partitions, Change apply) {
+  Access access(*this);
+  for (const TopicPartition& id : partitions) {
+    if (auto found = find(id); !found) return found.error();
+  }
+  for (const TopicPartition& id : partitions) apply(**find(id));
+  assignment_.progress.notify_all();
+  return {};
+}
+
+Error ConsumerCore::seek(const Partitions& partitions, Lookup lookup, int64_t offset) {
+  return change(partitions, [&](AssignedPartition& partition) { assignment_.seek(partition, lookup, offset); });
+}
+
+Error ConsumerCore::set_paused(const Partitions& partitions, bool paused) {
+  return change(partitions, [&](AssignedPartition& partition) { assignment_.set_paused(partition, paused); });
+}
+
+Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
+  uint64_t deadline_ns = now_ns() + ms_to_ns(config_.api_timeout_ms);
+  for (Access access(*this);; access.wait(deadline_ns)) {
+    auto found = find(id);
+    if (!found) return found.error();
+    AssignedPartition& partition = **found;
+    if (partition.position.offset >= 0) return partition.position.offset;
+    if (partition.failed) return take_error(partition);
+    if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
+    if (now_ns() >= deadline_ns) {
+      return Error(ErrorCode::kTimedOut,
+                   "the position of " + partition_name(id) + " was not found within default.api.timeout.ms");
+    }
+  }
+}
+
+Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) {
+  uint64_t now = now_ns();
+  uint64_t deadline_ns = now + ms_to_ns(std::clamp<int64_t>(timeout.count(), 0, kLongestPollMs));
+  Access access(*this);
+  for (;; now = now_ns()) {
+    if (closed_) return client_closed();
+    if (std::exchange(wakeup_, false)) return ConsumerRecords{};
+    if (assignment_.partitions().empty()) return Error(ErrorCode::kInvalidArgument, "no partition is assigned");
+    // This commits only what earlier calls have returned.
+    if (now >= next_commit_ns_) {
+      next_commit_ns_ = now + ms_to_ns(std::max<int64_t>(config_.auto_commit_interval_ms, 1));
+      if (background_commits_ == 0) commit_in_background(positions());
+    }
+    if (assignment_.next_ready() != nullptr) {
+      auto records = read_ready(access);
+      if (!records || !records->empty()) return records;
+    }
+    if (assignment_.fatal_error) {
+      failed_partition_.reset();
+      return std::exchange(assignment_.fatal_error, {});
+    }
+    assignment_.evict_paused();
+    if (now >= deadline_ns) return ConsumerRecords{};
+    // Reading releases the mutex, so a notification may have been missed.
+    if (assignment_.next_ready() == nullptr && !wakeup_) access.wait(std::min(deadline_ns, next_commit_ns_));
+  }
+}
+
+Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access) {
+  constexpr size_t kMaxReservedRecords = 65'536;
+  auto out = std::make_shared<PolledRecords>();
+  while (out->records.size() < config_.max_poll_records && out->opened_bytes < RecordReader::kMaxOpenedBytes) {
+    AssignedPartition* partition = assignment_.next_ready();
+    if (partition == nullptr) break;
+    Chunk& chunk = partition->chunks.front();
+    if (chunk.error) {
+      if (out->records.empty()) return take_error(*partition);
+      break;
+    }
+
+    access.state.unlock();
+    size_t before = out->records.size();
+    if (before == 0) out->records.reserve(std::min({config_.max_poll_records, chunk.records, kMaxReservedRecords}));
+    if (Error error = chunk.reader.read(config_, *partition->id, decompressor_, *out)) {
+      chunk.error = {error.code(), "reading " + partition_name(*partition->id) + " at offset " +
+                                       std::to_string(chunk.reader.position().offset) + ": " + error.message()};
+    }
+    if (out->records.size() > before) {
+      out->memory.push_back(chunk.response->memory);
+      out->memory.push_back(partition->id);
+    }
+    access.state.lock();
+    assignment_.advance(*partition);
+  }
+  records_consumed_ += out->records.size();
+  size_t size = out->records.size();
+  const ConsumerRecord* first = out->records.data();
+  return ConsumerRecords({std::move(out), first}, size);
+}
+
+Error ConsumerCore::take_error(AssignedPartition& partition) {
+  failed_partition_ = *partition.id;
+  return assignment_.take_error(partition);
+}
+
+std::optional<TopicPartition> ConsumerCore::failed_partition() {
+  std::lock_guard lock(assignment_.mutex);
+  return failed_partition_;
+}
+
+void ConsumerCore::wakeup() {
+  std::lock_guard lock(assignment_.mutex);
+  wakeup_ = true;
+  assignment_.progress.notify_all();
+}
+
+CommitMap ConsumerCore::positions() {
+  CommitMap result;
+  for (const auto& [id, partition] : assignment_.partitions()) {
+    const Position& position = partition->position;
+    if (position.offset >= 0) result.emplace_hint(result.end(), id, CommittedOffset{position.offset, {}, position.epoch});
+  }
+  return result;
+}
+
+void ConsumerCore::commit_in_background(CommitMap offsets) {
+  if (offsets.empty()) return;
+  ++background_commits_;
+  caller_.post(
+      {.timeout_ms = config_.client.request_timeout_ms, .ordered = true},
+      [this, offsets = std::move(offsets)](Call& call) { commit_offsets(call, config_.group_id, offsets); },
+      [this](const Error& error) {
+        --background_commits_;
+        if (error) config_.client.log(LogLevel::kWarn, "an automatic commit failed: " + error.message());
+      });
+}
+
+Error ConsumerCore::commit_positions() {
+  CommitMap offsets;
+  {
+    Access access(*this);
+    offsets = positions();
+  }
+  return commit(offsets);
+}
+
+Error ConsumerCore::commit(const CommitMap& offsets) {
+  if (config_.group_id.empty()) return needs_group();
+  for (const auto& [partition, commit] : offsets) {
+    if (Error error = check_partition(partition)) return error;
+    if (commit.offset < 0 || commit.metadata.size() > INT16_MAX) {
+      return {ErrorCode::kInvalidArgument,
+              "the commit for " + partition_name(partition) + " has a negative offset or too much metadata"};
+    }
+  }
+  return caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
+    if (!offsets.empty()) commit_offsets(call, config_.group_id, offsets);
+  });
+}
+
+Expected<CommitMap> ConsumerCore::committed(const Partitions& partitions) {
+  if (config_.group_id.empty()) return needs_group();
+  for (const TopicPartition& partition : partitions) {
+    if (Error error = check_partition(partition)) return error;
+  }
+  CommitMap result;
+  Error error = caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
+    if (!partitions.empty()) query_committed(call, config_.group_id, &partitions, result);
+  });
+  if (error) return error;
+  return result;
+}
+
+Metrics ConsumerCore::metrics() {
+  std::lock_guard lock(assignment_.mutex);
+  int64_t lag = 0;
+  for (const auto& [id, partition] : assignment_.partitions()) {
+    int64_t offset = partition->position.offset;
+    if (offset >= 0 && partition->end_offset > offset) lag = std::max(lag, partition->end_offset - offset);
+  }
+  const NetworkCounters& network = assignment_.network;
+  return {{"assigned-partitions", assignment_.partitions().size()},
+          {"records-consumed-total", records_consumed_},
+          {"records-lag-max", lag},
+          {"fetch-total", assignment_.fetches},
+          {"prefetched-bytes", assignment_.buffered_bytes()},
+          {"connection-creation-total", network.connections_created},
+          {"connection-close-total", network.connections_closed},
+          {"request-total", network.requests},
+          {"response-total", network.responses},
+          {"outgoing-byte-total", network.outgoing_bytes},
+          {"incoming-byte-total", network.incoming_bytes}};
+}
+
+Error ConsumerCore::close() {
+  // A broker evicts an abandoned fetch session by itself, so closing one is not worth a long wait.
+  constexpr int64_t kCloseSessionsMs = 1000;
+  if (caller_.runtime().on_loop_thread()) return {ErrorCode::kWouldBlock, "a LogSink cannot close its consumer"};
+  std::lock_guard closing(closing_);
+  CommitMap offsets;
+  {
+    Access access(*this);
+    if (std::exchange(closed_, true)) return {};
+    offsets = positions();
+    assignment_.assign({});
+    assignment_.progress.notify_all();
+  }
+  Error error;
+  if (config_.auto_commit && (!offsets.empty() || background_commits_ > 0)) {
+    int64_t timeout_ms = std::min(config_.api_timeout_ms, config_.client.request_timeout_ms);
+    error = caller_.run({.timeout_ms = timeout_ms, .ordered = true}, [&](Call& call) {
+      if (!offsets.empty()) commit_offsets(call, config_.group_id, offsets);
+    });
+  }
+  caller_.run({.timeout_ms = kCloseSessionsMs, .retries = false}, [this](Call& call) { fetcher_.close_sessions(call); });
+  caller_.close([this] { fetcher_.stop(); });
+  return error;
+}
+
+}  // namespace pelton::client::detail

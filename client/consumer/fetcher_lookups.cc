@@ -1,0 +1,93 @@
+// The part of the Fetcher that finds start offsets, with OffsetFetch and ListOffsets.
+#include <algorithm>
+
+#include "client/consumer/fetcher.h"
+#include "client/consumer/queries.h"
+
+namespace pelton::client::detail {
+
+void Fetcher::start_lookups() {
+  for (auto& [broker, asked] : std::exchange(lookups_, {})) {
+    if (broker == kAnyBroker) {
+      look_up_committed(std::move(asked));
+    } else {
+      look_up_offsets(broker, std::move(asked));
+    }
+  }
+}
+
+void Fetcher::look_up_committed(std::vector<Asked> asked) {
+  struct Query {
+    std::vector<TopicPartition> partitions;
+    CommitMap offsets;
+  };
+  auto query = std::make_shared<Query>();
+  for (const Asked& one : asked) query->partitions.push_back(*one.partition->id);
+  std::ranges::sort(query->partitions, std::less{});
+
+  auto attempt = [this, query](Call& call) {
+    query_committed(call, config_.group_id, &query->partitions, query->offsets);
+  };
+  auto done = [this, query, asked = std::move(asked)](const Error& error) {
+    step([&] {
+      for (const Asked& one : asked) {
+        if (!one.current()) continue;
+        one.partition->lookup_generation = 0;
+        if (error) {
+          retry_or_fail(*one.partition, error);
+        } else if (auto found = query->offsets.find(*one.partition->id); found != query->offsets.end()) {
+          found_position(*one.partition, Lookup::kNone, found->second.offset);
+        } else {
+          found_position(*one.partition, Lookup::kPolicy, -1);
+        }
+      }
+    });
+  };
+  caller_.start({.timeout_ms = config_.client.request_timeout_ms, .ordered = true}, attempt, std::move(done));
+}
+
+void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
+  OffsetMap timestamps;
+  for (const Asked& one : asked) {
+    Lookup lookup = one.partition->lookup;
+    int64_t timestamp = lookup == Lookup::kEarliest ? kEarliestOffset : kLatestOffset;
+    if (lookup == Lookup::kPolicy && config_.offset_reset == OffsetReset::kEarliest) timestamp = kEarliestOffset;
+    if (lookup == Lookup::kPolicy && config_.offset_reset == OffsetReset::kByDuration) {
+      timestamp = std::max<int64_t>(loop().wall_ms() - config_.reset_duration_ms, 0);
+    }
+    timestamps[*one.partition->id] = timestamp;
+  }
+  auto results = std::make_shared<std::map<TopicPartition, Expected<int64_t>>>();
+
+  auto attempt = [this, leader, results, timestamps = std::move(timestamps)](Call& call) {
+    query_offsets(call, leader, timestamps, config_.read_committed,
+                  [results](const TopicPartition& id, const Expected<int64_t>& offset) { results->emplace(id, offset); });
+  };
+  auto done = [this, results, asked = std::move(asked)](const Error& error) {
+    step([&] {
+      for (const Asked& one : asked) {
+        if (!one.current()) continue;
+        one.partition->lookup_generation = 0;
+        Expected<int64_t> offset = error ? Expected<int64_t>(error) : results->at(*one.partition->id);
+        if (!offset) {
+          retry_or_fail(*one.partition, offset.error());
+        } else {
+          // With by_duration, a partition without recent records starts at its end.
+          found_position(*one.partition, *offset < 0 ? Lookup::kLatest : Lookup::kNone, *offset);
+        }
+      }
+    });
+  };
+  // The leader may change, so each partition retries by itself.
+  caller_.start({.timeout_ms = config_.client.request_timeout_ms, .retries = false}, std::move(attempt),
+                std::move(done));
+}
+
+void Fetcher::found_position(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+  if (partition.failed) return;
+  assignment_.jump(partition, lookup, offset);
+  positions_changed_ = true;
+  reconcile(partition);
+}
+
+}  // namespace pelton::client::detail

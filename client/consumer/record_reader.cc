@@ -1,0 +1,254 @@
+#include "client/consumer/record_reader.h"
+
+#include <algorithm>
+#include <cstring>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "proto/records/batch_builder.h"
+#include "proto/wire/varint.h"
+
+namespace pelton::client {
+namespace {
+
+Error corrupt_batch(std::string_view reason) { return {ErrorCode::kCorruptMessage, std::string(reason)}; }
+
+// The functions below return the place after what they have read, or null if it is malformed.
+[[gnu::always_inline]] inline const uint8_t* read_field(const uint8_t* at, const uint8_t* end, NullableBytes& field) {
+  int32_t size = 0;
+  at = proto::read_varint(at, end, size);
+  if (at == nullptr || size > end - at) return nullptr;
+  if (size < 0) {
+    field.reset();
+    return at;
+  }
+  field.emplace(reinterpret_cast<const char*>(at), static_cast<size_t>(size));
+  return at + size;
+}
+
+template <class Visit>
+const uint8_t* read_headers(const uint8_t* at, const uint8_t* end, Visit visit) {
+  int32_t count = 0;
+  at = proto::read_varint(at, end, count);
+  if (at == nullptr || count < 0) return nullptr;
+  for (; count > 0; --count) {
+    NullableBytes key, value;
+    at = read_field(at, end, key);
+    if (at == nullptr || !key) return nullptr;
+    at = read_field(at, end, value);
+    if (at == nullptr) return nullptr;
+    visit(Header{*key, value});
+  }
+  return at;
+}
+
+// Sets the key, value and headers of `record`.
+[[gnu::always_inline]] inline const uint8_t* read_record(const uint8_t* at, const uint8_t* limit,
+                                                         ConsumerRecord& record, int64_t& timestamp_delta,
+                                                         int32_t& offset_delta) {
+  int32_t size = 0;
+  at = proto::read_varint(at, limit, size);
+  if (at == nullptr || size <= 0 || size > limit - at) return nullptr;
+  const uint8_t* end = at + size;
+  at = proto::read_varint(at + 1, end, timestamp_delta);  // The first byte holds unused attributes.
+  if (at != nullptr) at = proto::read_varint(at, end, offset_delta);
+  if (at != nullptr) at = read_field(at, end, record.key);
+  if (at != nullptr) at = read_field(at, end, record.value);
+  if (at == nullptr) return nullptr;
+  if (end - at == 1 && *at == 0) return end;
+  record.encoded_headers = as_text({at, end});
+  return read_headers(at, end, [](const Header&) {}) == end ? end : nullptr;
+}
+
+}  // namespace
+
+std::vector<Header> ConsumerRecord::headers() const {
+  std::vector<Header> result;
+  if (encoded_headers.empty()) return result;
+  Bytes bytes = as_bytes(encoded_headers);
+  read_headers(bytes.data(), bytes.data() + bytes.size(), [&](const Header& header) { result.push_back(header); });
+  return result;
+}
+
+namespace detail {
+
+RangeSummary summarize_range(Bytes range, Position start) {
+  RangeSummary summary{.end = start};
+  proto::BatchIterator batches(range);
+  while (auto batch = batches.next()) {
+    int32_t delta = batch->last_offset_delta();
+    if (batch->base_offset() < 0 || delta < 0 || batch->base_offset() >= INT64_MAX - delta || batch->count() < 0) {
+      summary.error = corrupt_batch("a batch has invalid offsets or a negative record count");
+      return summary;
+    }
+    summary.batches = range.first(batches.position());
+    summary.records += static_cast<size_t>(batch->count());
+    if (batch->next_offset() > summary.end.offset) {
+      summary.end = {batch->next_offset(), std::max(batch->partition_leader_epoch(), -1)};
+    }
+  }
+  if (batches.error()) summary.error = corrupt_batch(to_string(*batches.error()));
+  return summary;
+}
+
+Expected<Decompressor::Output> Decompressor::run(proto::Codec codec, Bytes compressed, size_t limit) {
+  // One spare byte lets the stream report its end, or that it exceeds the limit.
+  proto::DecompressStream stream(codec, compressed, limit, &contexts_);
+  size_t capacity = std::min(compressed.size() * ratio_ + 256, limit + 1);
+  auto buffer = std::make_shared_for_overwrite<uint8_t[]>(capacity);
+  size_t size = 0;
+  while (true) {
+    if (size == capacity) {
+      capacity = std::min(capacity * 2, limit + 1);
+      auto larger = std::make_shared_for_overwrite<uint8_t[]>(capacity);
+      std::memcpy(larger.get(), buffer.get(), size);
+      buffer = std::move(larger);
+    }
+    auto count = stream.read({buffer.get() + size, capacity - size});
+    if (!count && count.error() == proto::CompressionError::kTooLarge) {
+      return Error(ErrorCode::kRecordTooLarge, "a batch exceeds pelton.max.decompressed.batch.bytes");
+    }
+    if (!count) return corrupt_batch("a batch does not decompress: " + std::string(to_string(count.error())));
+    if (*count == 0) break;
+    size += *count;
+  }
+  ratio_ = std::min<size_t>(size / (compressed.size() + 1) + 2, 32);
+  Bytes bytes(buffer.get(), size);
+  return Output{std::move(buffer), bytes};
+}
+
+RecordReader::RecordReader(Bytes batches, Position start, std::vector<AbortedTransaction> aborted)
+    : batches_(batches), position_(start), aborted_(std::move(aborted)) {
+  std::ranges::sort(aborted_, std::greater{}, &AbortedTransaction::first_offset);
+}
+
+Error RecordReader::read(const ConsumerConfig& config, const TopicPartition& partition, Decompressor& decompressor,
+                         PolledRecords& out) {
+  while (!finished() && out.records.size() < config.max_poll_records) {
+    if (batch_.empty()) {
+      if (out.opened_bytes >= kMaxOpenedBytes) break;
+      if (Error error = open_batch(config, decompressor, out)) return error;
+      if (batch_.empty()) continue;
+    }
+    if (decompressed_) out.memory.push_back(decompressed_);
+    if (Error error = read_records(partition, config.max_poll_records, out.records)) return error;
+  }
+  return {};
+}
+
+// A batch that has no records for the application is closed again at once.
+Error RecordReader::open_batch(const ConsumerConfig& config, Decompressor& decompressor, PolledRecords& out) {
+  batch_ = batches_.first(proto::BatchView(batches_).size());
+  batches_ = batches_.subspan(batch_.size());
+  proto::BatchView batch(batch_);
+  out.opened_bytes += batch_.size();
+  if (config.check_crcs && batch.crc() != batch.computed_crc()) {
+    return corrupt_batch("the CRC of the batch that ends at offset " + std::to_string(batch.last_offset()) +
+                         " is wrong");
+  }
+  bool aborted = config.read_committed && is_aborted(batch);
+  // A control batch matters only if it may end an aborted transaction.
+  if (batch.count() == 0 || aborted != batch.control()) {
+    close_batch();
+    return {};
+  }
+
+  records_ = batch.records_bytes();
+  records_left_ = batch.count();
+  previous_delta_ = -1;
+  if (batch.codec() != proto::Codec::kNone) {
+    if (std::to_underlying(batch.codec()) >= proto::kCodecCount) return corrupt_batch("a batch has an unknown codec");
+    auto plain = decompressor.run(batch.codec(), records_, config.max_decompressed_bytes);
+    if (!plain) return plain.error();
+    decompressed_ = std::move(plain->memory);
+    records_ = plain->bytes;
+    out.opened_bytes += records_.size();
+  }
+  return batch.control() ? read_marker(batch) : Error{};
+}
+
+bool RecordReader::is_aborted(const proto::BatchView& batch) {
+  while (!aborted_.empty() && aborted_.back().first_offset <= batch.last_offset()) {
+    aborting_producers_.insert(aborted_.back().producer_id);
+    aborted_.pop_back();
+  }
+  return (batch.transactional() || batch.control()) && aborting_producers_.contains(batch.producer_id());
+}
+
+Error RecordReader::read_marker(const proto::BatchView& batch) {
+  ConsumerRecord marker;
+  int64_t timestamp_delta = 0;
+  int32_t offset_delta = 0;
+  std::optional<int16_t> type;
+  if (read_record(records_.data(), records_.data() + records_.size(), marker, timestamp_delta, offset_delta) &&
+      marker.key) {
+    type = proto::control_type(as_bytes(*marker.key));
+  }
+  if (!type) return corrupt_batch("a control record is malformed");
+  if (*type == std::to_underlying(proto::ControlType::kAbort)) aborting_producers_.erase(batch.producer_id());
+  close_batch();
+  return {};
+}
+
+Error RecordReader::read_records(const TopicPartition& partition, size_t max_records,
+                                 std::vector<ConsumerRecord>& out) {
+  const proto::BatchView batch(batch_);
+  const ConsumerRecord common{.topic = partition.topic,
+                              .partition = partition.partition,
+                              .leader_epoch = std::max(batch.partition_leader_epoch(), -1),
+                              .log_append_time = batch.log_append_time()};
+  const int64_t base_offset = batch.base_offset();
+  const int64_t base_timestamp = common.log_append_time ? batch.max_timestamp() : batch.base_timestamp();
+  const int32_t last_delta = batch.last_offset_delta();
+  const int64_t first_wanted = position_.offset;
+  const size_t size_before = out.size();
+
+  // The loop works on local copies, which the compiler can keep in registers.
+  const uint8_t* at = records_.data();
+  const uint8_t* const end = at + records_.size();
+  int32_t left = records_left_;
+  int32_t previous_delta = previous_delta_;
+  bool valid = true;
+  for (size_t room = max_records - size_before; left > 0 && room > 0; --left) {
+    ConsumerRecord& record = out.emplace_back(common);
+    int64_t timestamp_delta = 0;
+    int32_t delta = 0;
+    at = read_record(at, end, record, timestamp_delta, delta);
+    // The last record must end the batch.
+    if (at == nullptr || delta <= previous_delta || delta > last_delta || (left == 1 && at != end)) [[unlikely]] {
+      out.pop_back();
+      valid = false;
+      break;
+    }
+    previous_delta = delta;
+    record.offset = base_offset + delta;
+    record.timestamp = common.log_append_time ? base_timestamp : proto::wrapping_add(base_timestamp, timestamp_delta);
+    if (record.offset < first_wanted) [[unlikely]] {
+      out.pop_back();
+    } else {
+      --room;
+    }
+  }
+
+  if (out.size() > size_before) position_ = {out.back().offset + 1, common.leader_epoch};
+  if (!valid) return corrupt_batch("a record is malformed");
+  records_ = {at, end};
+  records_left_ = left;
+  previous_delta_ = previous_delta;
+  if (left == 0) close_batch();
+  return {};
+}
+
+// Compaction may have removed the last records of the batch, so the position comes from the header.
+void RecordReader::close_batch() {
+  proto::BatchView batch(batch_);
+  if (batch.next_offset() > position_.offset) {
+    position_ = {batch.next_offset(), std::max(batch.partition_leader_epoch(), -1)};
+  }
+  batch_ = {};
+  decompressed_.reset();
+}
+
+}  // namespace detail
+}  // namespace pelton::client
