@@ -39,8 +39,8 @@ std::shared_ptr<SSL_CTX> make_server_tls(const std::string& pem_file) {
 Endpoint endpoint_of(Options& options) {
   Endpoint endpoint(static_cast<uint16_t>(options.number("--port", 9092)));
   endpoint.host = options.text("--host", endpoint.host);
-  std::string ca = options.text("--tls-ca", "");
-  if (!ca.empty()) endpoint.tls = make_client_tls(ca);
+  endpoint.tls_ca = options.text("--tls-ca", "");
+  if (!endpoint.tls_ca.empty()) endpoint.tls = make_client_tls(endpoint.tls_ca);
   endpoint.receive_buffer = static_cast<int>(options.number("--receive-buffer", 0));
   return endpoint;
 }

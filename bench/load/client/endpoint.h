@@ -24,6 +24,7 @@ struct Endpoint {
   std::string host = "127.0.0.1";  // numeric, IPv4
   uint16_t port;
   std::shared_ptr<SSL_CTX> tls;  // none: plain text
+  std::string tls_ca;            // the file from which `tls` was made
   int receive_buffer = 0;        // of the socket; 0 leaves the kernel's tuning on
 };
 

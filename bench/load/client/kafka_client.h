@@ -1,7 +1,10 @@
-// A blocking connection that speaks the protocol through our codec, for probes and loads. Takes for
-// each API the highest version that the broker and we have. One owner, one thread. A decoded
-// response is a view: it lives until the next receive on the same connection. Anything unexpected
-// ends the program: a figure measured on wrong answers is worth nothing.
+// A blocking connection that gives a load control over every frame and system call. It uses the highest common version
+// of each API. A decoded response is valid until the next receive. Anything unexpected ends the program.
+//
+// Use BrokerLink, which is the client library's Connection, unless the measurement needs one of these:
+// - A frame that is encoded once and sent without a copy, so that the load costs less than the broker.
+// - One write for each request at a time that the load chooses, as in the raw program that the broker is compared with.
+// - A descriptor that the load polls itself, reads slowly or never, or holds thousands of.
 #pragma once
 
 #include <fmt/core.h>
@@ -15,14 +18,8 @@
 #include "bench/load/client/stream.h"
 #include "proto/messages/frame.h"
 #include "proto/wire/arena.h"
-#include "reactor/base/uuid.h"
 
 namespace pelton::bench {
-
-struct Topic {
-  std::string name;
-  Uuid id;  // of use where the version names topics by id
-};
 
 class KafkaClient {
  public:
@@ -83,13 +80,6 @@ class KafkaClient {
 
   // Bytes of the last frame received, size field included.
   size_t last_frame_bytes() const { return buffer_.size() + proto::kFrameSizeBytes; }
-
-  // Creates a topic with configs "key=value", replication factor 1, and waits for its leaders.
-  Topic create_topic(const std::string& name, int32_t partitions,
-                     const std::vector<std::string>& configs);
-  // Waits until the topic is there with all leaders; fails after ten seconds.
-  Topic find_topic(const std::string& name);
-  void delete_topic(const Topic& topic);
 
  private:
   template <class Request>

@@ -1,7 +1,5 @@
 #include "bench/load/client/partition_requests.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -14,8 +12,6 @@
 namespace pelton::bench {
 namespace {
 
-constexpr int kLeaderTries = 12'000;
-constexpr useconds_t kLeaderPauseUs = 5000;
 constexpr int32_t kReplyLimit = 50 << 20;  // a consumer's default
 
 [[noreturn]] void refused(std::string_view api, int16_t code) {
@@ -38,20 +34,20 @@ std::vector<uint8_t> make_batch(int32_t records, size_t value_bytes) {
   return batch;
 }
 
-std::vector<uint8_t> produce_frame(const KafkaClient& client, const Topic& topic, int32_t partition,
-                                   int16_t acks, Bytes batch) {
-  proto::ProduceRequest::PartitionProduceData data;
+PartitionProduce::PartitionProduce(const Topic& topic, int32_t partition, int16_t acks, Bytes batch) {
   data.index = partition;
   data.records = proto::Records::of(batch);
-  proto::ProduceRequest::TopicProduceData of_topic;
   of_topic.name = topic.name;
   of_topic.topic_id = topic.id;
   of_topic.partition_data = {&data, 1};
-  proto::ProduceRequest request;
   request.acks = acks;
   request.timeout_ms = 30000;
   request.topic_data = {&of_topic, 1};
-  return client.encode(request);
+}
+
+std::vector<uint8_t> produce_frame(const KafkaClient& client, const Topic& topic, int32_t partition,
+                                   int16_t acks, Bytes batch) {
+  return client.encode(PartitionProduce(topic, partition, acks, batch).request);
 }
 
 int64_t produced_at(const proto::ProduceResponse& response) {
@@ -62,43 +58,27 @@ int64_t produced_at(const proto::ProduceResponse& response) {
   return partition.base_offset;
 }
 
-std::vector<uint8_t> fetch_frame(const KafkaClient& client, const Topic& topic, int32_t partition, int64_t offset,
-                                 FetchLimits limits) {
-  proto::FetchRequest::FetchPartition wanted;
+PartitionFetch::PartitionFetch(const Topic& topic, int32_t partition, int64_t offset, FetchLimits limits) {
   wanted.partition = partition;
   wanted.fetch_offset = offset;
   wanted.partition_max_bytes = limits.max_bytes;
-  proto::FetchRequest::FetchTopic of_topic;
   of_topic.topic = topic.name;
   of_topic.topic_id = topic.id;
   of_topic.partitions = {&wanted, 1};
-  proto::FetchRequest request;
   request.max_wait_ms = limits.max_wait_ms;
   request.min_bytes = limits.min_bytes;
   request.max_bytes = std::max(kReplyLimit, limits.max_bytes);
   request.topics = {&of_topic, 1};
-  return client.encode(request);
+}
+
+std::vector<uint8_t> fetch_frame(const KafkaClient& client, const Topic& topic, int32_t partition, int64_t offset,
+                                 FetchLimits limits) {
+  return client.encode(PartitionFetch(topic, partition, offset, limits).request);
 }
 
 void send_fetch(KafkaClient& client, const Topic& topic, int32_t partition, int64_t offset, FetchLimits limits) {
   std::vector<uint8_t> frame = fetch_frame(client, topic, partition, offset, limits);
   client.send_frame(frame);
-}
-
-void await_leaders(KafkaClient& client, const Topic& topic, int32_t partitions) {
-  int tries = kLeaderTries;
-  for (int32_t partition = 0; partition < partitions;) {
-    send_fetch(client, topic, partition, 0, {.max_wait_ms = 0});
-    auto response = client.receive<proto::FetchResponse>();
-    if (response.error_code == 0 && !response.responses.empty() &&
-        response.responses[0].partitions[0].error_code == 0) {
-      ++partition;
-      continue;
-    }
-    errno = 0;
-    if (--tries == 0) fail(fmt::format("partition {} has no leader", partition));
-    ::usleep(kLeaderPauseUs);
-  }
 }
 
 Bytes fetched_records(const proto::FetchResponse& response) {

@@ -1,6 +1,10 @@
-// A connection of the load generator: requests go out without waiting for answers, answers are handed over whole as
-// they arrive, plain or TLS, on the reactor's Io. Connecting, handshake and the first questions are done blocking by a
-// KafkaClient, whose codec stays in use. Owner: the thread that polls the Io; outlives the Io's last poll.
+// A connection of the load generator, plain or TLS, on the reactor's Io. It sends requests without waiting for their
+// responses. A KafkaClient does the setup, and then only encodes and decodes. The connection belongs to the thread that
+// polls the Io, and must outlive the Io's last poll.
+//
+// The client library's Connection would change the load. It copies every batch, and it merges the requests of one loop
+// iteration into one write, which makes them cheaper for the broker than they are for the raw program. It also needs a
+// Loop, whose timers have a resolution of 1 ms, while the open loop sends on a schedule of microseconds.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,10 @@
-// Blocking loopback sockets, clocks and the end of a failed program, for the bench's own small
-// programs. A program that cannot go on prints why and exits with 1: there is nobody to recover
-// for.
+// Blocking sockets, clocks and error exits for the bench's programs. A program that cannot continue prints the reason
+// and exits with code 1.
+//
+// These sockets do not use the reactor, because the raw programs are the reference against which it is measured.
 #pragma once
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -15,6 +17,12 @@ namespace pelton::bench {
 
 // Prints `what`, and errno's text when it is set, and exits.
 [[noreturn]] void fail(std::string_view what);
+// Fails without errno's text unless the condition holds.
+inline void require(bool condition, std::string_view problem) {
+  if (condition) return;
+  errno = 0;
+  fail(problem);
+}
 
 int64_t monotonic_ns();
 // CPU of the calling thread, user and kernel.

@@ -1,4 +1,7 @@
-// A blocking connection to an endpoint, plain or TLS: bytes in, bytes out. Anything unexpected ends the program.
+// A blocking byte stream to an endpoint, plain or TLS. Anything unexpected ends the program.
+//
+// Unlike the client library's Connection, it can discard a response through a small buffer, leave it unread, or stay
+// idle without any buffer, thousands of times in one process.
 #pragma once
 
 #include <memory>

@@ -21,6 +21,7 @@
 #include "bench/load/client/options.h"
 #include "bench/load/client/partition_requests.h"
 #include "bench/load/client/session_consumer.h"
+#include "bench/load/client/topics.h"
 #include "proto/messages/produce.h"
 
 namespace pelton::bench {
@@ -169,5 +170,5 @@ int main(int argc, char** argv) {
   std::string name = options.text("--topic", "fan-out");
   options.done();
   raise_descriptor_limit();
-  run(load, KafkaClient(load.endpoint).find_topic(name));
+  run(load, find_topic(load.endpoint, name));
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 
+#include "bench/load/client/topics.h"
 #include "proto/records/batch.h"
 
 namespace pelton::bench {
@@ -28,7 +29,7 @@ int64_t offset_behind(Bytes records) {
 FetchLoop::FetchLoop(Generator& generator, const Endpoint& endpoint, const std::string& topic, FetchLimits limits)
     : generator_(generator),
       client_(endpoint),
-      topic_(client_.find_topic(topic)),
+      topic_(find_topic(endpoint, topic)),
       limits_(limits),
       scratch_(kScratch) {}
 

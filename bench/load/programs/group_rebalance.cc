@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "bench/load/client/broker_link.h"
 #include "bench/load/client/kafka_client.h"
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
@@ -241,18 +242,20 @@ class Group {
 
 // Apache Kafka makes the offsets topic and loads coordinators first.
 void wait_for_coordinator(uint16_t port, const std::string& group) {
-  KafkaClient client(port);
+  BrokerLink link(port);
   for (int64_t end = monotonic_ns() + int64_t{kStalledMs} * 1'000'000; monotonic_ns() < end; ::usleep(100'000)) {
     proto::FindCoordinatorRequest find;
     std::string_view key = group;
     find.coordinator_keys = {&key, 1};
-    auto found = client.call<proto::FindCoordinatorResponse>(find);
-    if (found.coordinators.empty() || found.coordinators[0].error_code != 0) continue;
+    bool found = link.call<proto::FindCoordinatorResponse>(find, [](const auto& response) {
+      return !response.coordinators.empty() && response.coordinators[0].error_code == 0;
+    });
+    if (!found) continue;
     proto::HeartbeatRequest beat;
     beat.group_id = group;
     beat.member_id = "nobody";
-    auto error = static_cast<ErrorCode>(client.call<proto::HeartbeatResponse>(beat).error_code);
-    if (error == ErrorCode::kUnknownMemberId) return;
+    int16_t error = link.call<proto::HeartbeatResponse>(beat, [](const auto& response) { return response.error_code; });
+    if (static_cast<ErrorCode>(error) == ErrorCode::kUnknownMemberId) return;
   }
   fail("no coordinator");
 }

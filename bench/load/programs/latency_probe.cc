@@ -14,6 +14,7 @@
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
 #include "bench/load/client/partition_requests.h"
+#include "bench/load/client/topics.h"
 
 namespace pelton::bench {
 namespace {
@@ -22,13 +23,10 @@ constexpr int kStalledMs = 30'000;
 
 class Probe {
  public:
-  Probe(const Endpoint& endpoint, const std::string& topic, const std::vector<std::string>& configs)
-      : producer_(endpoint), consumer_(endpoint), topic_(producer_.create_topic(topic, 1, configs)) {}
-  ~Probe() { producer_.delete_topic(topic_); }
+  Probe(const Endpoint& endpoint, const Topic& topic) : producer_(endpoint), consumer_(endpoint), topic_(topic) {}
 
   void prepare(size_t value_bytes, int16_t acks) {
     frame_ = produce_frame(producer_, topic_, 0, acks, make_batch(1, value_bytes));
-    await_leaders(consumer_, topic_, 1);
     ask();
   }
 
@@ -82,7 +80,7 @@ class Probe {
 
   KafkaClient producer_;
   KafkaClient consumer_;
-  Topic topic_;
+  const Topic& topic_;
   std::vector<uint8_t> frame_;
   int64_t offset_ = 0;
   int64_t sent_ns_ = 0;
@@ -98,7 +96,7 @@ int main(int argc, char** argv) {
   using namespace pelton::bench;
   Options options(argc, argv);
   Endpoint endpoint = endpoint_of(options);
-  std::string topic = options.text("--topic", "latency-probe");
+  std::string name = options.text("--topic", "latency-probe");
   std::vector<std::string> configs = options.all("--config");
   int64_t samples = options.number("--samples", 2000);
   int64_t warmup = options.number("--warmup", 500);
@@ -109,8 +107,9 @@ int main(int argc, char** argv) {
 
   LatencyHistogram ack, consumed;
   int64_t empty = 0;
+  const Topic topic = create_topic(endpoint, name, 1, configs);
   {
-    Probe probe(endpoint, topic, configs);
+    Probe probe(endpoint, topic);
     probe.prepare(value_bytes, acks);
     for (int64_t i = 0; i < warmup; ++i) probe.sample(pause_us);
     for (int64_t i = 0; i < samples; ++i) {
@@ -120,6 +119,7 @@ int main(int argc, char** argv) {
     }
     empty = probe.empty_answers();
   }
+  delete_topic(endpoint, topic);
   fmt::print(R"({{"samples": {}, "expired_waits": {}, "ack_us": {}, "consumed_us": {}}})"
              "\n",
              samples, empty, ack.json_us(), consumed.json_us());

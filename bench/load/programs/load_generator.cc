@@ -16,9 +16,11 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "bench/load/client/topics.h"
 #include "bench/load/programs/closed_load.h"
 #include "bench/load/programs/fetch_load.h"
 #include "bench/load/programs/open_load.h"
+#include "reactor/linux/posix_sockets.h"
 
 namespace pelton::bench {
 namespace {
@@ -38,9 +40,7 @@ void run_produce(Options& options) {
                           static_cast<size_t>(options.number("--value-bytes", 1024)));
   std::vector<std::string> configs = options.all("--config");
   options.done();
-  KafkaClient admin(endpoint);
-  Topic topic = admin.create_topic(name, load.partitions, configs);
-  await_leaders(admin, topic, load.partitions);
+  Topic topic = create_topic(endpoint, name, load.partitions, configs);
   Generator generator;
   ClosedLoop(generator, endpoint, topic, load).run();
 }
@@ -68,12 +68,10 @@ void run_open(Options& options) {
   load.seconds = positive(options, "--seconds", load.seconds);
   std::vector<std::string> configs = options.all("--config");
   options.done();
-  KafkaClient admin(endpoint);
-  Topic topic = admin.create_topic(name, load.partitions, configs);
-  await_leaders(admin, topic, load.partitions);
+  Topic topic = create_topic(endpoint, name, load.partitions, configs);
   Generator generator;
   OpenLoop(generator, endpoint, topic, load).run();
-  admin.delete_topic(topic);
+  delete_topic(endpoint, topic);
 }
 
 }  // namespace
@@ -87,6 +85,7 @@ int main(int argc, char** argv) {
     fail("usage: load_generator produce|fetch|latency --port n --topic name ...");
   Options options(argc - 1, argv + 1);
   raise_descriptor_limit();
+  pelton::posix::ignore_sigpipe();  // OpenSSL writes to its socket without MSG_NOSIGNAL.
   if (mode == "latency")
     run_open(options);
   else if (mode == "produce")

@@ -24,6 +24,7 @@
 #include "bench/load/client/options.h"
 #include "bench/load/client/partition_requests.h"
 #include "bench/load/client/session_consumer.h"
+#include "bench/load/client/topics.h"
 
 namespace pelton::bench {
 namespace {
@@ -227,7 +228,7 @@ void against_broker(Options& options, const Load& load) {
   int64_t pid = options.number("--pid", 0);
   std::string name = options.text("--topic", "long-poll");
   options.done();
-  Topic topic = KafkaClient(port).create_topic(name, 1, {});
+  Topic topic = create_topic(port, name, 1, {});
   int64_t rss = process_rss_bytes(pid);
   std::vector<std::unique_ptr<Consumer>> consumers;
   for (size_t i = 0; i < load.consumers; ++i)
@@ -238,7 +239,7 @@ void against_broker(Options& options, const Load& load) {
     return fmt::format(R"("bytes_per_consumer": {:.0f}, "sessions": {}, )", more / static_cast<double>(load.consumers),
                        std::ranges::count_if(run.clients(), &Consumer::in_session));
   });
-  KafkaClient(port).delete_topic(topic);
+  delete_topic(port, topic);
 }
 
 void bare(Options& options, const Load& load) {

@@ -26,6 +26,7 @@
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
 #include "bench/load/client/partition_requests.h"
+#include "bench/load/client/topics.h"
 #include "proto/messages/metadata.h"
 
 namespace pelton::bench {
@@ -194,8 +195,7 @@ struct OtherSeen {
 class Other {
  public:
   Other(uint16_t port, const Topic& topic, int64_t pid, OtherSeen& seen)
-      : client_(port), frame_(produce_frame(client_, topic, 0, -1, make_batch(1, 100))), pid_(pid), seen_(seen),
-        thread_([this] { run(); }) {}
+      : link_(port), topic_(topic), pid_(pid), seen_(seen), thread_([this] { run(); }) {}
   ~Other() {
     ended_ = true;
     thread_.join();
@@ -205,21 +205,22 @@ class Other {
   void run() {
     proto::MetadataRequest request;
     request.topics = std::span<proto::MetadataRequest::MetadataRequestTopic>{};
+    const std::vector<uint8_t> batch = make_batch(1, 100);
+    const PartitionProduce produce(topic_, 0, -1, batch);
     while (!ended_) {
       int64_t asked = monotonic_ns();
-      client_.call<proto::MetadataResponse>(request);
+      link_.call<proto::MetadataResponse>(request, [](const auto&) {});
       seen_.metadata.add_ns(monotonic_ns() - asked);
       asked = monotonic_ns();
-      client_.send_frame(frame_);
-      produced_at(client_.receive<proto::ProduceResponse>());
+      link_.call<proto::ProduceResponse>(produce.request, produced_at);
       seen_.produced.add_ns(monotonic_ns() - asked);
       seen_.rss_max = std::max(seen_.rss_max, process_rss_bytes(pid_));
       std::this_thread::sleep_for(std::chrono::nanoseconds(kOtherPauseNs));
     }
   }
 
-  KafkaClient client_;
-  std::vector<uint8_t> frame_;
+  BrokerLink link_;
+  const Topic& topic_;
   int64_t pid_;
   OtherSeen& seen_;
   std::atomic<bool> ended_ = false;
@@ -294,10 +295,9 @@ int main(int argc, char** argv) {
   options.done();
   raise_descriptor_limit();
 
-  KafkaClient admin(load.port);
   std::string name = fmt::format("overload-{}", ::getpid());  // a run that failed leaves its topics
-  load.topic = admin.create_topic(name, Load::kPartitions, configs);
-  Topic other_topic = admin.create_topic(name + "-other", 1, configs);
+  load.topic = create_topic(load.port, name, Load::kPartitions, configs);
+  Topic other_topic = create_topic(load.port, name + "-other", 1, configs);
   load.batch = make_batch(records, 1024);
   auto [saturating, in_flight] = find_saturating(load, steps);
   Medians peak, over;
@@ -315,8 +315,8 @@ int main(int argc, char** argv) {
     }
     ratios.push_back(over.rates.back().requests_per_s / peak.rates.back().requests_per_s);
   }
-  admin.delete_topic(load.topic);
-  admin.delete_topic(other_topic);
+  delete_topic(load.port, load.topic);
+  delete_topic(load.port, other_topic);
   fmt::print(R"({{"saturating_connections": {}, "goodput_of_peak": {:.3f}, "of_peak_min": {:.3f}, )"
              R"("of_peak_max": {:.3f}, "taken_per_s": {:.0f}, "calm": {{{}, {}}}, "overload": {{{}, {}}}}})"
              "\n",

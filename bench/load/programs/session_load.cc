@@ -15,6 +15,7 @@
 #include "bench/load/client/options.h"
 #include "bench/load/client/partition_requests.h"
 #include "bench/load/client/session_consumer.h"
+#include "bench/load/client/topics.h"
 
 namespace pelton::bench {
 namespace {
@@ -30,12 +31,10 @@ struct Load {
 };
 
 void fill(const Load& load, const Topic& topic) {
-  KafkaClient client(load.port);
-  std::vector<uint8_t> frame = produce_frame(client, topic, 0, -1, make_batch(load.records, load.value_bytes));
-  for (int64_t i = 0; i < load.batches; ++i) {
-    client.send_frame(frame);
-    produced_at(client.receive<proto::ProduceResponse>());
-  }
+  BrokerLink link(load.port);
+  const std::vector<uint8_t> batch = make_batch(load.records, load.value_bytes);
+  const PartitionProduce produce(topic, 0, -1, batch);
+  for (int64_t i = 0; i < load.batches; ++i) link.call<proto::ProduceResponse>(produce.request, produced_at);
 }
 
 // Each turn brings one batch; from the end it goes back to the beginning.
@@ -88,5 +87,5 @@ int main(int argc, char** argv) {
             .value_bytes = static_cast<size_t>(positive("--value-bytes", 1024))};
   std::string name = options.text("--topic", "session");
   options.done();
-  run(load, KafkaClient(load.port).find_topic(name));
+  run(load, find_topic(load.port, name));
 }

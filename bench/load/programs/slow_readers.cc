@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "bench/load/client/partition_requests.h"
+#include "bench/load/client/topics.h"
 
 namespace pelton::bench {
 namespace {
@@ -59,7 +60,7 @@ int main(int argc, char** argv) {
   options.done();
   raise_descriptor_limit();
 
-  Topic topic = KafkaClient(endpoint).find_topic(name);
+  Topic topic = find_topic(endpoint, name);
   Readers readers;
   for (size_t i = 0; i < slow + never; ++i) {
     readers.push_back(std::make_unique<KafkaClient>(endpoint));

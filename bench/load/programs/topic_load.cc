@@ -18,19 +18,15 @@
 #include "bench/load/client/kafka_client.h"
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
-#include "proto/messages/create_topics.h"
-#include "proto/messages/delete_topics.h"
+#include "bench/load/client/topics.h"
 #include "proto/messages/metadata.h"
 
 namespace pelton::bench {
 namespace {
 
-constexpr int32_t kTimeoutMs = 120'000;
-constexpr int64_t kLimitNs = int64_t{kTimeoutMs} * 1'000'000;
+constexpr int64_t kLimitNs = 120'000'000'000;
 constexpr int64_t kPause = 2000;  // us between two questions
 
-using proto::CreateTopicsRequest;
-using proto::DeleteTopicsRequest;
 using proto::MetadataRequest;
 using proto::MetadataResponse;
 
@@ -38,12 +34,6 @@ std::vector<std::string> names(const std::string& prefix, int64_t count) {
   std::vector<std::string> all;
   for (int64_t i = 0; i < count; ++i) all.push_back(fmt::format("{}-{:05}", prefix, i));
   return all;
-}
-
-MetadataResponse all_topics(KafkaClient& client) {
-  MetadataRequest request;
-  request.topics = std::nullopt;
-  return client.call<MetadataResponse>(request);
 }
 
 // Partitions with a leader of topics whose names begin so.
@@ -58,41 +48,20 @@ int64_t leaders(const MetadataResponse& response, std::string_view prefix) {
   return found;
 }
 
-void wait_for_leaders(KafkaClient& client, std::string_view prefix, int64_t wanted) {
+void wait_for_leaders(BrokerLink& link, std::string_view prefix, int64_t wanted) {
+  MetadataRequest request;
+  request.topics = std::nullopt;
+  auto count = [&](const MetadataResponse& response) { return leaders(response, prefix); };
   int64_t end = monotonic_ns() + kLimitNs;
-  for (; leaders(all_topics(client), prefix) != wanted; ::usleep(kPause)) {
+  for (; link.call<MetadataResponse>(request, count) != wanted; ::usleep(kPause)) {
     errno = 0;
     if (monotonic_ns() > end) fail(fmt::format("{}: not {} partitions with leaders", prefix, wanted));
   }
 }
 
-void create(KafkaClient& client, std::span<const std::string> topics, int32_t partitions) {
-  std::vector<CreateTopicsRequest::CreatableTopic> entries(topics.size());
-  for (size_t i = 0; i < topics.size(); ++i) {
-    entries[i].name = topics[i];
-    entries[i].num_partitions = partitions;
-    entries[i].replication_factor = 1;
-  }
-  CreateTopicsRequest request;
-  request.timeout_ms = kTimeoutMs;
-  request.topics = entries;
-  auto response = client.call<proto::CreateTopicsResponse>(request);
-  errno = 0;
-  for (const auto& topic : response.topics)
-    if (topic.error_code != 0) fail(fmt::format("create {}: error {}", topic.name, topic.error_code));
-}
-
-void remove(KafkaClient& client, std::string_view prefix, const std::vector<std::string>& topics) {
-  std::vector<DeleteTopicsRequest::DeleteTopicState> states(topics.size());
-  for (size_t i = 0; i < topics.size(); ++i) states[i].name = topics[i];
-  DeleteTopicsRequest request;
-  request.timeout_ms = kTimeoutMs;
-  request.topics = states;
-  auto response = client.call<proto::DeleteTopicsResponse>(request);
-  errno = 0;
-  for (const auto& topic : response.responses)
-    if (topic.error_code != 0) fail(fmt::format("delete: error {}", topic.error_code));
-  wait_for_leaders(client, prefix, 0);
+void remove(BrokerLink& link, std::string_view prefix, const std::vector<std::string>& topics) {
+  delete_topics(link, topics);
+  wait_for_leaders(link, prefix, 0);
 }
 
 // Until the last byte of the answer is here: to decode it may take as long as to make it.
@@ -110,22 +79,22 @@ double ms_since(int64_t started) { return static_cast<double>(monotonic_ns() - s
 void time_creation(uint16_t port, Options& options) {
   int64_t count = std::max<int64_t>(options.number("--topics", 1000), 1);
   options.done();
-  KafkaClient client(port);
+  BrokerLink link(port);
   std::vector<std::string> topics = names("at-once", count);
   int64_t started = monotonic_ns();
-  create(client, topics, 1);
+  create_topics(link, topics, 1);
   double answered = ms_since(started);
-  wait_for_leaders(client, "at-once", count);
+  wait_for_leaders(link, "at-once", count);
   double at_once = ms_since(started);
   started = monotonic_ns();
-  remove(client, "at-once", topics);
+  remove(link, "at-once", topics);
   double removed = ms_since(started);
   topics = names("one-by-one", count);
   started = monotonic_ns();
-  for (const std::string& topic : topics) create(client, std::span(&topic, 1), 1);
-  wait_for_leaders(client, "one-by-one", count);
+  for (const std::string& topic : topics) create_topics(link, std::span(&topic, 1), 1);
+  wait_for_leaders(link, "one-by-one", count);
   double one_by_one = ms_since(started);
-  remove(client, "one-by-one", topics);
+  remove(link, "one-by-one", topics);
   fmt::print(R"({{"topics": {}, "answered_ms": {:.1f}, "at_once_ms": {:.1f}, "one_by_one_ms": {:.1f}, )"
              R"("removed_ms": {:.1f}}})"
              "\n",
@@ -137,16 +106,16 @@ void time_metadata(uint16_t port, Options& options) {
   auto partitions = static_cast<int32_t>(options.number("--partitions", 100));
   int64_t requests = std::max<int64_t>(options.number("--requests", 50), 1);
   options.done();
-  KafkaClient client(port);
+  BrokerLink link(port);
   std::vector<std::string> topics = names("metadata", count);
   int64_t started = monotonic_ns();
   // In one request they would be more records than Apache Kafka's controller takes.
-  for (const std::string& topic : topics) create(client, std::span(&topic, 1), partitions);
-  wait_for_leaders(client, "metadata", count * partitions);
+  for (const std::string& topic : topics) create_topics(link, std::span(&topic, 1), partitions);
+  wait_for_leaders(link, "metadata", count * partitions);
   double created = ms_since(started);
   MetadataRequest request;
   request.topics = std::nullopt;
-  std::vector<uint8_t> frame = client.encode(request);
+  std::vector<uint8_t> frame = KafkaClient(port).encode(request);
   Fd socket = connect_loopback(port);
   LatencyHistogram latency;
   size_t bytes = 0;
@@ -155,7 +124,7 @@ void time_metadata(uint16_t port, Options& options) {
     bytes = ask(socket, frame);
     latency.add_ns(monotonic_ns() - asked);
   }
-  remove(client, "metadata", topics);
+  remove(link, "metadata", topics);
   fmt::print(R"({{"partitions": {}, "created_ms": {:.1f}, "answer_bytes": {}, "metadata_us": {}}})"
              "\n",
              count * partitions, created, bytes, latency.json_us());
