@@ -10,10 +10,12 @@ load_sources = {
     'client/stream.cc',
   ),
   'client' : files(
+    'client/broker_link.cc',
     'client/kafka_client.cc',
     'client/partition_requests.cc',
     'client/pipelined_connection.cc',
     'client/session_consumer.cc',
+    'client/topics.cc',
   ),
   'generator' : files(
     'programs/closed_load.cc',
@@ -22,7 +24,7 @@ load_sources = {
     'programs/open_load.cc',
   ),
 }
-load_uses = [batch_dep, messages_dep, reactor_dep]
+load_uses = [client_net_dep]
 load_libs = {}
 foreach name, sources : load_sources
   unit = folder_units ? custom_target(input : sources, output : 'load_' + name + '.cc', kwargs : unit_of) : sources
@@ -62,6 +64,21 @@ foreach name : [
     files('programs' / name + '.cc'),
     link_with : [load_libs['generator'], load_libs['client']],
     dependencies : [load_sockets_dep, load_uses],
+    implicit_include_directories : false,
+    build_by_default : not sanitized,
+  )
+endforeach
+client_programs = {'pelton_client' : client_dep, 'raw_client' : client_net_dep}
+rdkafka_dep = dependency('rdkafka', method : 'pkg-config', required : false)
+if rdkafka_dep.found()
+  client_programs += {'rdkafka_client' : rdkafka_dep}
+endif
+foreach name, client : client_programs
+  load_programs += executable(
+    name,
+    files('programs/clients' / name + '.cc'),
+    link_with : name == 'raw_client' ? load_libs['client'] : [],
+    dependencies : [load_sockets_dep, client],
     implicit_include_directories : false,
     build_by_default : not sanitized,
   )

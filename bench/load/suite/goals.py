@@ -9,7 +9,7 @@ import operator
 
 from bench.load.suite.results import value
 
-COMPARE = {"<=": operator.le, ">=": operator.ge}
+COMPARE = {"<": operator.lt, "<=": operator.le, ">=": operator.ge}
 # Samples that belong to no row.
 AFTER_LOAD, IN_GUEST = "memory-after-load", "kernel-tls-in-a-guest"
 
@@ -59,6 +59,37 @@ class Ratio:
         goal = f"{self.metric} {self.relation} {self.text} of {self.other}'s"
         return Verdict(self.row, goal, shown, COMPARE[self.relation](ratio, self.factor))
 
+
+@dataclasses.dataclass
+class AgainstBest:
+    """One kind's figure divided by the lowest of several others, all of which must have been measured."""
+    row: str
+    metric: str
+    relation: str
+    factor: float
+    text: str
+    others: tuple
+    ours: str = "pelton"
+
+    def judge(self, results):
+        ours, *theirs = (value(results, self.row, kind, self.metric) for kind in (self.ours, *self.others))
+        if ours is None or not all(theirs):
+            return None
+        ratio = ours / min(theirs)
+        return Verdict(self.row, self.text, f"{ratio:.3g} times", COMPARE[self.relation](ratio, self.factor))
+
+
+PEERS = ("librdkafka", "franz-go", "java")
+# These are the targets of bench/load/compare_clients.
+CLIENT_GOALS = [
+    AgainstBest("client-produce", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of the cheapest peer's", PEERS),
+    Limit("client-produce", "allocations_per_record", 0, "allocations"),
+    AgainstBest("client-latency", "ack_p50_us", "<", 1, "p50 below the fastest peer's", PEERS),
+    AgainstBest("client-latency", "ack_p99_us", "<", 1, "p99 below the fastest peer's", PEERS),
+    AgainstBest("client-consume", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of librdkafka's", ("librdkafka",)),
+    AgainstBest("client-partitions", "cpu_ns_per_record", "<=", 1.5,
+                "CPU at 10,000 partitions at most 1.5 times that at 10", ("10",), ours="10000"),
+]
 
 GOALS = [
     Limit("start-empty", "start_ms", 20, "ms"),
@@ -139,5 +170,5 @@ def split(rows):
     return [row for row in rows if row.name in needed], [row for row in rows if row.name not in needed]
 
 
-def judge(results):
-    return [verdict for goal in GOALS if (verdict := goal.judge(results)) is not None]
+def judge(results, goals=GOALS):
+    return [verdict for goal in goals if (verdict := goal.judge(results)) is not None]

@@ -3,6 +3,7 @@ test(
   python,
   args : [
     '-m', 'unittest',
+    'tests/unit/bench/clients_test.py',
     'tests/unit/bench/load_test.py',
     'tests/unit/bench/page_test.py',
     'tests/unit/bench/publish_test.py',

@@ -1,0 +1,93 @@
+// Runs the produce and latency loads of harness.h through franz-go, which is idempotent by default.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var value = []byte(strings.Repeat("x", 100))
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func cpuNs() int64 {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return usage.Utime.Nano() + usage.Stime.Nano()
+}
+
+// Records are reused, as in franz-go's own benchmark, which spares the garbage collector.
+var pool = sync.Pool{New: func() any { return new(kgo.Record) }}
+
+func produce(client *kgo.Client, records int) int64 {
+	var acknowledged atomic.Int64
+	done := func(record *kgo.Record, err error) {
+		check(err)
+		pool.Put(record)
+		acknowledged.Add(1)
+	}
+	for range records {
+		record := pool.Get().(*kgo.Record)
+		*record = kgo.Record{Value: value}
+		client.Produce(context.Background(), record, done)
+	}
+	check(client.Flush(context.Background()))
+	return acknowledged.Load()
+}
+
+func roundTrips(client *kgo.Client, records int) []int64 {
+	samples := make([]int64, records)
+	for i := range samples {
+		sent := time.Now()
+		check(client.ProduceSync(context.Background(), &kgo.Record{Value: value}).FirstErr())
+		samples[i] = time.Since(sent).Nanoseconds()
+	}
+	slices.Sort(samples)
+	return samples
+}
+
+func main() {
+	if len(os.Args) < 2 || (os.Args[1] != "produce" && os.Args[1] != "latency") {
+		log.Fatal("the mode is produce or latency")
+	}
+	port := flag.Int("port", 9092, "")
+	topic := flag.String("topic", "clients", "")
+	records := flag.Int("records", 1, "")
+	warmUp := flag.Int("warm-up", 0, "")
+	check(flag.CommandLine.Parse(os.Args[2:]))
+	latency, linger := os.Args[1] == "latency", 5*time.Millisecond
+	if latency {
+		linger = 0
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(fmt.Sprintf("127.0.0.1:%d", *port)), kgo.DefaultProduceTopic(*topic),
+		kgo.ProducerLinger(linger), kgo.ProducerBatchMaxBytes(128<<10), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	check(err)
+	defer client.Close()
+	if latency {
+		roundTrips(client, *warmUp)
+		samples := roundTrips(client, *records)
+		fmt.Printf(`{"records": %d, "p50_ns": %d, "p99_ns": %d}`+"\n", len(samples), samples[len(samples)/2],
+			samples[len(samples)*99/100])
+		return
+	}
+	produce(client, *warmUp)
+	cpu, started := cpuNs(), time.Now()
+	acknowledged := produce(client, *records)
+	fmt.Printf(`{"records": %d, "cpu_ns": %d, "wall_ns": %d}`+"\n", acknowledged, cpuNs()-cpu,
+		time.Since(started).Nanoseconds())
+}

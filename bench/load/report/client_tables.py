@@ -1,0 +1,79 @@
+"""Renders the results of bench/load/compare_clients as Markdown, for the terminal and for docs/performance.md."""
+
+import textwrap
+from typing import Any
+
+from bench.load.suite import client_rows
+from bench.load.suite.results import short, value
+
+Document = dict[str, Any]
+
+_CLIENTS = {"pelton": "Pelton", "librdkafka": "librdkafka", "franz-go": "franz-go", "java": "Java", "raw": "Raw"}
+# Each table has its columns by kind, and its lines as case, metric and label.
+_TABLES = [
+    (
+        _CLIENTS,
+        [
+            ("client-produce", "cpu_ns_per_record", "Producer CPU per record, ns"),
+            ("client-produce", "records_per_s", "Produced records per second"),
+            ("client-produce", "allocations_per_record", "Allocations per record"),
+            ("client-latency", "ack_p50_us", "Send to acknowledgement, p50, µs"),
+            ("client-latency", "ack_p99_us", "Send to acknowledgement, p99, µs"),
+            ("client-consume", "cpu_ns_per_record", "Consumer CPU per record, ns"),
+            ("client-consume", "records_per_s", "Consumed records per second"),
+        ],
+    ),
+    (
+        {str(count): f"{count:,} partitions" for count in (client_rows.FEW, client_rows.MANY)},
+        [("client-partitions", "cpu_ns_per_record", "Pelton's producer CPU per record, 10 active partitions, ns")],
+    ),
+    (
+        {backend: backend for backend in client_rows.BACKENDS},
+        [
+            ("backend-produce", "cpu_s_per_gb", "Broker CPU to produce, batches of 15 KiB, s/GB"),
+            ("backend-produce-128k", "cpu_s_per_gb", "Broker CPU to produce, batches of 127 KiB, s/GB"),
+            ("backend-fetch-1m", "cpu_s_per_gb", "Broker CPU to fetch, responses of 1 MiB, s/GB"),
+            ("backend-fetch-4k", "cpu_s_per_gb", "Broker CPU to fetch, responses of 4 KiB, s/GB"),
+        ],
+    ),
+]
+
+
+def markdown(document: Document) -> str:
+    machine, settings = document["machine"], document["settings"]
+    setup = (
+        f"These figures come from one run of `{settings['command']}` with {settings['rounds']} round(s), on "
+        f"{machine['cores']} cores of {machine['processor']} and Linux {machine['kernel']}. The versions are Pelton "
+        f"{machine['pelton']}, librdkafka {machine['librdkafka']}, franz-go {machine['franz_go']} and Apache Kafka's "
+        f"producer {machine['apache_kafka']} on Java {machine['java']}."
+    )
+    lines = [textwrap.fill(setup, 120, break_on_hyphens=False)]
+    for columns, rows in _TABLES:
+        cells = [[label, *(_cell(document, case, kind, metric) for kind in columns)] for case, metric, label in rows]
+        lines += _table(["Measurement", *columns.values()], [row for row in cells if any(row[1:])])
+    verdicts = [
+        [f"`{goal['row']}`", goal["goal"], goal["measured"], "reached" if goal["reached"] else "**missed**"]
+        for goal in document["goals"]
+    ]
+    lines += _table(["Case", "Target", "Measured", "Result"], verdicts)
+    lines += _table(["Failed sample"], [[failure.splitlines()[0]] for failure in document["failures"]])
+    return "\n".join(lines) + "\n"
+
+
+def _table(head: list[str], rows: list[list[str]]) -> list[str]:
+    lines = [f"| {' | '.join(cells)} |" for cells in (head, *rows)]
+    return ["", lines[0], "|---" * len(head) + "|", *lines[1:]] if rows else []
+
+
+def _cell(document: Document, case: str, kind: str, metric: str) -> str:
+    compared = value(document["summary"], case, kind, metric)
+    if compared is None:
+        return ""
+    rounds = document["summary"][case][kind][metric]
+    spread = f" ({_number(rounds['min'])}–{_number(rounds['max'])})" if rounds["min"] != rounds["max"] else ""
+    return _number(compared) + spread
+
+
+def _number(number: float) -> str:
+    """Unlike short(), this does not round a few allocations in a million records to 0."""
+    return f"{number:.1e}" if 0 < number < 0.001 else str(short(number))
