@@ -115,9 +115,9 @@ class TlsConfigLoader {
     }
     if (inline_key_.is_set() != inline_chain_.is_set())
       return fail(inline_key_.name, fmt::format("this property and {} must be set together", inline_chain_.name));
-    return !inline_key_.is_set() || (read_store(inline_key_, StoreUse::kKeystore, store) &&
-                                     read_store(inline_chain_, StoreUse::kKeystore, store) &&
-                                     select_key(store, inline_key_));
+    return !inline_key_.is_set() ||
+           (read_store(inline_key_, StoreUse::kKeystore, store) &&
+            read_store(inline_chain_, StoreUse::kKeystore, store) && select_key(store, inline_key_));
   }
 
   // Takes the first key whose certificate a server would accept, or else the first key.

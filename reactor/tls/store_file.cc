@@ -41,7 +41,7 @@ std::string why_unreadable(int code) {
 StoreFile read_store_file(const std::string& path) {
   if (path.empty()) return {};
   OpenFile file(path);
-  struct stat facts {};
+  struct stat facts{};
   if (file.fd() < 0 || fstat(file.fd(), &facts) != 0) return {{}, why_unreadable(errno)};
   if (!S_ISREG(facts.st_mode)) return {{}, "not a regular file"};
   if (facts.st_size > kMaxStoreBytes) return {{}, "the file is too large for a keystore or truststore"};

@@ -112,8 +112,10 @@ bool TlsSession::signs_slowly() const {
 }
 
 void TlsSession::note_failure() {
-  failure_reason_ = ERR_GET_REASON(ERR_peek_error());
-  const char* reason = ERR_reason_error_string(ERR_peek_error());
+  // A client needs the conclusion, such as "certificate verify failed", which follows the low-level causes.
+  unsigned long error = is_client() ? ERR_peek_last_error() : ERR_peek_error();
+  failure_reason_ = ERR_GET_REASON(error);
+  const char* reason = ERR_reason_error_string(error);
   failure_ = reason != nullptr ? reason : refused_ ? "ClientHello too long, or too many key updates" : "";
   ERR_clear_error();
 }
