@@ -20,7 +20,7 @@ if benchmark_dep.found()
   tls_bench = executable(
     'tls_bench',
     files('main.cc', 'tls_bench.cc'),
-    dependencies : [benchmark_dep, gtest_dep, poll_io_dep, reactor_dep],
+    dependencies : [benchmark_dep, gtest_dep, reactor_dep],
     build_by_default : false,
   )
   test('tls bench', tls_bench, args : '--benchmark_min_time=0.001', timeout : 120)

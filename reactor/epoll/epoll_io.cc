@@ -99,12 +99,12 @@ std::optional<uint64_t> EpollIo::prepare(std::optional<uint64_t> deadline_ns) {
   return deadline_ns;
 }
 
-// Returns whether wake() or a signal has ended the wait.
+// Returns whether wake() was called.
 bool EpollIo::handle_events(bool wait) {
   std::array<epoll_event, kEventsPerPoll> events;
   int count = ::epoll_wait(set_.descriptor(), events.data(), kEventsPerPoll, wait ? -1 : 0);
   CHECK(count >= 0 || errno == EINTR, "epoll_wait");
-  if (count < 0) return true;
+  if (count < 0) return false;
   bool woken = false;
   for (const epoll_event& event : std::span(events).first(static_cast<size_t>(count))) {
     if (event.data.ptr == &wake_)
@@ -272,9 +272,10 @@ void EpollIo::close(SocketFd socket) {
 
 // ---------------------------------------------------------------- files
 
-void EpollIo::read(FileFd file, uint64_t position, ReadOp& op) { read_with({.file = file}, position, op); }
+void EpollIo::read(FileFd file, uint64_t position, ReadOp& op) { start_read({.file = file}, position, op); }
+void EpollIo::read_with(FileRange around, uint64_t position, ReadOp& op) { start_read(around, position, op); }
 
-void EpollIo::read_with(FileRange around, uint64_t position, ReadOp& op) {
+void EpollIo::start_read(FileRange around, uint64_t position, ReadOp& op) {
   // A cached range does not queue behind reads that wait for the disk.
   int64_t got = workers_.reads_are_full() ? PageCache::read(around.file, op.into, position) : -EAGAIN;
   if (got >= 0) {

@@ -98,6 +98,7 @@ class EpollIo : public LinuxIo {
   void hold_receive(EpollSocket& socket);
   void end_receive(EpollSocket& socket, int64_t result);
   void end_awaiting_room(EpollSocket& socket, int32_t result);
+  void start_read(FileRange around, uint64_t position, ReadOp& op);
   void end(Completion& completion, int64_t result);
 
   EpollOptions options_;

@@ -8,13 +8,13 @@
 
 namespace pelton::broker::test {
 
-class FaultyDiskIo final : public pelton::test::PollIo {
+class FaultyDiskIo final : public pelton::test::TestIo {
  public:
   explicit FaultyDiskIo(storage::test::FaultyFiles& files) : files_(files) {}
   FileSystem& files() override { return files_; }
   // Faults go by path: the descriptor may have been another file's before.
   int64_t try_open(const std::string& path, OpenMode mode) override {
-    int64_t file = PollIo::try_open(path, mode);
+    int64_t file = TestIo::try_open(path, mode);
     if (file >= 0) files_.paths[static_cast<FileFd>(file)] = path;
     return file;
   }
@@ -31,7 +31,7 @@ class FaultyDiskBroker final : public ServedBroker {
   storage::test::FaultyFiles disk;
 
  private:
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<FaultyDiskIo>(disk); }
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<FaultyDiskIo>(disk); }
 };
 
 }  // namespace pelton::broker::test

@@ -1,7 +1,7 @@
 unit_programs += {
   'name' : 'broker',
   'folder' : 'broker',
-  'uses' : [poll_io_dep, broker_dep],
+  'uses' : [broker_dep],
   'files' : [
     'common/notices_test.cc',
     'config/config_describe_test.cc',
@@ -66,5 +66,5 @@ if not sanitized
   standalone += {'steady_state' : 'server/steady_state_test.cc'}
 endif
 foreach name, file : standalone
-  unit_programs += {'name' : name, 'folder' : 'broker', 'uses' : [poll_io_dep, broker_dep], 'files' : [file]}
+  unit_programs += {'name' : name, 'folder' : 'broker', 'uses' : [broker_dep], 'files' : [file]}
 endforeach

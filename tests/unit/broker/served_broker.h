@@ -21,7 +21,7 @@
 #include "proto/messages/frame.h"
 #include "proto/messages/produce.h"
 #include "proto/records/batch_builder.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker::test {
@@ -168,8 +168,8 @@ class ServedBroker {
   std::unique_ptr<Server> server;
 
  protected:
-  virtual std::unique_ptr<pelton::test::PollIo> make_io() {
-    return std::make_unique<pelton::test::PollIo>();
+  virtual std::unique_ptr<pelton::test::TestIo> make_io() {
+    return std::make_unique<pelton::test::TestIo>();
   }
   static uint16_t free_port() {
     int socket = ::socket(AF_INET, SOCK_STREAM, 0);
@@ -199,7 +199,7 @@ class ServedBroker {
 
   int shards_;
   pelton::test::TempDir directory_;
-  std::vector<std::unique_ptr<pelton::test::PollIo>> ios_;
+  std::vector<std::unique_ptr<pelton::test::TestIo>> ios_;
   uint16_t port_ = 0;
   int socket_ = -1;
   int32_t correlation_ = 0;

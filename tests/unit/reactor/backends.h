@@ -22,12 +22,13 @@
 #include "reactor/base/check.h"
 #include "reactor/core/loop.h"
 #include "reactor/uring/uring_io.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::test {
 
 inline std::unique_ptr<Io> make_uring(UringOptions options) {
-  options.receive_buffers = PollIo::kBuffers;  // few, so that tests can exhaust them
+  options.receive_buffers = TestIo::kBuffers;  // few, so that tests can exhaust them
+  posix::ignore_sigpipe();
   auto io = UringIo::create(options);
   CHECK(io.has_value());
   return std::move(*io);
@@ -49,7 +50,7 @@ inline const Backend kBackends[] = {
        options.cq_entries = 4;
        return make_uring(options);
      }},
-    {"Poll", []() -> std::unique_ptr<Io> { return std::make_unique<PollIo>(); }},
+    {"Epoll", []() -> std::unique_ptr<Io> { return std::make_unique<TestIo>(EpollOptions().max_file_workers); }},
 };
 
 inline std::string name_of(const testing::TestParamInfo<Backend>& info) { return info.param.name; }

@@ -4,13 +4,13 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::notices_test {
 namespace {
 
 TEST(Notices, AnEventThatMeetsManyIsTwoLines) {
-  pelton::test::PollIo io;
+  pelton::test::TestIo io;
   Loop loop(io);
   RepeatedNotice notice(loop, LogLevel::kWarn, "partitions cannot take records now");
   ::testing::internal::CaptureStderr();
@@ -37,7 +37,7 @@ TEST(Notices, AnEventThatMeetsManyIsTwoLines) {
 }
 
 TEST(Notices, WhatIsBelowTheLevelIsNotCounted) {
-  pelton::test::PollIo io;
+  pelton::test::TestIo io;
   Loop loop(io);
   RepeatedNotice notice(loop, LogLevel::kInfo, "more");
   ::testing::internal::CaptureStderr();

@@ -16,7 +16,7 @@
 #include "broker/controller/topic_changes.h"
 #include "broker/partition/partition_set.h"
 #include "broker/server/server.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker::catalog_writer_test {
@@ -58,7 +58,7 @@ class CatalogWriterTest : public ::testing::Test {
     config_.listeners = {{.name = "PLAINTEXT", .bind = {"127.0.0.1", 0}}};
     std::vector<Io*> ios;
     for (int i = 0; i < kShards; ++i) {
-      ios_.push_back(std::make_unique<test::PollIo>());
+      ios_.push_back(std::make_unique<test::TestIo>());
       ios.push_back(ios_.back().get());
     }
     return Server::open(config_, ios, {.has_threads = false, .shuffle = true});
@@ -172,7 +172,7 @@ class CatalogWriterTest : public ::testing::Test {
 
   test::TempDir directory_;
   BrokerConfig config_;
-  std::vector<std::unique_ptr<test::PollIo>> ios_;
+  std::vector<std::unique_ptr<test::TestIo>> ios_;
   std::unique_ptr<Server> server_;
 };
 

@@ -25,17 +25,17 @@ namespace {
 using proto::ErrorCode;
 
 // Its syncs do not end while they are held.
-class HeldSyncs final : public pelton::test::PollIo {
+class HeldSyncs final : public pelton::test::TestIo {
  public:
   explicit HeldSyncs(const bool& held) : held_(held) {}
-  void sync(FileFd file, Op& op) override { hold([this, file, &op] { PollIo::sync(file, op); }); }
+  void sync(FileFd file, Op& op) override { hold([this, file, &op] { TestIo::sync(file, op); }); }
   void sync_directory(FileFd file, Op& op) override {
-    hold([this, file, &op] { PollIo::sync_directory(file, op); });
+    hold([this, file, &op] { TestIo::sync_directory(file, op); });
   }
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override {
     if (!held_)
       for (auto& start : std::exchange(waiting_, {})) start();
-    PollIo::poll(ready, deadline_ns);
+    TestIo::poll(ready, deadline_ns);
   }
 
  private:
@@ -53,7 +53,7 @@ class SlowDiskBroker final : public test::ServedBroker {
   bool held = false;
 
  private:
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<HeldSyncs>(held); }
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<HeldSyncs>(held); }
 };
 
 class ReplicaFetchTest : public ::testing::Test {

@@ -16,7 +16,7 @@ namespace {
 
 // Accepts as io_uring does: the operation is pending again as soon as its completion has run. The clock can be put
 // forward.
-class AcceptingIo final : public pelton::test::PollIo {
+class AcceptingIo final : public pelton::test::TestIo {
  public:
   struct Accept {
     explicit Accept(AcceptOp& its_op) : op(its_op) {}
@@ -29,15 +29,15 @@ class AcceptingIo final : public pelton::test::PollIo {
     AcceptOp own{Completion::bind<&Accept::tell>(this)};
   };
 
-  uint64_t now_ns() override { return PollIo::now_ns() + ahead_ns; }
+  uint64_t now_ns() override { return TestIo::now_ns() + ahead_ns; }
   void accept(SocketFd listener, AcceptOp& op) override {
     op.done.mark_started();
     accepts.push_back(std::make_unique<Accept>(op));
-    PollIo::accept(listener, accepts.back()->own);
+    TestIo::accept(listener, accepts.back()->own);
   }
   void stop_accept(AcceptOp& op) override {
     auto stopped = std::ranges::find_if(accepts, [&](const auto& each) { return &each->op == &op; });
-    PollIo::stop_accept((*stopped)->own);
+    TestIo::stop_accept((*stopped)->own);
   }
 
   std::vector<std::unique_ptr<Accept>> accepts;
@@ -50,7 +50,7 @@ class AcceptingBroker final : public test::ServedBroker {
   AcceptingIo& io() { return static_cast<AcceptingIo&>(server->shard(0).shard.io()); }
 
  private:
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<AcceptingIo>(); }
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<AcceptingIo>(); }
 };
 
 SocketAddress free_address() {

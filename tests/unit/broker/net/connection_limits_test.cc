@@ -12,10 +12,10 @@ namespace pelton::broker::connection_limits_test {
 namespace {
 
 // Its clock can be put forward.
-class ForwardIo final : public pelton::test::PollIo {
+class ForwardIo final : public pelton::test::TestIo {
  public:
   explicit ForwardIo(const uint64_t& ahead_ns) : ahead_ns_(ahead_ns) {}
-  uint64_t now_ns() override { return PollIo::now_ns() + ahead_ns_; }
+  uint64_t now_ns() override { return TestIo::now_ns() + ahead_ns_; }
 
  private:
   const uint64_t& ahead_ns_;
@@ -57,7 +57,7 @@ class ConnectionLimitsTest : public ::testing::Test, protected test::ServedBroke
       closed += server->shard(id).counters.connections_closed[static_cast<size_t>(reason)];
     return closed;
   }
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<ForwardIo>(ahead_ns_); }
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<ForwardIo>(ahead_ns_); }
 
   std::vector<int> sockets_;
   uint64_t ahead_ns_ = 0;
@@ -166,7 +166,7 @@ TEST_F(ConnectionLimitsTest, ConnectionsBeyondTheDescriptorsWait) {
 }
 
 TEST(RequestMemory, TellsWhoWaitsWhenThereIsRoomAgain) {
-  pelton::test::PollIo io;
+  pelton::test::TestIo io;
   Loop loop(io);
   RequestMemory memory(loop, 100'000);
   size_t one = 0, two = 0;

@@ -20,12 +20,12 @@ class HastyBroker final : public test::ServedBroker {
   void pass(uint64_t time_ns) { ahead_ns_ += time_ns; }
 
  private:
-  struct HastyIo final : pelton::test::PollIo {
+  struct HastyIo final : pelton::test::TestIo {
     explicit HastyIo(const uint64_t& ahead) : ahead_ns(ahead) {}
-    uint64_t now_ns() override { return PollIo::now_ns() + ahead_ns; }
+    uint64_t now_ns() override { return TestIo::now_ns() + ahead_ns; }
     const uint64_t& ahead_ns;
   };
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<HastyIo>(ahead_ns_); }
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<HastyIo>(ahead_ns_); }
 
   uint64_t ahead_ns_ = 0;
 };

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "reactor/core/loop.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::frame_reader_test {
 namespace {
@@ -82,7 +82,7 @@ class FrameReaderTest : public ::testing::Test {
     return bytes + body;
   }
 
-  pelton::test::PollIo io_;
+  pelton::test::TestIo io_;
   Loop loop_{io_};
   BufferPool buffers_{loop_, 8 * 1024 * 1024, 1024 * 1024};
   ReceivePool pool_{io_, buffers_};
@@ -170,7 +170,7 @@ TEST_F(FrameReaderTest, AnAnnouncedSizeCostsOnlyWhatArrives) {
 
 TEST_F(FrameReaderTest, MemoryGrowsWithWhatArrivesAndLessWhenItIsShort) {
   std::string stream = framed(std::string(kMaxFrame, 'x'));
-  size_t quarter = pelton::test::PollIo::kBufferSize;
+  size_t quarter = pelton::test::TestIo::kBufferSize;
   send(std::string_view(stream).substr(0, quarter));
   EXPECT_LE(buffers_.used_bytes(), 16 * quarter);
   send(std::string_view(stream).substr(quarter, 500'000));

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <new>
 #include <optional>
-#include <utility>
 
 #include "proto/messages/fetch.h"
 #include "proto/messages/produce.h"
@@ -27,56 +26,13 @@ void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 namespace pelton::broker {
 namespace {
 
-// What the test's own backend allocates does not count.
-struct Uncounted {
-  Uncounted() : before(std::exchange(counts, false)) {}
-  ~Uncounted() { counts = before; }
-  bool before;
-};
-
-class UncountedIo final : public pelton::test::PollIo {
- public:
-  void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override {
-    Uncounted here;
-    PollIo::poll(ready, deadline_ns);
-  }
-  void recv(SocketFd socket, RecvOp& op) override {
-    Uncounted here;
-    PollIo::recv(socket, op);
-  }
-  void send(SocketFd socket, SendOp& op) override {
-    Uncounted here;
-    PollIo::send(socket, op);
-  }
-  void read(FileFd file, uint64_t position, ReadOp& op) override {
-    Uncounted here;
-    PollIo::read(file, position, op);
-  }
-  void sync(FileFd file, Op& op) override {
-    Uncounted here;
-    PollIo::sync(file, op);
-  }
-  void release(const Lease& lease) override {
-    Uncounted here;
-    PollIo::release(lease);
-  }
-};
-
-class CountedBroker final : public test::ServedBroker {
- public:
-  using ServedBroker::ServedBroker;
-
- private:
-  std::unique_ptr<pelton::test::PollIo> make_io() override { return std::make_unique<UncountedIo>(); }
-};
-
 constexpr int32_t kPartitions = 2;
 constexpr int kRecords = 10;
 
 // A producer and a consumer of all partitions of a topic, who name it, or know its id and have a fetch session.
 class Clients {
  public:
-  Clients(CountedBroker& broker, bool by_id) : broker_(broker), by_id_(by_id) {
+  Clients(test::ServedBroker& broker, bool by_id) : broker_(broker), by_id_(by_id) {
     if (by_id) id_ = broker.partition("t").topic_id();
     proto::BatchBuilder builder;
     for (int i = 0; i < kRecords; ++i)
@@ -127,7 +83,7 @@ class Clients {
   int16_t produce_version() const { return by_id_ ? 13 : 9; }
   int16_t fetch_version() const { return by_id_ ? 17 : 12; }
 
-  CountedBroker& broker_;
+  test::ServedBroker& broker_;
   const bool by_id_;
   Uuid id_;
   int32_t session_id_ = 0;
@@ -172,7 +128,7 @@ class SteadyStateTest : public ::testing::TestWithParam<Use> {
     return allocations;
   }
 
-  CountedBroker broker_{GetParam().shards};
+  test::ServedBroker broker_{GetParam().shards};
   std::optional<Clients> clients_;
 };
 

@@ -3,13 +3,13 @@
 #include <gtest/gtest.h>
 
 #include "reactor/core/mailbox.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::liveness_test {
 namespace {
 
 TEST(LivenessTest, AShardThatDoesNotTurnIsNamed) {
-  pelton::test::PollIo io0, io1;
+  pelton::test::TestIo io0, io1;
   Mailboxes mailboxes(2);
   Shard zero(0, io0, mailboxes), one(1, io1, mailboxes);
   Liveness liveness({&zero, &one});

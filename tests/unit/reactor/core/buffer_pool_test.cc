@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kKiB = 1024;
 
 struct BufferPoolTest : testing::Test {
-  test::PollIo io;
+  test::TestIo io;
   Loop loop{io};
 };
 

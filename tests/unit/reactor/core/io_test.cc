@@ -280,7 +280,7 @@ TEST_P(IoTest, ReceivesIntoTheCallersBuffer) {
 TEST_P(IoTest, AnEmptyPoolIsToldAndARetryAfterAReleaseWorks) {
   auto pair = connect();
   std::vector<Lease> leases;
-  for (uint32_t i = 0; i < test::PollIo::kBuffers; ++i) {
+  for (uint32_t i = 0; i < test::TestIo::kBuffers; ++i) {
     pair.client->send(std::string(1, static_cast<char>('a' + i)));
     Results got;
     RecvOp op(got.completion());
@@ -318,9 +318,9 @@ TEST_P(IoTest, BuffersAreLentWithoutAReceiveToo) {
     EXPECT_EQ(lease->capacity, io_->lease_bytes());
     lease->data[lease->capacity - 1] = 1;
     leases.push_back(*lease);
-    ASSERT_LE(leases.size(), test::PollIo::kBuffers);
+    ASSERT_LE(leases.size(), test::TestIo::kBuffers);
   }
-  EXPECT_GT(leases.size(), test::PollIo::kBuffers / 2);
+  EXPECT_GT(leases.size(), test::TestIo::kBuffers / 2);
   EXPECT_TRUE(io_->leases_are_scarce());
   pair.client->send("hello");
   EXPECT_EQ(receive_some(pair.socket), "hello") << "some are left for receives";

@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::loop_test {
 namespace {
@@ -18,12 +18,12 @@ namespace {
 using testing::ElementsAre;
 
 // A clock of the test's own; poll() never sleeps and notes how long it was allowed to.
-class ClockIo final : public test::PollIo {
+class ClockIo final : public test::TestIo {
  public:
   uint64_t now_ns() override { return now; }
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override {
     deadline = deadline_ns;
-    PollIo::poll(ready, 0);
+    TestIo::poll(ready, 0);
   }
   uint64_t now = 1'000'000'000;
   std::optional<uint64_t> deadline;

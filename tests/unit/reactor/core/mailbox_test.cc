@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::mailbox_test {
 namespace {
@@ -58,7 +58,7 @@ TEST(MailRing, CarriesWhatTheSenderWroteAcrossThreads) {
   producer.join();
 }
 
-class CountingIo final : public test::PollIo {
+class CountingIo final : public test::TestIo {
  public:
   void wake() override { ++wakes; }
   std::atomic<int> wakes{0};
@@ -102,7 +102,7 @@ TEST(Mailboxes, WhoSleepsOnAFullRingIsWokenByRoom) {
 // The consumer sleeps for real (poll) whenever the protocol allows it; a lost wake hangs the test.
 TEST(Mailboxes, NoWakeIsLost) {
   constexpr int kCount = 20'000;
-  test::PollIo io;
+  test::TestIo io;
   Mailboxes boxes(2, 8);
   boxes.attach(1, io);
   std::deque<Item> items;

@@ -15,7 +15,7 @@
 
 #include "reactor/core/mailbox.h"
 #include "reactor/uring/uring_io.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::shard_test {
 namespace {
@@ -37,7 +37,7 @@ struct Note {
 
 // Two shards turned by the test's own thread, as in simulation.
 struct TwoShards : testing::Test {
-  test::PollIo io0, io1;
+  test::TestIo io0, io1;
   Mailboxes boxes{2, 4};
   Shard zero{0, io0, boxes};
   Shard one{1, io1, boxes};
@@ -182,7 +182,7 @@ void play(MakeIo make_io, int hops) {
 }
 
 TEST(ShardThreads, PlayBallOverPoll) {
-  play([] { return std::make_unique<test::PollIo>(); }, 2000);
+  play([] { return std::make_unique<test::TestIo>(); }, 2000);
 }
 
 TEST(ShardThreads, PlayBallOverUring) {
@@ -205,7 +205,7 @@ struct Look {
 };
 
 TEST(ShardThreads, AreNamedAndPinned) {
-  test::PollIo io;
+  test::TestIo io;
   Mailboxes boxes(1);
   Shard shard(0, io, boxes);
   Look look;

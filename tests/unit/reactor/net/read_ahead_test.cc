@@ -5,14 +5,14 @@
 #include <utility>
 #include <vector>
 
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::read_ahead_test {
 namespace {
 
 constexpr uint64_t kMiB = 1 << 20;
 
-class RecordingIo final : public test::PollIo {
+class RecordingIo final : public test::TestIo {
  public:
   bool cached(FileFd, uint64_t position, size_t) override { return position >= cached_from; }
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override {

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::send_turns_test {
 namespace {
@@ -42,7 +42,7 @@ class SendTurnsTest : public ::testing::Test {
                            [](size_t sum, const auto& socket) { return sum + socket->got; });
   }
 
-  test::PollIo io;
+  test::TestIo io;
   Loop loop{io};
   SendTurns turns{loop};
   std::vector<std::unique_ptr<Socket>> sockets;

@@ -411,32 +411,34 @@ TEST_P(SocketTest, AbortInsideAnEnd) {
 
 // ---------------------------------------------------------------- chosen answers of the kernel
 
-class ScriptedIo final : public test::PollIo {
+class ScriptedIo final : public test::TestIo {
  public:
   bool cached(FileFd, uint64_t, size_t) override { return is_cached; }
   int64_t try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) override {
     ++sendfiles;
     if (sendfile_error != 0) return sendfile_error;
-    return PollIo::try_sendfile(socket, file, position, std::min(length, sendfile_most));
+    return TestIo::try_sendfile(socket, file, position, std::min(length, sendfile_most));
   }
   int64_t try_send(SocketFd socket, const iovec* pieces, int count, bool more) override {
     more_flags.push_back(more);
-    return PollIo::try_send(socket, pieces, count, more);
+    return TestIo::try_send(socket, pieces, count, more);
   }
   int64_t try_read(FileFd file, MutableBytes into, uint64_t position) override {
     ++inline_reads;
-    return is_cached ? PollIo::try_read(file, into, position) : -EAGAIN;
+    return is_cached ? TestIo::try_read(file, into, position) : -EAGAIN;
   }
   void read(FileFd file, uint64_t position, ReadOp& op) override {
     ++(op.into.size() == 1 ? warming_reads : reads);
     if (op.into.size() == 1 && warming_helps) is_cached = true;
-    PollIo::read(break_reads ? -1 : file, position, op);
+    TestIo::read(break_reads ? -1 : file, position, op);
   }
+  // The default calls read_ahead() and read(), which are scripted.
+  void read_with(FileRange around, uint64_t position, ReadOp& op) override { Io::read_with(around, position, op); }
   void read_ahead(FileFd, uint64_t position, uint64_t length) override { asked_ahead.push_back({position, length}); }
-  std::optional<Pipe> borrow_pipe() override { return has_pipes ? PollIo::borrow_pipe() : std::nullopt; }
+  std::optional<Pipe> borrow_pipe() override { return has_pipes ? TestIo::borrow_pipe() : std::nullopt; }
   void give_back(const Pipe& pipe, bool empty) override {
     (empty ? pipes_given_back_empty : pipes_given_back_full)++;
-    PollIo::give_back(pipe, empty);
+    TestIo::give_back(pipe, empty);
   }
   void cork(SocketFd, bool on) override { corks.push_back(on); }
   void limit_unsent(SocketFd socket, uint32_t bytes) override { unsent_limits[socket] = bytes; }

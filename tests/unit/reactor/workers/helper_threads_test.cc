@@ -10,7 +10,7 @@
 
 #include "reactor/core/cores.h"
 #include "reactor/core/mailbox.h"
-#include "tests/support/poll_io.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::helper_threads_test {
 namespace {
@@ -49,7 +49,7 @@ struct Job {
 };
 
 struct Helpers : testing::Test {
-  test::PollIo zero_io, one_io;
+  test::TestIo zero_io, one_io;
   Mailboxes mailboxes{2};
   Shard zero{0, zero_io, mailboxes}, one{1, one_io, mailboxes};
 
