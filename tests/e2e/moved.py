@@ -13,7 +13,7 @@ class Moved:
 
     sendfile: int        # file to socket
     splice: int          # pipe to socket
-    pipe_fill: int       # file to pipe, by io_uring
+    pipe_fill: int       # file to pipe, by io_uring or by a file worker
     read: int            # of the segment into the broker's memory, by system calls
     read_calls: int      # those calls
     mapped: int          # calls that mapped the segment
@@ -53,7 +53,9 @@ def _moved(calls, operations, folders):
 
     written = sum(max(call.result, 0) for call in calls
                   if call.name in kernel_trace.WRITES and "<socket:" in call.arguments.partition(",")[0])
-    return Moved(sendfile=total(("sendfile",), folders), splice=total(("splice",)), pipe_fill=ring("SPLICE"),
+    filled = total(("splice",), folders)
+    return Moved(sendfile=total(("sendfile",), folders), splice=total(("splice",)) - filled,
+                 pipe_fill=ring("SPLICE") + filled,
                  read=total(kernel_trace.READS, folders),
                  read_calls=sum(call.name in kernel_trace.READS and folders in call.arguments for call in calls),
                  mapped=sum(call.name == "mmap" and folders in call.arguments and ".log>" in call.arguments

@@ -19,9 +19,10 @@ _BATCHES = 40
 
 class Served:
     """The topic of 4 MB came over TLS, and everything that passes on the wire is kept in a file. `before`: a line for
-    the guest's shell before the broker starts."""
+    the guest's shell before the broker starts. `backend` is its pelton.io.backend."""
 
-    def __init__(self, machine, before="true", series=kernel.LINUX_6_1):
+    def __init__(self, machine, before="true", series=kernel.LINUX_6_1, backend="io_uring"):
+        self._backend = backend
         folder = machine.folder("tls")
         self._capture = folder / "wire.pcap"
         self.guest = machine.boot(machine.disk(), series, ports=(PLAIN_PORT, TLS_PORT), arguments=[
@@ -38,7 +39,7 @@ class Served:
 
     def start(self, more=None):
         self.broker.start({
-            "listeners": f"PLAINTEXT://:{PLAIN_PORT},SSL://:{TLS_PORT}",
+            "listeners": f"PLAINTEXT://:{PLAIN_PORT},SSL://:{TLS_PORT}", "pelton.io.backend": self._backend,
             "ssl.keystore.type": "PEM", "ssl.keystore.location": CERTIFICATE} | (more or {}))
 
     def connect(self, cipher="1.3 AES-128", **options):

@@ -39,6 +39,10 @@ _QUICK_START = {"broker.heartbeat.interval.ms": "200"}
 # What kafka-run-class.sh sets, beside the collector.
 _SHIPPED_JVM_FLAGS = ["-server", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
                       "-XX:+ExplicitGCInvokesConcurrent"]
+# This environment variable selects pelton.io.backend for the brokers that tests start.
+BACKEND_VARIABLE = "PELTON_TEST_BACKEND"
+# The names of the threads that run blocking file operations begin with one of these, on io_uring and on epoll.
+FILE_WORKERS = ("iou-", "file-worker")
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
 
 
@@ -248,8 +252,14 @@ class Pelton(Broker):
 
     def command(self):
         settings = COMMON | {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}",
-                             "log.dirs": str(self.data_dir)} | self.overrides
+                             "log.dirs": str(self.data_dir)} | backend_setting() | self.overrides
         return [*self.runner, self.binary, *override_arguments(settings)]
+
+
+def backend_setting():
+    """Returns the setting that the environment asks for, which is empty by default."""
+    backend = os.environ.get(BACKEND_VARIABLE)
+    return {"pelton.io.backend": backend} if backend else {}
 
 
 def pelton_binary():

@@ -8,6 +8,8 @@ import sys
 
 from tests.e2e.case import case, expect, expect_equal
 from tests.support import brokers, processes, wire
+from tests.support.connection import Connection
+from tests.support.known_log import KnownLog
 
 # Runs its further arguments under a seccomp filter that answers io_uring_setup (425) with the error that the first one
 # says, as container runtimes do.
@@ -21,6 +23,9 @@ libc = ctypes.CDLL(None, use_errno=True)
 assert libc.prctl(38, 1, 0, 0, 0) == 0 and libc.prctl(22, 2, program, 0, 0) == 0, os.strerror(ctypes.get_errno())
 os.execv(sys.argv[2], sys.argv[2:])
 """
+_IO_URING_ERRORS = ((errno.EPERM, "io_uring is forbidden", "io_uring_setup"),
+                    (errno.ENOSYS, "io_uring is not available", "CONFIG_IO_URING"),
+                    (errno.ENOMEM, "not enough memory for io_uring", "ulimit -l"))
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -38,18 +43,44 @@ def help_and_version(context):
 
 @case(smoke=True, brokers=("pelton",))
 def io_uring_forbidden(context):
-    """One line says what forbids it and how to allow it."""
+    """With pelton.io.backend=io_uring, startup fails. One line says what forbids io_uring and how to allow it."""
     folder = context.folder("command")
     settings = {"log.dirs": folder / "data", "listeners": f"PLAINTEXT://127.0.0.1:{processes.free_port()}",
-                "pelton.metrics.listener": ""}
-    for error, why, remedy in ((errno.EPERM, "io_uring is forbidden", "io_uring_setup"),
-                               (errno.ENOSYS, "io_uring is not available", "CONFIG_IO_URING"),
-                               (errno.ENOMEM, "not enough memory for io_uring", "ulimit -l")):
+                "pelton.metrics.listener": "", "pelton.io.backend": "io_uring"}
+    for error, why, remedy in _IO_URING_ERRORS:
         done = processes.run([sys.executable, "-c", _WITHOUT_IO_URING, error, brokers.pelton_binary(),
                               *brokers.override_arguments(settings)], check=False, timeout=20)
         expect_equal(done.returncode, 1, f"exit code: {done.stderr}")
         lines = (done.stdout + done.stderr).splitlines()
         expect(len(lines) == 1 and why in lines[0] and remedy in lines[0], lines)
+
+
+@case(smoke=True, brokers=("pelton",))
+def falls_back_to_epoll(context):
+    """Without io_uring, `auto` serves clients on epoll after one warning. `epoll` does so without a warning."""
+    for error, why, remedy in _IO_URING_ERRORS:
+        warnings = _serve_without_io_uring(context, error, "auto")
+        expect(len(warnings) == 1 and all(text in warnings[0] for text in ("Using epoll", why, remedy)), warnings)
+    expect_equal(_serve_without_io_uring(context, errno.EPERM, "epoll"), [], "lines about io_uring")
+
+
+def _serve_without_io_uring(context, error, backend):
+    """Produces with a sync and fetches on both of two shards. Returns the log lines that mention io_uring."""
+    broker = context.own_unstarted()
+    broker.runner = (sys.executable, "-c", _WITHOUT_IO_URING, error)
+    broker.start({"pelton.io.backend": backend, "pelton.shards": 2, "pelton.metrics.listener": ""})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("fallback", 2, {"flush.messages": 1})
+        logs = [KnownLog(connection, topic_id, 3, partition) for partition in range(2)]
+        response = connection.call("Fetch", 17, {"MaxWaitMs": 0, "MinBytes": 1, "SessionEpoch": -1, "Topics": [
+            {"TopicId": topic_id, "Partitions": [
+                {"Partition": log.partition, "FetchOffset": 0, "PartitionMaxBytes": 1 << 24} for log in logs]}]})
+    fetched = {part["PartitionIndex"]: part["Records"] for part in response["Responses"][0]["Partitions"]}
+    expect(all(fetched[log.partition] == log.stored for log in logs), "the fetched records differ")
+    broker.stop()
+    lines = broker.log_file.read_text().splitlines()
+    expect(any("ready in" in line and line.endswith(" using epoll") for line in lines), lines)
+    return [line for line in lines if "io_uring" in line]
 
 
 @case(smoke=True, brokers=("pelton",))

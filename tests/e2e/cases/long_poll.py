@@ -5,18 +5,20 @@ Apache Kafka's: all but the gauges run against it, too."""
 import contextlib
 import json
 import pathlib
+import platform
 import re
 import subprocess
 import time
 
 from tests.e2e.case import await_that, case, expect, expect_equal
-from tests.support import java_clients, kafka_codec, metrics, processes
+from tests.support import brokers, java_clients, kafka_codec, metrics, processes
 from tests.support.connection import Connection, batches
 from tests.support.tap import Tap
 
 _MIB = 1 << 20
 _RECORDS = 10
-_IO_URING_ENTER = "426"
+# The system calls in which a shard waits: io_uring_enter, and epoll_wait on x86-64 or epoll_pwait on arm64.
+_WAITING_CALLS = {"426", "232" if platform.machine() == "x86_64" else "22"}
 
 
 class _Bench:
@@ -162,7 +164,7 @@ def _expect_no_thread_waits(bench):
                 bench.id, [_RECORDS], 60_000, _MIB))
         await_that(lambda: metrics.value(bench.broker, "kafka_delayed_operations") == 201, "not all wait")
         expect_equal(_threads(bench.broker), threads, "threads while 201 fetches wait")
-        await_that(lambda: _shards_sleep(bench.broker), "a shard's thread is not in io_uring_enter")
+        await_that(lambda: _shards_sleep(bench.broker), "a shard's thread is not waiting for events")
     await_that(lambda: metrics.value(bench.broker, "kafka_delayed_operations") == 1,
                "those of clients that have gone wait still")
 
@@ -296,12 +298,12 @@ def _follow(answer, heads):
 
 
 def _threads(broker):
-    """Their names, without the kernel's own workers."""
-    return sorted(name for name in broker.thread_names() if not name.startswith("iou-"))
+    """Their names, without the file workers."""
+    return sorted(name for name in broker.thread_names() if not name.startswith(brokers.FILE_WORKERS))
 
 
 def _shards_sleep(broker):
     """Whether each shard's thread waits for events."""
     calls = [pathlib.Path(f"/proc/{broker.pid}/task/{task}/syscall").read_text().split()[0]
              for task in broker.shard_threads()]
-    return set(calls) == {_IO_URING_ENTER}
+    return bool(calls) and set(calls) <= _WAITING_CALLS

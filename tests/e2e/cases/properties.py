@@ -80,7 +80,7 @@ class _PeltonWithProperties(brokers.Pelton):
         brokers.write_properties(self.properties, settings)
 
     def command(self):
-        return [self.binary, self.properties]
+        return [self.binary, self.properties, *brokers.override_arguments(brokers.backend_setting())]
 
 
 def _with_properties(context, changes):

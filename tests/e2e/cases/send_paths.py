@@ -27,7 +27,7 @@ def sendfile(context):
 
 @case(smoke=True, brokers=("pelton",))
 def splice(context):
-    """All of it from file to pipe (io_uring) and from pipe to socket, none of it through the broker's memory."""
+    """All of it from file to pipe and from pipe to socket, none of it through the broker's memory."""
     moved = _fetched(context, "splice")
     expect(moved.splice >= _TOTAL and moved.pipe_fill >= _TOTAL, f"splices moved too little: {moved}")
     expect_equal(moved.sendfile, 0, f"by sendfile, of {moved}")

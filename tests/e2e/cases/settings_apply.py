@@ -19,7 +19,7 @@ class _WithFile(brokers.Pelton):
 
     def command(self):
         settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "pelton.metrics.listener": ""}
-        return [self.binary, self.file, *brokers.override_arguments(settings)]
+        return [self.binary, self.file, *brokers.override_arguments(settings | brokers.backend_setting())]
 
     def refusal(self):
         done = processes.run(self.command(), check=False, timeout=20, cwd=self.work_dir)

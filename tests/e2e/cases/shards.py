@@ -9,7 +9,7 @@ import time
 
 from tests.e2e import records
 from tests.e2e.case import Impossible, Skip, await_equal, await_that, case, expect, expect_equal
-from tests.support import clients, kafka_codec, kafka_tools, kernel_trace, metrics, page_cache, processes
+from tests.support import brokers, clients, kafka_codec, kafka_tools, kernel_trace, metrics, page_cache, processes
 from tests.support.connection import Connection, batches
 
 _CONNECTIONS = 12
@@ -211,7 +211,7 @@ def no_kernel_workers_on_append(context):
     with Connection(broker.port) as connection, page_cache.held((broker.data_dir / "cached-0").iterdir()):
         for _ in range(100):
             expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], 0, "a batch")
-            workers = [name for name in broker.thread_names() if name.startswith("iou-wrk")]
+            workers = [name for name in broker.thread_names() if name.startswith(brokers.FILE_WORKERS)]
             expect_equal(workers, [], "kernel workers")
 
 

@@ -10,6 +10,7 @@ import threading
 import time
 
 from tests.e2e.case import case, expect, expect_equal
+from tests.support import brokers
 from tests.support.connection import Connection
 from tests.support.known_log import KnownLog, SlowReader, read_whole
 
@@ -115,8 +116,8 @@ def _most_in_kernel(broker):
 
 
 def _threads(broker):
-    """The broker's own: the kernel's workers of io_uring come and go, at most 12 + 2 a shard (uring_io.h)."""
+    """Counts the threads other than file workers, of which a shard has at most 12 + 2 (uring_io.h, epoll_io.h)."""
     names = broker.thread_names()
-    workers = [name for name in names if name.startswith("iou-")]
+    workers = [name for name in names if name.startswith(brokers.FILE_WORKERS)]
     expect(len(workers) <= 2 * (12 + 2), f"{len(workers)} kernel workers")
     return len(names) - len(workers)

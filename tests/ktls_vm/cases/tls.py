@@ -48,14 +48,23 @@ def zero_copy(machine):
     """What is fetched goes from the file to the socket: nothing of it through the broker's memory. On Linux 6.1,
     which has no cachestat, and with --all on 6.12 too."""
     for series in (kernel.LINUX_6_12, kernel.LINUX_6_1) if machine.long else (kernel.LINUX_6_1,):
-        served = Served(machine, series=series)
-        with served.connect() as client:
-            moved = _moved(served, lambda: served.read(client, (1 << 20,)))
-            expect(served.offloaded("TlsCurrTxSw") > 0, "the kernel does not encrypt")
-        served.guest.power_off()
-        machine.note(f"{series}: " + ", ".join(f"{name} {count}" for name, count in moved.items()))
-        expect(moved["sendfile"] >= moved["payload"], f"not all by sendfile: {moved}")
-        expect(moved["memory"] < moved["payload"] // 100, f"through the broker's memory: {moved}")
+        _expect_zero_copy(machine, series, "io_uring")
+
+
+def zero_copy_on_epoll(machine):
+    """The epoll backend also uses sendfile with kernel TLS."""
+    _expect_zero_copy(machine, kernel.LINUX_6_1, "epoll")
+
+
+def _expect_zero_copy(machine, series, backend):
+    served = Served(machine, series=series, backend=backend)
+    with served.connect() as client:
+        moved = _moved(served, lambda: served.read(client, (1 << 20,)))
+        expect(served.offloaded("TlsCurrTxSw") > 0, "the kernel does not encrypt")
+    served.guest.power_off()
+    machine.note(f"{series}, {backend}: " + ", ".join(f"{name} {count}" for name, count in moved.items()))
+    expect(moved["sendfile"] >= moved["payload"], f"not all by sendfile: {moved}")
+    expect(moved["memory"] < moved["payload"] // 100, f"through the broker's memory: {moved}")
 
 
 def _moved(served, fetch):
@@ -281,5 +290,5 @@ def without_the_kernel(machine):
     served.guest.power_off()
 
 
-CASES = [every_cipher, zero_copy, slow_reader, new_keys, requests_behind_new_keys, refusals, resumption, reload, resets,
-         many_connections, finished_client, send_paths, without_the_kernel]
+CASES = [every_cipher, zero_copy, zero_copy_on_epoll, slow_reader, new_keys, requests_behind_new_keys, refusals,
+         resumption, reload, resets, many_connections, finished_client, send_paths, without_the_kernel]
