@@ -1,1 +1,19 @@
-sources = files()
+sources = files(
+  'accumulator.cc',
+  'batch.cc',
+  'batch_pool.cc',
+  'delivery.cc',
+  'identity_source.cc',
+  'intake.cc',
+  'partitioner.cc',
+  'producer.cc',
+  'producer_config.cc',
+  'producer_core.cc',
+  'producer_metrics.cc',
+  'reporter.cc',
+  'send_window.cc',
+  'sender.cc',
+  'sender_requests.cc',
+  'topic.cc',
+  'topic_directory.cc',
+)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "proto/records/batch_header.h"
+
 namespace pelton::proto {
 namespace {
 
@@ -59,21 +61,16 @@ Result<void, CompressionError> BatchBuilder::build(std::vector<uint8_t>& out) co
 }
 
 void BatchBuilder::write_header(MutableBytes batch) const {
-  CHECK(batch.size() - kBatchLengthEnd <= INT32_MAX, "a batch fits the format");
-  uint8_t* to = batch.data();
-  store_be<int64_t>(to, options_.base_offset);
-  store_be<int32_t>(to + 8, static_cast<int32_t>(batch.size() - kBatchLengthEnd));
-  store_be<int32_t>(to + 12, options_.partition_leader_epoch);
-  store_be<int8_t>(to + 16, kBatchMagic);
-  store_be<int16_t>(to + 21, attributes_of(options_));
-  store_be<int32_t>(to + 23, last_offset_delta_);
-  store_be<int64_t>(to + 27, base_timestamp_);
-  store_be<int64_t>(to + 35, max_timestamp_);
-  store_be<int64_t>(to + 43, options_.producer_id);
-  store_be<int16_t>(to + 51, options_.producer_epoch);
-  store_be<int32_t>(to + 53, options_.base_sequence);
-  store_be<int32_t>(to + 57, count_);
-  store_be<uint32_t>(to + 17, BatchView(batch).computed_crc());
+  write_batch_header(batch, {.base_offset = options_.base_offset,
+                             .partition_leader_epoch = options_.partition_leader_epoch,
+                             .attributes = attributes_of(options_),
+                             .last_offset_delta = last_offset_delta_,
+                             .base_timestamp = base_timestamp_,
+                             .max_timestamp = max_timestamp_,
+                             .producer_id = options_.producer_id,
+                             .producer_epoch = options_.producer_epoch,
+                             .base_sequence = options_.base_sequence,
+                             .count = count_});
 }
 
 void build_end_transaction_marker(BatchOptions options, int64_t timestamp, ControlType type,

@@ -27,7 +27,8 @@ struct ProducerRecord {
   std::optional<int64_t> timestamp{};  // Milliseconds since the epoch. If it is not set, the current time is used.
 };
 
-// Returns the partition for a record. It runs inside send().
+// Returns the partition for a record. It runs inside send(), or on the sender thread if send() could not wait for the
+// topic's metadata.
 using Partitioner = std::function<int32_t(const ProducerRecord& record, const std::vector<PartitionInfo>& partitions)>;
 
 // Returns the partition that the Java producer chooses for a key. `partition_count` must be positive.
@@ -87,7 +88,14 @@ class Producer {
   Error poll(std::chrono::milliseconds timeout = {});
 
  private:
+  template <class K, class V>
+  friend class TypedProducer;
+
   explicit Producer(std::shared_ptr<detail::ProducerCore> core);
+  // These report a record that could not be serialized, like any other failure inside send().
+  Error reject(const ProducerRecord& record, const Error& error, DeliveryCallback callback);
+  DeliveryFuture reject(const ProducerRecord& record, const Error& error);
+
   std::shared_ptr<detail::ProducerCore> core_;
 };
 

@@ -1,0 +1,163 @@
+// Batch: the records of one record batch v2, encoded in place, and their callbacks.
+//
+// While a batch is in its partition's queue, the partition's lock guards it. Afterwards it belongs to the loop thread.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "client/producer/outstanding.h"
+#include "pelton/producer.h"
+#include "proto/compression/compression.h"
+#include "proto/records/batch.h"
+#include "proto/wire/varint.h"
+#include "reactor/base/bytes.h"
+#include "reactor/base/intrusive_list.h"
+
+namespace pelton::client::detail::produce {
+
+struct ProducerIdentity {
+  int64_t id = proto::kNoProducerId;
+  int16_t epoch = proto::kNoProducerEpoch;
+
+  [[nodiscard]] bool valid() const { return id >= 0; }
+  friend bool operator==(const ProducerIdentity&, const ProducerIdentity&) = default;
+};
+
+// A record with the encoded size of its key, value and headers.
+struct SizedRecord {
+  explicit SizedRecord(const ProducerRecord& source)
+      : record(source),
+        payload_bytes(field_bytes(source.key) + field_bytes(source.value) +
+                      proto::varint_size(static_cast<int64_t>(source.headers.size()))) {
+    for (const Header& header : source.headers) payload_bytes += field_bytes(header.key) + field_bytes(header.value);
+  }
+
+  // Returns Kafka's upper bound for a batch with only this record, which the size limits apply to.
+  [[nodiscard]] size_t batch_bytes() const { return proto::kBatchHeaderSize + kMaxRecordOverhead + payload_bytes; }
+
+  const ProducerRecord& record;
+  size_t payload_bytes;
+
+ private:
+  static constexpr size_t kMaxRecordOverhead = 21;
+  static size_t field_bytes(const NullableBytes& field) {
+    return field ? proto::varint_size(static_cast<int64_t>(field->size())) + field->size() : 1;
+  }
+};
+
+// The working memory for compression, which all batches of a producer share on the loop thread.
+struct Compressor {
+  proto::Codec codec = proto::Codec::kNone;
+  proto::CompressionLevels levels;
+  proto::CodecContexts contexts;
+  std::vector<uint8_t> output;
+};
+
+// What the sender knows about a batch that has left the queue.
+struct BatchProgress {
+  enum class Stage : uint8_t { kUnsent, kInFlight, kDone };
+
+  Stage stage = Stage::kUnsent;
+  bool sent_alone = false;  // No other batch of the partition was in flight when the last attempt began.
+  int32_t sequence = proto::kNoSequence;
+  int32_t retries = 0;
+  uint64_t attempt_id = 0;
+  uint64_t retry_at_ns = 0;
+  int32_t leader = -1;  // The leader and its epoch are those of the last attempt.
+  int32_t leader_epoch = -1;
+  Error error;  // Until the batch is done, this is the error of the last attempt.
+  int64_t base_offset = -1;
+  int64_t log_append_time = proto::kNoTimestamp;
+};
+
+class Batch : public ListHook<Batch>, public Outstanding::Entry {
+ public:
+  struct Receipt {
+    Receipt(DeliveryCallback&& function, int64_t time) : callback(std::move(function)), timestamp(time) {}
+    DeliveryCallback callback;
+    int64_t timestamp;
+  };
+
+  explicit Batch(size_t capacity);
+  // Empties the batch, but keeps its memory.
+  void clear();
+  void grow(size_t capacity);
+
+  [[nodiscard]] size_t capacity() const { return capacity_; }
+  [[nodiscard]] size_t size() const { return size_; }
+  [[nodiscard]] int32_t count() const { return static_cast<int32_t>(receipts_.size()); }
+  [[nodiscard]] size_t largest_record() const { return largest_record_; }
+  std::vector<Receipt>& receipts() { return receipts_; }
+
+  // Returns the bytes that append() would add.
+  [[nodiscard]] size_t record_bytes(const SizedRecord& sized, int64_t timestamp) const {
+    size_t body = body_bytes(sized, timestamp);
+    return proto::varint_size(static_cast<int64_t>(body)) + body;
+  }
+  // The capacity must suffice, and the batch must not have been compressed.
+  void append(const SizedRecord& sized, int64_t timestamp, DeliveryCallback&& callback) {
+    uint8_t* to = proto::put_varint(bytes_.get() + size_, static_cast<int64_t>(body_bytes(sized, timestamp)));
+    *to++ = 0;  // Records have no attributes.
+    to = proto::put_varint(to, timestamp_delta(timestamp));
+    to = proto::put_varint(to, count());
+    to = put_field(put_field(to, sized.record.key), sized.record.value);
+    to = proto::put_varint(to, static_cast<int64_t>(sized.record.headers.size()));
+    for (const Header& header : sized.record.headers) to = put_field(put_field(to, header.key), header.value);
+    size_ = static_cast<size_t>(to - bytes_.get());
+    if (receipts_.empty()) base_timestamp_ = timestamp;
+    max_timestamp_ = std::max(max_timestamp_, timestamp);
+    largest_record_ = std::max(largest_record_, sized.batch_bytes());
+    receipts_.emplace_back(std::move(callback), timestamp);
+  }
+
+  // Replaces the records with their compressed form. It does nothing without a codec, or when called again.
+  Error compress(Compressor& compressor);
+  // Returns the compressed size of the records divided by their plain size.
+  [[nodiscard]] float compression_ratio() const;
+  // Writes the header, and returns the complete batch.
+  Bytes seal(ProducerIdentity identity);
+  // Moves the records and callbacks to two batches of about half the count. It returns nothing if it fails.
+  std::vector<std::unique_ptr<Batch>> split();
+
+  uint64_t created_ns = 0;
+  size_t charged_bytes = 0;  // The batch holds this much of buffer.memory.
+  bool reusable = false;     // The pool may keep the batch.
+  bool full = false;         // The batch takes no more records.
+  BatchProgress progress;
+
+ private:
+  [[nodiscard]] int64_t timestamp_delta(int64_t timestamp) const {
+    return receipts_.empty() ? 0 : timestamp - base_timestamp_;
+  }
+  [[nodiscard]] size_t body_bytes(const SizedRecord& sized, int64_t timestamp) const {
+    return 1 + proto::varint_size(timestamp_delta(timestamp)) + proto::varint_size(count()) + sized.payload_bytes;
+  }
+  static uint8_t* put_field(uint8_t* to, const NullableBytes& field) {
+    if (!field) return proto::put_varint(to, -1);
+    to = proto::put_varint(to, static_cast<int64_t>(field->size()));
+    if (!field->empty()) std::memcpy(to, field->data(), field->size());
+    return to + field->size();
+  }
+  [[nodiscard]] Bytes records() const { return Bytes(bytes_.get(), size_).subspan(proto::kBatchHeaderSize); }
+
+  std::unique_ptr<uint8_t[]> bytes_;
+  size_t capacity_;
+  size_t size_ = proto::kBatchHeaderSize;
+  std::vector<Receipt> receipts_;
+  int64_t base_timestamp_ = proto::kNoTimestamp;
+  int64_t max_timestamp_ = proto::kNoTimestamp;
+  size_t largest_record_ = 0;
+  proto::Codec codec_ = proto::Codec::kNone;
+  size_t plain_record_bytes_ = 0;  // It is set by compress().
+};
+
+// A list does not own its batches. Each batch ends in BatchPool::release().
+using BatchList = IntrusiveList<Batch, Batch>;
+
+}  // namespace pelton::client::detail::produce

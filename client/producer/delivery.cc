@@ -1,0 +1,58 @@
+#include "pelton/delivery.h"
+
+#include <condition_variable>
+#include <mutex>
+#include <string>
+
+#include "client/producer/reporter.h"
+#include "client/producer/wait_budget.h"
+
+namespace pelton::client {
+
+struct detail::DeliveryState {
+  std::mutex mutex;
+  std::condition_variable completed;
+  bool may_wait = false;
+  bool done = false;  // The fields below do not change once it is set.
+  std::string topic;
+  RecordMetadata metadata;
+  Error error;
+};
+
+std::pair<DeliveryFuture, DeliveryCallback> detail::produce::make_future(bool may_wait) {
+  auto state = std::make_shared<DeliveryState>();
+  state->may_wait = may_wait;
+  auto complete = [state](const RecordMetadata& metadata, const Error& error) {
+    {
+      std::lock_guard lock(state->mutex);
+      state->topic = metadata.topic;
+      state->metadata = metadata;
+      state->metadata.topic = state->topic;
+      state->error = error;
+      state->done = true;
+    }
+    state->completed.notify_all();
+  };
+  return {DeliveryFuture(std::move(state)), std::move(complete)};
+}
+
+bool DeliveryFuture::ready() const {
+  std::lock_guard lock(state_->mutex);
+  return state_->done;
+}
+
+bool DeliveryFuture::wait_for(std::chrono::milliseconds timeout) const {
+  if (!state_->may_wait || detail::produce::inside_callback()) return ready();
+  std::unique_lock lock(state_->mutex);
+  return state_->completed.wait_for(lock, detail::produce::bounded(timeout), [&] { return state_->done; });
+}
+
+Expected<RecordMetadata> DeliveryFuture::get() const {
+  if (!wait_for(std::chrono::milliseconds::max())) {
+    return Error(ErrorCode::kWouldBlock, "The record is still outstanding, and this thread must not wait for it");
+  }
+  if (state_->error) return state_->error;
+  return state_->metadata;
+}
+
+}  // namespace pelton::client

@@ -1,0 +1,87 @@
+#include "client/producer/partitioner.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "client/producer/wait_budget.h"
+
+namespace pelton::client::detail::produce {
+
+int32_t murmur2(std::string_view key) {
+  constexpr uint32_t kMultiplier = 0x5bd1e995;
+  auto byte = [&](size_t at) { return uint32_t{static_cast<uint8_t>(key[at])}; };
+  uint32_t hash = 0x9747b28c ^ static_cast<uint32_t>(key.size());
+  size_t at = 0;
+  for (; at + 4 <= key.size(); at += 4) {
+    uint32_t word = (byte(at) | byte(at + 1) << 8 | byte(at + 2) << 16 | byte(at + 3) << 24) * kMultiplier;
+    hash = (hash * kMultiplier) ^ ((word ^ (word >> 24)) * kMultiplier);
+  }
+  if (at < key.size()) {
+    for (int shift = 0; at < key.size(); ++at, shift += 8) hash ^= byte(at) << shift;
+    hash *= kMultiplier;
+  }
+  hash = (hash ^ (hash >> 13)) * kMultiplier;
+  return static_cast<int32_t>(hash ^ (hash >> 15));
+}
+
+// Kafka gives each partition the weight "longest queue + 1 - own queue". Here the same rule applies to a random sample,
+// which is the whole topic if that is small.
+Partition& StickyPartitioner::choose(const Topic& topic, uint64_t now_ns) {
+  constexpr size_t kSampleSize = 8;
+  std::shared_ptr<const TopicLayout> layout = topic.layout();
+  const std::vector<int32_t>& candidates = layout->with_leader;
+  if (candidates.empty()) return topic.partition(static_cast<int32_t>(random_below(layout->partitions.size())));
+  auto any = [&] { return candidates[random_below(candidates.size())]; };
+  if (!config_.adaptive_partitioning) return topic.partition(any());
+
+  std::array<Partition*, kSampleSize> sample{};
+  std::array<uint64_t, kSampleSize> queued{};
+  size_t count = 0;
+  for (size_t i = 0; i < std::min(kSampleSize, candidates.size()); ++i) {
+    int32_t index = candidates.size() <= kSampleSize ? candidates[i] : any();
+    if (unavailable(layout->partitions[static_cast<size_t>(index)].leader, now_ns)) continue;
+    sample[count] = &topic.partition(index);
+    queued[count] = sample[count]->queued_batches.load(std::memory_order_relaxed);
+    ++count;
+  }
+  if (count == 0) return topic.partition(any());
+
+  uint64_t ceiling = std::ranges::max(queued) + 1;
+  uint64_t total = 0;
+  for (size_t i = 0; i < count; ++i) total += ceiling - queued[i];
+  size_t chosen = 0;
+  for (uint64_t point = random_below(total); point >= ceiling - queued[chosen]; ++chosen) {
+    point -= ceiling - queued[chosen];
+  }
+  return *sample[chosen];
+}
+
+void StickyPartitioner::set_stalled(int32_t broker, bool stalled, uint64_t now_ns) {
+  if (config_.availability_timeout_ms == 0) return;
+  std::lock_guard lock(mutex_);
+  if (stalled) {
+    stalled_since_ns_.try_emplace(broker, now_ns);
+  } else {
+    stalled_since_ns_.erase(broker);
+  }
+}
+
+bool StickyPartitioner::unavailable(int32_t broker, uint64_t now_ns) {
+  if (config_.availability_timeout_ms == 0) return false;
+  std::lock_guard lock(mutex_);
+  auto found = stalled_since_ns_.find(broker);
+  return found != stalled_since_ns_.end() && now_ns > found->second + ms_to_ns(config_.availability_timeout_ms);
+}
+
+// This is splitmix64 on an atomic counter, because Io::random() is only for the loop thread.
+uint64_t StickyPartitioner::random_below(uint64_t bound) {
+  uint64_t mixed = random_state_.fetch_add(0x9E3779B97F4A7C15U, std::memory_order_relaxed);
+  mixed = (mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9U;
+  mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EBU;
+  return (mixed ^ (mixed >> 31)) % bound;
+}
+
+}  // namespace pelton::client::detail::produce

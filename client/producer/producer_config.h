@@ -1,0 +1,44 @@
+// The producer's settings, read from Kafka's property names and checked against each other.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "client/config/client_config.h"
+#include "pelton/error.h"
+#include "pelton/properties.h"
+#include "proto/compression/compression.h"
+
+namespace pelton::client::detail::produce {
+
+// A broker remembers this many batches of each producer and partition, and recognizes duplicates only among them.
+inline constexpr int32_t kMaxUnacknowledgedBatches = 5;
+
+struct ProducerConfig {
+  ClientConfig client;
+
+  int16_t acks = -1;
+  bool idempotent = true;
+  int32_t retries = INT32_MAX;
+  int64_t linger_ms = 5;
+  int64_t delivery_timeout_ms = 120'000;
+  int64_t max_block_ms = 60'000;
+  int64_t metadata_max_idle_ms = 300'000;
+
+  size_t batch_bytes = 16'384;  // It is at most buffer_bytes and max_request_bytes.
+  size_t buffer_bytes = 33'554'432;
+  size_t max_request_bytes = 1'048'576;
+  proto::Codec codec = proto::Codec::kNone;
+  proto::CompressionLevels levels;
+
+  bool ignore_keys = false;
+  bool adaptive_partitioning = true;
+  int64_t availability_timeout_ms = 0;
+
+  int64_t metrics_window_ms = 30'000;
+  size_t metrics_samples = 2;
+};
+
+Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log);
+
+}  // namespace pelton::client::detail::produce

@@ -1,0 +1,60 @@
+// ProducerCore: the producer behind pelton/producer.h. It connects the parts and implements flush and close.
+// docs/design/producer.md describes the parts. Any thread may call any method, except where a comment says otherwise.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "pelton/producer.h"
+#include "reactor/core/loop.h"
+
+namespace pelton::client::detail {
+
+class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
+ public:
+  static constexpr std::chrono::milliseconds kForever = std::chrono::milliseconds::max();
+
+  // With `io`, which must outlive the producer, there is no thread, and time and randomness come only from it. A
+  // producer with a thread lives until it has been closed.
+  static Expected<std::shared_ptr<ProducerCore>> create(const Properties& properties, ProducerOptions options,
+                                                        Io* io = nullptr);
+  // Fails the records that are still outstanding with kClosed.
+  ~ProducerCore();
+
+  Error send(const ProducerRecord& record, DeliveryCallback&& callback);
+  DeliveryFuture send(const ProducerRecord& record);
+  // Reports a record that has failed inside send().
+  void reject(const ProducerRecord& record, const Error& error, DeliveryCallback& callback);
+  Error flush(std::chrono::milliseconds timeout = kForever);
+  Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
+  [[nodiscard]] Metrics metrics() const;
+
+  // Refuses new records and returns. The loop delivers the queued records, and fails those left after the timeout.
+  void begin_close(std::chrono::milliseconds timeout = kForever);
+  // Returns whether every callback has run and the connections have ended. It is for producers without a thread.
+  [[nodiscard]] bool closed() const;
+  // Calls begin_close() and waits for the end, running the loop if there is no thread. On the loop thread it returns
+  // kWouldBlock instead of waiting.
+  Error close(std::chrono::milliseconds timeout = kForever);
+  // Closes the producer for an owner that will make no further call. If this happens inside poll(), then that call of
+  // poll() completes the close.
+  void abandon();
+
+  [[nodiscard]] bool has_thread() const;
+  [[nodiscard]] int descriptor() const;
+  // Without a thread, runs the loop once and returns whether anything ran.
+  bool poll(std::chrono::milliseconds timeout = {});
+  Loop& loop();
+
+ private:
+  struct Parts;
+  explicit ProducerCore(std::unique_ptr<Parts> parts);
+
+  std::unique_ptr<Parts> parts_;
+  std::atomic<bool> abandoned_{false};
+};
+
+}  // namespace pelton::client::detail

@@ -1,0 +1,67 @@
+#include "client/producer/reporter.h"
+
+#include <exception>
+
+namespace pelton::client::detail::produce {
+namespace {
+
+thread_local int callback_depth = 0;
+
+struct CallbackScope {
+  CallbackScope() { ++callback_depth; }
+  ~CallbackScope() { --callback_depth; }
+};
+
+}  // namespace
+
+bool inside_callback() { return callback_depth > 0; }
+
+std::string current_exception_message() {
+  try {
+    throw;
+  } catch (const std::exception& exception) {
+    return exception.what();
+  } catch (...) {
+    return "the exception is not a std::exception";
+  }
+}
+
+template <class Function>
+void Reporter::guarded(const char* what, const Function& function) const {
+  try {
+    function();
+  } catch (...) {
+    config_.log(LogLevel::kError, std::string(what) + " threw an exception: " + current_exception_message());
+  }
+}
+
+void Reporter::intercept(ProducerRecord& record) const {
+  for (const auto& interceptor : interceptors_) guarded("An interceptor", [&] { interceptor->on_send(record); });
+}
+
+void Reporter::run(DeliveryCallback& callback, const RecordMetadata& metadata, const Error& error) const {
+  for (const auto& interceptor : interceptors_) {
+    guarded("An interceptor", [&] { interceptor->on_acknowledgement(metadata, error); });
+  }
+  if (callback) guarded("A delivery callback", [&] { callback(metadata, error); });
+}
+
+void Reporter::report_failure(const ProducerRecord& record, DeliveryCallback& callback, const Error& error) const {
+  CallbackScope scope;
+  run(callback, {.topic = record.topic, .partition = record.partition.value_or(-1)}, error);
+}
+
+void Reporter::report(std::string_view topic, int32_t partition, Batch& batch) const {
+  CallbackScope scope;
+  const BatchProgress& outcome = batch.progress;
+  RecordMetadata metadata{.topic = topic, .partition = partition, .offset = outcome.base_offset};
+  for (Batch::Receipt& receipt : batch.receipts()) {
+    if (!outcome.error) metadata.timestamp = outcome.log_append_time >= 0 ? outcome.log_append_time : receipt.timestamp;
+    run(receipt.callback, metadata, outcome.error);
+    if (outcome.base_offset >= 0) metadata.offset = proto::wrapping_add(metadata.offset, 1);
+  }
+  // The callbacks' captures are destroyed before a flush can return.
+  batch.receipts().clear();
+}
+
+}  // namespace pelton::client::detail::produce
