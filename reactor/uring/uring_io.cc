@@ -35,7 +35,7 @@ UringIo::UringIo(const UringOptions& options)
 Result<void, std::string> UringIo::set_up() {
   HostFacts facts = read_host_facts();
   kernel_release_ = facts.kernel_release;
-  if (auto made = ring_.set_up(options_.sq_entries, options_.cq_entries, facts); !made) return made;
+  if (auto made = ring_.set_up(options_.sq_entries, options_.cq_entries, facts, options_.embedded); !made) return made;
   if (Status given = buffers_.register_with(ring_.raw(), options_.receive_buffers,
                                             options_.receive_buffer_size);
       !given)
@@ -51,9 +51,10 @@ UringIo::~UringIo() {
 
 std::string UringIo::features() const {
   return fmt::format(
-      "Linux {}, io_uring: single issuer, deferred task run, multishot accept, {} receive buffers of {} KiB, queues "
+      "Linux {}, io_uring: {}multishot accept, {} receive buffers of {} KiB, queues "
       "{}/{}, at most {}+{} kernel workers; page cache probe: {}",
-      kernel_release_, options_.receive_buffers, options_.receive_buffer_size / 1024,
+      kernel_release_, options_.embedded ? "" : "single issuer, deferred task run, ",
+      options_.receive_buffers, options_.receive_buffer_size / 1024,
       options_.sq_entries, options_.cq_entries, options_.max_file_workers, options_.max_other_workers,
       cache_probe());
 }

@@ -38,6 +38,9 @@ struct UringOptions {
   uint32_t max_other_workers = 2;
   // Ask the page cache by mincore even where cachestat exists.
   bool force_cache_probe = false;
+  // Lets another thread poll after the first one has ended, as the client library does when it closes. Operations that
+  // the first thread left pending may then end with an error.
+  bool embedded = false;
 };
 
 class UringIo final : public LinuxIo {

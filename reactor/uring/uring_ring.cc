@@ -24,8 +24,8 @@ UringRing::~UringRing() {
 }
 
 Result<void, std::string> UringRing::set_up(unsigned sq_entries, unsigned cq_entries,
-                                            const HostFacts& facts) {
-  if (auto made = set_up_ring(ring_, sq_entries, cq_entries, facts); !made) return made;
+                                            const HostFacts& facts, bool embedded) {
+  if (auto made = set_up_ring(ring_, sq_entries, cq_entries, facts, embedded); !made) return made;
   has_ring_ = true;
   return {};
 }

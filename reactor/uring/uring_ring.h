@@ -28,7 +28,8 @@ class UringRing {
   ~UringRing();
 
   // The error is one line for the operator.
-  Result<void, std::string> set_up(unsigned sq_entries, unsigned cq_entries, const HostFacts& facts);
+  Result<void, std::string> set_up(unsigned sq_entries, unsigned cq_entries, const HostFacts& facts,
+                                   bool embedded = false);
   // On the thread that owns the ring from now on: single issuer and worker limits belong to a thread.
   void enable(unsigned file_workers, unsigned other_workers);
   bool enabled() const { return enabled_; }

@@ -113,10 +113,11 @@ std::string explain_ring_error(int error, const HostFacts& facts) {
 }
 
 Result<void, std::string> set_up_ring(io_uring& ring, unsigned sq_entries, unsigned cq_entries,
-                                      const HostFacts& facts) {
+                                      const HostFacts& facts, bool embedded) {
   if (auto old = explain_old_kernel(facts)) return std::unexpected(*old);
   io_uring_params params{};
   params.flags = kSetupFlags;
+  if (embedded) params.flags &= ~(IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN);
   params.cq_entries = cq_entries;
   if (int result = io_uring_queue_init_params(sq_entries, &ring, &params); result < 0)
     return std::unexpected(explain_ring_error(-result, facts));

@@ -25,8 +25,9 @@ std::optional<std::string> explain_old_kernel(const HostFacts& facts);
 // One line for a failed io_uring_setup or io_uring_register; `error` is a positive errno.
 std::string explain_ring_error(int error, const HostFacts& facts);
 
-// Makes a disabled ring: the thread that will use it enables it (io_uring_enable_rings).
+// Makes a disabled ring: the thread that will use it enables it (io_uring_enable_rings). For `embedded`,
+// see UringOptions.
 Result<void, std::string> set_up_ring(io_uring& ring, unsigned sq_entries, unsigned cq_entries,
-                                      const HostFacts& facts);
+                                      const HostFacts& facts, bool embedded = false);
 
 }  // namespace pelton

@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "reactor/linux/posix_sockets.h"
@@ -479,6 +480,38 @@ TEST_P(DialerTest, WritesToAClosedSocketRaiseNoSigpipe) {
   until([&] { return message.end.has_value(); });
   EXPECT_EQ(message.end, SendEnd::kPeerFailed);
   (void)std::signal(SIGPIPE, before);
+}
+
+TEST(EmbeddedUring, AnotherThreadCanEndADialAfterTheFirstHasExited) {
+  auto io = UringIo::create({.embedded = true}).value();
+  Loop loop(*io);
+  BufferPool pool(loop, 1 << 20, 1 << 20);
+  SendTurns turns(loop);
+  SocketFd listener = io->listen({"127.0.0.1", 0}, 16).value();
+  TlsSettings settings;
+  settings.trusted.push_back(test::make_identity("authority").certificate);
+  test::Results dialed;
+  Completion done = dialed.completion();
+  Dialer dialer(loop);
+  SocketFd peer = -1;
+  std::thread([&] {
+    dialer.dial({.host = "127.0.0.1",
+                 .port = io->local_address(listener)->port,
+                 .timeout_ns = kTimeoutNs,
+                 .tls = TlsContext::make_client(settings).value(),
+                 .send = {.buffers = &pool, .turns = &turns}},
+                done);
+    loop.run_turn(false);
+    peer = ::accept(listener, nullptr, nullptr);
+    char first = 0;
+    test::run_until(loop, [&] { return ::recv(peer, &first, 1, MSG_DONTWAIT) == 1; });
+    loop.run_turn(false);  // Submits the receive.
+  }).join();
+  dialer.cancel();
+  test::run_until(loop, [&] { return dialer.idle(); });
+  EXPECT_THAT(dialed.list, testing::ElementsAre(-ECANCELED));
+  io->close(peer);
+  io->close(listener);
 }
 
 }  // namespace
