@@ -5,6 +5,7 @@ from tests.e2e import records
 from tests.support import installs, java_clients
 from tests.support.client import CODECS, Client, Program
 from tests.support.kcat import Kcat
+from tests.support.library import Library
 
 __all__ = ["ALL", "CODECS", "Client"]
 
@@ -49,6 +50,7 @@ _CLIENTS = (
     _python("kafka_python_2", "kafka_python_2.txt", "kafka_python_client.py",
             unable=[records.NULL_HEADER, records.NULL_RECORD]),
     Kcat(),
+    Library(),
     _node("kafkajs", headers="grouped", unable=[records.NULL_HEADER]),
     _node("platformatic", missing={"zstd": "its codec is Node's own, which came with Node 22.15"},
           unreadable={"snappy": "its decoder does not know the framing that Java and others put around it"}),

@@ -7,7 +7,8 @@ from tests.e2e.case import case, expect_equal
 from tests.support import certificates, clients, processes
 
 _FIRST, _REST = 600, 400
-_NAMES = ("java", "java_3_9", "confluent", "kcat", "franz", "sarama", "aiokafka", "kafka_python", "kafkajs", "rdkafka")
+_NAMES = ("java", "java_3_9", "confluent", "kcat", "franz", "sarama", "aiokafka", "kafka_python", "kafkajs", "rdkafka",
+          "pelton")
 
 
 class _Listeners:
