@@ -126,6 +126,7 @@ Expected<std::unique_ptr<Runtime>> Runtime::create(const ClientConfig& config, b
   EpollIo* epoll = nullptr;
   if (config.io_backend == "io_uring" && has_thread) {
     UringOptions options;
+    options.embedded = true;
     options.receive_buffers = 16;  // Only TLS borrows them.
     auto uring = UringIo::create(options);
     if (!uring) return Error(ErrorCode::kSystem, "Cannot use pelton.io.backend=io_uring: " + uring.error());
