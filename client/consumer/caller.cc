@@ -16,7 +16,7 @@ Call::Call(Caller& caller, CallOptions options, Attempt attempt, CallDone done)
 
 int32_t Call::remaining_ms() const {
   uint64_t now = caller_.runtime().loop().now_ns();
-  return static_cast<int32_t>(std::min<uint64_t>((std::max(deadline_ns_, now) - now) / ms_to_ns(1), INT32_MAX));
+  return static_cast<int32_t>(std::min<uint64_t>((std::max(deadline_ns_, now) - now) / ns_of_ms(1), INT32_MAX));
 }
 
 void Call::connect(int32_t broker, std::move_only_function<void(Connection&)> use) {
@@ -96,7 +96,7 @@ void Caller::start(CallOptions options, Attempt attempt, CallDone done) {
   Calls& calls = options.ordered ? ordered_calls_ : calls_;
   auto call = std::make_shared<Call>(*this, options, std::move(attempt), std::move(done));
   call->place_ = calls.insert(calls.end(), call);
-  call->deadline_ns_ = loop.now_ns() + ms_to_ns(options.timeout_ms);
+  call->deadline_ns_ = loop.now_ns() + ns_of_ms(options.timeout_ms);
   loop.timers().start(call->deadline_, call->deadline_ns_);
   if (!options.ordered || calls.size() == 1) loop.timers().start(call->next_attempt_, loop.now_ns());
 }

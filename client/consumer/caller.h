@@ -18,6 +18,7 @@
 #include "client/net/cluster.h"
 #include "client/runtime/runtime.h"
 #include "pelton/error.h"
+#include "reactor/base/duration.h"
 #include "reactor/core/timer_wheel.h"
 
 namespace pelton::client::detail {
@@ -25,7 +26,6 @@ namespace pelton::client::detail {
 class Call;
 class Caller;
 
-inline uint64_t ms_to_ns(int64_t ms) { return static_cast<uint64_t>(ms) * 1'000'000; }
 // Returns whether another attempt may cure the error.
 bool is_transient(const Error& error);
 Error client_closed();

@@ -8,9 +8,6 @@
 namespace pelton::client::detail {
 namespace {
 
-// It keeps deadlines from overflowing.
-constexpr int64_t kLongestPollMs = int64_t{1} << 40;
-
 Error needs_group() { return {ErrorCode::kInvalidArgument, "committed offsets need the property group.id"}; }
 
 }  // namespace
@@ -32,14 +29,14 @@ void ConsumerCore::Access::wait(uint64_t deadline_ns) {
   state.lock();
 }
 
-// The cluster only stores the reference to the fetcher, which is constructed after it.
+// The fetcher only stores the reference to the caller, which is constructed after it.
 ConsumerCore::ConsumerCore(ConsumerConfig config, std::unique_ptr<Runtime> runtime)
     : config_(std::move(config)),
       assignment_(config_.prefetch_bytes),
-      caller_(std::move(runtime), config_.client, fetcher_),
       fetcher_(config_, assignment_, caller_),
+      caller_(std::move(runtime), config_.client, fetcher_),
       signal_(caller_.runtime(), [this] { fetcher_.on_signal(); }) {
-  if (config_.auto_commit) next_commit_ns_ = now_ns() + ms_to_ns(config_.auto_commit_interval_ms);
+  if (config_.auto_commit) next_commit_ns_ = now_ns() + ns_of_ms(config_.auto_commit_interval_ms);
   caller_.runtime().start("pelton-consumer");
 }
 
@@ -90,7 +87,7 @@ Error ConsumerCore::set_paused(const Partitions& partitions, bool paused) {
 }
 
 Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
-  uint64_t deadline_ns = now_ns() + ms_to_ns(config_.api_timeout_ms);
+  uint64_t deadline_ns = now_ns() + ns_of_ms(config_.api_timeout_ms);
   for (Access access(*this);; access.wait(deadline_ns)) {
     auto found = find(id);
     if (!found) return found.error();
@@ -107,7 +104,7 @@ Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
 
 Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) {
   uint64_t now = now_ns();
-  uint64_t deadline_ns = now + ms_to_ns(std::clamp<int64_t>(timeout.count(), 0, kLongestPollMs));
+  uint64_t deadline_ns = now + ns_of_ms(timeout.count());
   Access access(*this);
   for (;; now = now_ns()) {
     if (closed_) return client_closed();
@@ -115,7 +112,7 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) 
     if (assignment_.partitions().empty()) return Error(ErrorCode::kInvalidArgument, "no partition is assigned");
     // This commits only what earlier calls have returned.
     if (now >= next_commit_ns_) {
-      next_commit_ns_ = now + ms_to_ns(std::max<int64_t>(config_.auto_commit_interval_ms, 1));
+      next_commit_ns_ = now + ns_of_ms(std::max<int64_t>(config_.auto_commit_interval_ms, 1));
       if (background_commits_ == 0) commit_in_background(positions());
     }
     if (assignment_.next_ready() != nullptr) {

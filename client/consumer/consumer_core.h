@@ -74,8 +74,8 @@ class ConsumerCore {
 
   const ConsumerConfig config_;
   Assignment assignment_;
-  Caller caller_;
   Fetcher fetcher_;
+  Caller caller_;
   Signal signal_;
   std::mutex closing_;
   std::atomic<int32_t> background_commits_{0};

@@ -1,6 +1,7 @@
 // This file decides which broker fetches each partition. The lookups and the Fetch requests have their own files.
 #include "client/consumer/fetcher.h"
 
+#include <algorithm>
 #include <cstddef>
 
 #include "client/consumer/queries.h"
@@ -132,7 +133,7 @@ void Fetcher::reset_position(AssignedPartition& partition, const std::string& re
 void Fetcher::back_off(AssignedPartition& partition) {
   leave_session(partition);
   if (std::exchange(partition.backing_off, true)) return;
-  uint64_t end_ns = loop().now_ns() + ms_to_ns(config_.client.retry_backoff_ms);
+  uint64_t end_ns = loop().now_ns() + ns_of_ms(std::min(config_.client.retry_backoff_ms, config_.client.retry_backoff_max_ms));
   backoffs_.emplace(end_ns, partition.shared_from_this());
   wake_at(end_ns);
 }

@@ -69,7 +69,7 @@ void Fetcher::on_fetch(Broker& broker, Response& response) {
     broker.failures = 0;
     int64_t throttle_ms = std::clamp<int64_t>(reply->throttle_time_ms, 0, config_.client.request_timeout_ms);
     // Before version 8 the broker has already delayed the response.
-    if (response.version() >= 8) broker.not_before_ns = loop().now_ns() + ms_to_ns(throttle_ms);
+    if (response.version() >= 8) broker.not_before_ns = loop().now_ns() + ns_of_ms(throttle_ms);
     for (const auto& node : reply->node_endpoints) {
       caller_.cluster().add_broker(node.node_id.value, node.host, node.port);
     }
