@@ -12,6 +12,7 @@
 #include "broker/config/config_value.h"
 #include "broker/config/keys.h"
 #include "broker/config/properties.h"
+#include "reactor/base/java_properties.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker {

@@ -2,7 +2,6 @@
 // environment variables, --override key=value. Nothing here knows what a key means.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,9 +33,6 @@ std::optional<Setting> parse_environment(std::string_view variable);
 
 // Returns the key for a variable name without its prefix: LOG_DIRS becomes log.dirs.
 std::string key_of_variable(std::string_view name);
-
-// Appends the UTF-8 encoding of a Unicode code point.
-void append_utf8(std::string& out, uint32_t code);
 
 // "key=value".
 Result<Setting, std::string> parse_override(std::string_view argument);
