@@ -1,9 +1,9 @@
 #include "reactor/epoll/epoll_acceptors.h"
 
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <cerrno>
-
-#include <sys/socket.h>
 
 #include "reactor/base/check.h"
 #include "reactor/linux/posix_sockets.h"

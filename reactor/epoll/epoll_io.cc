@@ -1,17 +1,17 @@
 #include "reactor/epoll/epoll_io.h"
 
-#include <algorithm>
-#include <array>
-#include <cerrno>
-#include <span>
-#include <utility>
-
 #include <fmt/format.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <span>
+#include <utility>
 
 #include "reactor/base/check.h"
 #include "reactor/linux/posix_sockets.h"

@@ -1,12 +1,12 @@
 #include "reactor/epoll/epoll_set.h"
 
+#include <sys/epoll.h>
+#include <unistd.h>
+
 #include <cerrno>
 #include <mutex>
 #include <utility>
 #include <vector>
-
-#include <sys/epoll.h>
-#include <unistd.h>
 
 namespace pelton {
 namespace {
@@ -63,7 +63,8 @@ Result<EpollSocket*> EpollSet::watch(SocketFd socket, bool for_room) {
   uint32_t events = EPOLLIN | EPOLLRDHUP | EPOLLPRI | (for_room ? EPOLLOUT : 0u);
   if (state.set == fd_) {
     if (!for_room) return &state;
-    if (Status armed = control(fd_, EPOLL_CTL_MOD, socket, events, &state); !armed) return std::unexpected(armed.error());
+    if (Status armed = control(fd_, EPOLL_CTL_MOD, socket, events, &state); !armed)
+      return std::unexpected(armed.error());
     return &state;
   }
   Registrations& all = registrations();

@@ -1,14 +1,14 @@
 #include "reactor/epoll/file_workers.h"
 
-#include <algorithm>
-#include <cerrno>
-#include <csignal>
-#include <utility>
-
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <utility>
 
 #include "reactor/base/check.h"
 #include "reactor/linux/pipe_pool.h"
@@ -39,18 +39,27 @@ int64_t perform(const FileJob& job) {
       Result<size_t> got = PosixFiles().pread(range.file, job.into, job.position);
       return got ? static_cast<int64_t>(*got) : -got.error().code;
     }
-    case JobKind::kReadAhead: prefetch(range); return 0;
-    case JobKind::kFill: return posix::fill_pipe(job.pipe, range.file, range.position, range.length);
+    case JobKind::kReadAhead:
+      prefetch(range);
+      return 0;
+    case JobKind::kFill:
+      return posix::fill_pipe(job.pipe, range.file, range.position, range.length);
     case JobKind::kLookUp: {
       struct stat unused{};
       return negated_errno(::stat(job.path, &unused));
     }
-    case JobKind::kWriteBack: PosixFiles().start_writeback(range.file, range.position, range.length); return 0;
-    case JobKind::kSync: return negated_errno(::fdatasync(range.file));
+    case JobKind::kWriteBack:
+      PosixFiles().start_writeback(range.file, range.position, range.length);
+      return 0;
+    case JobKind::kSync:
+      return negated_errno(::fdatasync(range.file));
     // fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
-    case JobKind::kSyncDirectory: return negated_errno(::fsync(range.file));
-    case JobKind::kUnlink: return negated_errno(::unlink(job.path));
-    case JobKind::kRemoveDirectory: return negated_errno(::rmdir(job.path));
+    case JobKind::kSyncDirectory:
+      return negated_errno(::fsync(range.file));
+    case JobKind::kUnlink:
+      return negated_errno(::unlink(job.path));
+    case JobKind::kRemoveDirectory:
+      return negated_errno(::rmdir(job.path));
   }
   std::unreachable();
 }

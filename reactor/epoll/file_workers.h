@@ -6,15 +6,15 @@
 // are dropped beyond kMostWaitingReads, and for one write-back at a time.
 #pragma once
 
+#include <pthread.h>
+#include <sched.h>
+
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <mutex>
 #include <vector>
-
-#include <pthread.h>
-#include <sched.h>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/io.h"

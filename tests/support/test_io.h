@@ -1,5 +1,5 @@
-// TestIo is an EpollIo for unit tests. It has few receive buffers, so that a test can exhaust them. By default it has no
-// worker threads, so a file operation always completes in the next poll().
+// TestIo is an EpollIo for unit tests. It has few receive buffers, so that a test can exhaust them. By default it has
+// no worker threads, so a file operation always completes in the next poll().
 #pragma once
 
 #include <cstdint>

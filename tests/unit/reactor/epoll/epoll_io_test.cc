@@ -1,16 +1,16 @@
 // Tests what is particular to EpollIo. The contract of Io is tested in core/io_test.cc.
 #include "reactor/epoll/epoll_io.h"
 
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <poll.h>
+
 #include <csignal>
 #include <deque>
 #include <filesystem>
 #include <fstream>
 #include <string>
 #include <vector>
-
-#include <fcntl.h>
-#include <gtest/gtest.h>
-#include <poll.h>
 
 #include "tests/unit/reactor/backends.h"
 #include "tests/unit/reactor/temp_dir.h"
