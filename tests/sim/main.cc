@@ -4,7 +4,7 @@
 //   sim_test --seed N            one run, with its trace
 //   sim_test --seed N --quiet    one run, its summary alone
 //   sim_test --check-replay      runs one seed twice and compares the traces
-//   sim_test --check-checker     a disk whose syncs lie: a loss must be found within a few seeds
+//   sim_test --check-checker     plants a lying disk, then a producer without idempotence; both must be found
 #include <atomic>
 #include <chrono>
 #include <cstdio>
@@ -151,15 +151,21 @@ int check_replay(const char* self) {
   return same ? 0 : 1;
 }
 
-int check_checker() {
+int check_checker(SimulationOptions options, const char* fault) {
   constexpr uint64_t kSeeds = 6;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    if (run_apart({.seed = seed, .sync_lies = true}) != kPromiseBroken) continue;
-    std::printf("the lying disk was found out with seed %llu\n", static_cast<unsigned long long>(seed));
+    options.seed = seed;
+    if (run_apart(options) != kPromiseBroken) continue;
+    std::printf("%s was found with seed %llu\n", fault, static_cast<unsigned long long>(seed));
     return 0;
   }
-  std::printf("the checker missed a disk whose syncs lie\n");
+  std::printf("the checker missed %s\n", fault);
   return 1;
+}
+
+int check_planted_faults() {
+  if (check_checker({.sync_lies = true}, "a disk whose syncs lie") != 0) return 1;
+  return check_checker({.library_is_idempotent = false}, "a producer without idempotence");
 }
 
 int usage() {
@@ -179,7 +185,7 @@ int main(int count, char** arguments) {
     std::string_view argument = arguments[i];
     bool has_value = i + 1 < count;
     if (argument == "--check-replay") return check_replay(arguments[0]);
-    if (argument == "--check-checker") return check_checker();
+    if (argument == "--check-checker") return check_planted_faults();
     if (argument == "--quiet") {
       quiet = true;
     } else if (argument == "--seed" && has_value) {

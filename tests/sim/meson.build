@@ -15,6 +15,7 @@ sim_sources = {
     'client/committed_offset.cc',
     'client/committer.cc',
     'client/consumer.cc',
+    'client/library_producer.cc',
     'client/link.cc',
     'client/member.cc',
     'client/plain_producer.cc',
@@ -33,9 +34,9 @@ sim_sources = {
 sim_libs = []
 foreach name, sources : sim_sources
   unit = folder_units ? custom_target(input : sources, output : 'sim_' + name + '.cc', kwargs : unit_of) : sources
-  sim_libs += static_library('sim_' + name, unit, dependencies : broker_dep)
+  sim_libs += static_library('sim_' + name, unit, dependencies : [broker_dep, producer_dep])
 endforeach
-sim_dep = declare_dependency(link_with : sim_libs, dependencies : broker_dep)
+sim_dep = declare_dependency(link_with : sim_libs, dependencies : [broker_dep, producer_dep])
 
 sim_world_test = executable(
   'sim_world_test',
@@ -66,4 +67,4 @@ test(
   timeout : 600,
 )
 test('simulation replays', sim_test, args : '--check-replay', suite : 'sim', timeout : 120)
-test('simulation finds a lying disk', sim_test, args : '--check-checker', suite : 'sim', timeout : 120)
+test('simulation finds planted faults', sim_test, args : '--check-checker', suite : 'sim', timeout : 120)

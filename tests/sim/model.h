@@ -35,6 +35,7 @@ struct TopicSpec {
   std::string name;
   int32_t partitions = 1;
   bool synced = true;
+  int32_t max_message_bytes = 1 << 20;
 };
 
 class Model {

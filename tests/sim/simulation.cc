@@ -20,10 +20,12 @@ namespace {
 
 constexpr size_t kSynced = 0;
 constexpr size_t kPageCache = 1;
+constexpr size_t kLibrary = 2;
 
 std::vector<TopicSpec> topics_of_run() {
   return {{.name = "synced", .partitions = 4, .synced = true},
-          {.name = "page-cache", .partitions = 2, .synced = false}};
+          {.name = "page-cache", .partitions = 2, .synced = false},
+          {.name = "library", .partitions = 3, .max_message_bytes = 2 * LibraryProducer::kMaxRecordBytes}};
 }
 
 // Few and small buffers, or the usual ones.
@@ -47,7 +49,8 @@ Simulation::Simulation(const SimulationOptions& options)
       trouble_(world_, disk_),
       context_{world_, network_, model_, trouble_, BrokerProcess::kPort},
       shape_(drawn_shape(world_)),
-      broker_(world_, disk_, network_, sim_config(world_, options.shards), shape_) {
+      broker_(world_, disk_, network_, sim_config(world_, options.shards), shape_),
+      library_(context_, kLibrary, options.library_is_idempotent) {
   if (trouble_.possible()) model_.groups().writes_may_fail();
   add_clients();
 }
@@ -88,8 +91,9 @@ void Simulation::add_clients() {
 
 void Simulation::step() {
   if (world_.fire_due()) broker_.wake_all();
-  if (broker_.turn_one()) return;
-  world_.advance_to(std::min(world_.next_event_ns(), broker_.next_wake_ns()));
+  bool library_ran = library_.run_once();
+  if (broker_.turn_one() || library_ran) return;
+  world_.advance_to(std::min({world_.next_event_ns(), broker_.next_wake_ns(), library_.next_wake_ns()}));
 }
 
 template <class Done>
@@ -151,6 +155,7 @@ void Simulation::crash_disk(CrashKind kind) {
 bool Simulation::run() {
   start_broker();
   for (auto& client : clients_) client->start();
+  library_.start();
   disturb_until(world_.now_ns() + world_.between(25, 45) * kSecond);
   if (!failed()) recover();
   if (!failed()) settle();
@@ -208,11 +213,12 @@ void Simulation::recover() {
 void Simulation::settle() {
   context_.producing = false;
   auto settled = [this] {
-    return std::all_of(clients_.begin(), clients_.end(), [](auto& each) { return each->settled(); });
+    return library_.settled() && std::ranges::all_of(clients_, [](auto& each) { return each->settled(); });
   };
   if (!run_until(120 * kSecond, settled) && !failed())
     for (auto& client : clients_)
       if (!client->settled()) violate(client->name() + " gets no answer from a broker in good health");
+  if (!library_.settled()) violate("the library's producer does not finish closing, although the broker is healthy");
   for (auto& client : clients_) client->stop();
 }
 
@@ -247,10 +253,10 @@ void Simulation::verify() {
 
 std::string Simulation::summary() const {
   return fmt::format(
-      "{:.0f} s; {}; {} records acknowledged, {} seen, {} commits, {} assignments, {} refused, {} hops, {} events, "
-      "trace {:016x}",
+      "{:.0f} s; {}; {} records acknowledged ({} to the library), {} seen, {} commits, {} assignments, {} refused, "
+      "{} hops, {} events, trace {:016x}",
       static_cast<double>(world_.now_ns()) / 1e9, world_.tally().to_string(), model_.records_acked(),
-      model_.records_seen(), model_.commits_acked(), model_.assignments(), model_.refusals(),
+      library_.acknowledged(), model_.records_seen(), model_.commits_acked(), model_.assignments(), model_.refusals(),
       broker_.requests_hopped(), world_.trace_length(), world_.trace_hash());
 }
 

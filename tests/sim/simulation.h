@@ -11,6 +11,7 @@
 
 #include "tests/sim/broker_process.h"
 #include "tests/sim/client/client.h"
+#include "tests/sim/client/library_producer.h"
 #include "tests/sim/disk_trouble.h"
 #include "tests/sim/model.h"
 #include "tests/sim/world/world.h"
@@ -21,6 +22,7 @@ struct SimulationOptions {
   uint64_t seed = 1;
   bool trace = false;
   bool sync_lies = false;  // the planted fault: once the topics exist, asynchronous syncs do nothing
+  bool library_is_idempotent = true;  // Turning it off is another planted fault.
   int shards = 2;
 };
 
@@ -70,6 +72,7 @@ class Simulation {
   SimIo::Shape shape_;
   BrokerProcess broker_;
   std::vector<std::unique_ptr<Client>> clients_;
+  LibraryProducer library_;
   std::string violation_;
 };
 

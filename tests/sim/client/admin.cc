@@ -19,7 +19,8 @@ constexpr int16_t kMetadataVersion = 12;
 
 Admin::Admin(Context& context) : Client(context, "admin") {
   for (const TopicSpec& spec : model_.topics())
-    topics_[spec.name] = {.partitions = spec.partitions, .synced = spec.synced};
+    topics_[spec.name] = {
+        .partitions = spec.partitions, .synced = spec.synced, .max_message_bytes = spec.max_message_bytes};
 }
 
 void Admin::work() { next(); }
@@ -41,7 +42,7 @@ void Admin::next() {
 
 void Admin::create(const std::string& name) {
   const Known& wanted = topics_[name];
-  proto::CreateTopicsRequest::CreatableTopicConfig configs[2];
+  proto::CreateTopicsRequest::CreatableTopicConfig configs[3];
   configs[0].name = "flush.messages";
   configs[0].value = wanted.synced ? "1" : "9223372036854775807";
   // Some topics take what comes, some write every batch anew.
@@ -49,6 +50,9 @@ void Admin::create(const std::string& name) {
                                                 "lz4",      "zstd",     "uncompressed"};
   configs[1].name = "compression.type";
   configs[1].value = kTypes[world_.below(std::size(kTypes))];
+  std::string max_message_bytes = std::to_string(wanted.max_message_bytes);
+  configs[2].name = "max.message.bytes";
+  configs[2].value = max_message_bytes;
   proto::CreateTopicsRequest::CreatableTopic topic;
   topic.name = name;
   topic.num_partitions = wanted.partitions;

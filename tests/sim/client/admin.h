@@ -22,6 +22,7 @@ class Admin : public Client {
     Uuid id;
     int32_t partitions = 0;
     bool synced = true;
+    int32_t max_message_bytes = 1 << 20;
   };
 
   void work() override;

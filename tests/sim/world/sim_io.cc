@@ -30,7 +30,7 @@ SimIo::~SimIo() {
 // ---------------------------------------------------------------- one poll
 
 uint64_t SimIo::wants() const {
-  if (woken_ || !ended_.empty() || !touched_.empty()) return 0;
+  if (has_work()) return 0;
   return deadline_ns_.value_or(UINT64_MAX);
 }
 

@@ -37,6 +37,8 @@ class SimIo : public Io {
   void wait_in_poll(bool wait) { waits_ = wait; }
   // Until when the loop would sleep now: 0 = it would not, UINT64_MAX = for good.
   uint64_t wants() const;
+  // Returns whether a poll would return at once, whatever its deadline.
+  bool has_work() const { return woken_ || !ended_.empty() || !touched_.empty(); }
   size_t open_sockets() const { return sockets_.size(); }
   uint32_t leases_out() const { return static_cast<uint32_t>(lent_.size()); }
 

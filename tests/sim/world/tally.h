@@ -32,6 +32,11 @@ enum class Fault : size_t {
   kRefusal,           // Nothing listens where the client library connects.
   kBlackHole,         // A connection attempt gets no response.
   kFailedLookup,      // A host name does not resolve.
+  kLostResponses,     // A connection still delivers requests, but no responses.
+  kFullBuffer,        // The library rejects a record because buffer.memory is exhausted.
+  kExpiredRecord,     // A record exceeds delivery.timeout.ms.
+  kAbandonedRecord,   // A record fails because close() has timed out.
+  kSplittingProducer, // A producer has split at least one batch that was too large.
   kCount
 };
 
@@ -41,6 +46,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "failed syncs",  "failed reads", "failed writes",           "writes without space",
     "failed starts", "dead members", "sleeping members",        "topics made again",
     "segment merges", "refused connections", "black holes", "failed lookups",
+    "connections without responses", "full buffers", "expired records", "abandoned records", "splitting producers",
 };
 
 struct Tally {
