@@ -20,12 +20,19 @@ class _Node(brokers.ApacheKafka):
         # A formatted directory differs between nodes only in this file. The node generates its own directory.id.
         super().prepare()
         if self._process is None:
-            brokers.write_properties(self.data_dir / "meta.properties",
-                                     {"version": 1, "cluster.id": brokers.CLUSTER_ID, "node.id": self.node_id})
+            brokers.write_properties(
+                self.data_dir / "meta.properties",
+                {"version": 1, "cluster.id": brokers.CLUSTER_ID, "node.id": self.node_id},
+            )
 
     def command(self):
-        return kafka_tools.java("kafka.Kafka", self.properties, *brokers.override_arguments(self.overrides),
-                                heap="384m", flags=kafka_tools.fast_start_flags())
+        return kafka_tools.java(
+            "kafka.Kafka",
+            self.properties,
+            *brokers.override_arguments(self.overrides),
+            heap="384m",
+            flags=kafka_tools.fast_start_flags(),
+        )
 
 
 class KafkaCluster:
@@ -43,8 +50,16 @@ class KafkaCluster:
         ids = list(self.nodes)
         assignments = [{"PartitionIndex": index, "BrokerIds": ids[index:] + ids[:index]} for index in range(len(ids))]
         with Connection(self.nodes[1].port) as connection:
-            created = connection.call("CreateTopics", 7, {"timeoutMs": 30000, "Topics": [
-                {"Name": name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": assignments}]})["Topics"][0]
+            created = connection.call(
+                "CreateTopics",
+                7,
+                {
+                    "timeoutMs": 30000,
+                    "Topics": [
+                        {"Name": name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": assignments}
+                    ],
+                },
+            )["Topics"][0]
         expect_equal(created["ErrorCode"], 0, f"creating {name}")
         await_equal(lambda: self.leaders(name), ids, f"leaders of {name}")
         return created["TopicId"]

@@ -41,16 +41,31 @@ class Library(Client):
 
 
 def _read_arguments(job):
-    return ["--count", job["count"], "--extra-ms", job.get("extra_ms", 0), f"group.id={job['group']}",
-            "auto.offset.reset=earliest", "enable.auto.commit=false", "fetch.max.wait.ms=100"]
+    return [
+        "--count",
+        job["count"],
+        "--extra-ms",
+        job.get("extra_ms", 0),
+        f"group.id={job['group']}",
+        "auto.offset.reset=earliest",
+        "enable.auto.commit=false",
+        "fetch.max.wait.ms=100",
+    ]
 
 
 def parse_record(line):
     topic, offset, partition, timestamp, *words = line.split()
     key, value, *headers = [None if word == "-" else word[1:] for word in words]
     pairs = [[bytes.fromhex(name).decode(), text] for name, text in zip(headers[::2], headers[1::2], strict=True)]
-    return {"topic": topic, "p": int(partition), "o": int(offset), "t": int(timestamp), "k": key, "v": value,
-            "h": pairs}
+    return {
+        "topic": topic,
+        "p": int(partition),
+        "o": int(offset),
+        "t": int(timestamp),
+        "k": key,
+        "v": value,
+        "h": pairs,
+    }
 
 
 def _line(record):
@@ -68,6 +83,9 @@ def _security(job):
     properties = ["security.protocol=SSL"]
     for store in ("truststore", "keystore"):
         if store in security:
-            properties += [f"ssl.{store}.type=PKCS12", f"ssl.{store}.location={security[store]}",
-                           f"ssl.{store}.password={security['password']}"]
+            properties += [
+                f"ssl.{store}.type=PKCS12",
+                f"ssl.{store}.location={security[store]}",
+                f"ssl.{store}.password={security['password']}",
+            ]
     return properties

@@ -24,10 +24,14 @@ def run(mode, bootstrap, topic, properties=None, **options):
 
 def outcomes_of(lines, count):
     """Requires exactly one successful callback for each of `count` records, and returns them in sending order."""
-    rows = sorted((int(number), Outcome(int(partition), int(offset), error))
-                  for number, partition, offset, error in map(str.split, lines))
-    expect([number for number, _ in rows] == list(range(count)),
-           f"the {len(rows)} callbacks are not one for each of {count} records")
+    rows = sorted(
+        (int(number), Outcome(int(partition), int(offset), error))
+        for number, partition, offset, error in map(str.split, lines)
+    )
+    expect(
+        [number for number, _ in rows] == list(range(count)),
+        f"the {len(rows)} callbacks are not one for each of {count} records",
+    )
     expect_equal([row for row in rows if row[1].error != "NONE"][:3], [], "failed records")
     return [outcome for _, outcome in rows]
 
@@ -37,7 +41,8 @@ def expect_in_log(outcomes, found):
     nothing else."""
     expect_equal(len(found), len(outcomes), "records in the log")
     for number, outcome in enumerate(outcomes):
-        expect_equal(int(found.get((outcome.partition, outcome.offset), -1)), number, f"the record at {outcome}")
+        value = found.get((outcome.partition, outcome.offset), b"")
+        expect(value == str(number).encode().zfill(len(value)), f"record {number} is not at {outcome}")
 
 
 def expect_in_order(outcomes):
@@ -53,8 +58,12 @@ class Stream:
     def __init__(self, folder, bootstrap, topic, properties=None, **options):
         self._output, self._errors = folder / "outcomes", folder / "stderr"
         with open(self._output, "w") as output, open(self._errors, "w") as errors:
-            self._child = processes.spawn(command("stream", bootstrap, topic, properties, **options),
-                                          stdin=subprocess.PIPE, stdout=output, stderr=errors)
+            self._child = processes.spawn(
+                command("stream", bootstrap, topic, properties, **options),
+                stdin=subprocess.PIPE,
+                stdout=output,
+                stderr=errors,
+            )
 
     def __enter__(self):
         return self

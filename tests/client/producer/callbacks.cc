@@ -64,7 +64,8 @@ void run_callbacks(const Arguments& arguments) {
 void run_buffer(const Arguments& arguments) {
   const std::string& topic = arguments.text("topic");
   Producer producer = create_producer(arguments);
-  producer.send(record_for(topic, 0, "warm-up"), [](const RecordMetadata&, const Error& error) { require_success(error); });
+  producer.send(record_for(topic, 0, "warm-up"),
+                [](const RecordMetadata&, const Error& error) { require_success(error); });
   require_success(producer.flush());
   std::puts("ready");
   std::getchar();

@@ -1,6 +1,6 @@
 // job_client create|write|read: the client library's part in the client matrix. tests/support/library.py translates
-// the jobs. A record is a line of words: partition, timestamp, key, value, and a name and a value for each header. Bytes
-// are "x" followed by hexadecimal digits, and null is "-".
+// the jobs. A record is a line of words: partition, timestamp, key, value, and a name and a value for each header.
+// Bytes are "x" followed by hexadecimal digits, and null is "-".
 #include <chrono>
 #include <cstdint>
 #include <deque>

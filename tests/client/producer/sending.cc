@@ -1,13 +1,13 @@
 // The modes that send numbered records.
+#include <poll.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
 #include <string>
 #include <thread>
-
-#include <poll.h>
-#include <unistd.h>
 
 #include "tests/client/producer/driver.h"
 

@@ -15,8 +15,14 @@ class _Follower:
 
     def __init__(self, folder, bootstrap, topic):
         self._output, self._errors = folder / "records", folder / "stderr"
-        command = [built("tests/client/producer/job_client"), "read", "--count", 1 << 60,
-                   f"bootstrap.servers={bootstrap}", "auto.offset.reset=earliest"]
+        command = [
+            built("tests/client/producer/job_client"),
+            "read",
+            "--count",
+            1 << 60,
+            f"bootstrap.servers={bootstrap}",
+            "auto.offset.reset=earliest",
+        ]
         with open(self._output, "w") as output, open(self._errors, "w") as errors:
             self._child = processes.spawn(command, stdin=subprocess.PIPE, stdout=output, stderr=errors, text=True)
         self._child.stdin.write(topic)
@@ -54,8 +60,10 @@ def rebootstrap(context):
     with Connection(broker.port) as connection:
         connection.create_topic(topic, 2)
     bootstrap = f"{broker.bootstrap},127.0.0.1:{other_port}"
-    with (driver.Stream(context.folder("producer"), bootstrap, topic, size=20, keys=10) as stream,
-          _Follower(context.folder("consumer"), bootstrap, topic) as follower):
+    with (
+        driver.Stream(context.folder("producer"), bootstrap, topic, size=20, keys=10) as stream,
+        _Follower(context.folder("consumer"), bootstrap, topic) as follower,
+    ):
         follower.await_records(1000)
         broker.kill9()
         broker.port = other_port
@@ -71,8 +79,10 @@ def leaders_change(context):
     cluster, topic = KafkaCluster(context), context.topic("failover")
     cluster.create_topic(topic)
     bootstrap = cluster.nodes[2].bootstrap
-    with (driver.Stream(context.folder("producer"), bootstrap, topic, size=20, keys=10) as stream,
-          _Follower(context.folder("consumer"), bootstrap, topic) as follower):
+    with (
+        driver.Stream(context.folder("producer"), bootstrap, topic, size=20, keys=10) as stream,
+        _Follower(context.folder("consumer"), bootstrap, topic) as follower,
+    ):
         follower.await_records(5000)
         cluster.nodes[2].kill9()
         await_that(lambda: set(cluster.leaders(topic)) == {1, 3}, "the killed broker still leads")

@@ -41,8 +41,12 @@ class _Topic:
         with Connection(self.broker.port) as connection:
             for partition in range(self.partitions):
                 connection.wait_for_leader(self.id, partition)
-            return {(partition, batch["base"] + record[0]): record[4] for partition in range(self.partitions)
-                    for batch in connection.read_log(self.id, partition) for record in batch["records"]}
+            return {
+                (partition, batch["base"] + record[0]): record[4]
+                for partition in range(self.partitions)
+                for batch in connection.read_log(self.id, partition)
+                for record in batch["records"]
+            }
 
     def batches(self, partition=0):
         """Returns the number of records in each batch of the partition's segment files."""
@@ -67,7 +71,7 @@ def small_batches_hold_8_records(context):
     topic.send(200, _NO_LINGER_EXPIRY | {"batch.size": 1024}, timestamp=_now_ms(), await_=192)
     expect_equal(topic.batches(), [8] * 25, "records in each batch")
     data = topic.broker.segments(topic.name)[0].read_bytes()
-    sizes = [12 + int.from_bytes(data[933 * index + 8:933 * index + 12], "big") for index in range(25)]
+    sizes = [12 + int.from_bytes(data[933 * index + 8 : 933 * index + 12], "big") for index in range(25)]
     expect_equal(sizes, [933] * 25, "bytes in each batch")
     with Connection(topic.broker.port) as connection:
         sequences = [batch["producer"][2] for batch in connection.read_log(topic.id)]
@@ -105,31 +109,40 @@ def keys_land_where_java_puts_them(context):
     topic = _Topic(context, 3)
     outcomes = topic.send(600, _NO_LINGER_EXPIRY | {"batch.size": 1024}, keys=10, timestamp=_now_ms())
     expect_equal([sum(topic.batches(partition)) for partition in range(3)], [180, 180, 240], "records by partition")
-    expect_equal(len({(number % 10, outcome.partition) for number, outcome in enumerate(outcomes)}), 10,
-                 "pairs of a key and its partition")
+    expect_equal(
+        len({(number % 10, outcome.partition) for number, outcome in enumerate(outcomes)}),
+        10,
+        "pairs of a key and its partition",
+    )
     expect_equal([max(topic.batches(partition)) for partition in range(3)], [8] * 3, "largest batches")
 
 
 @case()
 def callbacks_run_on_the_sender_thread(context):
     """Only a failure inside send() is reported on the caller's thread, and nothing waits inside a callback."""
-    expect_equal(_Topic(context, configs={"max.message.bytes": 20000}).run("callbacks"), [
-        "new-threads 1",
-        "delivered sender NONE",
-        "too-large caller RECORD_TOO_LARGE",
-        "send-returned RECORD_TOO_LARGE",
-        "rejected sender MESSAGE_TOO_LARGE",
-        "get-in-callback WOULD_BLOCK",
-        "flush-in-callback WOULD_BLOCK",
-        "nested NONE",
-        "after-close caller CLOSED"], "the driver's output")
+    expect_equal(
+        _Topic(context, configs={"max.message.bytes": 20000}).run("callbacks"),
+        [
+            "new-threads 1",
+            "delivered sender NONE",
+            "too-large caller RECORD_TOO_LARGE",
+            "send-returned RECORD_TOO_LARGE",
+            "rejected sender MESSAGE_TOO_LARGE",
+            "get-in-callback WOULD_BLOCK",
+            "flush-in-callback WOULD_BLOCK",
+            "nested NONE",
+            "after-close caller CLOSED",
+        ],
+        "the driver's output",
+    )
 
 
 def _expect_every_send_to_succeed(context, properties, rounds):
     topic = _Topic(context, 3)
     lines = topic.run("buffer", _TWO_BATCHES | properties, rounds=rounds)
-    wanted = [line for partition in range(3)
-              for line in (f"send-p{partition} NONE", f"callback-p{partition} sender NONE")]
+    wanted = [
+        line for partition in range(3) for line in (f"send-p{partition} NONE", f"callback-p{partition} sender NONE")
+    ]
     expect_equal(collections.Counter(lines), collections.Counter(["ready", *wanted * rounds]), "the driver's output")
     expect_equal([sum(topic.batches(partition)) for partition in range(3)], [rounds + 1, rounds, rounds], "records")
 
@@ -148,8 +161,9 @@ def waiting_for_memory_wakes_the_sender(context):
 @case()
 def paused_broker_exhausts_the_buffer(context):
     topic = _Topic(context, 3)
-    command = driver.command("buffer", topic.broker.bootstrap, topic.name, _TWO_BATCHES | {"max.block.ms": 1500},
-                             close_ms=200)
+    command = driver.command(
+        "buffer", topic.broker.bootstrap, topic.name, _TWO_BATCHES | {"max.block.ms": 1500}, close_ms=200
+    )
     child = processes.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     try:
         expect_equal(processes.read_line(child, 60), "ready\n", "the driver's first line")
@@ -159,13 +173,18 @@ def paused_broker_exhausts_the_buffer(context):
     finally:
         os.kill(topic.broker.pid, signal.SIGCONT)
         child.kill()
-    expect_equal(lines[:4] + sorted(lines[4:]), [
-        "send-p0 NONE",
-        "send-p1 NONE",
-        "callback-p2 caller BUFFER_EXHAUSTED",
-        "send-p2 BUFFER_EXHAUSTED",
-        "callback-p0 sender CLOSED",
-        "callback-p1 sender CLOSED"], "the driver's output")
+    expect_equal(
+        lines[:4] + sorted(lines[4:]),
+        [
+            "send-p0 NONE",
+            "send-p1 NONE",
+            "callback-p2 caller BUFFER_EXHAUSTED",
+            "send-p2 BUFFER_EXHAUSTED",
+            "callback-p0 sender CLOSED",
+            "callback-p1 sender CLOSED",
+        ],
+        "the driver's output",
+    )
     expect_equal(child.returncode, 0, "the driver's exit code")
 
 
@@ -182,8 +201,13 @@ def every_codec_and_acks_value(context):
         stored.expect_stored(topic.broker, topic.name, [{"p": 0}] * count, codec)
         sent[topic.name] = (codec, acks)
     dump = context.folder("library") / "dump"
-    job = {"op": "read", "topics": list(sent), "group": context.topic("library-readers"), "count": count * len(sent),
-           "file": str(dump)}
+    job = {
+        "op": "read",
+        "topics": list(sent),
+        "group": context.topic("library-readers"),
+        "count": count * len(sent),
+        "file": str(dump),
+    }
     clients.ALL["confluent"].run(context.shared().bootstrap, [job])
     read = records.load(dump)
     for name, settings in sent.items():
