@@ -1,12 +1,12 @@
 #include "client/config/client_config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <atomic>
 #include <charconv>
 #include <optional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "client/config/tls_config.h"
 #include "reactor/base/duration.h"

@@ -30,9 +30,9 @@ struct ClientConfig {
   std::string io_backend = "auto";  // pelton.io.backend
 
   // These settings govern each connection.
-  std::shared_ptr<const TlsContext> tls;  // It is null for security.protocol=PLAINTEXT.
-  bool verify_host_name = true;           // ssl.endpoint.identification.algorithm
-  int32_t max_in_flight = 5;              // The producer sets it from its own property.
+  std::shared_ptr<const TlsContext> tls;     // It is null for security.protocol=PLAINTEXT.
+  bool verify_host_name = true;              // ssl.endpoint.identification.algorithm
+  int32_t max_in_flight = 5;                 // The producer sets it from its own property.
   int32_t max_response_bytes = 104'857'600;  // pelton.max.response.bytes; the consumer raises it to fit its fetches.
   int32_t send_buffer_bytes = -1;
   int32_t receive_buffer_bytes = -1;

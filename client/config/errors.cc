@@ -10,20 +10,34 @@ namespace pelton::client {
 
 std::string_view to_string(ErrorCode code) {
   switch (code) {
-    case ErrorCode::kInvalidProperty: return "INVALID_PROPERTY";
-    case ErrorCode::kInvalidArgument: return "INVALID_ARGUMENT";
-    case ErrorCode::kTimedOut: return "TIMED_OUT";
-    case ErrorCode::kBufferExhausted: return "BUFFER_EXHAUSTED";
-    case ErrorCode::kRecordTooLarge: return "RECORD_TOO_LARGE";
-    case ErrorCode::kSerialization: return "SERIALIZATION";
-    case ErrorCode::kClosed: return "CLOSED";
-    case ErrorCode::kNetwork: return "NETWORK";
-    case ErrorCode::kAuthentication: return "AUTHENTICATION";
-    case ErrorCode::kMalformedResponse: return "MALFORMED_RESPONSE";
-    case ErrorCode::kWouldBlock: return "WOULD_BLOCK";
-    case ErrorCode::kNoOffset: return "NO_OFFSET";
-    case ErrorCode::kSystem: return "SYSTEM";
-    default: break;
+    case ErrorCode::kInvalidProperty:
+      return "INVALID_PROPERTY";
+    case ErrorCode::kInvalidArgument:
+      return "INVALID_ARGUMENT";
+    case ErrorCode::kTimedOut:
+      return "TIMED_OUT";
+    case ErrorCode::kBufferExhausted:
+      return "BUFFER_EXHAUSTED";
+    case ErrorCode::kRecordTooLarge:
+      return "RECORD_TOO_LARGE";
+    case ErrorCode::kSerialization:
+      return "SERIALIZATION";
+    case ErrorCode::kClosed:
+      return "CLOSED";
+    case ErrorCode::kNetwork:
+      return "NETWORK";
+    case ErrorCode::kAuthentication:
+      return "AUTHENTICATION";
+    case ErrorCode::kMalformedResponse:
+      return "MALFORMED_RESPONSE";
+    case ErrorCode::kWouldBlock:
+      return "WOULD_BLOCK";
+    case ErrorCode::kNoOffset:
+      return "NO_OFFSET";
+    case ErrorCode::kSystem:
+      return "SYSTEM";
+    default:
+      break;
   }
   auto value = static_cast<int32_t>(code);
   const auto* info = std::in_range<int16_t>(value) ? proto::find_error_code(static_cast<int16_t>(value)) : nullptr;

@@ -1,11 +1,11 @@
 #include "pelton/properties.h"
 
-#include <array>
-#include <cerrno>
-
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
+
+#include <array>
+#include <cerrno>
 
 #include "reactor/base/java_properties.h"
 #include "reactor/base/result.h"

@@ -1,11 +1,11 @@
 #include "client/config/property_reader.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "reactor/base/nearest_name.h"
 #include "reactor/base/printable.h"
@@ -100,8 +100,8 @@ Error PropertyReader::finish() const {
     NearestName nearest(name);
     for (const std::string& known : known_) nearest.consider(known);
     // A misspelt required property also causes the error that it is missing, and then the suggestion helps more.
-    bool explains_error = !nearest.found().empty() && !is_set(nearest.found()) &&
-                          error_.message().starts_with(nearest.found());
+    bool explains_error =
+        !nearest.found().empty() && !is_set(nearest.found()) && error_.message().starts_with(nearest.found());
     if (error_ && !explains_error) continue;
     std::string message = fmt::format("Unknown property \"{}\"", printable(name));
     if (!nearest.found().empty()) message += fmt::format("; did you mean \"{}\"?", nearest.found());

@@ -1,8 +1,8 @@
 #include "client/net/api_versions.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
+
+#include <algorithm>
 
 #include "proto/wire/wire.h"
 
@@ -36,7 +36,8 @@ Expected<int16_t> BrokerVersions::choose(proto::ApiKey key, int16_t min, int16_t
   max = std::min(max, static_cast<int16_t>(api.max_version - (api.latest_unstable ? 1 : 0)));
   int16_t version = std::min(max, broker.max);
   if (version >= std::max(min, broker.min)) return version;
-  if (broker.max < 0) return Error(ErrorCode::kUnsupportedVersion, fmt::format("The broker does not support {}", api.name));
+  if (broker.max < 0)
+    return Error(ErrorCode::kUnsupportedVersion, fmt::format("The broker does not support {}", api.name));
   return Error(ErrorCode::kUnsupportedVersion,
                fmt::format("The broker supports versions {} to {} of {}, but this client needs one from {} to {}",
                            broker.min, broker.max, api.name, min, max));

@@ -1,13 +1,13 @@
 #include "client/net/cluster.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <list>
 #include <map>
 #include <optional>
 #include <set>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "client/config/errors.h"
 #include "client/net/topic_update.h"
@@ -20,6 +20,8 @@ namespace {
 
 // A broker has at most two connections, so this also bounds the number of sockets.
 constexpr size_t kMaxKnownBrokers = 4096;
+// This bounds the memory that responses can make the cache and its users allocate, over all topics.
+constexpr size_t kMaxCachedPartitions = 1'000'000;
 // This version, from Kafka 0.11, is the first that can forbid the creation of topics.
 constexpr int16_t kMinMetadataVersion = 4;
 // After this many refreshes in close succession, another broker is asked.
@@ -126,9 +128,8 @@ struct Cluster::State {
       if (!listed.contains(id)) set_endpoint(id, broker, std::nullopt);
     }
     bool is_full = brokers.size() > kMaxKnownBrokers;
-    std::erase_if(brokers, [&](const auto& entry) {
-      return !entry.second.endpoint && (is_full || !entry.second.data_wanted);
-    });
+    std::erase_if(brokers,
+                  [&](const auto& entry) { return !entry.second.endpoint && (is_full || !entry.second.data_wanted); });
     for (const auto& [id, endpoint] : listed) set_endpoint(id, brokers[id], endpoint);
   }
 
@@ -163,10 +164,22 @@ struct Cluster::State {
     if (broker != nullptr) request_refresh();
     if (broker != nullptr && !is_data) fail_waiters(link.broker, error);
 
-    // An address that is not a broker is fatal only if there is no other address to try.
+    if (broker != nullptr) {
+      if (error.code() == ErrorCode::kAuthentication && !reaches_a_broker()) listener.on_fatal_error(error);
+      return;
+    }
+    // One bad address is not fatal while others remain to be tried.
+    bool is_last = untried.empty() && !link.connection.active();
     bool is_wrong_peer = error.code() == ErrorCode::kMalformedResponse && !link.connection.was_established() &&
                          brokers.empty() && config.bootstrap_servers.size() == 1;
-    if (error.code() == ErrorCode::kAuthentication || is_wrong_peer) report_fatal(error);
+    if (is_last && (error.code() == ErrorCode::kAuthentication || is_wrong_peer)) report_fatal(error);
+  }
+
+  // Returns whether an advertised address works. The shared connection may be using a bootstrap address instead.
+  [[nodiscard]] bool reaches_a_broker() const {
+    auto works = [](const std::unique_ptr<Link>& link) { return link && link->connection.was_established(); };
+    return std::ranges::any_of(
+        brokers, [&](const auto& entry) { return works(entry.second.data) || works(entry.second.control); });
   }
 
   void report_fatal(const Error& error) {
@@ -326,9 +339,9 @@ struct Cluster::State {
     // A broker that is still starting lists no brokers, so another one is asked.
     if (message.error_code != 0 || listed.empty()) {
       std::string context = "Metadata from " + shared.connection.endpoint().to_string();
-      shared.connection.disconnect(
-          {ErrorCode::kNetwork, message.error_code != 0 ? broker_error(message.error_code, context).message()
-                                                        : context + " lists no broker with a valid address"});
+      shared.connection.disconnect({ErrorCode::kNetwork, message.error_code != 0
+                                                             ? broker_error(message.error_code, context).message()
+                                                             : context + " lists no broker with a valid address"});
       return false;
     }
     replace_brokers(listed);
@@ -353,7 +366,16 @@ struct Cluster::State {
     bool incomplete = false;
     for (const auto& update : message.topics) {
       TopicMetadata* topic = take_awaited(update.name.value_or(""));
-      if (topic != nullptr) incomplete |= update_topic(*topic, update, version, [&](int32_t id) { return is_known(id); });
+      if (topic == nullptr) continue;
+      cached_partitions -= topic->partitions.size();
+      if (update.partitions.size() <= kMaxCachedPartitions - cached_partitions) {
+        incomplete |= update_topic(*topic, update, version, [&](int32_t id) { return is_known(id); });
+      } else {
+        set_topic_error(*topic, {ErrorCode::kMalformedResponse,
+                                 fmt::format("Topic {} has {} partitions, and a client tracks at most {} in total",
+                                             topic->name, update.partitions.size(), kMaxCachedPartitions)});
+      }
+      cached_partitions += topic->partitions.size();
     }
     for (const std::string& name : requested) {
       TopicMetadata* omitted = take_awaited(name);
@@ -377,8 +399,8 @@ struct Cluster::State {
     // The backoff grows while refreshes follow each other closely, and starts again after a quiet period.
     if (now_ns > backoff_end_ns + ns_of_ms(config.retry_backoff_max_ms)) refreshes_in_a_row = 0;
     auto attempts = static_cast<int32_t>(std::min<int64_t>(refreshes_in_a_row, 64));
-    backoff_end_ns = now_ns + backoff_ns(config.retry_backoff_ms, config.retry_backoff_max_ms, attempts,
-                                         loop.io().random());
+    backoff_end_ns =
+        now_ns + backoff_ns(config.retry_backoff_ms, config.retry_backoff_max_ms, attempts, loop.io().random());
     ++refreshes_in_a_row;
     // A broker that is cut off from the controller keeps serving stale metadata.
     if (refreshes_in_a_row % kRefreshesPerBroker == 0 && brokers.size() > 1 && shared.connection.in_flight() == 0) {
@@ -463,6 +485,7 @@ struct Cluster::State {
   std::map<std::string, Topic, std::less<>> topics;
   std::set<std::string, std::less<>> new_topics;  // These have not been requested yet.
   std::vector<std::string> requested;             // The latest request named these topics.
+  size_t cached_partitions = 0;
   bool refresh_wanted = false;
   bool refreshing = false;
   bool last_refresh_failed = false;
@@ -491,9 +514,11 @@ void Cluster::watch(std::string_view topic) {
 }
 
 void Cluster::unwatch(std::string_view topic) {
-  std::string name(topic);  // `topic` may point into the entry that is erased.
-  state_->new_topics.erase(name);
-  state_->topics.erase(name);
+  auto found = state_->topics.find(topic);
+  if (found == state_->topics.end()) return;
+  state_->cached_partitions -= found->second.metadata.partitions.size();
+  state_->new_topics.erase(found->first);
+  state_->topics.erase(found);
 }
 
 void Cluster::request_refresh() { state_->request_refresh(); }
@@ -556,6 +581,7 @@ void Cluster::with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHa
   state_->schedule();
 }
 
+const std::string& Cluster::cluster_id() const { return state_->cluster_id; }
 const Error& Cluster::last_connection_error() const { return state_->last_error; }
 const NetworkCounters& Cluster::counters() const { return state_->counters; }
 void Cluster::close() { state_->close(); }

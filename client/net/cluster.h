@@ -37,8 +37,8 @@ class ClusterListener {
   virtual void on_topic(const TopicMetadata& topic) = 0;
   // Reports that Cluster::data_connection(), having returned null for this broker, would now return a connection.
   virtual void on_can_send(int32_t broker) = 0;
-  // Reports an error that retrying is unlikely to cure, such as a failed TLS handshake, so that waiting callers can fail
-  // early. The cluster keeps trying anyway.
+  // Reports an error that retrying is unlikely to cure, such as a failed TLS handshake, so that waiting callers can
+  // fail early. The cluster keeps trying anyway.
   virtual void on_fatal_error(const Error& error) = 0;
 };
 
@@ -58,6 +58,8 @@ class Cluster {
   // Returns null until the first response for a watched topic. The pointer is valid until unwatch().
   [[nodiscard]] const TopicMetadata* topic(std::string_view name) const;
   [[nodiscard]] std::vector<int32_t> brokers() const;
+  // Returns an empty id until the first response. A change is visible from that response's on_topic() calls on.
+  [[nodiscard]] const std::string& cluster_id() const;
 
   // Records a broker that a response other than Metadata has named.
   void add_broker(int32_t id, std::string_view host, int32_t port);

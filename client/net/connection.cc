@@ -1,11 +1,11 @@
 #include "client/net/connection.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string>
 #include <string_view>
-
-#include <fmt/format.h>
 
 #include "client/config/errors.h"
 #include "client/net/api_versions.h"
@@ -156,10 +156,7 @@ struct Connection::State {
 
   // Runs at the end of a loop iteration, so that all requests of the iteration share one write.
   void flush() {
-    while (is_open() && !writing && unwritten_in_write > 0) {
-      --unwritten_in_write;
-      complete(unwritten.pop(), no_error, {});
-    }
+    if (is_open()) complete_written();
     if (!is_open() || writing) return;
     if (filled == 0) return notify_if_can_send();
     writing = true;
@@ -171,11 +168,18 @@ struct Connection::State {
     sender.flush();
   }
 
+  void complete_written() {
+    while (!writing && unwritten_in_write > 0) {
+      --unwritten_in_write;
+      complete(unwritten.pop(), no_error, {});
+    }
+  }
+
   void on_written(SendEnd end) {
     writing = false;
+    if (end != SendEnd::kSent) unwritten_in_write = 0;
     if (phase == Phase::kClosing) return settle_soon();
     if (end == SendEnd::kSent) return loop.at_turn_end(flusher);
-    unwritten_in_write = 0;
     // During the setup, the pending receive reports the cause, such as a TLS alert, or else the request times out.
     if (phase == Phase::kReady) lose("the write failed");
   }
@@ -236,8 +240,7 @@ struct Connection::State {
     bool is_new = phase == Phase::kNegotiating;
     if (is_new && config.tls && result == -EPROTO) {
       // With TLS 1.3, the server checks the client's certificate after the client has finished its handshake.
-      return disconnect({ErrorCode::kAuthentication,
-                         fmt::format("Cannot connect to {}: {}", peer, stream->failure())});
+      return disconnect({ErrorCode::kAuthentication, fmt::format("Cannot connect to {}: {}", peer, stream->failure())});
     }
     std::string cause = result == 0 ? "the peer closed it" : pelton::to_string(SysError{-result});
     if (is_new) cause += " before the first response; check that security.protocol matches the listener";
@@ -248,8 +251,8 @@ struct Connection::State {
     Bytes start = incoming.unread();
     auto size = load_be<int32_t>(start.data());
     if (phase != Phase::kNegotiating) {
-      return reject(fmt::format("a response of {} bytes, and pelton.max.response.bytes is {}", size,
-                                config.max_response_bytes));
+      return reject(
+          fmt::format("a response of {} bytes, and pelton.max.response.bytes is {}", size, config.max_response_bytes));
     }
     bool is_tls = (start[0] == 0x15 || start[0] == 0x16) && start[1] == 0x03;  // An alert or a handshake record.
     if (is_tls) return reject("a TLS record: set security.protocol=SSL, or use a plaintext listener");
@@ -319,6 +322,8 @@ struct Connection::State {
   }
 
   void fail_requests(const Error& error) {
+    complete_written();  // If these failed, the caller would send them a second time.
+    unwritten_in_write = 0;
     while (!awaiting.empty()) complete(awaiting.pop(), error, {});
     while (!unwritten.empty()) complete(unwritten.pop(), error, {});
   }
@@ -346,7 +351,6 @@ struct Connection::State {
     incoming.reset();
     for (GrowingBuffer& buffer : outgoing) buffer.release();
     filled = 0;
-    unwritten_in_write = 0;
     phase = Phase::kDown;
     dial_when_due();
   }

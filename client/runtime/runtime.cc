@@ -1,5 +1,7 @@
 #include "client/runtime/runtime.h"
 
+#include <pthread.h>
+
 #include <condition_variable>
 #include <csignal>
 #include <mutex>
@@ -7,8 +9,6 @@
 #include <thread>
 #include <utility>
 #include <vector>
-
-#include <pthread.h>
 
 #include "reactor/base/duration.h"
 #include "reactor/epoll/epoll_io.h"

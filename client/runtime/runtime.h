@@ -31,7 +31,8 @@ class Runtime {
   // Io::now_ns() and Io::wall_ms() are safe on every thread.
   Loop& loop();
 
-  // Starts the thread, if there is one. `on_exit` is the last thing that the thread runs, and it may destroy the runtime.
+  // Starts the thread, if there is one. `on_exit` is the last thing that the thread runs, and it may destroy the
+  // runtime.
   void start(const std::string& thread_name, Task on_exit = {});
   // Ends the thread. It waits for that, unless it is called on the loop thread.
   void stop();

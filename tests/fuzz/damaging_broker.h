@@ -1,4 +1,5 @@
-// DamagingBroker: builds a valid response to each request of a client, and lets the fuzzer's input damage or replace it.
+// DamagingBroker: builds a valid response to each request of a client, and lets the fuzzer's input damage or replace
+// it.
 //
 // The cluster has brokers 0 and 1, and the topic "t" with two partitions. Each request consumes one Damage from the
 // input, with its arguments. After the end of the input, all responses are valid.
@@ -67,12 +68,21 @@ class DamagingBroker {
           std::ranges::copy(patch, valid.subspan(position).begin());
         }
         break;
-      case Damage::kOtherBody: body = take(take_byte()); break;
-      case Damage::kRawBytes: return append(take(take_byte()));
-      case Damage::kSilence: return;
-      case Damage::kDisconnect: socket.ended = true; return;
-      case Damage::kTrickle: socket.receive_limit = 1 + take_byte(); break;
-      default: break;
+      case Damage::kOtherBody:
+        body = take(take_byte());
+        break;
+      case Damage::kRawBytes:
+        return append(take(take_byte()));
+      case Damage::kSilence:
+        return;
+      case Damage::kDisconnect:
+        socket.ended = true;
+        return;
+      case Damage::kTrickle:
+        socket.receive_limit = 1 + take_byte();
+        break;
+      default:
+        break;
     }
     size_t header_bytes = proto::response_header_size(head.api_key, head.api_version);
     MutableBytes header = arena_.array<uint8_t>(proto::kFrameSizeBytes + header_bytes);
@@ -109,14 +119,20 @@ class DamagingBroker {
 
   MutableBytes valid_body(const proto::RequestHead& head) {
     switch (static_cast<proto::ApiKey>(head.api_key)) {
-      case proto::ApiKey::kApiVersions: return encode(api_versions(), head);
-      case proto::ApiKey::kMetadata: return encode(metadata(), head);
+      case proto::ApiKey::kApiVersions:
+        return encode(api_versions(), head);
+      case proto::ApiKey::kMetadata:
+        return encode(metadata(), head);
       case proto::ApiKey::kInitProducerId:
         return encode(proto::InitProducerIdResponse{.producer_id = proto::ProducerId(7)}, head);
-      case proto::ApiKey::kProduce: return encode(produce(decode<proto::ProduceRequest>(head)), head);
-      case proto::ApiKey::kListOffsets: return encode(list_offsets(), head);
-      case proto::ApiKey::kFetch: return encode(fetch(decode<proto::FetchRequest>(head)), head);
-      default: return {};
+      case proto::ApiKey::kProduce:
+        return encode(produce(decode<proto::ProduceRequest>(head)), head);
+      case proto::ApiKey::kListOffsets:
+        return encode(list_offsets(), head);
+      case proto::ApiKey::kFetch:
+        return encode(fetch(decode<proto::FetchRequest>(head)), head);
+      default:
+        return {};
     }
   }
 

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -91,7 +92,8 @@ void run_consumer(Io& io, bool read_committed) {
   CHECK(!consumer.assign({{"t", 0}, {"t", 1}}));
   for (int i = 0; i < kIterations; ++i) {
     runtime.poll(50ms);
-    Expected<ConsumerRecords> records = consumer.poll(0ms);
+    std::optional<TopicPartition> failed;
+    Expected<ConsumerRecords> records = consumer.poll(0ms, failed);
     if (!records) continue;
     for (const ConsumerRecord& record : *records) {
       CHECK(record.topic == "t" && (record.partition == 0 || record.partition == 1) && record.offset >= 0);
@@ -117,9 +119,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   pelton::test::DamagingBroker broker({data, size});
   pelton::test::ScriptedIo io([&](pelton::test::ScriptedSocket& socket) { broker.serve(socket); });
   switch (int client = broker.take_byte() % 4) {
-    case 0: run_cluster(io); break;
-    case 1: run_producer(io); break;
-    default: run_consumer(io, client == 3);
+    case 0:
+      run_cluster(io);
+      break;
+    case 1:
+      run_producer(io);
+      break;
+    default:
+      run_consumer(io, client == 3);
   }
   return 0;
 }

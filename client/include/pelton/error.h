@@ -71,7 +71,7 @@ class Error {
 template <class T>
 class [[nodiscard]] Expected {
  public:
-  Expected(T value) : value_(std::move(value)) {}     // NOLINT(google-explicit-constructor)
+  Expected(T value) : value_(std::move(value)) {}      // NOLINT(google-explicit-constructor)
   Expected(Error error) : error_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   explicit operator bool() const { return value_.has_value(); }

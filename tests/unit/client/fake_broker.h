@@ -4,6 +4,11 @@
 // default response if it is ApiVersions or Metadata, and no response otherwise.
 #pragma once
 
+#include <arpa/inet.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -15,11 +20,6 @@
 #include <thread>
 #include <utility>
 #include <vector>
-
-#include <arpa/inet.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "proto/messages/api_versions.h"
 #include "proto/messages/frame.h"

@@ -1,12 +1,12 @@
 #include "client/net/cluster.h"
 
+#include <gmock/gmock.h>
+
 #include <atomic>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
-
-#include <gmock/gmock.h>
 
 #include "tests/unit/client/fake_broker.h"
 #include "tests/unit/client/net/loop_fixture.h"
@@ -130,6 +130,7 @@ TEST_F(ClusterTest, IgnoresOlderEpochsUnlessTheTopicOrClusterIsNew) {
   partitions() = {{0, 2, 0}};
   metadata_.cluster_id = "another";
   EXPECT_EQ(refreshed().partitions[0].leader, 2);
+  EXPECT_EQ(cluster_.cluster_id(), "another");
 }
 
 TEST_F(ClusterTest, KeepsPartitionsWithoutLeadersAfterInvalidPartitionNumbers) {
@@ -143,6 +144,27 @@ TEST_F(ClusterTest, KeepsPartitionsWithoutLeadersAfterInvalidPartitionNumbers) {
   }
   partitions() = {{0, 1, 5}, {1, 1, 5}};
   EXPECT_FALSE(refreshed().error);
+}
+
+TEST_F(ClusterTest, BoundsThePartitionsOfAllTopicsTogether) {
+  one_.on(ApiKey::kMetadata, [this](FakeExchange& exchange) {
+    using Message = proto::MetadataResponse;
+    std::vector<Message::MetadataResponsePartition> all(500'001, {.leader_id = proto::BrokerId(1)});
+    for (int32_t index = 0; auto& partition : all) partition.partition_index = index++;
+    auto name = exchange.decode<proto::MetadataRequest>().topics->front().name;
+    Message::MetadataResponseTopic topic{.name = name, .partitions = all};
+    Message::MetadataResponseBroker broker{proto::BrokerId(1), "127.0.0.1", one_.port(), {}};
+    exchange.respond(Message{.brokers = {&broker, 1}, .topics = {&topic, 1}});
+  });
+  auto error_of = [&](const char* name) {
+    cluster_.watch(name);
+    CHECK(run_until([&] { return cluster_.topic(name) != nullptr; }), "the topic is reported");
+    return cluster_.topic(name)->error.message();
+  };
+  EXPECT_EQ(error_of("a"), "");
+  EXPECT_THAT(error_of("b"), HasSubstr("at most 1000000"));
+  cluster_.unwatch("a");
+  EXPECT_EQ(error_of("c"), "");
 }
 
 TEST_F(ClusterTest, IgnoresBrokersWithInvalidAddresses) {

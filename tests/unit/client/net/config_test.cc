@@ -1,8 +1,8 @@
-#include <fstream>
-#include <string>
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include <fstream>
+#include <string>
 
 #include "client/config/client_config.h"
 #include "client/config/errors.h"

@@ -1,13 +1,13 @@
 #include "client/net/connection.h"
 
+#include <gmock/gmock.h>
+
 #include <atomic>
 #include <cstring>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
-
-#include <gmock/gmock.h>
 
 #include "client/net/buffers.h"
 #include "proto/messages/fetch.h"
@@ -122,6 +122,19 @@ TEST_F(ConnectionTest, CompletesARequestWithoutAResponseWhenItIsWritten) {
   EXPECT_THAT(outcomes_, ElementsAre(ErrorCode::kNone, ErrorCode::kClosed));
 }
 
+TEST_F(ConnectionTest, AWrittenRequestWithoutAResponseSucceedsEvenIfTheConnectionEndsNext) {
+  struct Dropper {
+    void drop() { connection.disconnect({ErrorCode::kNetwork, "dropped"}); }
+    Connection& connection;
+  } dropper{connection_};
+  TurnEnd after_write = TurnEnd::bind<&Dropper::drop>(&dropper, kPhaseSpare);
+  ASSERT_TRUE(connect());
+  send({.expects_response = false});
+  loop().at_turn_end(after_write);
+  EXPECT_EQ(await_end().message(), "dropped");
+  EXPECT_THAT(outcomes_, ElementsAre(ErrorCode::kNone));
+}
+
 TEST_F(ConnectionTest, ATimeoutFailsAllRequestsAndTheConnectionCanBeUsedAgain) {
   broker_.on(ApiKey::kMetadata, [](FakeExchange&) {});
   ASSERT_TRUE(connect());
@@ -165,11 +178,13 @@ TEST_F(ConnectionTest, IsMutedForABoundedThrottleTime) {
   send();
   config_.request_timeout_ms = 5;
   int before = notifications_;
-  connection_.send(proto::MetadataRequest{}, 12, [&](Response&) {
-    EXPECT_FALSE(connection_.can_send());
-    before = notifications_;
-    outcomes_.push_back(ErrorCode::kNone);
-  }, {.extra_timeout_ms = 30'000});
+  connection_.send(proto::MetadataRequest{}, 12,
+                   [&](Response&) {
+                     EXPECT_FALSE(connection_.can_send());
+                     before = notifications_;
+                     outcomes_.push_back(ErrorCode::kNone);
+                   },
+                   {.extra_timeout_ms = 30'000});
   ASSERT_TRUE(await_outcomes(2));
   EXPECT_TRUE(run_until([&] { return notifications_ > before; }));
 }
@@ -187,7 +202,9 @@ TEST_F(ConnectionTest, ExplainsAPeerThatIsNotAPlaintextBroker) {
 }
 
 TEST_F(ConnectionTest, RejectsInvalidResponses) {
-  auto valid = [](FakeExchange& exchange) { return exchange.frame(FakeExchange::encode(proto::MetadataResponse{}, 12)); };
+  auto valid = [](FakeExchange& exchange) {
+    return exchange.frame(FakeExchange::encode(proto::MetadataResponse{}, 12));
+  };
   std::vector<std::pair<FakeBroker::Script, std::string>> cases = {
       {[](FakeExchange& exchange) { exchange.write("\x7f\xff\xff\xff"); }, "pelton.max.response.bytes"},
       {[](FakeExchange& exchange) { exchange.write("\xff\xff\xff\xff"); }, "a response of -1 bytes"},

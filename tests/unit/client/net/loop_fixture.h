@@ -1,11 +1,11 @@
 // A test fixture that runs a client's event loop on the test's own thread.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <chrono>
 #include <functional>
 #include <memory>
-
-#include <gtest/gtest.h>
 
 #include "client/runtime/runtime.h"
 

@@ -4,3 +4,12 @@ unit_programs += {
   'files' : ['cluster_test.cc', 'config_test.cc', 'connection_test.cc', 'runtime_test.cc', 'tls_config_test.cc'],
   'uses' : client_net_dep,
 }
+# The sanitizers bring their own allocator, so allocations cannot be counted under them.
+if not sanitized
+  unit_programs += {
+    'name' : 'client_net_allocation',
+    'folder' : 'client/net',
+    'files' : ['allocation_test.cc'],
+    'uses' : client_net_dep,
+  }
+endif

@@ -1,5 +1,8 @@
 #include "client/runtime/runtime.h"
 
+#include <gtest/gtest.h>
+#include <poll.h>
+
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -10,9 +13,6 @@
 #include <thread>
 #include <utility>
 #include <vector>
-
-#include <gtest/gtest.h>
-#include <poll.h>
 
 #include "client/net/cluster.h"
 #include "tests/unit/client/fake_broker.h"
