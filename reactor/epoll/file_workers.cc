@@ -67,7 +67,7 @@ int64_t perform(const FileJob& job) {
 }  // namespace
 
 FileWorkers::FileWorkers(uint32_t most_threads, uint32_t most_reads, const int& wake_fd)
-    : most_threads_(most_threads), most_reads_(most_reads), wake_fd_(wake_fd) {
+    : most_threads_(most_threads), most_reads_(most_reads), wake_fd_(wake_fd), read_limit_(most_reads) {
   CHECK(most_reads > 0, "reads need a thread");
   (void)::sched_getaffinity(0, sizeof cores_, &cores_);
 }
@@ -92,7 +92,7 @@ bool FileWorkers::submit(const FileJob& job) {
   if (is_read(job)) ++unfinished_reads_;
 
   std::unique_lock lock(mutex_);
-  (is_read(job) ? reads_ : writes_).push_back(entry);
+  (job.kind == JobKind::kReadAhead ? hints_ : is_read(job) ? reads_ : writes_).push_back(entry);
   ++(is_read(job) ? active_reads_ : active_writes_);
   size_t useful_threads = active_writes_ + std::min<size_t>(active_reads_, most_reads_);
   lock.unlock();
@@ -129,8 +129,12 @@ void FileWorkers::start_thread() {
     return nullptr;
   };
   pthread_t thread{};
-  if (::pthread_create(&thread, nullptr, body, this) == 0) threads_.push_back(thread);
+  std::lock_guard lock(mutex_);
+  bool started = ::pthread_create(&thread, nullptr, body, this) == 0;
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  if (started) threads_.push_back(thread);
+  // At the limit on processes, one of the existing threads is kept for syncs.
+  read_limit_ = started ? most_reads_ : std::min<size_t>(std::max<size_t>(threads_.size(), 2) - 1, most_reads_);
 }
 
 void FileWorkers::work() {
@@ -146,9 +150,11 @@ void FileWorkers::work() {
 }
 
 // Writes go first, except that one read may always run, so that a steady stream of syncs cannot starve the readers.
+// A hint serves a later fetch, so it runs only when no other read is waiting.
 FileWorkers::Entry* FileWorkers::take_next() {
-  bool takes_read = !reads_.empty() && running_reads_ < (writes_.empty() ? most_reads_ : 1);
-  IntrusiveList<Entry>& queue = takes_read ? reads_ : writes_;
+  IntrusiveList<Entry>& reads = reads_.empty() ? hints_ : reads_;
+  bool takes_read = !reads.empty() && running_reads_ < (writes_.empty() ? read_limit_ : 1);
+  IntrusiveList<Entry>& queue = takes_read ? reads : writes_;
   if (queue.empty()) return nullptr;
   if (takes_read) ++running_reads_;
   Entry& entry = queue.front();

@@ -77,11 +77,13 @@ class FileWorkers {
   std::mutex mutex_;
   std::condition_variable has_work_;
   IntrusiveList<Entry> reads_;
+  IntrusiveList<Entry> hints_;
   IntrusiveList<Entry> writes_;
   IntrusiveList<Entry> finished_;
   size_t active_reads_ = 0;  // These two count queued and running jobs.
   size_t active_writes_ = 0;
   size_t running_reads_ = 0;
+  size_t read_limit_;  // It is below most_reads_ while no further thread can be started.
   bool stopping_ = false;
 };
 

@@ -378,7 +378,7 @@ def _traced(context, broker):
             raise Impossible("strace may not trace")
         for line in out.read_text(errors="replace").splitlines():
             took = re.search(r"<(\d+\.\d+)>$", line)
-            waits = re.match(r"io_uring_enter\d*\(\d+, \d+, [1-9]", line)
+            waits = re.match(r"io_uring_enter\d*\(\d+, \d+, [1-9]|epoll_p?wait\(.*, \d+, -1[,)]", line)
             if took and not waits:
                 calls.append(float(took[1]))
         calls.sort()
