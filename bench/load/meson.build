@@ -76,7 +76,7 @@ endif
 foreach name, client : client_programs
   load_programs += executable(
     name,
-    files('programs/clients' / name + '.cc'),
+    files('programs' / name + '.cc'),
     link_with : name == 'raw_client' ? load_libs['client'] : [],
     dependencies : [load_sockets_dep, client],
     implicit_include_directories : false,

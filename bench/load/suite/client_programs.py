@@ -1,4 +1,4 @@
-"""Finds or builds the programs of bench/load/programs/clients, and returns their command lines."""
+"""Finds or builds the program of each client that is compared, and returns its command line."""
 
 import functools
 import pathlib
@@ -7,7 +7,7 @@ import shutil
 from bench.load.suite import measure
 from tests.support import cache, kafka_tools, processes, toolchains
 
-_SOURCES = pathlib.Path(__file__).resolve().parents[1] / "programs" / "clients"
+_SOURCES = pathlib.Path(__file__).resolve().parents[1] / "programs"
 # The end-to-end tests pin the version of franz-go.
 _GO_MODULE = [processes.ROOT / "tests" / "e2e" / "clients" / "go" / name for name in ("go.mod", "go.sum")]
 _NATIVE = {"pelton": "pelton_client", "librdkafka": "rdkafka_client", "raw": "raw_client"}

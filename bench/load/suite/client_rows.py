@@ -64,7 +64,9 @@ def _stored(broker: Any, topic: str, partitions: int) -> int:
     """Returns the number of records that the broker holds in the first partitions of a topic."""
     wanted = [{"PartitionIndex": index, "Timestamp": -1} for index in range(partitions)]
     with Connection(broker.port) as connection:
-        response = connection.call("ListOffsets", 7, {"ReplicaId": -1, "Topics": [{"Name": topic, "Partitions": wanted}]})
+        response = connection.call(
+            "ListOffsets", 7, {"ReplicaId": -1, "Topics": [{"Name": topic, "Partitions": wanted}]}
+        )
     return sum(partition["Offset"] for partition in response["Topics"][0]["Partitions"])
 
 
@@ -122,9 +124,13 @@ def _partitions(context: Context, count: str) -> Sample:
 
 
 def _backend_case(name: str) -> Case:
-    """Repeats a case of the main suite on both backends."""
+    """Repeats a case of the main suite on both backends, at half its length."""
     [row] = sections.choose([name])
-    return Case(f"backend-{name.removeprefix('flat-')}", BACKENDS, row.sample)
+
+    def sample(context: Context, backend: str) -> Sample:
+        return dict(row.sample(dataclasses.replace(context, scale=0.5), backend))
+
+    return Case(f"backend-{name.removeprefix('flat-')}", BACKENDS, sample)
 
 
 CASES = [

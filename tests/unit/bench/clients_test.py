@@ -39,7 +39,9 @@ class Targets(unittest.TestCase):
         self.assertEqual(verdicts("client-latency", "ack_p99_us", dict.fromkeys(["pelton", *goals.PEERS], 50)), [False])
 
     def test_the_cases_provide_what_every_target_needs(self) -> None:
-        self.assertEqual(len(goals.judge(results.summarise(all_samples(1)), goals.CLIENT_GOALS)), len(goals.CLIENT_GOALS))
+        self.assertEqual(
+            len(goals.judge(results.summarise(all_samples(1)), goals.CLIENT_GOALS)), len(goals.CLIENT_GOALS)
+        )
 
 
 class Publishing(unittest.TestCase):

@@ -1,9 +1,9 @@
-// The floor for the produce and consume loads of harness.h: one thread moves the same bytes over a blocking socket.
-// It sends one pre-encoded batch again and again, and it reads only the batch headers of what it fetches. It neither
-// encodes records nor computes a CRC.
+// The floor for the produce and consume loads of client_harness.h: one thread moves the same bytes over a blocking
+// socket. It sends one pre-encoded batch again and again, and it reads only the batch headers of what it fetches. It
+// neither encodes records nor computes a CRC.
 #include "bench/load/client/partition_requests.h"
 #include "bench/load/client/topics.h"
-#include "bench/load/programs/clients/harness.h"
+#include "bench/load/programs/client_harness.h"
 
 namespace pelton::bench {
 namespace {

@@ -1,12 +1,12 @@
-// Runs the loads of harness.h through librdkafka. It uses the calls with the least overhead: a topic handle instead of
-// a name, and the callback consumer, which takes its queue's lock once for many records.
+// Runs the loads of client_harness.h through librdkafka. It uses the calls with the least overhead: a topic handle
+// instead of a name, and the callback consumer, which takes its queue's lock once for many records.
 #include <librdkafka/rdkafka.h>
 
 #include <array>
 #include <map>
 #include <string>
 
-#include "bench/load/programs/clients/harness.h"
+#include "bench/load/programs/client_harness.h"
 
 namespace pelton::bench {
 namespace {

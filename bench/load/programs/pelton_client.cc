@@ -1,12 +1,13 @@
-// Runs the loads of harness.h through Pelton's public client API, and counts the process's allocations.
+// Runs the loads of client_harness.h through Pelton's public client API, and counts the process's allocations.
 #include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstddef>
 #include <string>
+#include <thread>
 #include <utility>
 
-#include "bench/load/programs/clients/harness.h"
+#include "bench/load/programs/client_harness.h"
 #include "pelton/consumer.h"
 #include "pelton/producer.h"
 
@@ -60,7 +61,9 @@ void produce(const ClientLoad& load) {
   client::Producer producer = make_producer(load);
   const std::string value(kValueBytes, 'x');
   client::ProducerRecord record{.topic = load.topic, .value = value};
-  // Only the sender thread writes the counter, and flush() orders the writes before the read. It has its own cache line.
+  if (load.active > 0) record.partition = 0;
+  // Only the sender thread writes the counter, and flush() orders the writes before the read. It has its own cache
+  // line.
   struct alignas(64) {
     int64_t records = 0;
   } acknowledged;
@@ -75,7 +78,13 @@ void produce(const ClientLoad& load) {
     }
     check(producer.flush());
   };
-  send(load.warm_up);
+  // The buffer pool allocates until it has reached buffer.memory. Stalling the sender once gets that done in the
+  // warm-up.
+  check(producer.send(record, [](const client::RecordMetadata&, const client::Error& error) {
+    check(error);
+    std::this_thread::sleep_for(std::chrono::milliseconds(300));
+  }));
+  send(load.warm_up - 1);
   const int64_t before = allocations.load();
   require(before > 0, "allocations are not being counted");
   const Stopwatch stopwatch;

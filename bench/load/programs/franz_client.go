@@ -1,4 +1,4 @@
-// Runs the produce and latency loads of harness.h through franz-go, which is idempotent by default.
+// Runs the produce and latency loads of client_harness.h through franz-go, which is idempotent by default.
 package main
 
 import (

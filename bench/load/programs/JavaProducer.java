@@ -1,4 +1,4 @@
-// Runs the produce and latency loads of harness.h through Apache Kafka's Java producer.
+// Runs the produce and latency loads of client_harness.h through Apache Kafka's Java producer.
 import com.sun.management.OperatingSystemMXBean;
 import java.lang.management.ManagementFactory;
 import java.util.Arrays;
