@@ -25,7 +25,9 @@ TopicDescription description_of(const detail::TopicReply& topic) {
 template <class Results>
 Error only_result_error(const Results& results, std::string_view api, const std::string& context) {
   if (results.size() != 1) return detail::incomplete_response(api);
-  return detail::broker_error(results[0].error_code, context, results[0].error_message.value_or(""));
+  std::string_view message = results[0].error_message.value_or("");
+  bool repeats_code = message == to_string(static_cast<ErrorCode>(results[0].error_code));
+  return detail::broker_error(results[0].error_code, context, repeats_code ? "" : message);
 }
 
 }  // namespace
@@ -129,8 +131,7 @@ Error Admin::delete_topic(const std::string& name) {
 }
 
 Expected<std::map<TopicPartition, int64_t>> Admin::end_offsets(const std::vector<TopicPartition>& partitions) {
-  return detail::list_offsets(core_->caller(), core_->timeout_ms(),
-                              detail::with_timestamp(partitions, detail::kLatestOffset), false);
+  return detail::list_offsets(core_->caller(), core_->timeout_ms(), partitions, detail::kLatestOffset, false);
 }
 
 }  // namespace pelton::client

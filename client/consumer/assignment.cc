@@ -25,7 +25,7 @@ void Assignment::assign(const std::vector<TopicPartition>& wanted) {
 void Assignment::seek(AssignedPartition& partition, Lookup lookup, int64_t offset) {
   drop_chunks(partition);
   partition.must_back_off = false;
-  jump(partition, lookup, offset);
+  jump(partition, lookup, {offset});
 }
 
 void Assignment::set_paused(AssignedPartition& partition, bool paused) {
@@ -78,19 +78,19 @@ void Assignment::append_error(AssignedPartition& partition, Error error) {
   append(partition, {.reader = {{}, {}, {}}, .error = std::move(error)});
 }
 
-void Assignment::jump(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+void Assignment::jump(AssignedPartition& partition, Lookup lookup, Position position) {
   partition.lookup = lookup;
-  partition.fetch_position = {offset};
+  partition.fetch_position = position;
   partition.topic_id = {};
   partition.generation = ++generation_;
   if (partition.chunks.empty()) {
-    partition.position = {offset};
+    partition.position = position;
     return;
   }
   // Only the last of consecutive jumps matters, so a broker cannot make the queue grow with them.
   const Chunk& last = partition.chunks.back();
   if (!last.response && partition.chunks.size() > 1 && !last.error) partition.chunks.pop_back();
-  append(partition, {.reader = {{}, {offset}, {}}});
+  append(partition, {.reader = {{}, position, {}}});
 }
 
 void Assignment::note_change(AssignedPartition& partition) {

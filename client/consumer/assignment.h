@@ -93,7 +93,7 @@ class Assignment {
   void append(AssignedPartition& partition, Chunk chunk);
   void append_error(AssignedPartition& partition, Error error);
   // Moves the fetch position now, and the position after the queued chunks.
-  void jump(AssignedPartition& partition, Lookup lookup, int64_t offset = -1);
+  void jump(AssignedPartition& partition, Lookup lookup, Position position);
   // One response may always be fetched while another is being read.
   [[nodiscard]] bool has_room() const { return responses_ < 2 || buffered_bytes_ < prefetch_bytes_; }
   [[nodiscard]] size_t buffered_bytes() const { return buffered_bytes_; }

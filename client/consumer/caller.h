@@ -1,9 +1,9 @@
 // Caller: the thread and the cluster of a consumer or admin client, and the operations ("calls") that it runs there.
 //
-// A call consists of attempts. An attempt sends any number of requests, whose handlers may send more. When all have been
-// handled, the call succeeds unless a handler has reported a failure. After a retriable failure it backs off and makes
-// another attempt, until its deadline. No handler runs after the call has ended, so the handlers of a blocking call may
-// refer to the waiting thread's variables.
+// A call consists of attempts. An attempt sends any number of requests, whose handlers may send more. When all have
+// been handled, the call succeeds unless a handler has reported a failure. After a retriable failure it backs off and
+// makes another attempt, until its deadline. No handler runs after the call has ended, so the handlers of a blocking
+// call may refer to the waiting thread's variables.
 #pragma once
 
 #include <cstdint>

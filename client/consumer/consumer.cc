@@ -43,9 +43,15 @@ Error Consumer::resume(const Partitions& partitions) { return core_->set_paused(
 
 Expected<int64_t> Consumer::position(const TopicPartition& partition) { return core_->position(partition); }
 
-Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout) { return core_->poll(timeout); }
+Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout) {
+  std::optional<TopicPartition> failed;
+  return core_->poll(timeout, failed);
+}
 
-std::optional<TopicPartition> Consumer::failed_partition() const { return core_->failed_partition(); }
+Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed) {
+  failed.reset();
+  return core_->poll(timeout, failed);
+}
 
 void Consumer::wakeup() { core_->wakeup(); }
 
@@ -69,17 +75,16 @@ Expected<std::vector<PartitionInfo>> Consumer::partitions_for(std::string_view t
 }
 
 Expected<Consumer::Offsets> Consumer::beginning_offsets(const Partitions& partitions) {
-  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms,
-                              detail::with_timestamp(partitions, detail::kEarliestOffset),
+  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms, partitions, detail::kEarliestOffset,
                               core_->config().read_committed);
 }
 
 Expected<Consumer::Offsets> Consumer::end_offsets(const Partitions& partitions) {
-  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms,
-                              detail::with_timestamp(partitions, detail::kLatestOffset), core_->config().read_committed);
+  return detail::list_offsets(core_->caller(), core_->config().api_timeout_ms, partitions, detail::kLatestOffset,
+                              core_->config().read_committed);
 }
 
-Expected<Consumer::Offsets> Consumer::offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps) {
+Expected<Consumer::TimedOffsets> Consumer::offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps) {
   for (const auto& entry : timestamps) {
     if (entry.second < 0) return Error(ErrorCode::kInvalidArgument, "a timestamp must not be negative");
   }

@@ -93,7 +93,7 @@ Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
     if (!found) return found.error();
     AssignedPartition& partition = **found;
     if (partition.position.offset >= 0) return partition.position.offset;
-    if (partition.failed) return take_error(partition);
+    if (partition.failed) return assignment_.take_error(partition);
     if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
     if (now_ns() >= deadline_ns) {
       return Error(ErrorCode::kTimedOut,
@@ -102,7 +102,7 @@ Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
   }
 }
 
-Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) {
+Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed) {
   uint64_t now = now_ns();
   uint64_t deadline_ns = now + ns_of_ms(timeout.count());
   Access access(*this);
@@ -116,13 +116,10 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) 
       if (background_commits_ == 0) commit_in_background(positions());
     }
     if (assignment_.next_ready() != nullptr) {
-      auto records = read_ready(access);
+      auto records = read_ready(access, failed);
       if (!records || !records->empty()) return records;
     }
-    if (assignment_.fatal_error) {
-      failed_partition_.reset();
-      return std::exchange(assignment_.fatal_error, {});
-    }
+    if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
     assignment_.evict_paused();
     if (now >= deadline_ns) return ConsumerRecords{};
     // Reading releases the mutex, so a notification may have been missed.
@@ -130,7 +127,7 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout) 
   }
 }
 
-Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access) {
+Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access, std::optional<TopicPartition>& failed) {
   constexpr size_t kMaxReservedRecords = 65'536;
   auto out = std::make_shared<PolledRecords>();
   while (out->records.size() < config_.max_poll_records && out->opened_bytes < RecordReader::kMaxOpenedBytes) {
@@ -138,8 +135,9 @@ Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access) {
     if (partition == nullptr) break;
     Chunk& chunk = partition->chunks.front();
     if (chunk.error) {
-      if (out->records.empty()) return take_error(*partition);
-      break;
+      if (!out->records.empty()) break;
+      failed = *partition->id;
+      return assignment_.take_error(*partition);
     }
 
     access.state.unlock();
@@ -162,16 +160,6 @@ Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access) {
   return ConsumerRecords({std::move(out), first}, size);
 }
 
-Error ConsumerCore::take_error(AssignedPartition& partition) {
-  failed_partition_ = *partition.id;
-  return assignment_.take_error(partition);
-}
-
-std::optional<TopicPartition> ConsumerCore::failed_partition() {
-  std::lock_guard lock(assignment_.mutex);
-  return failed_partition_;
-}
-
 void ConsumerCore::wakeup() {
   std::lock_guard lock(assignment_.mutex);
   wakeup_ = true;
@@ -182,7 +170,8 @@ CommitMap ConsumerCore::positions() {
   CommitMap result;
   for (const auto& [id, partition] : assignment_.partitions()) {
     const Position& position = partition->position;
-    if (position.offset >= 0) result.emplace_hint(result.end(), id, CommittedOffset{position.offset, {}, position.epoch});
+    if (position.offset >= 0)
+      result.emplace_hint(result.end(), id, CommittedOffset{position.offset, {}, position.epoch});
   }
   return result;
 }
@@ -276,7 +265,8 @@ Error ConsumerCore::close() {
       if (!offsets.empty()) commit_offsets(call, config_.group_id, offsets);
     });
   }
-  caller_.run({.timeout_ms = kCloseSessionsMs, .retries = false}, [this](Call& call) { fetcher_.close_sessions(call); });
+  caller_.run({.timeout_ms = kCloseSessionsMs, .retries = false},
+              [this](Call& call) { fetcher_.close_sessions(call); });
   caller_.close([this] { fetcher_.stop(); });
   return error;
 }

@@ -33,8 +33,7 @@ class ConsumerCore {
   Error seek(const Partitions& partitions, Lookup lookup, int64_t offset = -1);
   Error set_paused(const Partitions& partitions, bool paused);
   Expected<int64_t> position(const TopicPartition& id);
-  Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout);
-  std::optional<TopicPartition> failed_partition();
+  Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
   void wakeup();
   Error commit_positions();
   Error commit(const CommitMap& offsets);
@@ -66,8 +65,7 @@ class ConsumerCore {
   template <class Change>
   Error change(const Partitions& partitions, Change apply);
   Expected<AssignedPartition*> find(const TopicPartition& id);
-  Expected<ConsumerRecords> read_ready(Access& access);
-  Error take_error(AssignedPartition& partition);
+  Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
   CommitMap positions();
   void commit_in_background(CommitMap offsets);
   uint64_t now_ns() { return caller_.runtime().loop().io().now_ns(); }
@@ -89,7 +87,6 @@ class ConsumerCore {
   bool wakeup_ = false;
   uint64_t next_commit_ns_ = UINT64_MAX;
   uint64_t records_consumed_ = 0;
-  std::optional<TopicPartition> failed_partition_;
 };
 
 }  // namespace pelton::client::detail

@@ -67,8 +67,8 @@ void Fetcher::reconcile(AssignedPartition& partition) {
   if (partition.lookup == Lookup::kCommitted && config_.group_id.empty()) partition.lookup = Lookup::kPolicy;
   if (partition.lookup == Lookup::kPolicy && config_.offset_reset == OffsetReset::kNone) {
     partition.lookup = Lookup::kCommitted;
-    return fail(partition, {ErrorCode::kNoOffset, partition_name(*partition.id) +
-                                                      " has no committed offset, and auto.offset.reset is none"});
+    return fail(partition, {ErrorCode::kNoOffset,
+                            partition_name(*partition.id) + " has no committed offset, and auto.offset.reset is none"});
   }
   bool can_look_up = partition.lookup == Lookup::kCommitted || (partition.lookup != Lookup::kNone && info != nullptr);
   if (can_look_up && std::exchange(partition.lookup_generation, partition.generation) != partition.generation) {
@@ -77,6 +77,11 @@ void Fetcher::reconcile(AssignedPartition& partition) {
   }
 
   if (info == nullptr || partition.paused || partition.lookup != Lookup::kNone) return leave_session(partition);
+  // A leader rejects an epoch that it has not reached. A committed offset has one if it was copied from another
+  // cluster.
+  if (partition.topic_id.is_zero() && partition.fetch_position.epoch > info->leader_epoch) {
+    partition.fetch_position.epoch = -1;
+  }
   if (partition.broker != info->leader) leave_session(partition);
   partition.broker = info->leader;
   brokers_[info->leader].session.set(*partition.id,
@@ -127,13 +132,14 @@ void Fetcher::reset_position(AssignedPartition& partition, const std::string& re
                         partition_name(*partition.id) + " is not available: " + reason;
   if (config_.offset_reset == OffsetReset::kNone) return fail(partition, {ErrorCode::kOffsetOutOfRange, message});
   config_.client.log(LogLevel::kWarn, message + "; the position is reset");
-  assignment_.jump(partition, offset < 0 ? Lookup::kPolicy : Lookup::kNone, offset);
+  assignment_.jump(partition, offset < 0 ? Lookup::kPolicy : Lookup::kNone, {offset});
 }
 
 void Fetcher::back_off(AssignedPartition& partition) {
   leave_session(partition);
   if (std::exchange(partition.backing_off, true)) return;
-  uint64_t end_ns = loop().now_ns() + ns_of_ms(std::min(config_.client.retry_backoff_ms, config_.client.retry_backoff_max_ms));
+  uint64_t end_ns =
+      loop().now_ns() + ns_of_ms(std::min(config_.client.retry_backoff_ms, config_.client.retry_backoff_max_ms));
   backoffs_.emplace(end_ns, partition.shared_from_this());
   wake_at(end_ns);
 }

@@ -83,7 +83,7 @@ class Fetcher final : public ClusterListener {
   void start_lookups();
   void look_up_committed(std::vector<Asked> asked);
   void look_up_offsets(int32_t leader, std::vector<Asked> asked);
-  void found_position(AssignedPartition& partition, Lookup lookup, int64_t offset);
+  void found_position(AssignedPartition& partition, Lookup lookup, Position position);
 
   void send_fetches();
   void on_fetch(Broker& broker, Response& response);

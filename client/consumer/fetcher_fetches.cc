@@ -87,12 +87,13 @@ void Fetcher::on_fetch_failure(Broker& broker, const Error& error) {
   }
   // An evicted session is routine, so the first attempt to replace it needs neither a backoff nor new metadata.
   auto code = static_cast<proto::ErrorCode>(error.code());
-  bool evicted = code == proto::ErrorCode::kFetchSessionIdNotFound || code == proto::ErrorCode::kInvalidFetchSessionEpoch;
+  bool evicted =
+      code == proto::ErrorCode::kFetchSessionIdNotFound || code == proto::ErrorCode::kInvalidFetchSessionEpoch;
   int32_t attempts = std::exchange(broker.failures, std::min(broker.failures + 1, 30));
   if (evicted && attempts == 0) return;
   caller_.cluster().request_refresh();
-  broker.not_before_ns =
-      loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, attempts, loop().io().random());
+  broker.not_before_ns = loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, attempts,
+                                                      loop().io().random());
 }
 
 void Fetcher::read_partitions(Broker& broker, const proto::FetchResponse& reply, Response& response) {
@@ -154,7 +155,8 @@ void Fetcher::on_records(AssignedPartition& partition, const PartitionData& data
   if (range.end.offset > partition.fetch_position.offset) {
     std::vector<AbortedTransaction> aborted;
     if (config_.read_committed && data.aborted_transactions) {
-      for (const auto& entry : *data.aborted_transactions) aborted.push_back({entry.producer_id.value, entry.first_offset});
+      for (const auto& entry : *data.aborted_transactions)
+        aborted.push_back({entry.producer_id.value, entry.first_offset});
     }
     assignment_.append(partition, {.reader = {range.batches, partition.fetch_position, std::move(aborted)},
                                    .response = response,
@@ -166,9 +168,9 @@ void Fetcher::on_records(AssignedPartition& partition, const PartitionData& data
     range.error = {ErrorCode::kCorruptMessage, "the response contains no whole batch at this offset"};
   }
   if (range.error) {
-    fail(partition, {range.error.code(), "reading " + partition_name(*partition.id) + " at offset " +
-                                             std::to_string(partition.fetch_position.offset) + ": " +
-                                             range.error.message()});
+    fail(partition,
+         {range.error.code(), "reading " + partition_name(*partition.id) + " at offset " +
+                                  std::to_string(partition.fetch_position.offset) + ": " + range.error.message()});
   }
 }
 

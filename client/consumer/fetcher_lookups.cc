@@ -36,9 +36,10 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
         if (error) {
           retry_or_fail(*one.partition, error);
         } else if (auto found = query->offsets.find(*one.partition->id); found != query->offsets.end()) {
-          found_position(*one.partition, Lookup::kNone, found->second.offset);
+          found_position(*one.partition, Lookup::kNone,
+                         {found->second.offset, std::max(found->second.leader_epoch, -1)});
         } else {
-          found_position(*one.partition, Lookup::kPolicy, -1);
+          found_position(*one.partition, Lookup::kPolicy, {});
         }
       }
     });
@@ -57,23 +58,26 @@ void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
     }
     timestamps[*one.partition->id] = timestamp;
   }
-  auto results = std::make_shared<std::map<TopicPartition, Expected<int64_t>>>();
+  auto results = std::make_shared<std::map<TopicPartition, Expected<OffsetAndTimestamp>>>();
 
   auto attempt = [this, leader, results, timestamps = std::move(timestamps)](Call& call) {
     query_offsets(call, leader, timestamps, config_.read_committed,
-                  [results](const TopicPartition& id, const Expected<int64_t>& offset) { results->emplace(id, offset); });
+                  [results](const TopicPartition& id, const Expected<OffsetAndTimestamp>& offset) {
+                    results->emplace(id, offset);
+                  });
   };
   auto done = [this, results, asked = std::move(asked)](const Error& error) {
     step([&] {
       for (const Asked& one : asked) {
         if (!one.current()) continue;
         one.partition->lookup_generation = 0;
-        Expected<int64_t> offset = error ? Expected<int64_t>(error) : results->at(*one.partition->id);
+        Expected<OffsetAndTimestamp> offset =
+            error ? Expected<OffsetAndTimestamp>(error) : results->at(*one.partition->id);
         if (!offset) {
           retry_or_fail(*one.partition, offset.error());
         } else {
           // With by_duration, a partition without recent records starts at its end.
-          found_position(*one.partition, *offset < 0 ? Lookup::kLatest : Lookup::kNone, *offset);
+          found_position(*one.partition, offset->offset < 0 ? Lookup::kLatest : Lookup::kNone, {offset->offset});
         }
       }
     });
@@ -83,9 +87,9 @@ void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
                 std::move(done));
 }
 
-void Fetcher::found_position(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+void Fetcher::found_position(AssignedPartition& partition, Lookup lookup, Position position) {
   if (partition.failed) return;
-  assignment_.jump(partition, lookup, offset);
+  assignment_.jump(partition, lookup, position);
   positions_changed_ = true;
   reconcile(partition);
 }

@@ -164,7 +164,7 @@ std::vector<PartitionInfo> partitions_of(const TopicReply& topic) {
 }
 
 void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_committed,
-                   std::move_only_function<void(const TopicPartition&, const Expected<int64_t>&)> each) {
+                   std::move_only_function<void(const TopicPartition&, const Expected<OffsetAndTimestamp>&)> each) {
   using Request = proto::ListOffsetsRequest;
   using Topic = Request::ListOffsetsTopic;
   auto wanted = std::make_shared<OffsetMap>(std::move(timestamps));
@@ -189,7 +189,7 @@ void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_c
         } else if (entry.offset < 0 && asked.mapped() < 0) {
           each(partition, incomplete_response("ListOffsets"));
         } else {
-          each(partition, std::max<int64_t>(entry.offset, -1));
+          each(partition, OffsetAndTimestamp{std::max<int64_t>(entry.offset, -1), entry.timestamp, entry.leader_epoch});
         }
       }
     }
@@ -198,18 +198,19 @@ void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_c
   call.request<Request, proto::ListOffsetsResponse>(leader, Request::kMaxVersion, std::move(write), std::move(read));
 }
 
-Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap timestamps, bool read_committed) {
+Expected<Consumer::TimedOffsets> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap timestamps,
+                                              bool read_committed) {
   for (const auto& entry : timestamps) {
     if (Error error = check_partition(entry.first)) return error;
   }
-  OffsetMap result;
+  Consumer::TimedOffsets result;
   Error error = caller.run({timeout_ms}, [&](Call& call) {
     std::set<std::string> topics;
     for (const auto& entry : timestamps) topics.insert(entry.first.topic);
     if (topics.empty()) return;
-    auto note = [&](const TopicPartition& partition, const Expected<int64_t>& offset) {
+    auto note = [&](const TopicPartition& partition, const Expected<OffsetAndTimestamp>& offset) {
       if (!offset) return call.fail(offset.error());
-      if (*offset >= 0) result[partition] = *offset;
+      if (offset->offset >= 0) result[partition] = *offset;
       timestamps.erase(partition);
     };
     query_metadata(call, std::vector(topics.begin(), topics.end()), false, [&, note](const auto& metadata) {
@@ -222,9 +223,13 @@ Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap t
   return result;
 }
 
-OffsetMap with_timestamp(const std::vector<TopicPartition>& partitions, int64_t timestamp) {
+Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::vector<TopicPartition>& partitions,
+                                 int64_t which, bool read_committed) {
   OffsetMap result;
-  for (const TopicPartition& partition : partitions) result.emplace(partition, timestamp);
+  for (const TopicPartition& partition : partitions) result.emplace(partition, which);
+  auto found = list_offsets(caller, timeout_ms, result, read_committed);
+  if (!found) return found.error();
+  for (const auto& [partition, entry] : *found) result[partition] = entry.offset;
   return result;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/consumer/caller.h"
+#include "pelton/consumer.h"
 #include "pelton/error.h"
 #include "pelton/types.h"
 #include "proto/messages/metadata.h"
@@ -43,10 +44,13 @@ std::vector<PartitionInfo> partitions_of(const TopicReply& topic);
 // Sends ListOffsets to one leader. If it responds, `each` runs once for every partition. The offset is -1 if no record
 // has such a timestamp.
 void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_committed,
-                   std::move_only_function<void(const TopicPartition&, const Expected<int64_t>&)> each);
+                   std::move_only_function<void(const TopicPartition&, const Expected<OffsetAndTimestamp>&)> each);
 // Finds the leaders, asks them and waits. Partitions without a matching record are absent from the result.
-Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap timestamps, bool read_committed);
-OffsetMap with_timestamp(const std::vector<TopicPartition>& partitions, int64_t timestamp);
+Expected<Consumer::TimedOffsets> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap timestamps,
+                                              bool read_committed);
+// Returns kEarliestOffset or kLatestOffset for each partition.
+Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::vector<TopicPartition>& partitions,
+                                 int64_t which, bool read_committed);
 
 void with_coordinator(Call& call, const std::string& group, std::move_only_function<void(int32_t broker)> then);
 // Adds the group's offsets for the partitions, or for all partitions if the pointer is null, to `result`.

@@ -15,7 +15,7 @@ namespace {
 Error corrupt_batch(std::string_view reason) { return {ErrorCode::kCorruptMessage, std::string(reason)}; }
 
 // The functions below return the place after what they have read, or null if it is malformed.
-[[gnu::always_inline]] inline const uint8_t* read_field(const uint8_t* at, const uint8_t* end, NullableBytes& field) {
+const uint8_t* read_field(const uint8_t* at, const uint8_t* end, NullableBytes& field) {
   int32_t size = 0;
   at = proto::read_varint(at, end, size);
   if (at == nullptr || size > end - at) return nullptr;
@@ -43,22 +43,72 @@ const uint8_t* read_headers(const uint8_t* at, const uint8_t* end, Visit visit) 
   return at;
 }
 
-// Sets the key, value and headers of `record`.
-[[gnu::always_inline]] inline const uint8_t* read_record(const uint8_t* at, const uint8_t* limit,
-                                                         ConsumerRecord& record, int64_t& timestamp_delta,
-                                                         int32_t& offset_delta) {
+// Sets the key, value and headers of `record`. Its offset and timestamp become the deltas to those of the batch.
+[[gnu::noinline]] const uint8_t* read_record(const uint8_t* at, const uint8_t* limit, ConsumerRecord& record) {
+  int32_t offset_delta = 0;
   int32_t size = 0;
   at = proto::read_varint(at, limit, size);
   if (at == nullptr || size <= 0 || size > limit - at) return nullptr;
   const uint8_t* end = at + size;
-  at = proto::read_varint(at + 1, end, timestamp_delta);  // The first byte holds unused attributes.
+  at = proto::read_varint(at + 1, end, record.timestamp);  // The first byte holds unused attributes.
   if (at != nullptr) at = proto::read_varint(at, end, offset_delta);
   if (at != nullptr) at = read_field(at, end, record.key);
   if (at != nullptr) at = read_field(at, end, record.value);
   if (at == nullptr) return nullptr;
+  record.offset = offset_delta;
   if (end - at == 1 && *at == 0) return end;
   record.encoded_headers = as_text({at, end});
   return read_headers(at, end, [](const Header&) {}) == end ? end : nullptr;
+}
+
+// Reads a varint of one or two bytes without undoing its zigzag encoding. A longer one gives kLongVarint or more.
+constexpr uint32_t kLongVarint = 1 << 14;
+[[gnu::always_inline]] inline uint32_t read_short_varint(const uint8_t*& at) {
+  uint32_t value = *at++;
+  return value < 0x80 ? value : value - 0x80 + (uint32_t{*at++} << 7);
+}
+
+// Does the work of read_record() with fewer instructions for the usual record, which has short numbers and no headers.
+// It returns null for all others. Bounds are checked once per length, so it also declines the last record of a batch.
+[[gnu::always_inline]] inline const uint8_t* read_usual_record(const uint8_t* at, const uint8_t* limit,
+                                                               ConsumerRecord& record) {
+  constexpr ptrdiff_t kSlack = 8;  // The attributes and three short varints fit into it.
+  constexpr uint32_t kNull = 1;
+  if (limit - at < kSlack) return nullptr;
+  uint32_t size = read_short_varint(at);
+  if (size >= kLongVarint || size % 2 != 0 || size / 2 + kSlack > limit - at) return nullptr;
+  const uint8_t* end = at++ + size / 2;
+  uint32_t timestamp = read_short_varint(at), offset = read_short_varint(at), key = read_short_varint(at);
+  if (key / 2 >= end - at) return nullptr;
+  const uint8_t* key_bytes = at;
+  at += key / 2;
+  uint32_t value = read_short_varint(at);
+  if ((timestamp | offset | key | value) >= kLongVarint || (key % 2 != 0 && key != kNull) || value % 2 != 0 ||
+      end - at != value / 2 + 1 || end[-1] != 0) {
+    return nullptr;
+  }
+  record.timestamp = proto::unzigzag(timestamp);
+  record.offset = proto::unzigzag(offset);
+  if (key != kNull) record.key.emplace(reinterpret_cast<const char*>(key_bytes), key / 2);
+  record.value.emplace(reinterpret_cast<const char*>(at), value / 2);
+  return end;
+}
+
+// Fills `records` from the front of `bytes`, up to the first malformed record, and returns their number. This loop is
+// kept apart from all other work so that its variables stay in registers.
+[[gnu::noinline]] size_t read_many_records(Bytes& bytes, std::span<ConsumerRecord> records) {
+  const uint8_t* at = bytes.data();
+  const uint8_t* const limit = at + bytes.size();
+  for (ConsumerRecord& record : records) {
+    const uint8_t* next = read_usual_record(at, limit, record);
+    if (next == nullptr) [[unlikely]] {
+      next = read_record(at, limit, record);
+      if (next == nullptr) return static_cast<size_t>(&record - records.data());
+    }
+    at = next;
+  }
+  bytes = {at, limit};
+  return records.size();
 }
 
 }  // namespace
@@ -131,7 +181,9 @@ Error RecordReader::read(const ConsumerConfig& config, const TopicPartition& par
       if (Error error = open_batch(config, decompressor, out)) return error;
       if (batch_.empty()) continue;
     }
-    if (decompressed_) out.memory.push_back(decompressed_);
+    if (decompressed_ && (out.memory.empty() || out.memory.back() != decompressed_)) {
+      out.memory.push_back(decompressed_);
+    }
     if (Error error = read_records(partition, config.max_poll_records, out.records)) return error;
   }
   return {};
@@ -155,7 +207,7 @@ Error RecordReader::open_batch(const ConsumerConfig& config, Decompressor& decom
   }
 
   records_ = batch.records_bytes();
-  records_left_ = batch.count();
+  records_left_ = static_cast<size_t>(batch.count());
   previous_delta_ = -1;
   if (batch.codec() != proto::Codec::kNone) {
     if (std::to_underlying(batch.codec()) >= proto::kCodecCount) return corrupt_batch("a batch has an unknown codec");
@@ -178,11 +230,8 @@ bool RecordReader::is_aborted(const proto::BatchView& batch) {
 
 Error RecordReader::read_marker(const proto::BatchView& batch) {
   ConsumerRecord marker;
-  int64_t timestamp_delta = 0;
-  int32_t offset_delta = 0;
   std::optional<int16_t> type;
-  if (read_record(records_.data(), records_.data() + records_.size(), marker, timestamp_delta, offset_delta) &&
-      marker.key) {
+  if (read_record(records_.data(), records_.data() + records_.size(), marker) && marker.key) {
     type = proto::control_type(as_bytes(*marker.key));
   }
   if (!type) return corrupt_batch("a control record is malformed");
@@ -198,45 +247,35 @@ Error RecordReader::read_records(const TopicPartition& partition, size_t max_rec
                               .partition = partition.partition,
                               .leader_epoch = std::max(batch.partition_leader_epoch(), -1),
                               .log_append_time = batch.log_append_time()};
+  // The header's count is untrusted, and a record has at least 7 bytes.
+  const size_t size_before = out.size();
+  out.resize(size_before + std::min({max_records - size_before, records_left_, records_.size() / 7 + 1}), common);
+  const std::span<ConsumerRecord> added = std::span(out).subspan(size_before);
+  size_t count = read_many_records(records_, added);
+  records_left_ -= count;
+  // The last record must end the batch.
+  if (count > 0 && records_left_ == 0 && !records_.empty()) --count;
+
   const int64_t base_offset = batch.base_offset();
   const int64_t base_timestamp = common.log_append_time ? batch.max_timestamp() : batch.base_timestamp();
-  const int32_t last_delta = batch.last_offset_delta();
-  const int64_t first_wanted = position_.offset;
-  const size_t size_before = out.size();
-
-  // The loop works on local copies, which the compiler can keep in registers.
-  const uint8_t* at = records_.data();
-  const uint8_t* const end = at + records_.size();
-  int32_t left = records_left_;
-  int32_t previous_delta = previous_delta_;
-  bool valid = true;
-  for (size_t room = max_records - size_before; left > 0 && room > 0; --left) {
-    ConsumerRecord& record = out.emplace_back(common);
-    int64_t timestamp_delta = 0;
-    int32_t delta = 0;
-    at = read_record(at, end, record, timestamp_delta, delta);
-    // The last record must end the batch.
-    if (at == nullptr || delta <= previous_delta || delta > last_delta || (left == 1 && at != end)) [[unlikely]] {
-      out.pop_back();
-      valid = false;
-      break;
-    }
-    previous_delta = delta;
-    record.offset = base_offset + delta;
-    record.timestamp = common.log_append_time ? base_timestamp : proto::wrapping_add(base_timestamp, timestamp_delta);
-    if (record.offset < first_wanted) [[unlikely]] {
-      out.pop_back();
-    } else {
-      --room;
-    }
+  const int64_t last_delta = batch.last_offset_delta();
+  int64_t previous_delta = previous_delta_;
+  size_t valid = 0;
+  for (ConsumerRecord& record : added.first(count)) {
+    if (record.offset <= previous_delta || record.offset > last_delta) break;
+    previous_delta = std::exchange(record.offset, base_offset + record.offset);
+    record.timestamp = common.log_append_time ? base_timestamp : proto::wrapping_add(base_timestamp, record.timestamp);
+    ++valid;
   }
-
-  if (out.size() > size_before) position_ = {out.back().offset + 1, common.leader_epoch};
-  if (!valid) return corrupt_batch("a record is malformed");
-  records_ = {at, end};
-  records_left_ = left;
   previous_delta_ = previous_delta;
-  if (left == 0) close_batch();
+
+  bool malformed = valid < added.size();
+  out.resize(size_before + valid);
+  auto first = out.begin() + static_cast<ptrdiff_t>(size_before);
+  out.erase(first, std::ranges::lower_bound(first, out.end(), position_.offset, {}, &ConsumerRecord::offset));
+  if (out.size() > size_before) position_ = {out.back().offset + 1, common.leader_epoch};
+  if (malformed) return corrupt_batch("a record is malformed");
+  if (records_left_ == 0) close_batch();
   return {};
 }
 

@@ -93,8 +93,8 @@ class RecordReader {
   // These describe the open batch.
   Bytes batch_;
   Bytes records_;
-  int32_t records_left_ = 0;
-  int32_t previous_delta_ = -1;
+  size_t records_left_ = 0;
+  int64_t previous_delta_ = -1;
   std::shared_ptr<const void> decompressed_;
 };
 

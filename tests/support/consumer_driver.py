@@ -25,8 +25,13 @@ class Driver:
         self._bootstrap = bootstrap
         self._log = context.folder("consumer") / "stderr"
         with open(self._log, "w") as log:
-            self._child = processes.spawn([built("tests/client/consumer/consumer_driver")], stdin=subprocess.PIPE,
-                                          stdout=subprocess.PIPE, stderr=log, text=True)
+            self._child = processes.spawn(
+                [built("tests/client/consumer/consumer_driver")],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+            )
 
     def __enter__(self):
         return self

@@ -68,8 +68,8 @@ class Admin {
   Expected<TopicDescription> describe_topic(const std::string& name);
   // Returns the settings that are set on the topic itself.
   Expected<std::map<std::string, std::string>> topic_configs(const std::string& name);
-  Error create_topic(const NewTopic& topic);
-  Error delete_topic(const std::string& name);
+  [[nodiscard]] Error create_topic(const NewTopic& topic);
+  [[nodiscard]] Error delete_topic(const std::string& name);
   // Returns the high watermarks.
   Expected<std::map<TopicPartition, int64_t>> end_offsets(const std::vector<TopicPartition>& partitions);
 

@@ -39,6 +39,16 @@ class ConsumerRecords {
  public:
   ConsumerRecords() = default;
   ConsumerRecords(std::shared_ptr<const ConsumerRecord> first, size_t size) : first_(std::move(first)), size_(size) {}
+  ConsumerRecords(const ConsumerRecords&) = default;
+  ConsumerRecords& operator=(const ConsumerRecords&) = default;
+  ConsumerRecords(ConsumerRecords&& other) noexcept
+      : first_(std::move(other.first_)), size_(std::exchange(other.size_, 0)) {}
+  ConsumerRecords& operator=(ConsumerRecords&& other) noexcept {
+    first_ = std::exchange(other.first_, nullptr);
+    size_ = std::exchange(other.size_, 0);
+    return *this;
+  }
+  ~ConsumerRecords() = default;
 
   [[nodiscard]] const ConsumerRecord* begin() const { return first_.get(); }
   [[nodiscard]] const ConsumerRecord* end() const { return first_.get() + size_; }
@@ -49,6 +59,12 @@ class ConsumerRecords {
  private:
   std::shared_ptr<const ConsumerRecord> first_;
   size_t size_ = 0;
+};
+
+struct OffsetAndTimestamp {
+  int64_t offset = -1;
+  int64_t timestamp = -1;
+  int32_t leader_epoch = -1;
 };
 
 struct ConsumerOptions {
@@ -64,6 +80,7 @@ class Consumer {
  public:
   using Partitions = std::vector<TopicPartition>;
   using Offsets = std::map<TopicPartition, int64_t>;
+  using TimedOffsets = std::map<TopicPartition, OffsetAndTimestamp>;
   using Commits = std::map<TopicPartition, CommittedOffset>;
 
   static Expected<Consumer> create(const Properties& properties, ConsumerOptions options = {});
@@ -73,27 +90,27 @@ class Consumer {
   ~Consumer();
 
   // Replaces the assignment. A new partition starts at its committed offset, or where auto.offset.reset says.
-  Error assign(const Partitions& partitions);
+  [[nodiscard]] Error assign(const Partitions& partitions);
   [[nodiscard]] Partitions assignment() const;
-  Error seek(const TopicPartition& partition, int64_t offset);
-  Error seek_to_beginning(const Partitions& partitions);
-  Error seek_to_end(const Partitions& partitions);
-  Error pause(const Partitions& partitions);
-  Error resume(const Partitions& partitions);
+  [[nodiscard]] Error seek(const TopicPartition& partition, int64_t offset);
+  [[nodiscard]] Error seek_to_beginning(const Partitions& partitions);
+  [[nodiscard]] Error seek_to_end(const Partitions& partitions);
+  [[nodiscard]] Error pause(const Partitions& partitions);
+  [[nodiscard]] Error resume(const Partitions& partitions);
   // Returns the offset of the next record that poll() will return.
   Expected<int64_t> position(const TopicPartition& partition);
 
   // Returns up to max.poll.records records, or none after the timeout. An error in a partition follows the records
   // before it and leaves the position unchanged. The consumer stays usable, and tries that partition again.
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout);
-  // Returns the partition of the last error from poll(), unless that error concerned no single partition.
-  [[nodiscard]] std::optional<TopicPartition> failed_partition() const;
+  // This form also sets `failed` to the partition of the error, or clears it if no single partition has failed.
+  Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
   // Makes the current or the next poll() return at once.
   void wakeup();
 
   // These need group.id. The first one commits the positions of all assigned partitions.
-  Error commit();
-  Error commit(const Commits& offsets);
+  [[nodiscard]] Error commit();
+  [[nodiscard]] Error commit(const Commits& offsets);
   // Partitions without a committed offset are absent from the result.
   Expected<Commits> committed(const Partitions& partitions);
 
@@ -101,11 +118,11 @@ class Consumer {
   Expected<Offsets> beginning_offsets(const Partitions& partitions);
   Expected<Offsets> end_offsets(const Partitions& partitions);
   // Returns the first offset at or after each timestamp. Partitions without such a record are absent from the result.
-  Expected<Offsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
+  Expected<TimedOffsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
 
   [[nodiscard]] Metrics metrics() const;
   // Commits the positions if enable.auto.commit is set, and ends the background thread.
-  Error close();
+  [[nodiscard]] Error close();
 
  private:
   explicit Consumer(std::shared_ptr<detail::ConsumerCore> core);

@@ -52,6 +52,7 @@ Json json(double number) { return {std::to_string(number)}; }
 Json json(const NullableBytes& bytes) { return bytes ? json(*bytes) : Json{"null"}; }
 Json json(const TopicPartition& id) { return json(id.topic + ":" + std::to_string(id.partition)); }
 Json json(const Header& header);
+Json json(const OffsetAndTimestamp& found);
 Json json(const PartitionInfo& info);
 Json json(const CommittedOffset& commit);
 Json json(const TopicDescription& topic);
@@ -79,6 +80,7 @@ Json row(const Fields&... fields) {
 
 Json json(const Header& header) { return row(header.key, header.value); }
 Json json(const PartitionInfo& info) { return row(info.partition, info.leader, info.replicas, info.in_sync_replicas); }
+Json json(const OffsetAndTimestamp& found) { return row(found.offset, found.timestamp); }
 Json json(const CommittedOffset& commit) { return row(commit.offset, commit.metadata); }
 Json json(const TopicDescription& topic) { return row(topic.name, topic.id, topic.partitions); }
 Json json(const GroupListing& group) { return row(group.id, group.state, group.type); }
@@ -87,7 +89,8 @@ Json json(const GroupDescription& group) { return row(group.id, group.state, gro
 
 Json json(const Error& error) {
   if (!error) return {"null"};
-  return json(std::map<std::string, Json>{{"error", json(to_string(error.code()))}, {"message", json(error.message())}});
+  return json(
+      std::map<std::string, Json>{{"error", json(to_string(error.code()))}, {"message", json(error.message())}});
 }
 
 template <class T>
@@ -171,7 +174,7 @@ class Driver {
     if (command == "close") return json(consumer.close());
     if (command == "poll") return poll(consumer, std::stoi(words.at(0)));
     if (command == "held") return records_json(held_);
-    if (command == "failed") return consumer.failed_partition() ? json(*consumer.failed_partition()) : Json{"null"};
+    if (command == "failed") return failed_ ? json(*failed_) : Json{"null"};
     if (command == "threads") return poll_in_threads(consumer, std::stoll(words.at(0)));
     if (command == "interrupt") return interrupt(consumer, words.at(0) == "close");
     if (command == "drain") return drain(consumer, std::stoll(words.at(0)));
@@ -193,7 +196,7 @@ class Driver {
 
   // The first records of the process are kept, so that a case can check that they outlive their consumer.
   Json poll(Consumer& consumer, int timeout_ms) {
-    auto records = consumer.poll(std::chrono::milliseconds(timeout_ms));
+    auto records = consumer.poll(std::chrono::milliseconds(timeout_ms), failed_);
     if (!records) return json(records.error());
     if (held_.empty()) held_ = *records;
     return records_json(*records);
@@ -236,7 +239,7 @@ class Driver {
     std::jthread other([&] {
       std::this_thread::sleep_for(20ms);
       if (close) {
-        consumer.close();
+        static_cast<void>(consumer.close());
       } else {
         consumer.wakeup();
       }
@@ -261,6 +264,7 @@ class Driver {
   std::optional<Consumer> consumer_;
   std::optional<Admin> admin_;
   ConsumerRecords held_;
+  std::optional<TopicPartition> failed_;
 };
 
 }  // namespace

@@ -48,11 +48,17 @@ def records_in_every_codec(context):
     """Every field arrives unchanged, and the records stay valid after their consumer has been destroyed."""
     topic, now = _Topic(context), _now()
     large = bytes(range(256)) * 400
-    written = [record(0, None, b"", 0), record(1, b"", None, -5, [("h", None), ("h", b"\xff"), ("", b"")]),
-               record(2, b"key", large, 70_000)]
+    written = [
+        record(0, None, b"", 0),
+        record(1, b"", None, -5, [("h", None), ("h", b"\xff"), ("", b"")]),
+        record(2, b"key", large, 70_000),
+    ]
     topic.append(0, *(batch(written, timestamp=now, codec=codec) for codec in compression.CODECS))
-    fields = [(None, "", [], now, 0), ("", None, [["h", None], ["h", "\xff"], ["", ""]], now - 5, 0),
-              ("key", large.decode("latin-1"), [], now + 70_000, 0)] * len(compression.CODECS)
+    fields = [
+        (None, "", [], now, 0),
+        ("", None, [["h", None], ["h", "\xff"], ["", ""]], now - 5, 0),
+        ("key", large.decode("latin-1"), [], now + 70_000, 0),
+    ] * len(compression.CODECS)
     wanted = [(topic[0], offset, *rest) for offset, rest in enumerate(fields)]
     with Driver(context, topic.broker.bootstrap) as driver:
         driver.open({"max.poll.records": 5})
@@ -79,8 +85,11 @@ def log_append_time(context):
 @case()
 def seeking_and_offsets(context):
     topic, now = _Topic(context), _now()
-    topic.append(0, batch([(None, b"old")] * 10, timestamp=now - 7_200_000, codec="lz4"),
-                 batch([(None, b"new")] * 10, timestamp=now))
+    topic.append(
+        0,
+        batch([(None, b"old")] * 10, timestamp=now - 7_200_000, codec="lz4"),
+        batch([(None, b"new")] * 10, timestamp=now),
+    )
     one = topic[0]
     with Driver(context, topic.broker.bootstrap) as driver:
         driver.open({"auto.offset.reset": "latest", "allow.auto.create.topics": "false"})
@@ -97,7 +106,7 @@ def seeking_and_offsets(context):
         driver("seek_to_end")
         expect_equal(driver("position", one), 20, "the position at the end")
         expect_equal((driver("beginning_offsets", one), driver("end_offsets", one)), ({one: 0}, {one: 20}), "offsets")
-        expect_equal(driver("offsets_for_times", f"{one}={now - 1}"), {one: 10}, "the offset for a time")
+        expect_equal(driver("offsets_for_times", f"{one}={now - 1}"), {one: [10, now]}, "the offset for a time")
         expect_equal(driver("offsets_for_times", f"{one}={now + 1}"), {}, "the offset for a later time")
         expect_equal(driver("partitions_for", topic.name), [[0, 1, [1], [1]]], "partitions")
         for duration, offset in (("PT1H", 10), ("P1DT1S", 0), ("PT0S", 20)):
@@ -192,8 +201,15 @@ def many_threads(context):
     for partition in range(4):
         topic.fill(partition, 40, 100)
     with Driver(context, topic.broker.bootstrap) as driver:
-        driver.open({"group.id": context.topic("group"), "auto.commit.interval.ms": 5, "max.poll.records": 13,
-                     "max.partition.fetch.bytes": 2000, "pelton.prefetch.bytes": 0})
+        driver.open(
+            {
+                "group.id": context.topic("group"),
+                "auto.commit.interval.ms": 5,
+                "max.poll.records": 13,
+                "max.partition.fetch.bytes": 2000,
+                "pelton.prefetch.bytes": 0,
+            }
+        )
         driver("assign", *topic.all)
         expect_equal(driver("threads", 16_000), [16_000, 4 * sum(range(4000)), 0], "count, sum of offsets and errors")
         driver.poll(0)
@@ -244,8 +260,10 @@ def transactions_gaps_and_restart(context):
         topic.fill(1, 1, 2)
         expect_equal(_offsets(driver.read(2)), [2, 3], "offsets after the restart")
 
-        for level, end, values in (("read_committed", stable, ["committed", "again"]),
-                                   ("read_uncommitted", log.next, ["committed", "aborted", "aborted", "again", "open"])):
+        for level, end, values in (
+            ("read_committed", stable, ["committed", "again"]),
+            ("read_uncommitted", log.next, ["committed", "aborted", "aborted", "again", "open"]),
+        ):
             for fetch_bytes in (1, 1_000_000):
                 driver.open({"isolation.level": level, "max.partition.fetch.bytes": fetch_bytes})
                 driver("assign", topic[0])
@@ -267,8 +285,11 @@ def admin_topics(context):
         expect_equal(driver.error_of("admin.create", name, 2), "TOPIC_ALREADY_EXISTS", "a second creation")
         await_that(lambda: name in [topic[0] for topic in driver("admin.topics")], "the topic is not listed")
         _, topic_id, partitions = driver("admin.describe", name)
-        expect_equal((len(base64.urlsafe_b64decode(topic_id + "==")), partitions),
-                     (16, [[0, 1, [1], [1]], [1, 1, [1], [1]]]), "the description")
+        expect_equal(
+            (len(base64.urlsafe_b64decode(topic_id + "==")), partitions),
+            (16, [[0, 1, [1], [1]], [1, 1, [1], [1]]]),
+            "the description",
+        )
         expect_equal(driver("admin.configs", name), {"retention.ms": "123456789"}, "the settings")
         expect_equal(driver("admin.end_offsets", f"{name}:1"), {f"{name}:1": 0}, "the end offset")
         driver("admin.delete", name)
@@ -288,13 +309,28 @@ def admin_classic_group(context):
         expect_equal(driver("admin.group", group), [group, "Empty", []], "the empty group")
 
         name = struct.pack(">hih", 0, 1, len(topic.name)) + topic.name.encode()
-        joined = connection.call("JoinGroup", 3, {
-            "GroupId": group, "SessionTimeoutMs": 60_000, "RebalanceTimeoutMs": 60_000, "ProtocolType": "consumer",
-            "Protocols": [{"Name": "range", "Metadata": name + struct.pack(">i", -1)}]})
+        joined = connection.call(
+            "JoinGroup",
+            3,
+            {
+                "GroupId": group,
+                "SessionTimeoutMs": 60_000,
+                "RebalanceTimeoutMs": 60_000,
+                "ProtocolType": "consumer",
+                "Protocols": [{"Name": "range", "Metadata": name + struct.pack(">i", -1)}],
+            },
+        )
         member = joined["MemberId"]
-        connection.call("SyncGroup", 3, {
-            "GroupId": group, "GenerationId": joined["GenerationId"], "MemberId": member,
-            "Assignments": [{"MemberId": member, "Assignment": name + struct.pack(">iii", 1, 1, -1)}]})
+        connection.call(
+            "SyncGroup",
+            3,
+            {
+                "GroupId": group,
+                "GenerationId": joined["GenerationId"],
+                "MemberId": member,
+                "Assignments": [{"MemberId": member, "Assignment": name + struct.pack(">iii", 1, 1, -1)}],
+            },
+        )
         expect_equal(driver("admin.group", group), [group, "Stable", [[member, "script", [topic[1]]]]], "the group")
         expect([group, "Stable", "classic"] in driver("admin.groups"), "the group is not listed")
 
@@ -306,8 +342,13 @@ def admin_consumer_protocol_group(context):
     with Driver(context, topic.broker.bootstrap) as driver, Connection(topic.broker.port) as connection:
         driver.open(client="admin")
         driver("admin.group_offsets", group)
-        join = {"GroupId": group, "MemberId": "member", "RebalanceTimeoutMs": 60_000, "TopicPartitions": [],
-                "SubscribedTopicNames": [topic.name]}
+        join = {
+            "GroupId": group,
+            "MemberId": "member",
+            "RebalanceTimeoutMs": 60_000,
+            "TopicPartitions": [],
+            "SubscribedTopicNames": [topic.name],
+        }
 
         def members():
             expect_equal(connection.call("ConsumerGroupHeartbeat", 1, join)["ErrorCode"], 0, "error of the heartbeat")

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/list_groups.h"
 #include "proto/messages/offset_commit.h"
+#include "proto/messages/offset_fetch.h"
 #include "tests/unit/client/consumer/batches.h"
 #include "tests/unit/client/fake_broker.h"
 
@@ -69,7 +71,7 @@ class ScriptedConsumer : public testing::Test {
   // Polls, and collects offsets and errors, until the condition holds.
   void poll_until(const std::function<bool()>& done) {
     while (!done()) {
-      auto records = consumer_->poll(30s);
+      auto records = consumer_->poll(30s, failed_);
       if (!records) {
         errors_.push_back(records.error().code());
         ASSERT_LT(errors_.size(), 5000U) << records.error().message();
@@ -88,6 +90,7 @@ class ScriptedConsumer : public testing::Test {
   std::optional<Consumer> consumer_;
   std::map<int32_t, Offsets> offsets_;
   std::vector<ErrorCode> errors_;
+  std::optional<TopicPartition> failed_;
 };
 
 TEST_F(ScriptedConsumer, CorruptPartitionKeepsItsPositionAndStarvesNoOther) {
@@ -102,10 +105,10 @@ TEST_F(ScriptedConsumer, CorruptPartitionKeepsItsPositionAndStarvesNoOther) {
   open({{"max.poll.records", "1"}}, 2);
   poll_until([&] { return !errors_.empty(); });
   EXPECT_EQ(offsets_[0], offset_range(0, 2));
+  EXPECT_EQ(failed_, (TopicPartition{"t", 0}));
   ++count_;
   poll_until([&] { return offsets_[1].size() == 3 && errors_.size() >= 3; });
   EXPECT_EQ(errors_, std::vector(errors_.size(), ErrorCode::kCorruptMessage));
-  EXPECT_EQ(consumer_->failed_partition(), (TopicPartition{"t", 0}));
   EXPECT_EQ(*consumer_->position({"t", 0}), 2);
 }
 
@@ -155,6 +158,39 @@ TEST_F(ScriptedConsumer, DetectsTruncation) {
   poll_until([&] { return errors_.size() >= 2; });
   EXPECT_EQ(offsets_[0], offset_range(0, 3));
   EXPECT_EQ(errors_, std::vector(2, ErrorCode::kOffsetOutOfRange));
+}
+
+TEST_F(ScriptedConsumer, DetectsTruncationBelowACommittedOffset) {
+  for (FakeBroker* broker : {&first_, &second_}) {
+    broker->on(proto::ApiKey::kFindCoordinator, [this](FakeExchange& exchange) {
+      proto::FindCoordinatorResponse::Coordinator found{"g", proto::BrokerId(0), "127.0.0.1", first_.port()};
+      exchange.respond(proto::FindCoordinatorResponse{.coordinators = {&found, 1}});
+    });
+  }
+  first_.on(proto::ApiKey::kOffsetFetch, [](FakeExchange& exchange) {
+    using Reply = proto::OffsetFetchResponse;
+    Reply::OffsetFetchResponsePartitions partition{.committed_offset = 3, .committed_leader_epoch = 0};
+    Reply::OffsetFetchResponseTopics topic{.name = "t", .partitions = {&partition, 1}};
+    Reply::OffsetFetchResponseGroup group{.group_id = "g", .topics = {&topic, 1}};
+    exchange.respond(Reply{.groups = {&group, 1}});
+  });
+  serve(first_, [this](const Asked& asked, Data& data) {
+    if (asked.fetch_offset == 1) data.records = proto::Records::of(log_);
+    if (asked.fetch_offset == 3 && asked.last_fetched_epoch == 0) data.diverging_epoch = {0, 1};
+  });
+  open({{"group.id", "g"}, {"enable.auto.commit", "false"}}, 0);
+  ASSERT_FALSE(consumer_->assign({{"t", 0}}));
+  poll_until([&] { return offsets_[0].size() >= 2; });
+  EXPECT_EQ(offsets_[0], offset_range(1, 3));
+}
+
+TEST(ConsumerRecords, AreEmptyAfterAMove) {
+  ConsumerRecords first(std::make_shared<ConsumerRecord>(), 1);
+  ConsumerRecords second(std::move(first));
+  EXPECT_TRUE(first.empty());  // NOLINT(bugprone-use-after-move)
+  first = std::move(second);
+  EXPECT_TRUE(second.empty());  // NOLINT(bugprone-use-after-move)
+  EXPECT_EQ(first.size(), 1U);
 }
 
 TEST_F(ScriptedConsumer, ReportsAResponseWithoutAWholeBatch) {

@@ -19,7 +19,8 @@ std::string next_request(FetchSession& session) {
   std::string text = std::to_string(request.session_id) + "/" + std::to_string(request.session_epoch);
   for (const auto& topic : request.topics) {
     for (const auto& entry : topic.partitions) {
-      text += " " + std::string(topic.topic) + std::to_string(entry.partition) + "@" + std::to_string(entry.fetch_offset);
+      text +=
+          " " + std::string(topic.topic) + std::to_string(entry.partition) + "@" + std::to_string(entry.fetch_offset);
     }
   }
   for (const auto& topic : request.forgotten_topics_data) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <random>
 #include <string>
 #include <utility>
@@ -116,10 +117,10 @@ TEST(RecordReader, RejectsInconsistentHeaders) {
     store_be(&log[at], value);
     return read_all(log, 0, {.check_crcs = false}).error;
   };
-  for (ErrorCode error : {error_with(0, int64_t{-1}), error_with(0, INT64_MAX - 2), error_with(8, int32_t{5}),
-                          error_with(16, int8_t{1}), error_with(21, int16_t{7}), error_with(21, int16_t{4}),
-                          error_with(23, int32_t{-1}), error_with(23, int32_t{1}), error_with(57, int32_t{-1}),
-                          error_with(57, int32_t{2}), error_with(57, INT32_MAX)}) {
+  for (ErrorCode error :
+       {error_with(0, int64_t{-1}), error_with(0, INT64_MAX - 2), error_with(8, int32_t{5}), error_with(16, int8_t{1}),
+        error_with(21, int16_t{7}), error_with(21, int16_t{4}), error_with(23, int32_t{-1}), error_with(23, int32_t{1}),
+        error_with(57, int32_t{-1}), error_with(57, int32_t{2}), error_with(57, INT32_MAX)}) {
     EXPECT_EQ(error, ErrorCode::kCorruptMessage);
   }
 }
@@ -137,6 +138,43 @@ TEST(RecordReader, DamagedBytesNeverMoveOffsetsBackwards) {
     int64_t next = 5;
     for (int64_t offset : outcome.offsets) ASSERT_GE(offset, std::exchange(next, offset + 1));
     ASSERT_GE(outcome.position, next);
+  }
+}
+
+// The reader has a fast path for records with short numbers, so the sizes here lie on both sides of its limits.
+TEST(RecordReader, AgreesWithTheBrokersParser) {
+  std::mt19937 random(2);
+  const std::vector<uint8_t> bytes(9000, 0);
+  auto number = [&] { return std::vector<size_t>{0, 1, 63, 64, 100, 8180, 8191, 8192}[random() % 8]; };
+  auto field = [&] { return random() % 4 == 0 ? std::nullopt : std::optional(Bytes(bytes).first(number())); };
+  auto same = [](NullableBytes ours, std::optional<Bytes> theirs) {
+    if (!ours || !theirs) return !ours && !theirs;
+    return ours->data() == as_text(*theirs).data() && ours->size() == theirs->size();
+  };
+  Decompressor decompressor;
+  TopicPartition partition{"t", 0};
+  for (int round = 0; round < 4000; ++round) {
+    proto::BatchBuilder builder;
+    for (int32_t i = 0, delta = 0; i < 3; ++i, delta += 1 + static_cast<int32_t>(number())) {
+      std::vector<proto::RecordHeader> headers(random() % 4 / 3);
+      builder.append_at(delta, static_cast<int64_t>(number()), field(), field(), headers);
+    }
+    Log log;
+    ASSERT_TRUE(builder.build(log));
+    if (round % 2 == 1) log[proto::kBatchHeaderSize + random() % 10] = static_cast<uint8_t>(random());
+    PolledRecords out;
+    Error error = RecordReader(log, {0}, {}).read({.check_crcs = false}, partition, decompressor, out);
+    ASSERT_TRUE(round % 2 == 1 || (!error && out.records.size() == 3));
+    proto::BatchView batch(log);
+    proto::RecordIterator reference = batch.records();
+    for (const ConsumerRecord& record : out.records) {
+      proto::RecordView view;
+      ASSERT_TRUE(reference.next(view));
+      ASSERT_EQ(record.offset, batch.offset_of(view));
+      ASSERT_EQ(record.timestamp, batch.timestamp_of(view));
+      ASSERT_TRUE(same(record.key, view.key) && same(record.value, view.value));
+      ASSERT_EQ(std::ssize(record.headers()), view.header_count);
+    }
   }
 }
 
