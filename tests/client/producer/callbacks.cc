@@ -77,7 +77,7 @@ void run_buffer(const Arguments& arguments) {
       std::printf("send-%s %s\n", label.c_str(), name_of(error).c_str());
     }
   }
-  producer.close(std::chrono::milliseconds(arguments.number("close-ms", 30'000)));
+  (void)producer.close(std::chrono::milliseconds(arguments.number("close-ms", 30'000)));
 }
 
 }  // namespace pelton::client::test

@@ -82,7 +82,7 @@ void close_while_sending(const Arguments& arguments, int64_t threads, std::chron
     });
   }
   while (callbacks < 500) std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  for (int i = 0; i < 2; ++i) workers.emplace_back([&] { producer.close(timeout); });
+  for (int i = 0; i < 2; ++i) workers.emplace_back([&] { (void)producer.close(timeout); });
   for (std::thread& worker : workers) worker.join();
   require(callbacks == sent, std::to_string(callbacks) + " callbacks ran for " + std::to_string(sent) + " records");
 }
