@@ -34,6 +34,7 @@ void Dialer::dial(DialOptions options, Completion& done) {
   cancelled_ = timed_out_ = false;
   next_address_ = 0;
   first_error_ = 0;
+  tls_rejected_ = false;
   reasons_.clear();
   failure_.clear();
   // The loop's own time is stale if the caller is outside a turn. The limit keeps the sum from overflowing.
@@ -74,6 +75,7 @@ void Dialer::try_next_address() {
     loop_.timers().start(timer_, now_ns + (deadline_ns_ - now_ns) / untried);
     return io.poll_writable(socket_, connected_);
   }
+  if (tls_rejected_) return fail(-EPROTO, reasons_);
   fail(timed_out_ ? -ETIMEDOUT : first_error_, reasons_);
 }
 
@@ -103,9 +105,8 @@ void Dialer::start_handshake() {
 void Dialer::on_handshake(int32_t result) {
   if (ended_by_interruption("the TLS handshake timed out")) return;
   if (result == 0) return finish(0);
-  if (result == -ENOPROTOOPT) return fail(-EPROTO, "the server does not use TLS on this port");
-  std::string reason = stream_->failure();
-  if (result == -EPROTO) return fail(result, "the TLS handshake failed: " + reason);
+  tls_rejected_ |= result == -ENOPROTOOPT || result == -EPROTO;
+  std::string reason = result == -ENOPROTOOPT ? "the server does not use TLS on this port" : stream_->failure();
   if (reason.empty() && result == -ECONNRESET)
     reason = "the server closed the connection; check that it uses TLS on this port";
   note_failure(result, "the TLS handshake failed: " + (reason.empty() ? to_string(SysError{-result}) : reason));

@@ -77,6 +77,7 @@ class Dialer {
   uint64_t deadline_ns_ = 0;
   size_t next_address_ = 0;
   bool cancelled_ = false;
+  bool tls_rejected_ = false;  // An address has failed in a way that retrying will not cure.
   bool timed_out_ = false;
   int32_t first_error_ = 0;
   std::string reasons_;  // Why each address has failed.

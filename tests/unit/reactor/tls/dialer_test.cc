@@ -457,6 +457,13 @@ TEST_P(DialerTest, TriesTheNextAddressAfterAnInterruptedHandshake) {
   EXPECT_EQ(result(), -ECONNRESET);
 }
 
+TEST_P(DialerTest, TriesTheNextAddressAfterARejection) {
+  trust(authority_);
+  start("twice.test");
+  for (int address = 0; address < 2; ++address) ASSERT_EQ(::send(accept_hello(), "not TLS", 7, MSG_NOSIGNAL), 7);
+  EXPECT_EQ(result(), -EPROTO);
+}
+
 TEST_P(DialerTest, ACorruptRecordIsNotARejection) {
   trust(authority_);
   ASSERT_EQ(dial_tls("broker.test", server()), 0);
