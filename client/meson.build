@@ -5,7 +5,7 @@ client_uses = declare_dependency(
 client_libs = {}
 foreach folder : ['config', 'runtime', 'net', 'producer', 'consumer', 'admin']
   subdir(folder)
-  unit = folder_units and sources.length() > 0 ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
+  unit = folder_units ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
   client_libs += {folder : static_library('client_' + folder, unit, dependencies : client_uses)}
 endforeach
 

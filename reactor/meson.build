@@ -14,7 +14,7 @@ reactor_uses = [base_dep, dependency('liburing'), dependency('openssl', version 
 reactor_libs = []
 foreach folder : ['core', 'linux', 'uring', 'epoll', 'workers', 'net', 'tls']
   subdir(folder)
-  unit = folder_units and sources.length() > 0 ? custom_target(input : sources, output : 'reactor_' + folder + '.cc', kwargs : unit_of) : sources
+  unit = folder_units ? custom_target(input : sources, output : 'reactor_' + folder + '.cc', kwargs : unit_of) : sources
   reactor_libs += static_library('reactor_' + folder, unit, dependencies : reactor_uses)
 endforeach
 reactor_dep = declare_dependency(link_with : reactor_libs, dependencies : reactor_uses)

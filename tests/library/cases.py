@@ -34,9 +34,9 @@ class Installation:
         self.tool = tool
         self.headers = sorted((self.prefix / "include/pelton").iterdir())
 
-    def symbols(self):
+    def symbols(self, skip_inline=False):
         lines = _run("nm", "--dynamic", "--demangle", "--defined-only", self.library).splitlines()
-        return {line.split(maxsplit=2)[2] for line in lines}
+        return {line.split(maxsplit=2)[2] for line in lines if not skip_inline or line.split()[1] == "T"}
 
 
 def _from_manual(language):
@@ -47,7 +47,7 @@ def _from_manual(language):
 def _expect_example_works(installation, folder, program, env=None):
     with contextlib.closing(brokers.Pelton(folder / "broker")) as broker:
         broker.binary = installation.prefix / "bin/pelton"
-        broker.start()
+        broker.start({"num.partitions": 1})
         expect_equal(_run(program, broker.bootstrap, env=env), "partition 0, offset 0\n", "the example's output")
         consume = ["consume", "--bootstrap-server", broker.bootstrap, "--topic", "greetings", "--from-beginning"]
         expect_equal(_run(installation.tool, *consume, "--max-messages", "1"), "hello\n", "the stored record")
@@ -84,7 +84,7 @@ def released_functions_remain(installation, _folder):
 def add_symbols(installation):
     heading = "# The released functions of libpelton. None may disappear; tests/library/run --add-symbols adds new ones."
     known = set(_SYMBOLS.read_text().splitlines()[1:]) if _SYMBOLS.exists() else set()
-    public = {name for name in installation.symbols() if "::detail::" not in name and "{" not in name}
+    public = {name for name in installation.symbols(skip_inline=True) if "::detail::" not in name}
     _SYMBOLS.write_text("\n".join([heading, *sorted(known | public)]) + "\n")
 
 
