@@ -9,8 +9,7 @@
 namespace pelton::client::detail::produce {
 namespace {
 
-// These three are the constants of Kafka's compression ratio estimator.
-constexpr float kRatioSafetyFactor = 1.05F;
+// These are the steps of Kafka's compression ratio estimator.
 constexpr float kRatioImprovingStep = 0.005F;
 constexpr float kRatioWorseningStep = 0.05F;
 // Before compression, a batch holds at most this multiple of batch.size.
@@ -101,13 +100,6 @@ bool Accumulator::make_room(const Topic& topic, Batch& batch, size_t record_byte
   return capacity <= kMaxBatchGrowth * config_.batch_bytes && pool_.try_grow(batch, capacity);
 }
 
-size_t Accumulator::estimated_bytes(const Topic& topic, size_t plain_bytes) const {
-  if (config_.codec == proto::Codec::kNone) return plain_bytes;
-  double ratio = topic.compression_ratio.load(std::memory_order_relaxed) * kRatioSafetyFactor;
-  return proto::kBatchHeaderSize +
-         static_cast<size_t>(static_cast<double>(plain_bytes - proto::kBatchHeaderSize) * ratio);
-}
-
 void Accumulator::observe_compression(Topic& topic, float ratio) {
   float estimate = topic.compression_ratio.load(std::memory_order_relaxed);
   float step = ratio > estimate ? kRatioWorseningStep : -kRatioImprovingStep;
@@ -153,8 +145,10 @@ void Accumulator::collect_changes(std::vector<Partition*>& changed) {
 }
 
 uint64_t Accumulator::begin_flush() {
+  // Repeating a flush must not wake the sender, or a loop that alternates flush() and poll() would never sleep.
+  uint64_t previous = outstanding_.flushed_ticket();
   uint64_t ticket = outstanding_.begin_flush();
-  wake_sender_();
+  if (ticket != previous) wake_sender_();
   return ticket;
 }
 

@@ -4,11 +4,14 @@
 // never visits idle partitions.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "client/producer/batch.h"
@@ -46,6 +49,9 @@ class Accumulator {
   Accumulator(const ProducerConfig& config, Io& io, std::function<void()> wake_sender);
 
   Error append(Topic& topic, const Append& request);
+  // Appends the record if nothing else has to happen: its batch exists, does not fill up, and stays the sticky one.
+  bool append_quickly(Topic& topic, int32_t index, const SizedRecord& sized, int64_t timestamp,
+                      DeliveryCallback& callback);
   // Ends the lingering of everything that has been accepted so far, and returns the ticket to wait for.
   uint64_t begin_flush();
 
@@ -82,5 +88,36 @@ class Accumulator {
   StickyPartitioner partitioner_;
   std::atomic<Partition*> announced_{nullptr};  // A stack, linked through Partition::next_announced.
 };
+
+inline size_t Accumulator::estimated_bytes(const Topic& topic, size_t plain_bytes) const {
+  if (config_.codec == proto::Codec::kNone) return plain_bytes;
+  constexpr float kRatioSafetyFactor = 1.05F;
+  double ratio = topic.compression_ratio.load(std::memory_order_relaxed) * kRatioSafetyFactor;
+  return proto::kBatchHeaderSize +
+         static_cast<size_t>(static_cast<double>(plain_bytes - proto::kBatchHeaderSize) * ratio);
+}
+
+inline bool Accumulator::append_quickly(Topic& topic, int32_t index, const SizedRecord& sized, int64_t timestamp,
+                                        DeliveryCallback& callback) {
+  const bool sticky = index == kStickyPartition;
+  Partition* partition = sticky ? topic.sticky.load(std::memory_order_acquire) : &topic.partition(index);
+  if (partition == nullptr) return false;
+  std::lock_guard lock(partition->mutex);
+  if (partition->queue.empty()) return false;
+  Batch& batch = partition->queue.back();
+  // This bound is larger than the record, so the exact rules are needed only near the limits.
+  const size_t bound = sized.batch_bytes();
+  const size_t bytes_before = estimated_bytes(topic, batch.size());
+  if (batch.full || batch.size() + bound > batch.capacity() || bytes_before + 2 * bound >= config_.batch_bytes) {
+    return false;
+  }
+  if (sticky && (topic.sticky.load(std::memory_order_relaxed) != partition ||
+                 partition->sticky_bytes + 2 * bound >= 2 * config_.batch_bytes)) {
+    return false;
+  }
+  batch.append(sized, timestamp, std::move(callback));
+  if (sticky) partition->sticky_bytes += std::max(estimated_bytes(topic, batch.size()), bytes_before) - bytes_before;
+  return true;
+}
 
 }  // namespace pelton::client::detail::produce

@@ -39,6 +39,12 @@ void Batch::clear() {
   progress = {};
 }
 
+void Batch::start(int64_t base_timestamp) {
+  base_timestamp_ = base_timestamp;
+  // One allocation suffices if the other records are like the first, even if this use of the batch ends early.
+  if (receipts_.capacity() == 0) receipts_.reserve(capacity_ / std::max(records().size(), sizeof(Receipt)) + 1);
+}
+
 void Batch::grow(size_t capacity) {
   auto larger = std::make_unique_for_overwrite<uint8_t[]>(capacity);
   std::ranges::copy(records(), larger.get() + proto::kBatchHeaderSize);

@@ -62,11 +62,14 @@ struct Compressor {
 // What the sender knows about a batch that has left the queue.
 struct BatchProgress {
   enum class Stage : uint8_t { kUnsent, kInFlight, kDone };
+  [[nodiscard]] bool possibly_written() const { return unrefuted_attempts > 0 || whole_may_be_written; }
 
   Stage stage = Stage::kUnsent;
   bool sent_alone = false;  // No other batch of the partition was in flight when the last attempt began.
   int32_t sequence = proto::kNoSequence;
   int32_t retries = 0;
+  int32_t unrefuted_attempts = 0;     // This many attempts may have put the records in the log.
+  bool whole_may_be_written = false;  // The batch is part of a split batch with such attempts.
   uint64_t attempt_id = 0;
   uint64_t retry_at_ns = 0;
   int32_t leader = -1;  // The leader and its epoch are those of the last attempt.
@@ -110,10 +113,12 @@ class Batch : public ListHook<Batch>, public Outstanding::Entry {
     to = proto::put_varint(to, static_cast<int64_t>(sized.record.headers.size()));
     for (const Header& header : sized.record.headers) to = put_field(put_field(to, header.key), header.value);
     size_ = static_cast<size_t>(to - bytes_.get());
-    if (receipts_.empty()) base_timestamp_ = timestamp;
+    if (receipts_.empty()) start(timestamp);
     max_timestamp_ = std::max(max_timestamp_, timestamp);
     largest_record_ = std::max(largest_record_, sized.batch_bytes());
     receipts_.emplace_back(std::move(callback), timestamp);
+    prefetch(to);
+    prefetch(&receipts_.back());
   }
 
   // Replaces the records with their compressed form. It does nothing without a codec, or when called again.
@@ -132,6 +137,19 @@ class Batch : public ListHook<Batch>, public Outstanding::Entry {
   BatchProgress progress;
 
  private:
+  void start(int64_t base_timestamp);
+  // The sender's core has last read this memory. Without a prefetch, the next atomic operation waits for the
+  // writes that missed the cache. Prefetching an address beyond the allocation is harmless.
+  static void prefetch(const void* position) {
+    for (uintptr_t ahead : {512, 576}) {
+      uintptr_t address = reinterpret_cast<uintptr_t>(position) + ahead;
+#ifdef __x86_64__
+      asm volatile("prefetchw (%0)" : : "r"(address));  // Without -mprfchw, the builtin prefetches only for reading.
+#else
+      __builtin_prefetch(reinterpret_cast<const void*>(address), 1);
+#endif
+    }
+  }
   [[nodiscard]] int64_t timestamp_delta(int64_t timestamp) const {
     return receipts_.empty() ? 0 : timestamp - base_timestamp_;
   }

@@ -109,11 +109,10 @@ Error BatchPool::wait_for(size_t bytes, WaitBudget& budget, std::unique_lock<std
     if (woken) return {};
     wake_first_waiter();
   }
-  return {ErrorCode::kBufferExhausted,
-          "Could not allocate " + std::to_string(bytes) + " bytes " +
-              (budget.may_wait() ? "within max.block.ms" : "without waiting") + "; " +
-              std::to_string(std::max<int64_t>(available_, 0)) + " of the " + std::to_string(total_bytes_) +
-              " bytes of buffer.memory are available"};
+  return {ErrorCode::kBufferExhausted, "Could not allocate " + std::to_string(bytes) + " bytes " +
+                                           (budget.may_wait() ? "within max.block.ms" : "without waiting") + "; " +
+                                           std::to_string(std::max<int64_t>(available_, 0)) + " of the " +
+                                           std::to_string(total_bytes_) + " bytes of buffer.memory are available"};
 }
 
 Batch* BatchPool::take(size_t bytes) {

@@ -52,7 +52,11 @@ Expected<RecordMetadata> DeliveryFuture::get() const {
     return Error(ErrorCode::kWouldBlock, "The record is still outstanding, and this thread must not wait for it");
   }
   if (state_->error) return state_->error;
-  return state_->metadata;
+  RecordMetadata metadata = state_->metadata;
+  metadata.topic_owner = state_;
+  return metadata;
 }
+
+bool DeliveryFuture::possibly_written() const { return !ready() || state_->metadata.possibly_written; }
 
 }  // namespace pelton::client

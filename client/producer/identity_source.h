@@ -23,6 +23,8 @@ class IdentitySource {
   std::optional<ProducerIdentity> after(ProducerIdentity previous);
   // Requests an id unless there is one or a request is in progress.
   void prefetch();
+  // Discards the id, which another cluster may give to another producer.
+  void forget() { current_ = {}; }
   // Returns why the last request failed.
   [[nodiscard]] const Error& last_error() const { return last_error_; }
   void stop();

@@ -32,6 +32,18 @@ ProducerRecord copy_record(const SizedRecord& sized, std::string& bytes) {
 Intake::Intake(const SharedParts& parts, Partitioner partitioner)
     : parts_(parts), partitioner_(std::move(partitioner)) {}
 
+[[gnu::flatten]] bool Intake::accept_quickly(const ProducerRecord& record, DeliveryCallback& callback) {
+  if ((partitioner_ && !record.partition) || parts_.accumulator.outstanding().closed()) return false;
+  const int64_t timestamp = record.timestamp ? *record.timestamp : parts_.loop.wall_ms();
+  Topic* topic = parts_.topics.find(record.topic);
+  if (topic == nullptr || timestamp < 0) return false;
+  const int32_t count = topic->open_partitions.load(std::memory_order_acquire);
+  if (int32_t asked = record.partition.value_or(0); asked < 0 || asked >= count) return false;
+  // A record that fits an open batch is within the size limits.
+  return parts_.accumulator.append_quickly(*topic, built_in_partition(record, count), SizedRecord(record), timestamp,
+                                           callback);
+}
+
 Error Intake::accept(const ProducerRecord& record, DeliveryCallback& callback, WaitBudget& budget) {
   SizedRecord sized(record);
   if (Error error = check(sized)) return error;
@@ -112,7 +124,7 @@ Expected<int32_t> Intake::ask_partitioner(const Topic& topic, const ProducerReco
                                                 std::to_string(layout->partitions.size()) + " partitions");
 }
 
-int32_t Intake::built_in_partition(const ProducerRecord& record, int32_t count) const {
+inline int32_t Intake::built_in_partition(const ProducerRecord& record, int32_t count) const {
   if (record.partition) return *record.partition;
   return record.key && !parts_.config.ignore_keys ? partition_for_key(*record.key, count) : kStickyPartition;
 }

@@ -41,6 +41,8 @@ class Intake {
   Intake(const SharedParts& parts, Partitioner partitioner);
 
   // Any thread may call the following methods.
+  // Handles the common case with the least work. If it returns false, nothing has changed and accept() must be called.
+  bool accept_quickly(const ProducerRecord& record, DeliveryCallback& callback);
   // After an error the callback has been neither moved from nor called.
   Error accept(const ProducerRecord& record, DeliveryCallback& callback, WaitBudget& budget);
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view name, WaitBudget& budget);
@@ -77,7 +79,7 @@ class Intake {
 
   const SharedParts parts_;
   const Partitioner partitioner_;
-  std::mutex parked_mutex_;  // It is taken after a topic's lock.
+  std::mutex parked_mutex_;               // It is taken after a topic's lock.
   std::map<size_t, ParkedTopic> parked_;  // The key is Topic::order. Only the loop thread removes anything.
   std::atomic<size_t> parked_count_{0};
   bool aborted_ = false;

@@ -68,7 +68,8 @@ Metrics Producer::metrics() const { return core_->metrics(); }
 int Producer::descriptor() const { return core_->descriptor(); }
 
 Error Producer::poll(std::chrono::milliseconds timeout) {
-  if (core_->has_thread()) return {ErrorCode::kInvalidArgument, "poll() is only for a producer without a sender thread"};
+  if (core_->has_thread())
+    return {ErrorCode::kInvalidArgument, "poll() is only for a producer without a sender thread"};
   core_->poll(timeout);
   return {};
 }

@@ -142,6 +142,11 @@ ProducerCore::~ProducerCore() {
 }
 
 Error ProducerCore::send(const ProducerRecord& record, DeliveryCallback&& callback) {
+  if (!parts_->reporter.has_interceptors() && parts_->intake.accept_quickly(record, callback)) return {};
+  return send_slowly(record, callback);
+}
+
+[[gnu::noinline]] Error ProducerCore::send_slowly(const ProducerRecord& record, DeliveryCallback& callback) {
   Parts& parts = *parts_;
   std::optional<ProducerRecord> intercepted;
   if (parts.reporter.has_interceptors()) parts.reporter.intercept(intercepted.emplace(record));
@@ -202,6 +207,7 @@ void ProducerCore::begin_close(std::chrono::milliseconds timeout) {
   if (parts.finished) return;
   parts.refuse_records();
   parts.accumulator.begin_flush();
+  parts.signal.raise();
   if (timeout == kForever) return;  // delivery.timeout.ms and max.block.ms bound the wait.
   uint64_t deadline_ns = parts.loop.io().now_ns() + produce::ms_to_ns(produce::bounded(timeout).count());
   parts.runtime->post([&parts, deadline_ns] { parts.set_close_deadline(deadline_ns); });

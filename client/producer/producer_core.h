@@ -52,6 +52,7 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
  private:
   struct Parts;
   explicit ProducerCore(std::unique_ptr<Parts> parts);
+  Error send_slowly(const ProducerRecord& record, DeliveryCallback& callback);
 
   std::unique_ptr<Parts> parts_;
   std::atomic<bool> abandoned_{false};

@@ -39,7 +39,7 @@ void Reporter::intercept(ProducerRecord& record) const {
   for (const auto& interceptor : interceptors_) guarded("An interceptor", [&] { interceptor->on_send(record); });
 }
 
-void Reporter::run(DeliveryCallback& callback, const RecordMetadata& metadata, const Error& error) const {
+inline void Reporter::run(DeliveryCallback& callback, const RecordMetadata& metadata, const Error& error) const {
   for (const auto& interceptor : interceptors_) {
     guarded("An interceptor", [&] { interceptor->on_acknowledgement(metadata, error); });
   }
@@ -51,10 +51,11 @@ void Reporter::report_failure(const ProducerRecord& record, DeliveryCallback& ca
   run(callback, {.topic = record.topic, .partition = record.partition.value_or(-1)}, error);
 }
 
-void Reporter::report(std::string_view topic, int32_t partition, Batch& batch) const {
+[[gnu::flatten]] void Reporter::report(std::string_view topic, int32_t partition, Batch& batch) const {
   CallbackScope scope;
   const BatchProgress& outcome = batch.progress;
   RecordMetadata metadata{.topic = topic, .partition = partition, .offset = outcome.base_offset};
+  metadata.possibly_written = outcome.possibly_written();
   for (Batch::Receipt& receipt : batch.receipts()) {
     if (!outcome.error) metadata.timestamp = outcome.log_append_time >= 0 ? outcome.log_append_time : receipt.timestamp;
     run(receipt.callback, metadata, outcome.error);

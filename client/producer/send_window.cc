@@ -57,6 +57,7 @@ uint64_t SendWindow::begin_attempt(Batch& batch) {
   if (config_.idempotent && progress.sequence == proto::kNoSequence) {
     progress.sequence = std::exchange(next_sequence_, advance_sequence(next_sequence_, batch.count()));
   }
+  ++progress.unrefuted_attempts;
   progress.sent_alone = in_flight_++ == 0;
   set_stage(batch, Stage::kInFlight);
   return progress.attempt_id = ++last_attempt_id_;
@@ -91,8 +92,8 @@ void SendWindow::fail_all(const Error& error, bool in_flight_too) {
   }
 }
 
-// If the batch was sent alone, no earlier batch is left that could fill the gap. The broker has not recognized the batch
-// as a duplicate, so it is not in the log, and neither are its successors.
+// If the batch was sent alone, no earlier batch is left that could fill the gap. The broker has not recognized the
+// batch as a duplicate, so it is not in the log, and neither are its successors.
 bool SendWindow::reject_sequence(const Batch& batch) {
   if (batch.progress.sent_alone) rejected_ = true;
   return gap_ || !batch.progress.sent_alone;
@@ -102,6 +103,7 @@ void SendWindow::replace(Batch& whole, std::span<Batch* const> parts) {
   int32_t sequence = whole.progress.sequence;
   for (Batch* part : parts) {
     part->progress.sequence = sequence;
+    part->progress.whole_may_be_written = whole.progress.possibly_written();
     if (sequence != proto::kNoSequence) sequence = advance_sequence(sequence, part->count());
     batches_.insert(batches_.iterator_to(whole), *part);
   }
@@ -120,6 +122,10 @@ Batch* SendWindow::pop_done() {
 
 void SendWindow::log_replaced() {
   if (identity_.valid()) gap_ = true;
+}
+
+void SendWindow::cluster_replaced() {
+  if (identity_.valid()) gap_ = rejected_ = true;
 }
 
 void SendWindow::set_stage(Batch& batch, Stage stage) {

@@ -52,6 +52,8 @@ class SendWindow {
   void distrust() { trusted_until_ns_ = 0; }
   // The topic has been recreated, so new batches start a new epoch.
   void log_replaced();
+  // The producer id belongs to another cluster, so unsent batches must not use it either.
+  void cluster_replaced();
 
  private:
   void set_stage(Batch& batch, BatchProgress::Stage stage);

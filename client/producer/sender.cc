@@ -36,6 +36,7 @@ void Sender::collect() {
 }
 
 void Sender::on_topic(Topic& topic, bool recreated, const Error& error) {
+  check_cluster_id();
   if (config_.idempotent && !error) identities_.prefetch();
   for (const auto& partition : topic.all_partitions()) {
     Route* route = partition->route;
@@ -50,10 +51,20 @@ void Sender::on_topic(Topic& topic, bool recreated, const Error& error) {
   }
   std::erase_if(brokers_, [&](const auto& entry) {
     const BrokerQueue& broker = entry.second;
-    bool unused = broker.ready.empty() && broker.lingering.empty() && !broker.throttle.active();
+    bool unused = broker.ready.empty() && broker.lingering.empty();
     if (unused) parts_.accumulator.partitioner().set_stalled(broker.id, false, 0);
     return unused;
   });
+}
+
+void Sender::check_cluster_id() {
+  if (cluster_.cluster_id().empty() || cluster_.cluster_id() == cluster_id_) return;
+  if (std::exchange(cluster_id_, cluster_.cluster_id()).empty()) return;
+  identities_.forget();
+  for (Route& route : routes_) {
+    route.window.cluster_replaced();
+    schedule(route);
+  }
 }
 
 void Sender::on_can_send(int32_t broker) { wake(broker_queue(broker)); }
@@ -76,7 +87,8 @@ void Sender::schedule(Route& route) {
 
   RouteList* list = nullptr;
   if (busy) {
-    uint64_t wake_ns = (oldest != nullptr ? oldest->created_ns : head->created_ns) + ms_to_ns(config_.delivery_timeout_ms);
+    uint64_t wake_ns =
+        (oldest != nullptr ? oldest->created_ns : head->created_ns) + ms_to_ns(config_.delivery_timeout_ms);
     list = choose_list(route, head, wake_ns);
     if (!route.timer.active() || route.timer.deadline_ns() != wake_ns) parts_.loop.timers().start(route.timer, wake_ns);
   } else {
@@ -124,8 +136,8 @@ RouteList* Sender::choose_list(Route& route, const std::optional<QueueHead>& hea
 // These are the conditions of Kafka's RecordAccumulator.batchReady().
 bool Sender::must_send(Route& route, const QueueHead& head) const {
   Outstanding& outstanding = parts_.accumulator.outstanding();
-  const bool expired = config_.linger_ms == 0 || route.released ||
-                       parts_.loop.now_ns() >= head.created_ns + ms_to_ns(config_.linger_ms);
+  const bool expired =
+      config_.linger_ms == 0 || route.released || parts_.loop.now_ns() >= head.created_ns + ms_to_ns(config_.linger_ms);
   const bool exhausted = parts_.accumulator.pool().has_waiters();
   const bool flushing = head.ticket <= outstanding.flushed_ticket();
   // The sixth condition, that a transaction is being committed or aborted, belongs here.
@@ -216,9 +228,7 @@ void Sender::settle(Route& route) {
   schedule(route);
 }
 
-Sender::BrokerQueue& Sender::broker_queue(int32_t broker) {
-  return brokers_.try_emplace(broker, *this, broker).first->second;
-}
+Sender::BrokerQueue& Sender::broker_queue(int32_t broker) { return brokers_.try_emplace(broker, broker).first->second; }
 
 void Sender::wake(BrokerQueue& broker) {
   if (!broker.is_linked()) to_drain_.push_back(broker);

@@ -1,5 +1,5 @@
-// Sender: decides when batches are ready, sends them in Produce requests, and retries, splits, expires and reports them.
-// It belongs to the loop thread.
+// Sender: decides when batches are ready, sends them in Produce requests, and retries, splits, expires and reports
+// them. It belongs to the loop thread.
 //
 // schedule() is the only place that decides what a partition waits for. Every event that concerns a partition ends in
 // it, so a route on a ready list can always be sent, and no code scans partitions for work.
@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "client/net/cluster.h"
@@ -38,8 +39,8 @@ struct Route : ListHook<Route> {
   RouteList* list = nullptr;
   int32_t leader = -1;
   int32_t leader_epoch = -1;
-  bool busy = false;      // The partition has unfinished batches.
-  bool released = false;  // The first queued batch has stopped lingering.
+  bool busy = false;                                  // The partition has unfinished batches.
+  bool released = false;                              // The first queued batch has stopped lingering.
   Timer timer = Timer::bind<&Route::on_timer>(this);  // It fires for linger.ms, a backoff or delivery.timeout.ms.
 };
 
@@ -60,14 +61,11 @@ class Sender {
   friend struct Route;
 
   struct BrokerQueue : ListHook<BrokerQueue> {
-    BrokerQueue(Sender& owner, int32_t broker) : sender(owner), id(broker) {}
-    void on_throttle_end() { sender.wake(*this); }
+    explicit BrokerQueue(int32_t broker) : id(broker) {}
 
-    Sender& sender;
     const int32_t id;
     RouteList ready;  // A route that has sent a batch goes to the back, so the start of a request rotates.
     RouteList lingering;
-    Timer throttle = Timer::bind<&BrokerQueue::on_throttle_end>(this);
   };
 
   struct Attempt {
@@ -78,8 +76,7 @@ class Sender {
     bool ended = false;
   };
   struct Request {
-    int32_t broker = -1;
-    std::vector<Attempt> attempts;  // They are sorted by topic and partition.
+    std::vector<Attempt> attempts;     // They are sorted by topic and partition.
     std::vector<size_t> topic_starts;  // It has one more element, the number of attempts.
   };
 
@@ -87,6 +84,7 @@ class Sender {
   void schedule(Route& route);
   RouteList* choose_list(Route& route, const std::optional<QueueHead>& head, uint64_t& wake_ns);
   bool must_send(Route& route, const QueueHead& head) const;
+  void check_cluster_id();
   void update_leader(Route& route);
   void on_timer(Route& route);
   void on_identity(const Error& error);
@@ -100,7 +98,7 @@ class Sender {
 
   // These are in sender_requests.cc.
   void drain();
-  void send_request(BrokerQueue& broker, Connection& connection);
+  bool send_request(BrokerQueue& broker, Connection& connection);
   void fill_request(BrokerQueue& broker, Request& request);
   void encode_request(Request& request, Connection& connection, int16_t version);
   void on_response(Request& request, Response& response);
@@ -122,6 +120,7 @@ class Sender {
   RouteList awaiting_identity_;
   std::deque<Route> routes_;
   TurnEnd drain_ = TurnEnd::bind<&Sender::drain>(this, kPhaseWrite);
+  std::string cluster_id_;
   uint64_t seen_flush_ticket_ = 0;
   bool aborted_ = false;
 

@@ -17,6 +17,23 @@ constexpr int16_t kFirstVersionWithTopicIds = 13;
 constexpr size_t kRequestOverhead = 32;
 constexpr size_t kPartitionOverhead = 34;
 
+// Returns whether a broker reports the error only before it appends a batch.
+bool refutes_write(proto::ErrorCode code) {
+  using enum proto::ErrorCode;
+  constexpr proto::ErrorCode kCodes[] = {kCorruptMessage,
+                                         kMessageTooLarge,
+                                         kRecordListTooLarge,
+                                         kNotEnoughReplicas,
+                                         kTopicAuthorizationFailed,
+                                         kInvalidTimestamp,
+                                         kOutOfOrderSequenceNumber,
+                                         kInvalidProducerEpoch,
+                                         kUnknownProducerId,
+                                         kUnsupportedCompressionType,
+                                         kInvalidRecord};
+  return std::ranges::count(kCodes, code) > 0;
+}
+
 double ns_to_ms(uint64_t ns) { return static_cast<double>(ns) / 1e6; }
 
 }  // namespace
@@ -25,11 +42,12 @@ void Sender::drain() {
   StickyPartitioner& partitioner = parts_.accumulator.partitioner();
   while (!to_drain_.empty()) {
     BrokerQueue& broker = to_drain_.front();
-    while (!broker.ready.empty() && !broker.throttle.active()) {
+    while (!broker.ready.empty()) {
       Connection* connection = cluster_.data_connection(broker.id);
       if (connection == nullptr) break;
       partitioner.set_stalled(broker.id, false, 0);
-      send_request(broker, *connection);
+      // A failure before sending uses up nothing, so callbacks that send again could keep this loop running for ever.
+      if (!send_request(broker, *connection)) return parts_.loop.at_turn_end(drain_);
     }
     partitioner.set_stalled(broker.id, !broker.ready.empty(), parts_.loop.now_ns());
     broker.unlink();
@@ -37,7 +55,8 @@ void Sender::drain() {
   parts_.metrics.set_network(cluster_.counters());
 }
 
-void Sender::send_request(BrokerQueue& broker, Connection& connection) {
+// Returns false if all batches have failed instead.
+bool Sender::send_request(BrokerQueue& broker, Connection& connection) {
   if (free_requests_.empty()) free_requests_.push_back(&requests_.emplace_back());
   Request& request = *free_requests_.back();
   fill_request(broker, request);
@@ -51,12 +70,12 @@ void Sender::send_request(BrokerQueue& broker, Connection& connection) {
     encode_request(request, connection, *version);
   }
   for (Route* route : drained_) settle(*route);
+  return version && !request.attempts.empty();
 }
 
 // Takes one batch from each ready route until max.request.size is reached. The first batch may exceed it.
 void Sender::fill_request(BrokerQueue& broker, Request& request) {
   const uint64_t now_ns = parts_.loop.now_ns();
-  request.broker = broker.id;
   request.attempts.clear();
   drained_.clear();
   size_t bytes = kRequestOverhead + config_.client.client_id.size();
@@ -81,7 +100,8 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
       route.window.fail(*batch, std::move(error));
       continue;
     }
-    if (is_new && config_.codec != proto::Codec::kNone) {
+    // A batch that has left early compresses worse than a full one, and would spoil the estimate.
+    if (is_new && batch->full && config_.codec != proto::Codec::kNone) {
       Accumulator::observe_compression(topic, batch->compression_ratio());
     }
     batch->progress.leader = route.leader;
@@ -143,12 +163,7 @@ void Sender::on_response(Request& request, Response& response) {
 }
 
 void Sender::apply_response(Request& request, const proto::ProduceResponse& message, int16_t version) {
-  int64_t throttle_ms = std::clamp<int64_t>(message.throttle_time_ms, 0, config_.client.request_timeout_ms);
   record(Sensor::kThrottleTime, std::max(message.throttle_time_ms, 0));
-  // From version 6 on, the broker responds at once and expects the client to pause (KIP-219).
-  if (throttle_ms > 0 && version >= 6) {
-    parts_.loop.timers().start(broker_queue(request.broker).throttle, parts_.loop.now_ns() + ms_to_ns(throttle_ms));
-  }
   for (const auto& node : message.node_endpoints) cluster_.add_broker(node.node_id.value, node.host, node.port);
 
   const size_t topics = request.topic_starts.size() - 1;
@@ -188,6 +203,7 @@ void Sender::on_partition_response(Attempt& attempt, const proto::ProduceRespons
     return route.window.succeed(*batch, parts_.loop.now_ns());
   }
   route.window.distrust();
+  if (refutes_write(code)) --batch->progress.unrefuted_attempts;
   if (code == Code::kMessageTooLarge && split(route, *batch)) return;
 
   Topic& topic = route.partition.topic;
@@ -203,6 +219,10 @@ void Sender::on_partition_response(Attempt& attempt, const proto::ProduceRespons
     parts_.topics.refresh(topic);
   }
   if (config_.idempotent && (code == Code::kOutOfOrderSequenceNumber || code == Code::kUnknownProducerId)) {
+    // The broker cannot recognize a part of a batch as a duplicate, so here the error proves nothing.
+    if (batch->progress.whole_may_be_written && batch->progress.sent_alone) {
+      return route.window.fail(*batch, std::move(error));
+    }
     // A batch that is rejected because of its predecessor neither backs off nor uses up a retry.
     if (!route.window.reject_sequence(*batch)) return retry_or_fail(route, *batch, std::move(error));
     record(Sensor::kRecordRetry, batch->count());
@@ -223,6 +243,7 @@ void Sender::end_remaining_attempts(Request& request, const Error& error) {
     if (!error) {
       route.window.succeed(*batch, parts_.loop.now_ns());
     } else if (error.code() == ErrorCode::kUnsupportedVersion) {
+      --batch->progress.unrefuted_attempts;
       route.window.fail(*batch, error);
     } else {
       route.window.distrust();

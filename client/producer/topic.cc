@@ -1,11 +1,9 @@
 #include "client/producer/topic.h"
 
 #include <bit>
-#include <functional>
 #include <utility>
 
 namespace pelton::client::detail::produce {
-
 std::shared_ptr<const TopicLayout> Topic::layout() const {
   std::lock_guard lock(mutex);
   return layout_;
@@ -47,14 +45,6 @@ TopicTable::TopicTable() {
   slots_.store(tables_.back().get());
 }
 
-Topic* TopicTable::find(std::string_view name) const {
-  const Slots& slots = *slots_.load(std::memory_order_acquire);
-  for (size_t at = std::hash<std::string_view>()(name);; ++at) {
-    Topic* topic = slots[at & (slots.size() - 1)].load(std::memory_order_acquire);
-    if (topic == nullptr || topic->name == name) return topic;
-  }
-}
-
 Topic& TopicTable::find_or_add(std::string_view name) {
   std::lock_guard lock(mutex_);
   if (Topic* topic = find(name)) return *topic;
@@ -77,7 +67,7 @@ std::vector<Topic*> TopicTable::all() const {
 }
 
 void TopicTable::insert(Slots& slots, Topic& topic) {
-  size_t at = std::hash<std::string_view>()(topic.name);
+  size_t at = hash_name(topic.name);
   while (slots[at & (slots.size() - 1)].load() != nullptr) ++at;
   slots[at & (slots.size() - 1)].store(&topic, std::memory_order_release);
 }

@@ -5,9 +5,11 @@
 #pragma once
 
 #include <atomic>
+#include <bit>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -15,6 +17,7 @@
 #include <vector>
 
 #include "client/producer/batch.h"
+#include "client/producer/short_lock.h"
 #include "pelton/error.h"
 #include "pelton/types.h"
 #include "reactor/base/uuid.h"
@@ -34,8 +37,8 @@ struct alignas(64) Partition {
   Topic& topic;
   const int32_t index;
 
-  std::mutex mutex;  // It guards the next three fields.
-  BatchList queue;   // Only the last batch can be open.
+  ShortLock mutex;  // It guards the next three fields.
+  BatchList queue;  // Only the last batch can be open.
   size_t sticky_bytes = 0;
   bool announced = false;  // The partition is on the accumulator's list of changes.
   std::atomic<uint32_t> queued_batches{0};
@@ -117,5 +120,31 @@ class TopicTable {
   std::vector<std::unique_ptr<Topic>> topics_;
   std::vector<std::unique_ptr<Slots>> tables_;  // The last is current. Other threads may still read the earlier ones.
 };
+
+// Every send() hashes a name, and std::hash is a call into the library that takes several times as long.
+inline size_t hash_name(std::string_view name) {
+  constexpr uint64_t kMultiplier = 0x9E3779B97F4A7C15U;
+  uint64_t hash = 0;
+  auto mix = [&](size_t at) {
+    uint64_t word = 0;
+    std::memcpy(&word, name.data() + at, sizeof word);
+    hash = std::rotl((hash ^ word) * kMultiplier, 32);
+  };
+  if (name.size() < sizeof hash) {
+    for (char c : name) hash = hash << 8 | static_cast<uint8_t>(c);
+  } else {
+    for (size_t at = 0; at + sizeof hash < name.size(); at += sizeof hash) mix(at);
+    mix(name.size() - sizeof hash);
+  }
+  return static_cast<size_t>((hash * kMultiplier) >> 32);
+}
+
+inline Topic* TopicTable::find(std::string_view name) const {
+  const Slots& slots = *slots_.load(std::memory_order_acquire);
+  for (size_t at = hash_name(name);; ++at) {
+    Topic* topic = slots[at & (slots.size() - 1)].load(std::memory_order_acquire);
+    if (topic == nullptr || topic->name == name) return topic;
+  }
+}
 
 }  // namespace pelton::client::detail::produce

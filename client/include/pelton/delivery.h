@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <new>
 #include <string_view>
@@ -15,14 +16,17 @@
 namespace pelton::client {
 
 struct RecordMetadata {
-  std::string_view topic;  // It is valid during the callback, or as long as the future exists.
+  std::string_view topic;  // It is valid during the callback. In a future's result it is valid as long as the result.
   int32_t partition = -1;
   int64_t offset = -1;  // This is -1 after an error and with acks=0.
   int64_t timestamp = -1;
+  // After an error, false means that the record is certainly not in the log, so sending it again cannot duplicate it.
+  bool possibly_written = false;
+  std::shared_ptr<const void> topic_owner{};  // In a future's result, it owns the bytes of `topic`.
 };
 
 // Holds any callable that takes (const RecordMetadata&, const Error&). It can be moved but not copied. A callable of up
-// to kInlineBytes is stored without an allocation.
+// to kInlineBytes is stored without an allocation. A null pointer or an empty std::function gives an empty callback.
 class DeliveryCallback {
  public:
   static constexpr size_t kInlineBytes = 48;
@@ -32,6 +36,7 @@ class DeliveryCallback {
                                               std::is_invocable_v<F&, const RecordMetadata&, const Error&>>>
   DeliveryCallback(F&& function) {  // NOLINT(google-explicit-constructor)
     using Stored = std::decay_t<F>;
+    if (is_null(function)) return;
     if constexpr (sizeof(Stored) <= kInlineBytes && alignof(Stored) <= alignof(void*) &&
                   std::is_nothrow_move_constructible_v<Stored>) {
       store<Stored>(std::forward<F>(function));
@@ -60,6 +65,16 @@ class DeliveryCallback {
   struct Storage {
     alignas(void*) unsigned char bytes[kInlineBytes];
   };
+
+  template <class F>
+  static bool is_null(const F& function) {
+    if constexpr (std::is_pointer_v<F>) return function == nullptr;
+    return false;
+  }
+  template <class Signature>
+  static bool is_null(const std::function<Signature>& function) {
+    return !function;
+  }
 
   template <class Stored, class F>
   void store(F&& function) {
@@ -108,6 +123,8 @@ class DeliveryFuture {
   [[nodiscard]] bool wait_for(std::chrono::milliseconds timeout) const;
   // Waits for the outcome. Where wait_for() would not wait, it returns kWouldBlock instead.
   Expected<RecordMetadata> get() const;
+  // Returns RecordMetadata::possibly_written, which get() cannot return with an error. It is true until ready().
+  [[nodiscard]] bool possibly_written() const;
 
  private:
   std::shared_ptr<detail::DeliveryState> state_;

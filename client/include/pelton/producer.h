@@ -60,12 +60,13 @@ class Producer {
   static Expected<Producer> create(const Properties& properties, ProducerOptions options = {});
   Producer(Producer&& other) noexcept;
   Producer& operator=(Producer&& other) noexcept;
-  // Calls close().
+  // Calls close(). It may run inside a callback, if no other thread is using the producer.
   ~Producer();
 
   // Queues a record. The callback runs exactly once: on the sender thread, or inside this call if the record cannot be
   // queued. The call waits up to max.block.ms for metadata and memory, but never inside a callback or without a sender
-  // thread. The returned error is the one that the callback has then already received.
+  // thread. The returned error is the one that the callback has then already received. A callback that
+  // sends a failed record again must limit its attempts, because a send that fails at once calls it recursively.
   Error send(const ProducerRecord& record, DeliveryCallback callback);
   DeliveryFuture send(const ProducerRecord& record);
 
