@@ -35,6 +35,10 @@ def getting_started():
     _follow("docs/getting-started.md")
 
 
+def cli():
+    _follow("docs/cli.md")
+
+
 def tls():
     _follow("docs/tls.md")
 
@@ -50,7 +54,7 @@ def metric_names():
     assert exported == documented, f"undocumented: {exported - documented}; not exported: {documented - exported}"
 
 
-CASES = [relative_links, api_table, figures, readme, getting_started, tls, metric_names]
+CASES = [relative_links, api_table, figures, readme, getting_started, cli, tls, metric_names]
 
 
 def _markdown_files():
@@ -79,6 +83,8 @@ def _follow(page):
             elif step.command.split()[0] == "tools/run":
                 assert not step.shown, f"{page} shows output of `{step.command}`, which this test cannot compare"
                 place.start_broker(step.command)
+            elif step.command.startswith("export PATH="):
+                place.export_path(step.command)
             else:
                 output = place.run(step.command)
                 assert transcript.matches(step.shown, output), (

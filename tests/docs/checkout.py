@@ -1,6 +1,7 @@
 """A throwaway checkout in which the commands of a page run. Use it only after private_network.enter().
 
-It has the real tools/run and the broker under test. Installing and building do nothing, and build/data is its own."""
+It has the real tools/run, and the broker and the pelton-cli under test. Installing and building do nothing, and
+build/data is its own."""
 
 import contextlib
 import http.client
@@ -14,6 +15,7 @@ import tempfile
 import time
 
 from tests.support import brokers, kafka_tools, processes
+from tests.support.built import built
 
 _DEADLINE_S = 120
 
@@ -36,9 +38,11 @@ class Checkout:
         shutil.copy(processes.ROOT / "tools" / "run", self._root / "tools")
         for tool in kafka_tools.CLASSES:
             self._script(f"kafka-bin/{tool}.sh", f'exec {shlex.join(kafka_tools.command(tool))} "$@"')
-        binary = self._root / "build" / "release" / "broker" / "pelton"
-        binary.parent.mkdir(parents=True)
-        binary.symlink_to(brokers.pelton_binary())
+        programs = {"broker/pelton": brokers.pelton_binary(), "tools/pelton-cli": built("tools/pelton-cli")}
+        for target, program in programs.items():
+            link = self._root / "build" / "release" / target
+            link.parent.mkdir(parents=True)
+            link.symlink_to(program)
         (self._root / "tests").symlink_to(processes.ROOT / "tests")
         # The broker reads settings from the environment, and curl would use a proxy.
         self._environment = {
@@ -69,6 +73,10 @@ class Checkout:
             _kill(process)
         assert process.returncode == 0, f"`{command}` exited with {process.returncode}\n{output}"
         return output
+
+    def export_path(self, command):
+        """Runs an `export PATH=...` command, and keeps its effect for the commands that follow."""
+        self._environment["PATH"] = self.run(f'{command}; printf %s "$PATH"')
 
     def start_broker(self, command):
         """Stops the previous broker as Ctrl-C would, starts this one, and waits until it is ready."""

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -155,12 +156,24 @@ Error Clients::check_reachable() {
           fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), topic.error().message())};
 }
 
+Error no_such_topic(const std::string& topic) {
+  return {ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' does not exist", topic)};
+}
+
+Expected<size_t> await_topic(client::Producer& producer, const std::string& topic) {
+  auto lookup = std::async(std::launch::async, [&] { return producer.partitions_for(topic); });
+  if (lookup.wait_for(std::chrono::seconds(2)) != std::future_status::ready) {
+    report(fmt::format("warning: waiting for topic '{}'; if it does not exist, use 'pelton-cli topic create'", topic));
+  }
+  auto partitions = lookup.get();
+  if (!partitions) return partitions.error();
+  return partitions->size();
+}
+
 Expected<client::Consumer::Partitions> partitions_of(client::Consumer& consumer, const std::string& topic) {
   auto infos = consumer.partitions_for(topic);
   if (!infos && infos.error().code() != ErrorCode::kUnknownTopicOrPartition) return infos.error();
-  if (!infos || infos->empty()) {
-    return Error(ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' does not exist", topic));
-  }
+  if (!infos || infos->empty()) return no_such_topic(topic);
   client::Consumer::Partitions partitions;
   for (const client::PartitionInfo& info : *infos) partitions.push_back({topic, info.partition});
   std::sort(partitions.begin(), partitions.end());

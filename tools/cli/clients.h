@@ -1,9 +1,9 @@
 // Creates the library's clients from the options that all commands share.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
@@ -37,6 +37,11 @@ class Clients {
   Arguments::Pairs properties_;
   bool reachable_ = false;
 };
+
+Error no_such_topic(const std::string& topic);
+
+// Waits up to max.block.ms for the topic, which the broker may create for this request. Returns its partition count.
+Expected<size_t> await_topic(client::Producer& producer, const std::string& topic);
 
 // Returns the partitions of a topic in ascending order. It is an error if the topic does not exist.
 Expected<client::Consumer::Partitions> partitions_of(client::Consumer& consumer, const std::string& topic);

@@ -67,9 +67,11 @@ Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, 
     Consumer::Offsets times;
     for (const client::TopicPartition& partition : partitions) times[partition] = start.value;
     auto found = consumer.offsets_for_times(times);
+    if (!found) return found.error();
     // A partition without such a record starts at its end.
-    if (found) found->insert(ends.begin(), ends.end());
-    return found;
+    Consumer::Offsets starts = ends;
+    for (const auto& [partition, record] : *found) starts[partition] = record.offset;
+    return starts;
   }
   auto offsets = consumer.beginning_offsets(partitions);
   if (!offsets || start.kind == StartPoint::kBeginning) return offsets;

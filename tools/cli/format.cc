@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 #include <optional>
+#include <utility>
 
 #include "reactor/base/printable.h"
 
@@ -24,12 +25,19 @@ std::string base64(std::string_view bytes) {
   return encoded;
 }
 
+// Returns the length of the prefix that is the same inside a JSON string.
+size_t plain_ascii_length(std::string_view text) {
+  auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  return static_cast<size_t>(std::ranges::find_if_not(text, is_plain) - text.begin());
+}
+
 // Returns nothing if the text is not valid UTF-8.
 std::optional<std::string> json_string(std::string_view text) {
   std::string json = "\"";
   while (!text.empty()) {
     auto first = static_cast<uint8_t>(text[0]);
-    size_t length = printable_length(text);
+    size_t length = plain_ascii_length(text);
+    if (length == 0) length = printable_length(text);
     if (length > 0) {
       if (first == '"' || first == '\\') json += '\\';
       json += text.substr(0, length);
@@ -45,14 +53,15 @@ std::optional<std::string> json_string(std::string_view text) {
     }
     text.remove_prefix(length);
   }
-  return json + '"';
+  json += '"';
+  return json;
 }
 
 }  // namespace
 
 std::string json_bytes(client::NullableBytes bytes) {
   if (!bytes) return "null";
-  if (std::optional<std::string> json = json_string(*bytes)) return *json;
+  if (std::optional<std::string> json = json_string(*bytes)) return std::move(*json);
   return fmt::format(R"({{"base64":"{}"}})", base64(*bytes));
 }
 
@@ -62,8 +71,13 @@ std::string json_array(const std::vector<std::string>& elements) {
 
 JsonObject& JsonObject::raw(std::string_view name, std::string_view json) {
   if (text_.size() > 1) text_ += ',';
-  // A name has to be a string, so invalid UTF-8 in it is escaped instead of encoded.
-  text_.append(json_bytes(printable(name))).append(":").append(json);
+  if (plain_ascii_length(name) == name.size()) {
+    text_.append("\"").append(name).append("\":");
+  } else {
+    // A name has to be a string, so invalid UTF-8 in it is escaped instead of encoded.
+    text_.append(json_bytes(printable(name))).append(":");
+  }
+  text_ += json;
   return *this;
 }
 

@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <csignal>
 #include <span>
 #include <string>
 #include <string_view>
@@ -83,7 +82,6 @@ int run_tool(std::span<const std::string_view> words) {
 }  // namespace pelton::cli
 
 int main(int argc, char** argv) {
-  // A closed pipe then shows as EPIPE, and the command can end normally.
-  std::signal(SIGPIPE, SIG_IGN);
+  pelton::cli::prepare_streams();
   return pelton::cli::run_tool(std::vector<std::string_view>(argv + 1, argv + argc));
 }

@@ -101,7 +101,7 @@ Error run_perf_produce(Arguments& arguments) {
   PerfReport result(arguments, "sent");
   auto producer = Clients(arguments).producer();
   if (!producer) return producer.error();
-  if (auto partitions = producer->partitions_for(topic); !partitions) return partitions.error();
+  if (auto partitions = await_topic(*producer, topic); !partitions) return partitions.error();
 
   Payloads payloads(size);
   Deliveries deliveries(*producer);
@@ -175,8 +175,7 @@ class LatencyRun {
         result_(arguments, "received") {}
 
   Error run(client::Producer& producer, client::Consumer& consumer) {
-    // This creates the topic if the broker allows that.
-    if (auto partitions = producer.partitions_for(topic_); !partitions) return partitions.error();
+    if (auto partitions = await_topic(producer, topic_); !partitions) return partitions.error();
     if (Error error = assign_whole_topic(consumer, topic_, true)) return error;
     Payloads payloads(size_);
     Deliveries deliveries(producer);

@@ -30,8 +30,8 @@ void PerfClock::calibrate() {
   std::this_thread::sleep_for(std::chrono::milliseconds(20));
   origin_ = read_both();
   if (origin_.ticks <= first.ticks) return;
-  ns_per_tick_ =
-      static_cast<double>(duration(origin_.time - first.time).count()) / static_cast<double>(origin_.ticks - first.ticks);
+  ns_per_tick_ = static_cast<double>(duration(origin_.time - first.time).count()) /
+                 static_cast<double>(origin_.ticks - first.ticks);
 }
 
 }  // namespace pelton::cli

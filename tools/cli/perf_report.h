@@ -46,8 +46,8 @@ class Latencies {
   uint64_t max_ns_ = 0;
 };
 
-// Only one thread at a time may use it. It is aligned because the sender thread updates it for each record, and must not
-// share a cache line with the variables of the thread that calls send().
+// Only one thread at a time may use it. It is aligned because the sender thread updates it for each record, and must
+// not share a cache line with the variables of the thread that calls send().
 class alignas(64) PerfReport {
  public:
   // Reads --reporting-interval, --json and --print-metrics. `verb` is "sent" or "received".

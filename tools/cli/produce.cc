@@ -105,14 +105,12 @@ Error run_produce(Arguments& arguments) {
   clients.set_from_option("compression.type", "--compression-codec");
   auto producer = clients.producer();
   if (!producer) return producer.error();
-  if (record.partition) {
-    // send() would wait for max.block.ms in case the partition is about to be created.
-    auto partitions = producer->partitions_for(topic);
-    if (!partitions) return partitions.error();
-    if (static_cast<size_t>(*record.partition) >= partitions->size()) {
-      return {ErrorCode::kUnknownTopicOrPartition,
-              fmt::format("topic '{}' has no partition {}", topic, *record.partition)};
-    }
+  auto partitions = await_topic(*producer, topic);
+  if (!partitions) return partitions.error();
+  // send() would wait for max.block.ms in case the partition is about to be created.
+  if (record.partition && static_cast<size_t>(*record.partition) >= *partitions) {
+    return {ErrorCode::kUnknownTopicOrPartition,
+            fmt::format("topic '{}' has no partition {}", topic, *record.partition)};
   }
 
   Deliveries deliveries(*producer);

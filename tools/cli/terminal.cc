@@ -1,5 +1,6 @@
 #include "tools/cli/terminal.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
@@ -44,12 +45,21 @@ int write_all(int descriptor, std::string_view text) {
 
 }  // namespace
 
+void prepare_streams() {
+  // A closed pipe then shows as EPIPE, and the command can end normally.
+  std::signal(SIGPIPE, SIG_IGN);
+  // A socket must not get the number of a closed stream. The placeholder has the wrong direction, so its use fails.
+  for (int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    if (::fcntl(descriptor, F_GETFD) < 0) ::open("/dev/null", descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+  }
+}
+
 void catch_interrupts() {
   struct sigaction action{};
   action.sa_handler = [](int) { interrupt_received = true; };
+  ::sigaction(SIGTERM, &action, nullptr);
   action.sa_flags = static_cast<int>(SA_RESETHAND);
   ::sigaction(SIGINT, &action, nullptr);
-  ::sigaction(SIGTERM, &action, nullptr);
 }
 
 bool interrupted() { return interrupt_received.load(std::memory_order_relaxed); }

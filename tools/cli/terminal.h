@@ -14,7 +14,10 @@ namespace pelton::cli {
 // The longest time for which a command waits without checking interrupted().
 constexpr std::chrono::milliseconds kWaitSlice{100};
 
-// After this call, the first SIGINT or SIGTERM only sets interrupted(). A second one ends the process.
+// Call it before any descriptor is opened.
+void prepare_streams();
+
+// After this call, SIGINT and SIGTERM only set interrupted(). A second SIGINT ends the process.
 void catch_interrupts();
 bool interrupted();
 

@@ -82,6 +82,7 @@ Error run_topic_describe(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   auto topic = admin->describe_topic(name);
+  if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(name);
   if (!topic) return topic.error();
   auto configs = admin->topic_configs(name);
   if (!configs) return configs.error();
@@ -93,7 +94,8 @@ Error run_topic_delete(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   Error error = admin->delete_topic(name);
-  if (error.code() == ErrorCode::kUnknownTopicOrPartition && arguments.has("--if-exists")) return {};
+  if (error.code() == ErrorCode::kUnknownTopicOrPartition)
+    return arguments.has("--if-exists") ? Error() : no_such_topic(name);
   return error ? error : print(fmt::format("Deleted topic {}.\n", printable(name)));
 }
 
