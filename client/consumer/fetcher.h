@@ -56,7 +56,7 @@ class Fetcher final : public ClusterListener {
 
   // Runs `work` with the assignment's mutex, sends the requests that are due and wakes the application.
   template <class Work>
-  void step(Work work) {
+  void step(const Work& work) {
     if (stopped_) return;
     std::unique_lock lock(assignment_.mutex);
     apply_changes();
