@@ -211,6 +211,11 @@ void Sender::on_partition_response(Attempt& attempt, const proto::ProduceRespons
   if (!result.record_errors.empty()) detail = result.record_errors[0].batch_index_error_message.value_or(detail);
   Error error =
       broker_error(result.error_code, "Produce to " + topic.name + "-" + std::to_string(route.partition.index), detail);
+  if (batch->count() > 1 &&
+      (!result.record_errors.empty() || code == Code::kInvalidRecord || code == Code::kInvalidTimestamp)) {
+    error = {error.code(), error.message() + " (the broker refused a whole batch of " + std::to_string(batch->count()) +
+                               " records because at least one is invalid, which may not be this record)"};
+  }
   if (const proto::ErrorCodeInfo* info = proto::find_error_code(result.error_code); info != nullptr && info->refresh) {
     const auto& hint = result.current_leader;
     if (hint.leader_id.value >= 0 && attempt.topic_id == topic.id) {

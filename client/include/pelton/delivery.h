@@ -114,6 +114,7 @@ struct DeliveryState;
 }
 
 // The outcome of one record. Copies share it, any thread may use it, and it may outlive its producer.
+// A future that has been moved from may only be destroyed or assigned to.
 class DeliveryFuture {
  public:
   explicit DeliveryFuture(std::shared_ptr<detail::DeliveryState> state) : state_(std::move(state)) {}

@@ -58,6 +58,7 @@ class ProducerCore;
 class Producer {
  public:
   static Expected<Producer> create(const Properties& properties, ProducerOptions options = {});
+  // A producer that has been moved from may only be destroyed or assigned to.
   Producer(Producer&& other) noexcept;
   Producer& operator=(Producer&& other) noexcept;
   // Calls close(). It may run inside a callback, if no other thread is using the producer.
@@ -72,12 +73,12 @@ class Producer {
 
   // Sends all queued records without lingering, and waits until their callbacks have run. Inside a callback or without
   // a sender thread it does not wait, and returns kWouldBlock while records are outstanding.
-  Error flush();
-  Error flush(std::chrono::milliseconds timeout);
+  [[nodiscard]] Error flush();
+  [[nodiscard]] Error flush(std::chrono::milliseconds timeout);
 
   // Delivers the queued records, and fails those that are left after the timeout with kClosed.
-  Error close();
-  Error close(std::chrono::milliseconds timeout);
+  [[nodiscard]] Error close();
+  [[nodiscard]] Error close(std::chrono::milliseconds timeout);
 
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
   [[nodiscard]] Metrics metrics() const;

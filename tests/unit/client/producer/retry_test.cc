@@ -72,6 +72,13 @@ TEST(Retry, ABatchThatFailsForGoodMovesItsSuccessorsToANewEpoch) {
   EXPECT_EQ(p.producer.metrics()["record-error-total"], 1);
 }
 
+TEST(Retry, AnInvalidRecordIsNotBlamedOnTheOthersInItsBatch) {
+  Pipeline p(Properties{});
+  p.broker.inject({{Fault::kReject, Code::kInvalidTimestamp}});
+  p.deliver(numbered(3));
+  EXPECT_NE(p.outcomes.last_message.find("a whole batch of 3 records"), std::string::npos) << p.outcomes.last_message;
+}
+
 TEST(Retry, AnUnknownProducerIdRestartsTheSequence) {
   Pipeline p;
   p.broker.inject({{Fault::kReject, Code::kUnknownProducerId}});
