@@ -17,6 +17,12 @@ void Fetcher::on_can_send(int32_t) {
 }
 
 void Fetcher::on_topic(const TopicMetadata& topic) {
+  // This is not an error for poll(), because a broker with stale metadata reports the same.
+  if (topic.error.code() != ErrorCode::kUnknownTopicOrPartition) {
+    missing_topics_.erase(topic.name);
+  } else if (missing_topics_.insert(topic.name).second) {
+    config_.client.log(LogLevel::kWarn, topic.error.message() + "; the consumer waits until the topic exists");
+  }
   // A step may unwatch the topic, which destroys its metadata.
   step([this, name = topic.name] {
     auto found = topics_.find(name);
@@ -55,6 +61,7 @@ void Fetcher::apply_changes() {
     topic->second.erase(id.partition);
     if (!topic->second.empty()) continue;
     topics_.erase(topic);
+    missing_topics_.erase(id.topic);
     caller_.cluster().unwatch(id.topic);
   }
 }

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -98,6 +99,7 @@ class Fetcher final : public ClusterListener {
   Assignment& assignment_;
   Caller& caller_;
   std::map<std::string, std::map<int32_t, PartitionPtr>, std::less<>> topics_;
+  std::set<std::string> missing_topics_;  // A warning has been logged for each of them.
   std::map<int32_t, Broker> brokers_;
   // The key is the leader, or kAnyBroker for committed offsets.
   std::map<int32_t, std::vector<Asked>> lookups_;

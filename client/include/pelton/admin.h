@@ -59,6 +59,7 @@ class AdminCore;
 class Admin {
  public:
   static Expected<Admin> create(const Properties& properties, AdminOptions options = {});
+  // A moved-from client may only be destroyed or assigned to.
   Admin(Admin&& other) noexcept;
   Admin& operator=(Admin&& other) noexcept;
   ~Admin();

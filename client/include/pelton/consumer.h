@@ -84,6 +84,7 @@ class Consumer {
   using Commits = std::map<TopicPartition, CommittedOffset>;
 
   static Expected<Consumer> create(const Properties& properties, ConsumerOptions options = {});
+  // A moved-from consumer may only be destroyed or assigned to.
   Consumer(Consumer&& other) noexcept;
   Consumer& operator=(Consumer&& other) noexcept;
   // Calls close().

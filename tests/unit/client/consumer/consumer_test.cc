@@ -7,10 +7,12 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -198,6 +200,20 @@ TEST_F(ScriptedConsumer, ReportsAResponseWithoutAWholeBatch) {
   serve(first_, [this](const Asked&, Data& data) { data.records = proto::Records::of(log_); });
   open({});
   EXPECT_EQ(consumer_->poll(30s).error().code(), ErrorCode::kCorruptMessage);
+}
+
+TEST_F(ScriptedConsumer, WarnsOfAMissingTopic) {
+  std::promise<std::string> warning;
+  auto log = [&](LogLevel level, std::string_view message) {
+    if (level == LogLevel::kWarn && message.contains("absent") && count_++ == 0) {
+      warning.set_value(std::string(message));
+    }
+  };
+  auto consumer = Consumer::create({{"bootstrap.servers", first_.address()}}, {log});
+  ASSERT_FALSE(consumer->assign({{"absent", 0}}));
+  std::future<std::string> text = warning.get_future();
+  ASSERT_EQ(text.wait_for(30s), std::future_status::ready);
+  EXPECT_TRUE(text.get().contains("UNKNOWN_TOPIC_OR_PARTITION"));
 }
 
 TEST_F(ScriptedConsumer, ReportsAnAuthorizationFailure) {
