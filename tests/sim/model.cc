@@ -125,6 +125,8 @@ void Model::compare_order(const std::string& partition_name, const std::vector<R
   std::map<uint32_t, uint64_t> last;
   for (size_t offset = 0; offset < log.size(); ++offset) {
     const RecordId& id = log[offset];
+    if (never_written_.contains(id))
+      return breach(fmt::format("{} offset {}: {} was reported as not written", partition_name, offset, to_string(id)));
     auto [before, is_new] = seen.try_emplace(id, offset);
     if (!is_new)
       return breach(fmt::format("{}: {} is at offsets {} and {}", partition_name, to_string(id),

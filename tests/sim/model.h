@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -55,6 +56,8 @@ class Model {
   // An answer gave this record this offset.
   void acked(size_t topic, int32_t partition, int64_t offset, const RecordId& id, int acks,
              const Moment& sent);
+  // A producer has reported that the record is certainly not in the log.
+  void never_written(const RecordId& id) { never_written_.insert(id); }
   // A fetch showed it.
   void saw(size_t topic, int32_t partition, int64_t offset, const RecordId& id, const Moment& sent);
   void saw_high_watermark(size_t topic, int32_t partition, int64_t offset, const Moment& sent);
@@ -121,6 +124,7 @@ class Model {
   std::vector<std::map<int32_t, Partition>> partitions_;
   std::map<std::string, Committed> committed_;
   GroupModel groups_{[this](const std::string& what) { breach(what); }};
+  std::set<RecordId> never_written_;
   bool broken_ = false;
   uint64_t power_losses_ = 0;
   uint64_t records_acked_ = 0;

@@ -133,6 +133,7 @@ void LibraryProducer::on_delivery(const RecordId& id, const client::RecordMetada
   if (world_.now_ns() > sent.deadline_ns + kTimerSlackNs)
     return bug(fmt::format("{}: the callback ran {} ms late, with delivery.timeout.ms={}", to_string(id),
                            (world_.now_ns() - sent.deadline_ns) / kMilli, delivery_timeout_ms_));
+  if (error && !metadata.possibly_written) context_.model.never_written(id);
   if (error) return check_failure(id, error);
   if (metadata.offset < 0 || (sent.partition >= 0 && metadata.partition != sent.partition))
     return bug(fmt::format("{}: acknowledged for partition {} at offset {}", to_string(id), metadata.partition,
