@@ -2,11 +2,13 @@ client_uses = declare_dependency(
   include_directories : include_directories('include'),
   dependencies : [reactor_dep, messages_dep, batch_dep],
 )
+# Nothing can replace the library's internal functions at run time, so the compiler may inline them.
+inlining = '-fno-semantic-interposition'
 client_libs = {}
 foreach folder : ['config', 'runtime', 'net', 'producer', 'consumer', 'admin']
   subdir(folder)
   unit = folder_units ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
-  client_libs += {folder : static_library('client_' + folder, unit, dependencies : client_uses)}
+  client_libs += {folder : static_library('client_' + folder, unit, cpp_args : inlining, dependencies : client_uses)}
 endforeach
 
 # These give the project's own programs the library's internals too.
