@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <ctime>
+#include <future>
 #include <map>
 #include <optional>
 #include <string>
@@ -117,6 +118,15 @@ class ConsumeRun {
     return {};
   }
 
+  Error run(Consumer& consumer) {
+    Error error = print_records(consumer);
+    // Closing ends a lookup that is in progress. It has no offsets to commit, so its result does not matter.
+    (void)consumer.close();
+    if (lookup_.valid()) lookup_.wait();
+    return error;
+  }
+
+ private:
   Error print_records(Consumer& consumer) {
     auto last_record = std::chrono::steady_clock::now();
     while (remaining_ > 0 && !(exit_at_end_ && unfinished_.empty()) && !interrupted() && !output_closed()) {
@@ -128,13 +138,15 @@ class ConsumeRun {
         continue;
       }
       if (Error error = check_positions(consumer)) return error;
+      if (Error error = check_topic_exists(consumer)) return error;
       auto idle = std::chrono::steady_clock::now() - last_record;
       if (timeout_ms_ && idle >= std::chrono::milliseconds(*timeout_ms_)) break;
     }
-    return {};
+    if (unfinished_.empty() || remaining_ == 0 || output_closed()) return {};
+    return {ErrorCode::kTimedOut, fmt::format("the output is incomplete: partition {} was not read up to offset {}",
+                                              unfinished_.begin()->first, unfinished_.begin()->second)};
   }
 
- private:
   Error print_some(Consumer& consumer, const client::ConsumerRecords& records) {
     text_.clear();
     for (const client::ConsumerRecord& record : records) {
@@ -167,6 +179,18 @@ class ConsumeRun {
     return {};
   }
 
+  // The consumer waits for a deleted topic to return. The lookup runs in the background, since the broker may be down.
+  Error check_topic_exists(Consumer& consumer) {
+    constexpr int kEmptyPollsPerLookup = 20;
+    if (!lookup_.valid()) {
+      if (++empty_polls_ % kEmptyPollsPerLookup != 0) return {};
+      lookup_ = std::async(std::launch::async, [this, &consumer] { return partitions_of(consumer, topic_).error(); });
+    }
+    if (lookup_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return {};
+    Error error = lookup_.get();
+    return error.code() == ErrorCode::kUnknownTopicOrPartition ? error : Error();
+  }
+
   std::string topic_;
   std::optional<int64_t> partition_;
   StartPoint start_;
@@ -176,6 +200,8 @@ class ConsumeRun {
   RecordPrinter printer_;
   std::map<int32_t, int64_t> unfinished_;  // With --exit-at-end, the end offsets that have not been reached.
   std::string text_;
+  int64_t empty_polls_ = 0;
+  std::future<Error> lookup_;
 };
 
 Error run_consume(Arguments& arguments) {
@@ -188,7 +214,7 @@ Error run_consume(Arguments& arguments) {
   if (!consumer) return consumer.error();
   if (Error error = run.assign(*consumer)) return error;
   catch_interrupts();
-  return run.print_records(*consumer);
+  return run.run(*consumer);
 }
 
 }  // namespace

@@ -10,8 +10,6 @@
 namespace pelton::cli {
 namespace {
 
-constexpr std::chrono::seconds kInterruptGrace{3};
-
 // Returns false if a stop was requested.
 bool sleep_unless_stopped(const std::stop_token& stop, std::chrono::milliseconds duration) {
   std::mutex mutex;
@@ -27,13 +25,13 @@ Deliveries::Deliveries(client::Producer& producer)
   catch_interrupts();
 }
 
-Deliveries::~Deliveries() { producer_.close({}); }
+Deliveries::~Deliveries() { (void)producer_.close({}); }
 
 void Deliveries::close_after_interrupt(const std::stop_token& stop) {
   while (!interrupted()) {
     if (!sleep_unless_stopped(stop, kWaitSlice)) return;
   }
-  if (sleep_unless_stopped(stop, kInterruptGrace)) producer_.close({});
+  if (sleep_unless_stopped(stop, kInterruptGrace)) (void)producer_.close({});
 }
 
 void Deliveries::add_failure(const client::Error& error) {

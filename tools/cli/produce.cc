@@ -117,7 +117,7 @@ Error run_produce(Arguments& arguments) {
   LineReader reader;
   Error input_error;
   int64_t sent = 0;
-  while (!input_error && !reader.at_end() && !interrupted() && deliveries.failures() == 0) {
+  while (!input_error && !reader.at_end() && deliveries.failures() == 0) {
     auto line = reader.next();
     input_error = line.error();
     if (!line || !*line) continue;

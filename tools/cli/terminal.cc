@@ -38,7 +38,12 @@ int write_all(int descriptor, std::string_view text) {
     ssize_t written = ::write(descriptor, text.data(), text.size());
     if (written < 0 && errno != EINTR && errno != EAGAIN) return errno;
     if (written > 0) text.remove_prefix(static_cast<size_t>(written));
-    if (!text.empty() && wait_for_events(descriptor, POLLOUT, kWaitSlice) == 0 && interrupted()) break;
+    if (text.empty()) break;
+    // A blocking write to a full pipe would not notice an interrupt that has already arrived.
+    for (auto waited = kWaitSlice; wait_for_events(descriptor, POLLOUT, kWaitSlice) == 0;) {
+      if (interrupted()) waited += kWaitSlice;
+      if (waited > kInterruptGrace) return ECANCELED;
+    }
   }
   return 0;
 }
@@ -59,7 +64,10 @@ void catch_interrupts() {
   action.sa_handler = [](int) { interrupt_received = true; };
   ::sigaction(SIGTERM, &action, nullptr);
   action.sa_flags = static_cast<int>(SA_RESETHAND);
-  ::sigaction(SIGINT, &action, nullptr);
+  // A shell starts background jobs with SIGINT ignored, so that Ctrl-C reaches only the foreground job.
+  struct sigaction inherited{};
+  ::sigaction(SIGINT, nullptr, &inherited);
+  if (inherited.sa_handler != SIG_IGN) ::sigaction(SIGINT, &action, nullptr);
 }
 
 bool interrupted() { return interrupt_received.load(std::memory_order_relaxed); }
@@ -81,6 +89,8 @@ void report(std::string_view message) { print_to_stderr(fmt::format("pelton-cli:
 
 client::Expected<std::optional<std::string_view>> LineReader::next() {
   if (auto line = take_line()) return line;
+  stopped_ = interrupted();
+  if (stopped_) return std::optional<std::string_view>();
   if (client::Error error = read_more()) return error;
   return take_line();
 }

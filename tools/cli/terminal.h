@@ -13,6 +13,8 @@ namespace pelton::cli {
 
 // The longest time for which a command waits without checking interrupted().
 constexpr std::chrono::milliseconds kWaitSlice{100};
+// The time for which a command still tries to deliver its records or its output after an interrupt.
+constexpr std::chrono::seconds kInterruptGrace{3};
 
 // Call it before any descriptor is opened.
 void prepare_streams();
@@ -35,7 +37,8 @@ class LineReader {
   // Returns the next line without its newline. The view is valid until the next call. It returns nothing at the end of
   // the input, and if no whole line is available after one wait of at most kWaitSlice.
   client::Expected<std::optional<std::string_view>> next();
-  [[nodiscard]] bool at_end() const { return end_of_file_ && start_ == buffer_.size(); }
+  // After an interrupt, the input ends with the last whole line that has been read already.
+  [[nodiscard]] bool at_end() const { return stopped_ || (end_of_file_ && start_ == buffer_.size()); }
 
  private:
   std::optional<std::string_view> take_line();
@@ -45,6 +48,7 @@ class LineReader {
   size_t start_ = 0;    // The next line starts here.
   size_t scanned_ = 0;  // There is no newline between start_ and this position.
   bool end_of_file_ = false;
+  bool stopped_ = false;
 };
 
 }  // namespace pelton::cli

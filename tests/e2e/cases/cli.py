@@ -32,7 +32,8 @@ class _Tool:
 
     @contextlib.contextmanager
     def started(self, command, *more, **streams):
-        words = [built("tools/pelton-cli"), *command.split(), *more, *self._connection]
+        # The tool would inherit an ignored SIGINT from a runner in a background job.
+        words = ["env", "--default-signal=INT", built("tools/pelton-cli"), *command.split(), *more, *self._connection]
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         with processes.spawn(words, **(pipes | streams)) as child:
             try:
@@ -187,6 +188,25 @@ def consume_up_to_a_marker(context):
     command = f"consume {topic.name} --exit-at-end"
     expect_equal(topic.tool.text(command), "committed\naborted\n", "read_uncommitted")
     expect_equal(topic.tool.text(f"{command} --isolation-level read_committed"), "committed\n", "read_committed")
+
+
+@case(brokers=_PELTON)
+def consume_ends_early(context):
+    """An interrupted dump and a deleted topic give exit code 1."""
+    topic = _Topic(context)
+    for _ in range(4):
+        topic.write([(None, b"x" * 1000)] * 100)
+    command = f"consume {topic.name} --from-beginning --command-property max.poll.records=10"
+    with topic.tool.started(f"{command} --exit-at-end", bufsize=0) as consumer:
+        processes.read_line(consumer, _DEADLINE_S)
+        consumer.terminate()
+        out, errors = consumer.communicate(timeout=_DEADLINE_S)
+    expect_equal((consumer.returncode, b"incomplete" in errors, len(out) % 1001), (1, True, 0), f"after {errors!r}")
+    with topic.tool.started(command) as consumer:
+        processes.read_line(consumer, _DEADLINE_S)
+        topic.tool.run(f"topic delete {topic.name}")
+        _, errors = consumer.communicate(timeout=_DEADLINE_S)
+    expect_equal((consumer.returncode, b"does not exist" in errors), (1, True), f"after {errors!r}")
 
 
 @case(brokers=_PELTON)
