@@ -297,13 +297,13 @@ def topics(context):
 def _join(connection, group, topic, partition):
     """Becomes the only member of the group, with one partition. Returns the fields that identify the member."""
     name = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
-    member = {"GroupId": group, "MemberId": ""}
+    member = {"GroupId": group}
     protocols = [{"Name": "range", "Metadata": name + struct.pack(">i", -1)}]
     join = {"SessionTimeoutMs": 120_000, "RebalanceTimeoutMs": 1000, "ProtocolType": "consumer", "Protocols": protocols}
 
     def try_join():
         connection.call("FindCoordinator", 3, {"Key": group})
-        response = connection.call("JoinGroup", 3, join | member)
+        response = connection.call("JoinGroup", 3, join | {"GroupId": group, "MemberId": ""})
         member.update(MemberId=response["MemberId"], GenerationId=response["GenerationId"])
         return response["ErrorCode"]
 
