@@ -82,7 +82,7 @@ def released_functions_remain(installation, _folder):
 
 
 def add_symbols(installation):
-    heading = "# The released functions of libpelton. None may disappear; tests/library/run --add-symbols adds new ones."
+    heading = "# None of these released functions may disappear. tests/library/run --add-symbols adds new ones."
     known = set(_SYMBOLS.read_text().splitlines()[1:]) if _SYMBOLS.exists() else set()
     public = {name for name in installation.symbols(skip_inline=True) if "::detail::" not in name}
     _SYMBOLS.write_text("\n".join([heading, *sorted(known | public)]) + "\n")
