@@ -79,7 +79,7 @@ void MemoryShedding::free_request_memory() {
 }
 
 bool MemoryShedding::close_largest(std::vector<Holder>& holders, size_t budget, const char* why) {
-  std::ranges::stable_sort(holders, std::greater{}, &Holder::bytes);
+  std::ranges::sort(holders, std::greater{}, &Holder::bytes);
   size_t freed = 0;
   for (const Holder& holder : holders) {
     holder.connection->close(CloseReason::kMemory, why);
