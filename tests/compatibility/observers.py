@@ -12,6 +12,7 @@ import ssl
 
 from tests.compatibility.stored_state import RecordingClient, StoredState
 from tests.support import brokers, certificates, kafka_codec, metrics, processes, wire
+from tests.support.built import built
 from tests.support.connection import Connection
 
 _NO_METRICS = {"pelton.metrics.listener": ""}
@@ -143,6 +144,14 @@ def command_line(work_dir):
         yield "command exit code after an unclean shutdown", [broker.wait()]
 
 
+def cli_flags(_work_dir):
+    """Yields the flags of each command of pelton-cli."""
+    tool = built("tools/pelton-cli")
+    for command in re.findall(r"^  (\w+(?: \w+)?)  ", processes.run([tool, "--help"], timeout=20).stdout, re.MULTILINE):
+        usage = processes.run([tool, *command.split(), "--help"], timeout=20).stdout
+        yield f"cli {command}", re.findall(r"^  (--[\w-]+)", usage, re.MULTILINE)
+
+
 def http_routes(work_dir):
     """Yields the methods that succeed on each route. The index page reveals routes that are added later."""
     with _running(brokers.Pelton(work_dir), metrics.listener()) as broker:
@@ -188,6 +197,7 @@ OBSERVERS = {
     "api": apis,
     "config": configuration,
     "command": command_line,
+    "cli": cli_flags,
     "http": http_routes,
     "metric": metric_families,
     "script": scripts,
