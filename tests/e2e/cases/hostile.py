@@ -1,5 +1,6 @@
 """Clients that mean no good, and a stop while others work."""
 
+import contextlib
 import os
 import random
 import resource
@@ -25,7 +26,7 @@ def announced_frames(context):
     # However long this takes, no deadline closes a socket.
     broker = context.own({"pelton.connection.setup.timeout.ms": 0, "pelton.request.receive.timeout.ms": 0})
     before = broker.rss_bytes()
-    open_before = _descriptors(broker)
+    open_before, sockets_before = _descriptors(broker), _socket_inodes(broker)
     sockets = []
     try:
         for _ in range(_SOCKETS):
@@ -44,7 +45,7 @@ def announced_frames(context):
         _expect_served(context, broker)
         closed = sum(not _is_open(connection) for connection in sockets)
         expect_equal(closed, 0, f"closed ones of {_SOCKETS} sockets")
-        await_that(lambda: _descriptors(broker) >= open_before + _SOCKETS, "not all are accepted")
+        await_that(lambda: len(_socket_inodes(broker) - sockets_before) >= _SOCKETS, "not all are accepted")
     finally:
         for connection in sockets:
             connection.close()
@@ -69,6 +70,15 @@ def _is_open(connection):
 
 def _descriptors(broker):
     return len(os.listdir(f"/proc/{broker.pid}/fd"))
+
+
+def _socket_inodes(broker):
+    """A count of descriptors would not do: just after startup, the broker has some open only briefly."""
+    links = set()
+    for entry in os.scandir(f"/proc/{broker.pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            links.add(os.readlink(entry))
+    return {link for link in links if link.startswith("socket:")}
 
 
 def _expect_memory(broker, before, limit_mib):
