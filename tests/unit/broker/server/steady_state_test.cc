@@ -99,6 +99,19 @@ struct Use {
 };
 constexpr const char* kPageCache = "9223372036854775807";
 
+uint64_t skipped_ns = 0;
+
+class SkippingIo final : public pelton::test::TestIo {
+ public:
+  uint64_t now_ns() override { return TestIo::now_ns() + skipped_ns; }
+};
+
+class SkippingBroker final : public test::ServedBroker {
+ public:
+  using ServedBroker::ServedBroker;
+  std::unique_ptr<pelton::test::TestIo> make_io() override { return std::make_unique<SkippingIo>(); }
+};
+
 class SteadyStateTest : public ::testing::TestWithParam<Use> {
  protected:
   void SetUp() override {
@@ -128,11 +141,23 @@ class SteadyStateTest : public ::testing::TestWithParam<Use> {
     return allocations;
   }
 
-  test::ServedBroker broker_{GetParam().shards};
+  // The metadata log is checked 120 times after a change, and those checks allocate. The last step makes every periodic
+  // task start its interval again.
+  void reach_steady_state() {
+    for (int step = 0; step <= 130; ++step) {
+      skipped_ns += step < 130 ? 1'000'000'000 : 61'000'000'000;
+      for (int turn = 0; turn < 20; ++turn) {
+        for (int i = 0; i < GetParam().shards; ++i) broker_.server->shard(i).shard.loop().run_turn(false);
+      }
+    }
+  }
+
+  SkippingBroker broker_{GetParam().shards};
   std::optional<Clients> clients_;
 };
 
 TEST_P(SteadyStateTest, ProduceAndFetchTakeNoMemory) {
+  reach_steady_state();
   size_t taken = 0;
   for (int64_t round = 0; round < 300; ++round) {
     clients_->send_produce();
