@@ -4,6 +4,7 @@
 #include "reactor/base/log.h"
 #include "storage/compaction/compaction.h"
 #include "storage/compaction/merge_groups.h"
+#include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
