@@ -32,7 +32,7 @@ void IdentitySource::stop() {
 }
 
 void IdentitySource::request() {
-  uint64_t deadline_ns = loop_.now_ns() + ms_to_ns(config_.request_timeout_ms);
+  uint64_t deadline_ns = loop_.now_ns() + ns_of_ms(config_.request_timeout_ms);
   cluster_.with_connection(kAnyBroker, deadline_ns, [this](Expected<Connection*> connection) {
     if (!connection) return on_failure(connection.error());
     Expected<int16_t> version = (*connection)->version<proto::InitProducerIdRequest>();

@@ -152,7 +152,7 @@ Error Intake::park(Topic& topic, const SizedRecord& sized, DeliveryCallback& cal
       return closed_error();
     }
     parked.callback = std::move(callback);
-    parked.deadline_ns = parts_.loop.io().now_ns() + ms_to_ns(parts_.config.max_block_ms);
+    parked.deadline_ns = parts_.loop.io().now_ns() + ns_of_ms(parts_.config.max_block_ms);
     parked.refreshes = topic.refreshes;
     ++parked_count_;
     ++topic.parked_records;

@@ -73,7 +73,7 @@ bool StickyPartitioner::unavailable(int32_t broker, uint64_t now_ns) {
   if (config_.availability_timeout_ms == 0) return false;
   std::lock_guard lock(mutex_);
   auto found = stalled_since_ns_.find(broker);
-  return found != stalled_since_ns_.end() && now_ns > found->second + ms_to_ns(config_.availability_timeout_ms);
+  return found != stalled_since_ns_.end() && now_ns > found->second + ns_of_ms(config_.availability_timeout_ms);
 }
 
 // This is splitmix64 on an atomic counter, because Io::random() is only for the loop thread.

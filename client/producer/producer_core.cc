@@ -209,7 +209,7 @@ void ProducerCore::begin_close(std::chrono::milliseconds timeout) {
   parts.accumulator.begin_flush();
   parts.signal.raise();
   if (timeout == kForever) return;  // delivery.timeout.ms and max.block.ms bound the wait.
-  uint64_t deadline_ns = parts.loop.io().now_ns() + produce::ms_to_ns(produce::bounded(timeout).count());
+  uint64_t deadline_ns = parts.loop.io().now_ns() + ns_of_ms(produce::bounded(timeout).count());
   parts.runtime->post([&parts, deadline_ns] { parts.set_close_deadline(deadline_ns); });
 }
 

@@ -36,7 +36,7 @@ constexpr SensorName kSensorNames[] = {
 }  // namespace
 
 ProducerMetrics::ProducerMetrics(const ProducerConfig& config, uint64_t now_ns)
-    : start_ns_(now_ns), window_ns_(ms_to_ns(config.metrics_window_ms)) {
+    : start_ns_(now_ns), window_ns_(ns_of_ms(config.metrics_window_ms)) {
   static_assert(sizeof kSensorNames == kSensors * sizeof(SensorName));
   for (Series& series : series_) series.samples.resize(config.metrics_samples);
 }

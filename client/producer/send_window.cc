@@ -11,7 +11,7 @@ using Stage = BatchProgress::Stage;
 
 // A broker that does not know a producer accepts any sequence, so a second batch in flight could overtake a first one
 // that fails. Brokers forget idle producers, by default after a day.
-constexpr uint64_t kTrustNs = ms_to_ns(60'000);
+constexpr uint64_t kTrustNs = ns_of_ms(60'000);
 
 }  // namespace
 

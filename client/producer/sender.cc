@@ -88,7 +88,7 @@ void Sender::schedule(Route& route) {
   RouteList* list = nullptr;
   if (busy) {
     uint64_t wake_ns =
-        (oldest != nullptr ? oldest->created_ns : head->created_ns) + ms_to_ns(config_.delivery_timeout_ms);
+        (oldest != nullptr ? oldest->created_ns : head->created_ns) + ns_of_ms(config_.delivery_timeout_ms);
     list = choose_list(route, head, wake_ns);
     if (!route.timer.active() || route.timer.deadline_ns() != wake_ns) parts_.loop.timers().start(route.timer, wake_ns);
   } else {
@@ -126,7 +126,7 @@ RouteList* Sender::choose_list(Route& route, const std::optional<QueueHead>& hea
       return nullptr;
     }
   } else if (!must_send(route, *head)) {
-    wake_ns = std::min(wake_ns, head->created_ns + ms_to_ns(config_.linger_ms));
+    wake_ns = std::min(wake_ns, head->created_ns + ns_of_ms(config_.linger_ms));
     return &broker.lingering;
   }
   wake(broker);
@@ -137,7 +137,7 @@ RouteList* Sender::choose_list(Route& route, const std::optional<QueueHead>& hea
 bool Sender::must_send(Route& route, const QueueHead& head) const {
   Outstanding& outstanding = parts_.accumulator.outstanding();
   const bool expired =
-      config_.linger_ms == 0 || route.released || parts_.loop.now_ns() >= head.created_ns + ms_to_ns(config_.linger_ms);
+      config_.linger_ms == 0 || route.released || parts_.loop.now_ns() >= head.created_ns + ns_of_ms(config_.linger_ms);
   const bool exhausted = parts_.accumulator.pool().has_waiters();
   const bool flushing = head.ticket <= outstanding.flushed_ticket();
   // The sixth condition, that a transaction is being committed or aborted, belongs here.
@@ -156,7 +156,7 @@ void Sender::update_leader(Route& route) {
 
 void Sender::on_timer(Route& route) {
   auto expired = [&](uint64_t created_ns) {
-    return parts_.loop.now_ns() >= created_ns + ms_to_ns(config_.delivery_timeout_ms);
+    return parts_.loop.now_ns() >= created_ns + ns_of_ms(config_.delivery_timeout_ms);
   };
   // When one batch has lingered enough, the broker's other lingering batches join its request, as in Kafka.
   if (route.leader >= 0 && route.list == &broker_queue(route.leader).lingering) reschedule(*route.list, true);

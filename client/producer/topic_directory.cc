@@ -83,7 +83,7 @@ void TopicDirectory::refresh(Topic& topic) {
   if (std::exchange(topic.watched, true)) return cluster_.request_refresh();
   cluster_.watch(topic.name);
   Loop& loop = runtime_.loop();
-  if (!idle_timer_.active()) loop.timers().start(idle_timer_, loop.now_ns() + ms_to_ns(config_.metadata_max_idle_ms));
+  if (!idle_timer_.active()) loop.timers().start(idle_timer_, loop.now_ns() + ns_of_ms(config_.metadata_max_idle_ms));
 }
 
 void TopicDirectory::update(Topic& topic, const TopicMetadata& metadata) {
@@ -128,7 +128,7 @@ void TopicDirectory::forget_idle_topics() {
     cluster_.unwatch(topic->name);
   }
   Loop& loop = runtime_.loop();
-  if (any_watched) loop.timers().start(idle_timer_, loop.now_ns() + ms_to_ns(config_.metadata_max_idle_ms));
+  if (any_watched) loop.timers().start(idle_timer_, loop.now_ns() + ns_of_ms(config_.metadata_max_idle_ms));
 }
 
 void TopicDirectory::copy_connection_error() {
@@ -138,7 +138,7 @@ void TopicDirectory::copy_connection_error() {
     connection_error_ = cluster_.last_connection_error();
   }
   Loop& loop = runtime_.loop();
-  if (waiters_ > 0) loop.timers().start(error_timer_, loop.now_ns() + ms_to_ns(kErrorCopyIntervalMs));
+  if (waiters_ > 0) loop.timers().start(error_timer_, loop.now_ns() + ns_of_ms(kErrorCopyIntervalMs));
 }
 
 }  // namespace pelton::client::detail::produce

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <optional>
 
-namespace pelton::client::detail::produce {
+#include "reactor/base/duration.h"
 
-inline constexpr uint64_t ms_to_ns(int64_t ms) { return static_cast<uint64_t>(ms) * 1'000'000; }
+namespace pelton::client::detail::produce {
 
 // Limits a caller's timeout to a range in which deadlines cannot overflow.
 inline std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {

@@ -67,10 +67,10 @@ TEST(Partitioner, ReachesEveryPartitionOfALargeTopicExceptThoseOfAStalledBroker)
   Topic topic("t", 0);
   set_partitions(topic, 100);
   partitioner.set_stalled(5, true, 0);
-  EXPECT_EQ(choices(partitioner, topic, ms_to_ns(10)).size(), 100U);
-  EXPECT_FALSE(choices(partitioner, topic, ms_to_ns(11)).contains(5));
+  EXPECT_EQ(choices(partitioner, topic, ns_of_ms(10)).size(), 100U);
+  EXPECT_FALSE(choices(partitioner, topic, ns_of_ms(11)).contains(5));
   partitioner.set_stalled(5, false, 0);
-  EXPECT_TRUE(choices(partitioner, topic, ms_to_ns(11)).contains(5));
+  EXPECT_TRUE(choices(partitioner, topic, ns_of_ms(11)).contains(5));
 }
 
 TEST(TopicTable, KeepsTopicsAndPartitionsInPlaceWhileItGrows) {
