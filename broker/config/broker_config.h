@@ -11,6 +11,7 @@
 
 #include "broker/config/config_layers.h"
 #include "broker/config/connection_limits_config.h"
+#include "broker/config/coordinator_config.h"
 #include "broker/config/cordons.h"
 #include "reactor/core/io.h"
 #include "storage/file/log_config.h"
@@ -70,6 +71,9 @@ struct BrokerConfig {
   int32_t offsets_load_buffer_size = 5'242'880;
   int64_t offsets_retention_minutes = 10'080;
   int64_t offsets_retention_check_interval_ms = 600'000;
+  ConsumerGroupConfig consumer_groups;
+  TransactionConfig transactions;
+  std::string format_features;                  // pelton.format.features
 
   // A change that adds up to so many partitions on a shard is answered when all have their files; no key.
   uint64_t logs_made_at_once = 16;

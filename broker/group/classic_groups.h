@@ -19,7 +19,7 @@
 #include "broker/group/classic_group.h"
 #include "broker/group/group_config.h"
 #include "broker/group/group_records.h"
-#include "broker/group/memory_gauge.h"
+#include "broker/coordinator/memory_gauge.h"
 #include "proto/messages/heartbeat.h"
 #include "proto/messages/join_group.h"
 #include "proto/messages/leave_group.h"

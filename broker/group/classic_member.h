@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/group/memory_gauge.h"
+#include "broker/coordinator/memory_gauge.h"
 #include "proto/messages/join_group.h"
 #include "proto/messages/sync_group.h"
 #include "reactor/base/bytes.h"

@@ -15,7 +15,7 @@
 #include "broker/coordinator/state_machine.h"
 #include "broker/group/classic_groups.h"
 #include "broker/group/group_config.h"
-#include "broker/group/memory_gauge.h"
+#include "broker/coordinator/memory_gauge.h"
 #include "broker/group/offset_store.h"
 
 namespace pelton::broker::group {

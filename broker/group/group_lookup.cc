@@ -1,7 +1,7 @@
 #include "broker/group/group_lookup.h"
 
 #include "broker/controller/internal_topics.h"
-#include "broker/group/java_string.h"
+#include "broker/coordinator/java_string.h"
 #include "broker/shard/broker_shard.h"
 
 namespace pelton::broker::group {

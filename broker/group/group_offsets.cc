@@ -3,7 +3,7 @@
 
 #include "broker/common/limit_log.h"
 #include "broker/group/group_coordinator.h"
-#include "broker/group/java_string.h"
+#include "broker/coordinator/java_string.h"
 
 namespace pelton::broker::group {
 

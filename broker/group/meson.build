@@ -15,7 +15,6 @@ sources = files(
   'group_shard.cc',
   'group_sweep.cc',
   'group_walk.cc',
-  'java_string.cc',
   'offset_store.cc',
   'subscription.cc',
 )

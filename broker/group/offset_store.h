@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/group/memory_gauge.h"
+#include "broker/coordinator/memory_gauge.h"
 #include "reactor/base/uuid.h"
 
 namespace pelton::broker::group {

@@ -72,6 +72,11 @@ class CatalogSnapshot {
   }
   // Finalized feature levels as the log says, whatever this broker can do with them.
   const std::map<std::string, int16_t, std::less<>>& features() const { return features_; }
+  // Returns 0 for a feature that is not finalized.
+  int16_t feature_level(std::string_view name) const {
+    auto found = features_.find(name);
+    return found == features_.end() ? int16_t{0} : found->second;
+  }
   // The broker's configuration with what is dynamic in it; never null.
   const std::shared_ptr<const BrokerConfig>& broker_config() const { return broker_config_; }
   // What resources other than topics set themselves; never null.

@@ -25,4 +25,7 @@ inline constexpr std::string_view kMetadataVersionFeature = "metadata.version";
 inline constexpr int16_t kMinMetadataVersion = 7;
 inline constexpr int16_t kMetadataVersion = 33;
 
+inline constexpr std::string_view kTransactionVersionFeature = "transaction.version";
+inline constexpr std::string_view kGroupVersionFeature = "group.version";
+
 }  // namespace pelton::broker

@@ -38,7 +38,7 @@ void ShardSampler::begin(BrokerShard& here) {
   if (here.tls_watch != nullptr) sample_.tls_listeners = here.tls_watch->facts();
   sample_.buffer_bytes_used = here.connections->buffer_bytes();
   sample_.buffer_bytes_limit = here.connections->buffer_limit_bytes();
-  const group::MemoryGauge& group_memory = here.groups->memory();
+  const MemoryGauge& group_memory = here.groups->memory();
   sample_.group_memory_used = group_memory.used();
   sample_.group_memory_limit = group_memory.limit();
   sample_.group_requests_turned_away = group_memory.turned_away();

@@ -48,6 +48,12 @@ class TlsWatch;          // listener/tls_watch.h
 namespace group {
 class GroupShard;        // group/group_shard.h
 }
+namespace coordinator {
+class TransactionChannel;  // coordinator/transaction_channel.h
+}
+namespace transaction {
+class TransactionShard;  // transaction/transaction_shard.h
+}
 
 struct ShardCounters {
   uint64_t requests = 0;
@@ -76,6 +82,8 @@ struct BrokerShard {
   FetchSessions* sessions = nullptr;
   ProduceShard* produce = nullptr;
   group::GroupShard* groups = nullptr;
+  transaction::TransactionShard* transactions = nullptr;
+  coordinator::TransactionChannel* transaction_channel = nullptr;
   TlsContexts tls_contexts;
   ConnectionSet* connections = nullptr;
   CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only

@@ -3,11 +3,15 @@ sources = files('api.cc', 'error_code.cc', 'frame.cc')
 # Everything generated from proto/schema: one .h and one .cc per schema file, and the tables over all.
 # The generator writes only what changed, and stops when these lists and the schemas differ.
 
-# The broker links these codecs. When the linker misses a codec, move its schema here from the list below.
+# The broker or the client links these codecs. When the linker misses a codec, move its schema here from the list below.
 used_schemas = [
+  'api/add_offsets_to_txn',
+  'api/add_partitions_to_txn',
   'api/alter_configs',
   'api/alter_partition_reassignments',
   'api/api_versions',
+  'api/consumer_group_describe',
+  'api/consumer_group_heartbeat',
   'api/create_partitions',
   'api/create_topics',
   'api/delete_groups',
@@ -21,8 +25,10 @@ used_schemas = [
   'api/describe_producers',
   'api/describe_quorum',
   'api/describe_topic_partitions',
+  'api/describe_transactions',
   'api/describe_user_scram_credentials',
   'api/elect_leaders',
+  'api/end_txn',
   'api/fetch',
   'api/find_coordinator',
   'api/heartbeat',
@@ -34,6 +40,7 @@ used_schemas = [
   'api/list_groups',
   'api/list_offsets',
   'api/list_partition_reassignments',
+  'api/list_transactions',
   'api/metadata',
   'api/offset_commit',
   'api/offset_delete',
@@ -41,17 +48,18 @@ used_schemas = [
   'api/offset_for_leader_epoch',
   'api/produce',
   'api/sync_group',
+  'api/txn_offset_commit',
   'api/update_features',
   'api/write_txn_markers',
+  'record/consumer_group_records',
   'record/consumer_protocol',
   'record/control_records',
   'record/metadata_records',
   'record/offset_records',
+  'record/transaction_records',
 ]
-# Only tests link these codecs, so building the broker does not compile them. See also client_outputs below.
+# Only tests link these codecs, so building the broker does not compile them.
 other_schemas = [
-  'api/add_offsets_to_txn',
-  'api/add_partitions_to_txn',
   'api/add_raft_voter',
   'api/allocate_producer_ids',
   'api/alter_client_quotas',
@@ -63,8 +71,6 @@ other_schemas = [
   'api/begin_quorum_epoch',
   'api/broker_heartbeat',
   'api/broker_registration',
-  'api/consumer_group_describe',
-  'api/consumer_group_heartbeat',
   'api/controller_registration',
   'api/create_acls',
   'api/create_delegation_token',
@@ -74,15 +80,12 @@ other_schemas = [
   'api/describe_acls',
   'api/describe_delegation_token',
   'api/describe_share_group_offsets',
-  'api/describe_transactions',
   'api/end_quorum_epoch',
-  'api/end_txn',
   'api/envelope',
   'api/expire_delegation_token',
   'api/fetch_snapshot',
   'api/get_telemetry_subscriptions',
   'api/initialize_share_group_state',
-  'api/list_transactions',
   'api/push_telemetry',
   'api/read_share_group_state',
   'api/read_share_group_state_summary',
@@ -97,13 +100,11 @@ other_schemas = [
   'api/streams_group_describe',
   'api/streams_group_heartbeat',
   'api/streams_group_topology_description_update',
-  'api/txn_offset_commit',
   'api/unregister_broker',
   'api/unregister_controller',
   'api/update_raft_voter',
   'api/vote',
   'api/write_share_group_state',
-  'record/consumer_group_records',
   'record/headers',
   'record/log_files',
   'record/principal',
@@ -112,14 +113,11 @@ other_schemas = [
   'record/share_group_records',
   'record/share_state_records',
   'record/streams_group_records',
-  'record/transaction_records',
 ]
 
 message_inputs = []
 message_outputs = ['api_key.h', 'api_table.cc', 'message_table.cc', 'error_code_values.h', 'error_code_table.cc']
 used_outputs = ['api_table.cc', 'error_code_table.cc']
-# The admin client links these codecs too. They are compiled separately, so that the broker does not link them.
-client_outputs = ['consumer_group_describe.cc']
 foreach schema : used_schemas + other_schemas
   name = schema.split('/')[1]
   message_inputs += files('../schema' / schema + '.schema')
@@ -160,7 +158,6 @@ generated_messages = custom_target(
 
 generated_headers = []
 used_files = []
-client_files = []
 other_files = []
 foreach output : generated_messages.to_list()
   name = output.full_path().split('/')[-1]
@@ -168,13 +165,11 @@ foreach output : generated_messages.to_list()
     generated_headers += output
   elif name in used_outputs
     used_files += output
-  elif name in client_outputs
-    client_files += output
   else
     other_files += output
   endif
 endforeach
 
 # Generated sources are always compiled as units, because nobody edits them one at a time.
-used_codecs = [custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of), client_files]
+used_codecs = custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of)
 other_codecs = custom_target(input : other_files, output : 'other_codecs.cc', kwargs : unit_of)

@@ -45,4 +45,12 @@ struct CommittedOffset {
   int32_t leader_epoch = -1;
 };
 
+// Identifies a consumer to its group, so that a transaction cannot commit offsets for a member that was fenced.
+struct GroupMetadata {
+  std::string group_id;
+  std::string member_id{};    // This is empty for a consumer that assigns its partitions itself.
+  int32_t member_epoch = -1;  // The generation of a classic group.
+  std::optional<std::string> instance_id{};
+};
+
 }  // namespace pelton::client

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace pelton::broker::group {
+namespace pelton::broker {
 
 int32_t java_hash(std::string_view utf8);
 size_t utf16_length(std::string_view utf8);
@@ -14,4 +14,4 @@ size_t utf16_length(std::string_view utf8);
 // The partition of a coordinator's topic that a key belongs to. partitions > 0.
 int32_t coordinator_partition_of(std::string_view key, int32_t partitions);
 
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker

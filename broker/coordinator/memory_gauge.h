@@ -9,7 +9,7 @@
 
 #include "reactor/base/check.h"
 
-namespace pelton::broker::group {
+namespace pelton::broker {
 
 // What an entry of a map takes beside its content, about.
 inline constexpr size_t kNodeBytes = 64;
@@ -73,4 +73,4 @@ class MemoryCharge {
   size_t bytes_ = 0;
 };
 
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker

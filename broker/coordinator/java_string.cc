@@ -1,8 +1,8 @@
-#include "broker/group/java_string.h"
+#include "broker/coordinator/java_string.h"
 
 #include <limits>
 
-namespace pelton::broker::group {
+namespace pelton::broker {
 namespace {
 
 constexpr uint32_t kReplacement = 0xFFFD;  // what Java reads where the bytes are no UTF-8
@@ -72,4 +72,4 @@ int32_t coordinator_partition_of(std::string_view key, int32_t partitions) {
   return (hash < 0 ? -hash : hash) % partitions;
 }
 
-}  // namespace pelton::broker::group
+}  // namespace pelton::broker
