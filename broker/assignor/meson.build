@@ -1,0 +1,1 @@
+sources = files('assignor.cc', 'ownership.cc', 'range.cc', 'uniform.cc')
