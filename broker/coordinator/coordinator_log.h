@@ -25,6 +25,8 @@ class BatchVisitor {
 class CoordinatorLog {
  public:
   virtual ~CoordinatorLog() = default;
+  virtual int32_t partition_index() const = 0;
+  virtual int32_t leader_epoch() const = 0;
   virtual int64_t start_offset() const = 0;
   // Where the next record goes.
   virtual int64_t next_offset() const = 0;
@@ -33,7 +35,8 @@ class CoordinatorLog {
   // Whole batches from `offset` on; blocking.
   virtual Status read(int64_t offset, BatchVisitor& visitor) = 0;
   // The bytes stay in place until the waiter for their last offset has been called.
-  virtual proto::ErrorCode append(MutableBytes batch, int64_t now_ms) = 0;
+  virtual proto::ErrorCode append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) = 0;
+  virtual storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const = 0;
   virtual void wait_committed(CommitWaiter& waiter) = 0;
 };
 

@@ -59,7 +59,7 @@ ErrorCode CoordinatorPartition::load_error() const {
 ErrorCode CoordinatorPartition::error() const {
   // Overload: the error that makes clients wait and try again here.
   if (state_ == State::kActive && pending_ >= kMaxPending) {
-    log_limit(Limit::kCoordinatorQueue, "for a group coordinator");
+    log_limit(Limit::kCoordinatorQueue, "for a coordinator");
     return ErrorCode::kCoordinatorLoadInProgress;
   }
   return load_error();
@@ -106,14 +106,72 @@ void CoordinatorPartition::write(const RecordBuffer& records, Replay replay, Con
   }
   host_.wants_flush(*this);
   if (!add(records, 0, records.count(), replay)) {
-    if (then == nullptr) return;
-    ++pending_;
-    too_large_.push_back(then);
+    if (then != nullptr) reject(*then, ErrorCode::kUnknownServerError);
     return;
   }
   if (then == nullptr) return;
   ++pending_;
   batch_waiting_.push_back(then);
+}
+
+void CoordinatorPartition::write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) {
+  CHECK(state_ == State::kActive && !records.empty() && producer.id >= 0);
+  host_.wants_flush(*this);
+  std::unique_ptr<Write> write = take_write();
+  if (!build_alone(records, 0, records.count(), write->bytes, producer)) {
+    log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a coordinator", records.payload_bytes()));
+    return reject(then, ErrorCode::kUnknownServerError);
+  }
+  if (!append_alone(std::move(write), 0, then)) return;
+  int64_t offset = log_->next_offset() - static_cast<int64_t>(records.count());
+  for (size_t i = 0; i < records.count(); ++i, ++offset) {
+    ReplayedRecord record{.offset = offset, .producer_id = producer.id, .key = records.key(i), .value = records.value(i)};
+    CHECK(machine_->replay(record), "its own record can be replayed");
+  }
+}
+
+void CoordinatorPartition::write_marker(const Marker& marker, Continuation& then) {
+  CHECK(state_ == State::kActive, "only an active coordinator writes");
+  host_.wants_flush(*this);
+  std::unique_ptr<Write> write = take_write();
+  proto::build_end_transaction_marker({.producer_id = marker.producer_id, .producer_epoch = marker.producer_epoch},
+                                      environment_.wall_ms(),
+                                      marker.commit ? proto::ControlType::kCommit : proto::ControlType::kAbort,
+                                      marker.coordinator_epoch, write->bytes);
+  if (append_alone(std::move(write), marker.transaction_version, then)) {
+    machine_->replay_transaction_end(marker.producer_id, marker.commit);
+  }
+}
+
+// The log checks the epochs. The batch is appended before it is replayed, so a rejection leaves nothing to undo.
+bool CoordinatorPartition::append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then) {
+  if (batch_) append_to_log();
+  ErrorCode error = append_error_;
+  if (error == ErrorCode::kNone) error = log_->append(write->bytes, environment_.wall_ms(), transaction_version);
+  if (error != ErrorCode::kNone) {
+    bool stale = error == ErrorCode::kInvalidProducerEpoch || error == ErrorCode::kTransactionCoordinatorFenced;
+    if (!stale) append_error_ = error;
+    reject(then, error);
+    return false;
+  }
+  ++pending_;
+  write->waiting.push_back(&then);
+  await_commit(std::move(write));
+  return true;
+}
+
+storage::TransactionStanding CoordinatorPartition::transaction_standing(Producer producer) const {
+  return log_->transaction_standing(producer.id, producer.epoch);
+}
+
+void CoordinatorPartition::reject(Continuation& then, ErrorCode error) {
+  ++pending_;
+  rejected_.emplace_back(&then, error);
+}
+
+void CoordinatorPartition::call_rejected(std::optional<ErrorCode> instead) {
+  pending_ -= rejected_.size();
+  for (auto [then, error] : std::exchange(rejected_, {})) then->done(instead.value_or(error));
 }
 
 bool CoordinatorPartition::fits(const RecordBuffer& records) const {
@@ -139,7 +197,7 @@ bool CoordinatorPartition::add(const RecordBuffer& records, size_t first, size_t
   for (size_t i = first; i < end; ++i) estimate += records.batch_bytes(i);
   std::vector<uint8_t> built;
   if (proto::kBatchHeaderSize + estimate > log_->max_batch_bytes() && !build_alone(records, first, end, built)) {
-    log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a group coordinator", estimate));
+    log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a coordinator", estimate));
     return false;
   }
   make_room(estimate);
@@ -150,8 +208,14 @@ bool CoordinatorPartition::add(const RecordBuffer& records, size_t first, size_t
 
 // Only the encoded and compressed batch shows whether the records fit. Apache Kafka checks that size too.
 bool CoordinatorPartition::build_alone(const RecordBuffer& records, size_t first, size_t end,
-                                       std::vector<uint8_t>& bytes) const {
-  proto::BatchBuilder batch(proto::BatchOptions{.codec = options_.codec});
+                                       std::vector<uint8_t>& bytes, Producer producer) const {
+  bool transactional = producer.id >= 0;
+  // Apache Kafka gives these batches the sequence 0.
+  proto::BatchBuilder batch(proto::BatchOptions{.codec = options_.codec,
+                                                .producer_id = producer.id,
+                                                .producer_epoch = producer.epoch,
+                                                .base_sequence = transactional ? 0 : proto::kNoSequence,
+                                                .transactional = transactional});
   int64_t now_ms = environment_.wall_ms();
   for (size_t i = first; i < end; ++i) {
     batch.append(now_ms, records.key(i), records.value(i));
@@ -178,6 +242,8 @@ void CoordinatorPartition::put(const RecordBuffer& records, size_t index, Replay
 }
 
 void CoordinatorPartition::after_pending(Continuation& then) {
+  // The state shows records that the log has refused, and flush() is going to drop it.
+  if (append_error_ != ErrorCode::kNone) return reject(then, append_error_);
   if (!batch_ && writes_.empty()) return then.done(ErrorCode::kNone);
   ++pending_;
   if (batch_) return batch_waiting_.push_back(&then);
@@ -194,7 +260,7 @@ void CoordinatorPartition::flush() {
     fail(append_error_, nullptr);
     return;
   }
-  call_all(too_large_, ErrorCode::kUnknownServerError);
+  call_rejected(std::nullopt);
 }
 
 void CoordinatorPartition::append_to_log() {
@@ -208,10 +274,14 @@ void CoordinatorPartition::append_to_log() {
   // After a failure nothing more goes to this log; flush() answers what waits and drops the state.
   // Not here: the machine may be the caller.
   if (append_error_ == ErrorCode::kNone) {
-    append_error_ = log_->append(write->bytes, environment_.wall_ms());
+    append_error_ = log_->append(write->bytes, environment_.wall_ms(), 0);
   }
   if (append_error_ != ErrorCode::kNone) return;
   std::swap(write->waiting, batch_waiting_);
+  await_commit(std::move(write));
+}
+
+void CoordinatorPartition::await_commit(std::unique_ptr<Write> write) {
   write->waiter.offset = log_->next_offset();
   write->deadline_ns = timeout_from_now();
   Write* waiting = write.get();
@@ -312,7 +382,7 @@ void CoordinatorPartition::unload_with(ErrorCode error, std::vector<Continuation
   // The bytes are the log's until it has called each waiter; nobody waits for them any more.
   for (auto& write : writes_) call_all(write->waiting, error);
   call_all(batch_waiting_, error);
-  call_all(too_large_, error);
+  call_rejected(error);
   machine_.reset();
 }
 

@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/coordinator/coordinator_log.h"
@@ -75,10 +76,17 @@ class CoordinatorPartition final : public RecordWriter {
   const std::string& first_passed_over() const { return first_passed_over_; }
 
   // --- RecordWriter ---
+  using RecordWriter::after_pending;
+  using RecordWriter::write;
   void write(const RecordBuffer& records, Replay replay, Continuation* then) override;
   bool fits(const RecordBuffer& records) const override;
   void after_pending(Continuation& then) override;
   bool write_each(const RecordBuffer& records) override;
+  void write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) override;
+  void write_marker(const Marker& marker, Continuation& then) override;
+  storage::TransactionStanding transaction_standing(Producer producer) const override;
+  int32_t partition_index() const override { return log_->partition_index(); }
+  int32_t leader_epoch() const override { return log_->leader_epoch(); }
 
   // Hands what was written in this turn to the log.
   void flush();
@@ -103,7 +111,14 @@ class CoordinatorPartition final : public RecordWriter {
   bool may_fit(size_t payload_bytes) const;
   // Adds the records in [first, end) to one batch. Returns false, and changes nothing, if no batch can hold them.
   bool add(const RecordBuffer& records, size_t first, size_t end, Replay replay);
-  bool build_alone(const RecordBuffer& records, size_t first, size_t end, std::vector<uint8_t>& bytes) const;
+  bool build_alone(const RecordBuffer& records, size_t first, size_t end, std::vector<uint8_t>& bytes,
+                   Producer producer = {}) const;
+  // Appends a batch of a transaction behind everything written so far. Returns whether the log accepted it.
+  bool append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then);
+  void await_commit(std::unique_ptr<Write> write);
+  // Reports the error at the end of the iteration.
+  void reject(Continuation& then, proto::ErrorCode error);
+  void call_rejected(std::optional<proto::ErrorCode> instead);
   // Closes the batch that is being filled when `bytes` more do not fit, and opens one if there is
   // none.
   void make_room(size_t bytes);
@@ -137,7 +152,7 @@ class CoordinatorPartition final : public RecordWriter {
   int64_t batch_base_offset_ = 0;
   std::vector<Continuation*> batch_waiting_;
   proto::ErrorCode append_error_ = proto::ErrorCode::kNone;  // of this turn
-  std::vector<Continuation*> too_large_;                     // told at the end of the turn
+  std::vector<std::pair<Continuation*, proto::ErrorCode>> rejected_;
 
   std::vector<std::unique_ptr<Write>> writes_;  // in the order of their offsets
   std::vector<std::unique_ptr<Write>> spare_writes_;

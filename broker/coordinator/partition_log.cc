@@ -6,6 +6,9 @@
 
 namespace pelton::broker::coordinator {
 
+PartitionLog::PartitionLog(Partition& partition, int32_t leader_epoch)
+    : partition_(partition), index_(partition.id().partition), leader_epoch_(leader_epoch) {}
+
 int64_t PartitionLog::start_offset() const { return partition_.log().log_start_offset(); }
 
 int64_t PartitionLog::next_offset() const { return partition_.log().next_offset(); }
@@ -24,8 +27,12 @@ Status PartitionLog::read(int64_t offset, BatchVisitor& visitor) {
   });
 }
 
-proto::ErrorCode PartitionLog::append(MutableBytes batch, int64_t now_ms) {
-  return partition_.append(batch, storage::AppendOrigin::kCoordinator, now_ms).error;
+proto::ErrorCode PartitionLog::append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) {
+  return partition_.append(batch, storage::AppendOrigin::kCoordinator, now_ms, transaction_version).error;
+}
+
+storage::TransactionStanding PartitionLog::transaction_standing(int64_t producer_id, int16_t epoch) const {
+  return partition_.log().transaction_standing(producer_id, epoch);
 }
 
 void PartitionLog::wait_committed(CommitWaiter& waiter) { partition_.wait_committed(waiter); }

@@ -8,17 +8,22 @@ namespace pelton::broker::coordinator {
 
 class PartitionLog final : public CoordinatorLog {
  public:
-  explicit PartitionLog(Partition& partition) : partition_(partition) {}
+  PartitionLog(Partition& partition, int32_t leader_epoch);
 
+  int32_t partition_index() const override { return index_; }
+  int32_t leader_epoch() const override { return leader_epoch_; }
   int64_t start_offset() const override;
   int64_t next_offset() const override;
   size_t max_batch_bytes() const override;
   Status read(int64_t offset, BatchVisitor& visitor) override;
-  proto::ErrorCode append(MutableBytes batch, int64_t now_ms) override;
+  proto::ErrorCode append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) override;
+  storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const override;
   void wait_committed(CommitWaiter& waiter) override;
 
  private:
   Partition& partition_;
+  const int32_t index_;
+  const int32_t leader_epoch_;
 };
 
 }  // namespace pelton::broker::coordinator

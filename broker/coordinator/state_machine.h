@@ -1,18 +1,25 @@
-// The contract between the coordinator runtime and what it runs (groups; later transactions and
-// share state): an event gives records, records are written, what waits for them is told when they
+// The contract between the coordinator runtime and what it runs (groups and
+// transactions): an event gives records, records are written, what waits for them is told when they
 // are committed; hard state changes only by replaying records.
 //
 // Everything here belongs to the coordinator partition's owner shard.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "broker/coordinator/record_buffer.h"
+#include "broker/coordinator/transaction_channel.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/bytes.h"
 #include "reactor/core/timer_wheel.h"
+
+namespace pelton::storage {
+enum class TransactionStanding;  // storage/log/log.h
+}
 
 namespace pelton::broker::coordinator {
 
@@ -25,6 +32,14 @@ class Continuation {
 
  protected:
   ~Continuation() = default;
+};
+
+// Wraps a callback in a continuation that frees itself when it is called. Pass it to the runtime exactly once.
+Continuation& continue_with(ErrorCallback callback);
+
+struct Producer {
+  int64_t id = -1;
+  int16_t epoch = -1;
 };
 
 enum class Replay : bool {
@@ -46,6 +61,25 @@ class RecordWriter {
   // after_pending(). False: some are too large for any batch, and were left out.
   virtual bool write_each(const RecordBuffer& records) = 0;
 
+  // These two take a callback instead of a continuation. It runs exactly once. If the coordinator is unloaded, it runs
+  // with an error after StateMachine::unloaded() and before the state machine is destroyed.
+  void write(const RecordBuffer& records, Replay replay, ErrorCallback then) {
+    write(records, replay, &continue_with(std::move(then)));
+  }
+  void after_pending(ErrorCallback then) { after_pending(continue_with(std::move(then))); }
+
+  // Writes at least one record in a batch of the producer's transaction, and replays the records. If the log knows a
+  // later epoch of the producer, nothing is written and `then` gets kInvalidProducerEpoch.
+  virtual void write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) = 0;
+  // Writes the marker and replays it. If it is stale, nothing is written and `then` gets kInvalidProducerEpoch or
+  // kTransactionCoordinatorFenced.
+  virtual void write_marker(const Marker& marker, Continuation& then) = 0;
+  virtual storage::TransactionStanding transaction_standing(Producer producer) const = 0;
+
+  virtual int32_t partition_index() const = 0;
+  // Returns the epoch in which this coordinator was elected. It does not change while the state machine exists.
+  virtual int32_t leader_epoch() const = 0;
+
  protected:
   ~RecordWriter() = default;
 };
@@ -57,6 +91,10 @@ class Environment {
   virtual uint64_t now_ns() = 0;
   virtual int64_t wall_ms() = 0;
   virtual uint64_t random() = 0;
+  // Runs `work` on the worker pool and then `done` on the shard, never inside the call. Both are destroyed on the
+  // shard. `work` may use only what it owns. The state machine may be gone when `done` runs, and both are dropped if
+  // the event loop ends first. Returns false, and runs neither, if the pool is full or the broker is stopping.
+  virtual bool offload(std::move_only_function<void()> work, std::move_only_function<void()> done) = 0;
 
  protected:
   ~Environment() = default;

@@ -1,29 +1,22 @@
-// Where a group's coordinator is: by the catalog, and how a request gets there.
+// Maps a group id to its coordinator, and takes a request to that coordinator's shard.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string_view>
 
-#include "broker/metadata/snapshot.h"
-#include "broker/request/request.h"
-#include "reactor/base/uuid.h"
+#include "broker/coordinator/coordinator_lookup.h"
+#include "broker/metadata/well_known.h"
 
 namespace pelton::broker::group {
 
-struct CoordinatorPlace {
-  Uuid topic_id;
-  int32_t partition = 0;
-  ShardId shard = 0;
-};
+// Returns nullopt if __consumer_offsets does not exist.
+inline std::optional<coordinator::Place> coordinator_place(const CatalogSnapshot& catalog, std::string_view group_id) {
+  return coordinator::place_of(catalog, kOffsetsTopic, group_id);
+}
 
-// nullopt: __consumer_offsets is not there.
-std::optional<CoordinatorPlace> coordinator_place(const CatalogSnapshot& catalog,
-                                                  std::string_view group_id);
-
-// Runs `next` on the shard that coordinates the group: at once if it is this one, else there.
-// False: nothing was done, no shard does (kNotCoordinator).
-bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view group_id,
-                       Request::Continue next);
+// Runs `next` on the shard that coordinates the group. Returns false if no shard does (kNotCoordinator).
+inline bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view group_id, Request::Continue next) {
+  return coordinator::route(here, request, kOffsetsTopic, group_id, next);
+}
 
 }  // namespace pelton::broker::group

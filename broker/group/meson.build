@@ -8,7 +8,6 @@ sources = files(
   'client_host.cc',
   'group_coordinator.cc',
   'group_deletion.cc',
-  'group_lookup.cc',
   'group_offsets.cc',
   'group_records.cc',
   'group_replay.cc',

@@ -15,101 +15,16 @@
 #include "broker/coordinator/coordinator_partition.h"
 #include "broker/group/group_coordinator.h"
 #include "proto/records/batch.h"
+#include "tests/unit/broker/coordinator/fakes.h"
 
 namespace pelton::broker::group {
 
 using coordinator::CoordinatorPartition;
+using coordinator::Disk;
+using coordinator::Done;
+using coordinator::FakeLog;
+using coordinator::ManualEnvironment;
 using proto::ErrorCode;
-
-// What was committed; lives longer than the coordinator, as a disk does.
-struct Disk {
-  std::vector<std::vector<uint8_t>> batches;
-  int64_t next_offset = 0;
-};
-
-class FakeLog final : public coordinator::CoordinatorLog {
- public:
-  explicit FakeLog(Disk& disk) : disk_(disk), next_(disk.next_offset) {}
-
-  int64_t start_offset() const override { return 0; }
-  int64_t next_offset() const override { return next_; }
-  size_t max_batch_bytes() const override { return max_batch; }
-  Status read(int64_t offset, coordinator::BatchVisitor& visitor) override {
-    if (fail_reads) return sys_error(EIO);
-    for (const auto& batch : disk_.batches) {
-      if (proto::BatchView(batch).last_offset() < offset) continue;
-      if (!visitor.visit(batch)) break;
-    }
-    return {};
-  }
-  ErrorCode append(MutableBytes batch, int64_t) override {
-    if (next_append != ErrorCode::kNone) return std::exchange(next_append, ErrorCode::kNone);
-    proto::set_base_offset(batch, next_);
-    next_ = proto::BatchView(batch).next_offset();
-    appended_.push_back(batch);
-    return ErrorCode::kNone;
-  }
-  void wait_committed(CommitWaiter& waiter) override { waiters_.push_back(&waiter); }
-
-  // Everything appended reaches the disk.
-  void commit() {
-    for (MutableBytes batch : std::exchange(appended_, {})) {
-      disk_.batches.emplace_back(batch.begin(), batch.end());
-      disk_.next_offset = proto::BatchView(batch).next_offset();
-    }
-    call(ErrorCode::kNone);
-  }
-  // Everything appended is lost.
-  void fail(ErrorCode error) {
-    appended_.clear();
-    next_ = disk_.next_offset;
-    call(error);
-  }
-  size_t uncommitted() const { return appended_.size(); }
-
-  size_t max_batch = 1'048'588;
-  ErrorCode next_append = ErrorCode::kNone;
-  bool fail_reads = false;
-
- private:
-  void call(ErrorCode error) {
-    for (CommitWaiter* waiter : std::exchange(waiters_, {})) waiter->done(waiter->owner, error);
-  }
-
-  Disk& disk_;
-  int64_t next_;
-  std::vector<MutableBytes> appended_;
-  std::vector<CommitWaiter*> waiters_;
-};
-
-class ManualEnvironment final : public coordinator::Environment {
- public:
-  TimerWheel& timers() override { return wheel_; }
-  uint64_t now_ns() override { return now_ns_; }
-  int64_t wall_ms() override {
-    return 1'700'000'000'000 + static_cast<int64_t>(now_ns_ / 1'000'000);
-  }
-  uint64_t random() override {
-    return random_ = random_ * 6364136223846793005ull + 1442695040888963407ull;
-  }
-  void advance_to(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    wheel_.advance(now_ns);
-  }
-
- private:
-  uint64_t now_ns_ = 1'000'000'000;
-  uint64_t random_ = 1;
-  TimerWheel wheel_{now_ns_};
-};
-
-struct Done final : coordinator::Continuation {
-  void done(ErrorCode error) override {
-    EXPECT_FALSE(result.has_value()) << "told twice";
-    result = error;
-  }
-  std::optional<ErrorCode> result;
-};
 
 // Keeps what it was answered: the response's views are gone after the call.
 struct Joined final : JoinWaiter {

@@ -1,0 +1,206 @@
+#include "broker/coordinator/coordinator_shard.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/coordinator/coordinator_lookup.h"
+#include "broker/coordinator/partition_log.h"
+#include "broker/partition/partition_set.h"
+#include "broker/shard/broker_shard.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker::coordinator {
+
+using proto::ErrorCode;
+
+namespace {
+
+constexpr size_t kMaxLoadBytesPerIteration = size_t{1} << 20;
+constexpr uint64_t kFirstLoadRetryNs = 1'000'000'000;
+constexpr uint64_t kMaxLoadRetryNs = 60'000'000'000;
+
+CoordinatorShard::Found found_unless(CoordinatorPartition* runtime, ErrorCode (CoordinatorPartition::*error_of)() const) {
+  ErrorCode error = runtime == nullptr ? ErrorCode::kNotCoordinator : (runtime->*error_of)();
+  if (error != ErrorCode::kNone) return {.error = error};
+  return {.machine = &runtime->machine(), .writer = runtime};
+}
+
+}  // namespace
+
+CoordinatorShard::Hosted::Hosted(CoordinatorShard& shard, Partition& partition, int32_t leader_epoch)
+    : topic_id(partition.topic_id()),
+      log_generation(partition.log_generation()),
+      runtime(shard, shard.environment_, shard.factory_, std::make_unique<PartitionLog>(partition, leader_epoch),
+              shard.options_.write) {}
+
+CoordinatorShard::CoordinatorShard(BrokerShard& here, const Options& options, StateMachineFactory& factory)
+    : here_(here), options_(options), factory_(factory), environment_(here) {}
+
+// The waiters of one coordinator may look up another, so all are unloaded before the first is destroyed.
+CoordinatorShard::~CoordinatorShard() { stop(); }
+
+void CoordinatorShard::elected(int32_t index, int32_t leader_epoch) {
+  if (stopped_) return;
+  if (const CoordinatorPartition* current = runtime_of(index)) {
+    if (leader_epoch <= current->leader_epoch()) return;
+    resigned(index);
+  }
+  const TopicInfo* topic = here_.catalog->find(options_.topic);
+  Partition* partition = topic == nullptr ? nullptr : here_.partitions->find(topic->id, index);
+  if (partition == nullptr || partition->log().offline()) return;
+  Hosted& hosted = coordinators_.try_emplace(index, *this, *partition, leader_epoch).first->second;
+  to_load_.push_back(&hosted.runtime);
+  load_more();
+}
+
+void CoordinatorShard::resigned(int32_t index) {
+  logged_failures_.erase(index);
+  drop(index);
+}
+
+void CoordinatorShard::drop(int32_t index) {
+  auto node = coordinators_.extract(index);
+  if (node.empty()) return;
+  CoordinatorPartition& runtime = node.mapped().runtime;
+  runtime.unload(ErrorCode::kNotCoordinator);
+  std::erase(to_flush_, &runtime);
+  std::erase(to_load_, &runtime);
+}
+
+void CoordinatorShard::follow_catalog() {
+  if (stopped_) return;
+  const TopicInfo* topic = here_.catalog->find(options_.topic);
+  std::vector<int32_t> lost;
+  for (const auto& [index, hosted] : coordinators_) {
+    const Partition* partition = here_.partitions->find(hosted.topic_id, index);
+    bool deleted = topic == nullptr || topic->id != hosted.topic_id || partition == nullptr;
+    if (deleted || partition->log_generation() != hosted.log_generation) lost.push_back(index);
+  }
+  for (int32_t index : lost) resigned(index);
+  if (topic == nullptr) return;
+  for (const PartitionInfo& info : topic->partitions) {
+    if (info.shard == here_.shard.id()) elected(info.index, info.leader_epoch);
+  }
+}
+
+void CoordinatorShard::stop() {
+  stopped_ = true;
+  for (auto& [index, hosted] : coordinators_) hosted.runtime.unload(ErrorCode::kNotCoordinator);
+  to_load_.clear();
+  to_flush_.clear();
+}
+
+CoordinatorPartition* CoordinatorShard::runtime_of(int32_t index) {
+  auto found = coordinators_.find(index);
+  return stopped_ || found == coordinators_.end() ? nullptr : &found->second.runtime;
+}
+
+CoordinatorPartition* CoordinatorShard::runtime_of(std::string_view key) {
+  auto place = stopped_ ? std::nullopt : place_of(*here_.catalog, options_.topic, key);
+  auto found = place ? coordinators_.find(place->partition) : coordinators_.end();
+  return found != coordinators_.end() && found->second.topic_id == place->topic_id ? &found->second.runtime : nullptr;
+}
+
+CoordinatorShard::Found CoordinatorShard::find(std::string_view key) {
+  return found_unless(runtime_of(key), &CoordinatorPartition::error);
+}
+
+CoordinatorShard::Found CoordinatorShard::find_loaded(std::string_view key) {
+  return found_unless(runtime_of(key), &CoordinatorPartition::load_error);
+}
+
+CoordinatorShard::Found CoordinatorShard::find_partition(int32_t index) {
+  return found_unless(runtime_of(index), &CoordinatorPartition::error);
+}
+
+CoordinatorShard::Listed CoordinatorShard::list_from(int32_t index) {
+  auto found = coordinators_.lower_bound(index);
+  if (found == coordinators_.end()) return {};
+  CoordinatorPartition& runtime = found->second.runtime;
+  bool active = runtime.state() == CoordinatorPartition::State::kActive;
+  return {.index = found->first, .error = runtime.error(), .machine = active ? &runtime.machine() : nullptr};
+}
+
+void CoordinatorShard::wants_flush(CoordinatorPartition& partition) {
+  if (std::ranges::find(to_flush_, &partition) == to_flush_.end()) to_flush_.push_back(&partition);
+  here_.shard.loop().at_turn_end(flush_end_);
+}
+
+void CoordinatorShard::flush_all() {
+  std::vector<CoordinatorPartition*> now;
+  std::swap(now, to_flush_);
+  for (CoordinatorPartition* partition : now) partition->flush();
+  now.clear();
+  if (to_flush_.empty()) std::swap(now, to_flush_);
+}
+
+void CoordinatorShard::wants_reload(CoordinatorPartition& partition) {
+  if (stopped_) return;
+  if (std::ranges::find(to_load_, &partition) == to_load_.end()) to_load_.push_back(&partition);
+  load_more();
+}
+
+// A load can fail because descriptors or memory are short, or because of a file that the operator then repairs.
+void CoordinatorShard::retry_failed() {
+  if (stopped_) return;
+  std::vector<std::pair<int32_t, int32_t>> failed;
+  for (const auto& [index, hosted] : coordinators_) {
+    if (hosted.runtime.state() == CoordinatorPartition::State::kFailed) {
+      failed.emplace_back(index, hosted.runtime.leader_epoch());
+    }
+  }
+  for (auto [index, leader_epoch] : failed) {
+    drop(index);
+    elected(index, leader_epoch);
+  }
+}
+
+void CoordinatorShard::load_more() {
+  if (to_load_.empty() || load_sent_) return;
+  load_sent_ = true;
+  here_.shard.send(here_.shard.id(), load_);
+}
+
+void CoordinatorShard::load_some(Shard& /*shard*/) {
+  load_sent_ = false;
+  size_t budget = std::clamp(options_.load_buffer_bytes, size_t{1}, kMaxLoadBytesPerIteration);
+  while (budget > 0 && !to_load_.empty()) {
+    if (load_slice(*to_load_.front(), budget)) to_load_.erase(to_load_.begin());
+  }
+  load_more();
+}
+
+bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t& budget) {
+  // A partition with a write in flight calls wants_reload() again when that write has ended.
+  if (partition.state() == CoordinatorPartition::State::kNotLoaded && !partition.start_loading()) return true;
+  if (!partition.load_slice(budget)) return false;
+  report_load(partition);
+  return true;
+}
+
+void CoordinatorShard::report_load(const CoordinatorPartition& partition) {
+  int32_t index = partition.partition_index();
+  bool failed = partition.state() == CoordinatorPartition::State::kFailed;
+  if (Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index)) {
+    here_.partitions->set_unusable(*source, failed || source->log().failed());
+  }
+  if (failed) {
+    if (!retry_.active()) {
+      retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kFirstLoadRetryNs, kMaxLoadRetryNs);
+      environment_.timers().start(retry_, environment_.now_ns() + retry_delay_ns_);
+    }
+    if (std::exchange(logged_failures_[index], partition.failure()) == partition.failure()) return;
+    log_error("Cannot load {}-{}, so its {} have no coordinator: {}. The broker keeps trying; deleting the topic "
+              "discards {}",
+              options_.topic, index, options_.keys, partition.failure(), options_.contents);
+    return;
+  }
+  logged_failures_.erase(index);
+  if (logged_failures_.empty()) retry_delay_ns_ = 0;
+  if (partition.passed_over() > 0) {
+    log_error("{}-{}: skipped {} unreadable records or batches, and the {} in them is lost; the first is {}",
+              options_.topic, index, partition.passed_over(), options_.state, partition.first_passed_over());
+  }
+}
+
+}  // namespace pelton::broker::coordinator
