@@ -56,8 +56,10 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kSecurity: return "Ignored: SASL and ACLs are not supported yet.";
     case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
     case KeyUse::kNewGroups:
-      return "Ignored: the consumer, share and streams group protocols are not supported yet.";
-    case KeyUse::kTransactions: return "Ignored: there is no transaction coordinator yet.";
+      return "Ignored: the share and streams group protocols are not supported.";
+    case KeyUse::kTransactionRetries:
+      return "Ignored: a new transaction waits for the end of the previous one instead of polling.";
+    case KeyUse::kTwoPhaseCommit: return "Ignored: two-phase commit is not supported.";
     case KeyUse::kMetrics: return "Ignored: Kafka's Java metrics are not supported.";
     case KeyUse::kQuotas: return "Ignored: quotas are not supported yet.";
     case KeyUse::kPlugins: return "Ignored: Java classes cannot be loaded.";

@@ -26,19 +26,26 @@ constexpr GroupKey internal_group_key(GroupKey one) {
   one.internal = true;
   return one;
 }
+constexpr GroupKey acting(GroupKey one, std::string_view documentation) {
+  one.use = kActs;
+  one.documentation = documentation;
+  return one;
+}
 constexpr GroupKey low(GroupKey one) {
   one.importance = kLow;
   return one;
 }
 
 constexpr GroupKey kGroupKeys[] = {
-    key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000",
-        "group.consumer.assignment.interval.ms"),
-    internal_group_key(key("consumer.assignor.offload.enable", any(kBoolean), "true",
-                 "group.consumer.assignor.offload.enable")),
-    key("consumer.heartbeat.interval.ms", at_least(kInt, 1), "5000",
-        "group.consumer.heartbeat.interval.ms"),
-    key("consumer.session.timeout.ms", at_least(kInt, 1), "45000", "group.consumer.session.timeout.ms"),
+    acting(key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000", "group.consumer.assignment.interval.ms"),
+           "Minimum time between two assignments of the group."),
+    acting(internal_group_key(key("consumer.assignor.offload.enable", any(kBoolean), "true",
+                                  "group.consumer.assignor.offload.enable")),
+           "Whether large assignments are computed on the worker pool."),
+    acting(key("consumer.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.consumer.heartbeat.interval.ms"),
+           "Heartbeat interval of the group's members."),
+    acting(key("consumer.session.timeout.ms", at_least(kInt, 1), "45000", "group.consumer.session.timeout.ms"),
+           "Time without a heartbeat after which a member is removed."),
     key("errors.deadletterqueue.copy.record.enable", any(kBoolean), "false"),
     key("errors.deadletterqueue.topic.name", any(kString), ""),
     key("share.assignment.interval.ms", at_least(kInt, 0), "1000", "group.share.assignment.interval.ms"),
@@ -198,6 +205,12 @@ std::span<const GroupKey> group_keys() { return kGroupKeys; }
 const GroupKey* find_group_key(std::string_view name) {
   auto found = std::ranges::lower_bound(kGroupKeys, name, {}, &GroupKey::name);
   return found != std::end(kGroupKeys) && found->name == name ? found : nullptr;
+}
+
+std::string_view built_in_assignor(std::string_view name) {
+  if (name == "uniform" || name == "org.apache.kafka.coordinator.group.assignor.UniformAssignor") return "uniform";
+  if (name == "range" || name == "org.apache.kafka.coordinator.group.assignor.RangeAssignor") return "range";
+  return {};
 }
 
 Result<void, std::string> check_group_config(const BrokerConfig& broker, const ConfigTexts& config) {

@@ -1,5 +1,5 @@
 // Group-level configuration: all of Apache Kafka 4.4's keys of consumer, share and streams groups. They are
-// checked and stored; they act once such groups exist.
+// checked and stored, and those of consumer groups take effect.
 #pragma once
 
 #include <span>
@@ -19,6 +19,9 @@ struct GroupKey : ConfigKey {
 // Sorted by name.
 std::span<const GroupKey> group_keys();
 const GroupKey* find_group_key(std::string_view name);
+
+// Returns the name of the assignor that an entry of group.consumer.assignors means, or nothing for another class.
+std::string_view built_in_assignor(std::string_view name);
 
 // What a group sets itself, held against the broker's bounds. The error is one sentence: the first of an
 // unknown key, a bad value, a value out of bounds.

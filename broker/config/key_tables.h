@@ -64,6 +64,13 @@ template <auto Part, auto Member>
 void limit(BrokerConfig& config, const ConfigValue& value) {
   config.connection_limits.*Part.*Member = static_cast<int32_t>(value.number);
 }
+// A number or flag in a struct of BrokerConfig.
+template <auto Part, auto Member>
+void part(BrokerConfig& config, const ConfigValue& value) {
+  auto& member = config.*Part.*Member;
+  using Type = std::remove_reference_t<decltype(member)>;
+  member = std::is_same_v<Type, bool> ? value.flag : static_cast<Type>(value.number);
+}
 template <auto Member>
 void flag(BrokerConfig& config, const ConfigValue& value) {
   config.*Member = value.flag;

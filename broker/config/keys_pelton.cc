@@ -1,10 +1,13 @@
 // Broker keys: this broker's own.
+#include "broker/config/features.h"
 #include "broker/config/key_tables.h"
 
 namespace pelton::broker {
 namespace {
 
 using namespace key_words;
+
+bool check_feature_levels(const ConfigValue& value) { return parse_feature_levels(value.text).has_value(); }
 
 constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.cluster.id", any(kString), kNull, kLow, kReadOnly,
@@ -26,6 +29,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "
          "disk reads. splice: splice through a pipe. copy: read into a buffer and send.",
          text<&B::send_path>),
+    acts("pelton.format.features", checked(kString, kFeatureLevelsForm, check_feature_levels), "", kLow, kReadOnly,
+         "Feature levels of a new directory, such as transaction.version=1,group.version=0. The default is the highest "
+         "level. Use kafka-features.sh to change them later.",
+         text<&B::format_features>),
     acts("pelton.groups.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
          "Memory limit for group members and committed offsets; -1 = 1/8 of the machine's memory, regardless of "
          "container limits.",
@@ -64,6 +71,9 @@ constexpr BrokerKey kPeltonTable[] = {
          "auto: use kernel TLS (kTLS) for sending where possible, so that records go from file to socket without a "
          "copy through user space. off: always encrypt in user space. Per listener: "
          "listener.name.<listener>.pelton.tls.kernel.offload."),
+    acts("pelton.transactions.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
+         "Memory limit for transactional ids and their partitions; -1 = a share of the machine's memory.",
+         part<&B::transactions, &TransactionConfig::max_bytes>),
 };
 
 }  // namespace

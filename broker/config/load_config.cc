@@ -10,6 +10,7 @@
 
 #include "broker/config/broker_values.h"
 #include "broker/config/config_value.h"
+#include "broker/config/group_keys.h"
 #include "broker/config/keys.h"
 #include "broker/config/direct_listeners.h"
 #include "broker/config/listeners.h"
@@ -251,6 +252,13 @@ class Loader {
       if (!authorizer->value.empty()) {
         fail(*authorizer,
              "authorizers are not supported yet, and starting without one would give every client full access");
+      }
+    }
+    if (auto assignors = values_.find("group.consumer.assignors"); assignors != values_.end()) {
+      for (const std::string& name : assignors->second.list) {
+        if (!built_in_assignor(name).empty()) continue;
+        notices_.push_back(fmt::format("{}: the assignor {} is ignored: only uniform and range are available",
+                                       given(assignors->first)->place, name));
       }
     }
     if (const Setting* providers = given("config.providers")) {

@@ -11,6 +11,7 @@ sources = files(
   'direct_listeners.cc',
   'dynamic_config.cc',
   'dynamic_listeners.cc',
+  'features.cc',
   'file_text.cc',
   'group_keys.cc',
   'keys.cc',

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/features.h"
 #include "broker/controller/registration.h"
 #include "proto/messages/metadata_records.h"
 
@@ -23,14 +24,17 @@ int16_t level_of(const CatalogReplay& state, std::string_view feature) {
   return found == state.features().end() ? int16_t{0} : found->second;
 }
 
-std::string check(int16_t current, int16_t level, UpgradeType type) {
-  if (level < kMinMetadataVersion || level > kMetadataVersion) {
-    return fmt::format("this broker supports levels {} to {}", kMinMetadataVersion, kMetadataVersion);
+// `feature` is null for metadata.version.
+std::string check(const Feature* feature, int16_t current, int16_t level, UpgradeType type) {
+  int16_t min_level = feature != nullptr ? int16_t{0} : kMinMetadataVersion;
+  int16_t max_level = feature != nullptr ? feature->max_level : kMetadataVersion;
+  if (level < min_level || level > max_level) {
+    return fmt::format("this broker supports levels {} to {}", min_level, max_level);
   }
   if (level > current && type != UpgradeType::kUpgrade) return "a downgrade cannot raise the level";
   if (level >= current) return {};
   if (type == UpgradeType::kUpgrade) return "an upgrade cannot lower the level";
-  if (!loses_records(current, level)) return {};
+  if (feature != nullptr || !loses_records(current, level)) return {};
   return type == UpgradeType::kSafeDowngrade ? "the downgrade might lose metadata"
                                              : "a downgrade that loses metadata is not supported";
 }
@@ -42,9 +46,13 @@ std::string plan_feature_change(const CatalogReplay& state, std::string_view fea
   if (type < UpgradeType::kUpgrade || type > UpgradeType::kUnsafeDowngrade) {
     return fmt::format("feature {}: unknown upgrade type", feature);
   }
-  if (feature != kMetadataVersionFeature) return fmt::format("this broker does not support feature {}", feature);
+  const Feature* known = std::ranges::find(kFeatures, feature, &Feature::name);
+  if (known == kFeatures.end()) {
+    if (feature != kMetadataVersionFeature) return fmt::format("this broker does not support feature {}", feature);
+    known = nullptr;
+  }
   int16_t current = level_of(state, feature);
-  std::string wrong = check(current, level, type);
+  std::string wrong = check(known, current, level, type);
   if (!wrong.empty()) return fmt::format("cannot change {} from level {} to {}: {}", feature, current, level, wrong);
   if (level == current) return {};
   proto::FeatureLevelRecord record;
@@ -52,6 +60,23 @@ std::string plan_feature_change(const CatalogReplay& state, std::string_view fea
   record.feature_level = level;
   records.add(record);
   return {};
+}
+
+void plan_initial_features(const CatalogReplay& state, const BrokerConfig& config, int16_t metadata_version,
+                           MetadataRecords& records) {
+  FeatureLevels levels = parse_feature_levels(config.format_features).value_or(FeatureLevels{});
+  for (size_t i = 0; i < kFeatures.size(); ++i) {
+    const Feature& feature = kFeatures.at(i);
+    // A directory from an older Apache Kafka must stay readable for that release.
+    if (metadata_version < feature.metadata_version || level_of(state, feature.name) > 0 || levels.at(i) == 0) continue;
+    records.add(proto::FeatureLevelRecord{.name = feature.name, .feature_level = levels.at(i)});
+  }
+}
+
+void plan_feature_upgrade(const CatalogReplay& state, const BrokerConfig& config, MetadataRecords& records) {
+  const BrokerRegistration* registration = state.broker(config.node_id);
+  if (registration == nullptr || registrant_of(*registration) != Registrant::kPeltonWithoutFeatures) return;
+  plan_initial_features(state, config, level_of(state, kMetadataVersionFeature), records);
 }
 
 }  // namespace pelton::broker

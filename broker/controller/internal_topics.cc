@@ -55,12 +55,21 @@ NewTopic internal_topic(std::string_view name, const BrokerConfig& config) {
   NewTopic topic;
   topic.name = name;
   topic.configs = {{"cleanup.policy", "compact"}, {"compression.type", "producer"}};
+  auto set_segment_bytes = [&](int32_t bytes) {
+    constexpr int32_t kLeastSegment = 1 << 20;  // what segment.bytes may be
+    topic.configs.emplace_back(bytes < kLeastSegment ? "internal.segment.bytes" : "segment.bytes",
+                               std::to_string(bytes));
+  };
   if (name == kOffsetsTopic) {
     topic.partitions = config.offsets_topic_num_partitions;
-    int32_t segment = config.offsets_topic_segment_bytes;
-    constexpr int32_t kLeastSegment = 1 << 20;  // what segment.bytes may be
-    topic.configs.emplace_back(segment < kLeastSegment ? "internal.segment.bytes" : "segment.bytes",
-                               std::to_string(segment));
+    set_segment_bytes(config.offsets_topic_segment_bytes);
+  } else if (name == kTransactionsTopic) {
+    topic.partitions = config.transactions.log_partitions;
+    topic.configs = {{"cleanup.policy", "compact"},
+                     {"compression.type", "uncompressed"},
+                     {"min.insync.replicas", "1"},
+                     {"unclean.leader.election.enable", "false"}};
+    set_segment_bytes(config.transactions.log_segment_bytes);
   }
   return topic;
 }

@@ -1,5 +1,8 @@
 #include "broker/controller/registration.h"
 
+#include <algorithm>
+
+#include "broker/config/features.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker {
@@ -25,18 +28,25 @@ std::vector<Address> addresses(const BrokerConfig& config) {
 bool up_to_date(const BrokerRegistration& registered, const BrokerShard& here,
                 const std::vector<Address>& now) {
   return !registered.fenced && registered.endpoints == now && registered.log_dirs == here.log_dirs.ids() &&
-         registered.rack.value_or("") == here.config.rack && is_pelton_registration(registered);
+         registered.rack.value_or("") == here.config.rack && registrant_of(registered) == Registrant::kPelton;
 }
 
 }  // namespace
 
-bool is_pelton_registration(const BrokerRegistration& registration) {
+Registrant registrant_of(const BrokerRegistration& registration) {
   proto::Arena arena(proto::Arena::limit_for(registration.record.size()));
   std::vector<uint8_t> bytes = registration.record;
   proto::WireReader in(bytes, arena);
   proto::RegisterBrokerRecord record;
   record.decode(in, registration.version);
-  return in.ok() && record.features.size() == 1 && record.features[0].min_supported_version == kMinMetadataVersion;
+  if (!in.ok() || record.features.empty()) return Registrant::kApacheKafka;
+  // Apache Kafka 3 supports metadata.version from level 1, and Apache Kafka 4 names features that Pelton lacks.
+  bool pelton = std::ranges::all_of(record.features, [](const auto& feature) {
+    if (feature.name == kMetadataVersionFeature) return feature.min_supported_version == kMinMetadataVersion;
+    return std::ranges::count(kFeatures, feature.name, &Feature::name) > 0;
+  });
+  if (!pelton) return Registrant::kApacheKafka;
+  return record.features.size() == 1 ? Registrant::kPeltonWithoutFeatures : Registrant::kPelton;
 }
 
 void plan_registration(const CatalogReplay& state, const BrokerShard& here, int64_t epoch,
@@ -51,16 +61,15 @@ void plan_registration(const CatalogReplay& state, const BrokerShard& here, int6
     endpoints.push_back({.name = address.name, .host = address.host, .port = address.port,
                          .security_protocol = address.security_protocol});
   }
-  Record::BrokerFeature feature{.name = kMetadataVersionFeature,
-                                .min_supported_version = kMinMetadataVersion,
-                                .max_supported_version = kMetadataVersion};
+  std::vector<Record::BrokerFeature> features{{kMetadataVersionFeature, kMinMetadataVersion, kMetadataVersion}};
+  for (const Feature& feature : kFeatures) features.push_back({feature.name, 0, feature.max_level});
   std::vector<Uuid> directories = here.log_dirs.ids();
   Record record;
   record.broker_id = proto::BrokerId(here.config.node_id);
   record.incarnation_id = random_uuid(here.shard.io());
   record.broker_epoch = epoch;
   record.end_points = endpoints;
-  record.features = {&feature, 1};
+  record.features = features;
   record.rack = std::nullopt;
   if (!here.config.rack.empty()) record.rack = here.config.rack;
   record.fenced = false;

@@ -11,9 +11,10 @@
 
 namespace pelton::broker {
 
-// Returns whether Pelton wrote the registration. Only Pelton names metadata.version from level 7 as its sole feature:
-// Apache Kafka 3 supports levels from 1, and Apache Kafka 4 names more features.
-bool is_pelton_registration(const BrokerRegistration& registration);
+enum class Registrant : uint8_t { kApacheKafka, kPeltonWithoutFeatures, kPelton };
+
+// Returns which broker wrote the registration, as far as its features show.
+Registrant registrant_of(const BrokerRegistration& registration);
 
 // Adds a registration when the last one is not this node's as it is now. `epoch` = the record's offset
 // if it is appended next.

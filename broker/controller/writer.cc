@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/controller/disk_space.h"
+#include "broker/controller/feature_change.h"
 #include "broker/controller/leaders.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/metadata_repair.h"
@@ -133,10 +134,12 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
     if (bootstrap.empty()) {
       records.add(proto::FeatureLevelRecord{.name = kMetadataVersionFeature,
                                             .feature_level = kMetadataVersion});
+      plan_initial_features(*replay_, here_.config, kMetadataVersion, records);
     }
   }
   // A transaction that its writer did not live to end.
   if (replay_->in_transaction()) records.add(proto::AbortTransactionRecord{});
+  plan_feature_upgrade(*replay_, here_.config, records);
   auto next = log_->log().next_offset() + static_cast<int64_t>(records.count());
   plan_registration(*replay_, here_, next, records);
   MetadataRecords leaders;

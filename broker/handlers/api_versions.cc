@@ -6,6 +6,7 @@
 #include <array>
 #include <vector>
 
+#include "broker/config/features.h"
 #include "broker/controller/registration.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
@@ -22,6 +23,7 @@ using proto::ErrorCode;
 using Range = ApiVersionsResponse::ApiVersion;
 
 constexpr int16_t kSoftwareFrom = 3;     // software name and version, features
+constexpr int16_t kLevelZeroFrom = 4;    // Older clients fail on a feature whose lowest level is 0.
 constexpr int16_t kClusterIdFrom = 5;    // the cluster and node the client means to reach: both or none
 
 Range range_of(const ApiHandler& handler) {
@@ -67,18 +69,20 @@ ErrorCode check(const BrokerShard& here, const ConnectionInfo& connection, const
 // Only features that work here are told, whatever levels a directory of Apache Kafka has finalized:
 // clients choose what they do by them.
 struct Features {
-  ApiVersionsResponse::SupportedFeatureKey supported{.name = kMetadataVersionFeature,
-                                                     .min_version = kMinMetadataVersion,
-                                                     .max_version = kMetadataVersion};
-  ApiVersionsResponse::FinalizedFeatureKey finalized{.name = kMetadataVersionFeature};
+  std::vector<ApiVersionsResponse::SupportedFeatureKey> supported;
+  std::vector<ApiVersionsResponse::FinalizedFeatureKey> finalized;
 
-  void put_into(ApiVersionsResponse& response, const CatalogSnapshot& catalog) {
-    response.supported_features = {&supported, 1};
+  void put_into(ApiVersionsResponse& response, const CatalogSnapshot& catalog, int16_t version) {
+    auto add = [&](std::string_view name, int16_t min_level, int16_t max_level) {
+      if (min_level > 0 || version >= kLevelZeroFrom) supported.push_back({name, min_level, max_level});
+      int16_t level = std::min(catalog.feature_level(name), max_level);
+      if (level > 0) finalized.push_back({.name = name, .max_version_level = level, .min_version_level = level});
+    };
+    add(kMetadataVersionFeature, kMinMetadataVersion, kMetadataVersion);
+    for (const Feature& feature : kFeatures) add(feature.name, 0, feature.max_level);
+    response.supported_features = supported;
     response.finalized_features_epoch = catalog.end_offset() - 1;
-    auto level = catalog.features().find(kMetadataVersionFeature);
-    if (level == catalog.features().end()) return;
-    finalized.max_version_level = finalized.min_version_level = level->second;
-    response.finalized_features = {&finalized, 1};
+    response.finalized_features = finalized;
   }
 };
 
@@ -101,7 +105,7 @@ void handle(BrokerShard& here, Request& request) {
       if (!request.connection().controller || handler.on_controller) ranges.push_back(range_of(handler));
     }
     response.api_keys = ranges;
-    features.put_into(response, *here.catalog);
+    features.put_into(response, *here.catalog, request.version());
   }
   request.respond(response);
 }

@@ -36,6 +36,10 @@ std::string_view to_string(ErrorCode code) {
       return "NO_OFFSET";
     case ErrorCode::kSystem:
       return "SYSTEM";
+    case ErrorCode::kTransactionState:
+      return "TRANSACTION_STATE";
+    case ErrorCode::kAborted:
+      return "ABORTED";
     default:
       break;
   }

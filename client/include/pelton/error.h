@@ -22,14 +22,30 @@ enum class ErrorCode : int32_t {
   kMessageTooLarge = 10,
   kInvalidTopic = 17,
   kNotEnoughReplicas = 19,
+  kIllegalGeneration = 22,
+  kUnknownMemberId = 25,
   kTopicAuthorizationFailed = 29,
   kGroupAuthorizationFailed = 30,
   kUnsupportedVersion = 35,
   kTopicAlreadyExists = 36,
   kOutOfOrderSequenceNumber = 45,
+  kInvalidProducerEpoch = 47,
+  kInvalidTxnState = 48,
+  kInvalidProducerIdMapping = 49,
+  kInvalidTransactionTimeout = 50,
+  kTransactionalIdAuthorizationFailed = 53,
   kKafkaStorageError = 56,
   kGroupIdNotFound = 69,
+  kGroupMaxSizeReached = 81,
+  kFencedInstanceId = 82,
   kInvalidRecord = 87,
+  kProducerFenced = 90,
+  kFencedMemberEpoch = 110,
+  kUnreleasedInstanceId = 111,
+  kUnsupportedAssignor = 112,
+  kStaleMemberEpoch = 113,
+  kTransactionAbortable = 120,
+  kInvalidRegularExpression = 128,
 
   // The library itself produces the following codes.
   kInvalidProperty = -100,    // A property is unknown, has a bad value or contradicts another.
@@ -45,6 +61,8 @@ enum class ErrorCode : int32_t {
   kWouldBlock = -110,         // The result is not ready, and this call is not allowed to wait for it.
   kNoOffset = -111,           // A partition has no position, and auto.offset.reset is none.
   kSystem = -112,             // A system call failed.
+  kTransactionState = -113,   // The call is not allowed in the present state of the transaction.
+  kAborted = -114,            // The record was not sent, because its transaction is being aborted.
 };
 
 // Returns a name such as "OFFSET_OUT_OF_RANGE".
