@@ -11,14 +11,14 @@ from tests.support import kafka_codec
 
 # Fields whose values are symbols: the kind of symbol, and the values that stay as they are.
 _SYMBOLS = {
-    "MemberId": ("member", {""}), "Leader": ("member", {""}), "ClusterId": ("cluster", {None, ""}),
+    "MemberId": ("member", {None, ""}), "Leader": ("member", {""}), "ClusterId": ("cluster", {None, ""}),
     "Port": ("port", {0, -1}), "Host": ("host", {""}), "ClientHost": ("host", {""}),
     "SessionId": ("session", {0}), "ProducerId": ("producer", {-1}),
 }
 _TEXTS = {"ErrorMessage", "Documentation", "BatchIndexErrorMessage"}
 _KEYS = ("Name", "User", "TopicName", "Topic", "GroupId", "Key", "ApiKey", "BrokerId", "NodeId",
-         "PartitionIndex", "Partition", "Index", "GroupInstanceId", "ClientId", "Metadata")
-_TIMES = {"LogAppendTimeMs"}
+         "PartitionIndex", "Partition", "Index", "GroupInstanceId", "ClientId", "Metadata", "TransactionalId")
+_TIMES = {"LogAppendTimeMs", "TransactionStartTimeMs"}
 
 
 @dataclasses.dataclass(frozen=True)
