@@ -21,6 +21,7 @@ class BrokerVersions {
   void assign(const proto::ApiVersionsResponse& response);
   // Returns the highest stable version from `min` to `max` that the broker supports.
   [[nodiscard]] Expected<int16_t> choose(proto::ApiKey key, int16_t min, int16_t max) const;
+  [[nodiscard]] int16_t transaction_version() const { return transaction_version_; }
 
  private:
   struct Range {
@@ -28,6 +29,7 @@ class BrokerVersions {
     int16_t max = -1;
   };
   std::array<Range, 256> ranges_;
+  int16_t transaction_version_ = 0;
 };
 
 }  // namespace pelton::client::detail

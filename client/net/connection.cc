@@ -447,6 +447,8 @@ void Connection::finish_authentication(Error error) {
   state_->become_ready();
 }
 
+int16_t Connection::transaction_version() const { return state_->versions.transaction_version(); }
+
 Expected<int16_t> Connection::negotiate(proto::ApiKey key, int16_t min, int16_t max) const {
   return state_->versions.choose(key, min, max);
 }

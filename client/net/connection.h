@@ -105,6 +105,9 @@ class Connection {
     return negotiate(Request::kApiKey, Request::kMinVersion, max);
   }
 
+  // Returns the level of the feature transaction.version when the connection was established.
+  [[nodiscard]] int16_t transaction_version() const;
+
   // Encodes the request, so nothing that it points to is needed after the call. can_send() must be true. The handler
   // runs exactly once. In a steady state this allocates nothing.
   template <class Request>

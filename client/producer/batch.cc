@@ -80,9 +80,10 @@ float Batch::compression_ratio() const {
   return static_cast<float>(records().size()) / static_cast<float>(plain_record_bytes_);
 }
 
-Bytes Batch::seal(ProducerIdentity identity) {
+Bytes Batch::seal(ProducerIdentity identity, bool transactional) {
+  auto attributes = static_cast<int16_t>(static_cast<int>(codec_) | (transactional ? proto::kAttributeTransactional : 0));
   MutableBytes whole(bytes_.get(), size_);
-  proto::write_batch_header(whole, {.attributes = static_cast<int16_t>(codec_),
+  proto::write_batch_header(whole, {.attributes = attributes,
                                     .last_offset_delta = count() - 1,
                                     .base_timestamp = base_timestamp_,
                                     .max_timestamp = max_timestamp_,

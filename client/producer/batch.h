@@ -126,7 +126,7 @@ class Batch : public ListHook<Batch>, public Outstanding::Entry {
   // Returns the compressed size of the records divided by their plain size.
   [[nodiscard]] float compression_ratio() const;
   // Writes the header, and returns the complete batch.
-  Bytes seal(ProducerIdentity identity);
+  Bytes seal(ProducerIdentity identity, bool transactional = false);
   // Moves the records and callbacks to two batches of about half the count. It returns nothing if it fails.
   std::vector<std::unique_ptr<Batch>> split();
 

@@ -166,13 +166,13 @@ Error Intake::park(Topic& topic, const SizedRecord& sized, DeliveryCallback& cal
   return {};
 }
 
-void Intake::resume() {
+void Intake::resume(const Error& discard) {
   if (!has_parked_records()) return;
   uint64_t deadline_ns = kNoParkedDeadline;
   std::unique_lock lock(parked_mutex_);
   for (auto entry = parked_.begin(); entry != parked_.end();) {
     lock.unlock();
-    deadline_ns = std::min(deadline_ns, resume(entry->second));
+    deadline_ns = std::min(deadline_ns, resume(entry->second, discard));
     lock.lock();
     entry = entry->second.records.empty() ? parked_.erase(entry) : std::next(entry);
   }
@@ -185,7 +185,7 @@ void Intake::resume() {
 
 // Returns the deadline of the first record that stays parked. Records that callbacks park meanwhile raise the signal
 // again and are left to that round, so this loop ends.
-uint64_t Intake::resume(ParkedTopic& queue) {
+uint64_t Intake::resume(ParkedTopic& queue, const Error& discard) {
   Topic& topic = *queue.topic;
   std::unique_lock lock(parked_mutex_);
   size_t count = queue.records.size();
@@ -196,8 +196,8 @@ uint64_t Intake::resume(ParkedTopic& queue) {
     lock.lock();
     ParkedRecord& parked = queue.records.front();
     lock.unlock();
-    Error error;
-    if (!try_append(topic, parked, error)) {
+    Error error = discard;
+    if (!error && !try_append(topic, parked, error)) {
       deadline_ns = parked.deadline_ns;
       break;
     }
@@ -223,10 +223,6 @@ uint64_t Intake::resume(ParkedTopic& queue) {
 
 // Returns false if the record stays parked. Otherwise it has been appended, or `error` is set.
 bool Intake::try_append(Topic& topic, ParkedRecord& parked, Error& error) {
-  if (aborted_) {
-    error = aborted_error();
-    return true;
-  }
   ProducerRecord& record = parked.record;
   const bool expired = parts_.loop.now_ns() >= parked.deadline_ns;
   std::unique_lock lock(topic.mutex);

@@ -50,9 +50,8 @@ class Intake {
 
   // The following methods are for the loop thread.
   // Appends or fails the parked records for which that is now possible.
-  void resume();
-  // Fails all present and future parked records.
-  void abort() { aborted_ = true; }
+  // With `discard`, they all fail with that error.
+  void resume(const Error& discard);
 
  private:
   struct ParkedRecord : Outstanding::Entry {
@@ -73,7 +72,7 @@ class Intake {
   Expected<int32_t> ask_partitioner(const Topic& topic, const ProducerRecord& record) const;
   [[nodiscard]] int32_t built_in_partition(const ProducerRecord& record, int32_t count) const;
   Error park(Topic& topic, const SizedRecord& sized, DeliveryCallback& callback);
-  uint64_t resume(ParkedTopic& parked);
+  uint64_t resume(ParkedTopic& parked, const Error& discard);
   bool try_append(Topic& topic, ParkedRecord& parked, Error& error);
   void on_deadline() { parts_.signal.raise(); }
 
@@ -82,7 +81,6 @@ class Intake {
   std::mutex parked_mutex_;               // It is taken after a topic's lock.
   std::map<size_t, ParkedTopic> parked_;  // The key is Topic::order. Only the loop thread removes anything.
   std::atomic<size_t> parked_count_{0};
-  bool aborted_ = false;
   Timer timer_ = Timer::bind<&Intake::on_deadline>(this);
 };
 

@@ -2,6 +2,7 @@ sources = files(
   'accumulator.cc',
   'batch.cc',
   'batch_pool.cc',
+  'coordinator_link.cc',
   'delivery.cc',
   'identity_source.cc',
   'intake.cc',
@@ -16,4 +17,6 @@ sources = files(
   'sender_requests.cc',
   'topic.cc',
   'topic_directory.cc',
+  'transaction_driver.cc',
+  'transaction_state.cc',
 )

@@ -8,6 +8,8 @@
 
 namespace pelton::client {
 
+using TransactionOperation = detail::produce::TransactionState::Operation;
+
 int32_t partition_for_key(std::string_view key, int32_t partition_count) {
   return (detail::produce::murmur2(key) & INT32_MAX) % partition_count;
 }
@@ -54,6 +56,30 @@ DeliveryFuture Producer::reject(const ProducerRecord& record, const Error& error
 Error Producer::flush() { return core_->flush(); }
 
 Error Producer::flush(std::chrono::milliseconds timeout) { return core_->flush(timeout); }
+
+Error Producer::init_transactions() { return core_->run_transaction(TransactionOperation::kInit); }
+
+Error Producer::begin_transaction() { return core_->begin_transaction(); }
+
+Error Producer::send_offsets(const std::map<TopicPartition, CommittedOffset>& offsets, const GroupMetadata& group) {
+  auto too_long = [](std::string_view text) { return text.size() > INT16_MAX; };
+  if (group.group_id.empty() || too_long(group.group_id) || too_long(group.member_id) ||
+      too_long(group.instance_id.value_or(""))) {
+    return {ErrorCode::kInvalidArgument, "The group id must not be empty, and no id may exceed 32767 bytes"};
+  }
+  for (const auto& [place, offset] : offsets) {
+    if (place.partition < 0 || offset.offset < 0 || too_long(place.topic) || too_long(offset.metadata)) {
+      return {ErrorCode::kInvalidArgument,
+              "Partitions and offsets must not be negative, and no topic or metadata may exceed 32767 bytes"};
+    }
+  }
+  return core_->run_transaction(TransactionOperation::kSendOffsets,
+                                std::make_shared<detail::produce::TransactionOffsets>(offsets, group));
+}
+
+Error Producer::commit_transaction() { return core_->run_transaction(TransactionOperation::kCommit); }
+
+Error Producer::abort_transaction() { return core_->run_transaction(TransactionOperation::kAbort); }
 
 Error Producer::close() { return core_->close(); }
 

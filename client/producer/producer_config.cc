@@ -51,6 +51,17 @@ void read_idempotence(PropertyReader& reader, ProducerConfig& config) {
   }
 }
 
+void read_transactions(PropertyReader& reader, ProducerConfig& config) {
+  if (!reader.is_set("transactional.id")) return reader.ignore({"transaction.timeout.ms"});
+  config.transactional_id = reader.text("transactional.id");
+  config.transaction_timeout_ms =
+      static_cast<int32_t>(reader.number("transaction.timeout.ms", config.transaction_timeout_ms, 1));
+  if (config.transactional_id.empty() || config.transactional_id.size() > INT16_MAX) {
+    reader.fail("transactional.id must have between 1 and 32767 bytes");
+  }
+  if (!config.idempotent) reader.fail("transactional.id requires idempotence, and so acks=all and retries above 0");
+}
+
 void read_delivery_timeout(PropertyReader& reader, ProducerConfig& config) {
   config.delivery_timeout_ms = reader.number("delivery.timeout.ms", config.delivery_timeout_ms);
   int64_t needed = std::min<int64_t>(config.linger_ms + config.client.request_timeout_ms, INT32_MAX);
@@ -98,13 +109,12 @@ Expected<ProducerConfig> read_producer_config(const Properties& properties, LogS
   read_compression(reader, config);
   read_idempotence(reader, config);
   read_delivery_timeout(reader, config);
+  read_transactions(reader, config);
   read_java_classes(reader);
 
-  reader.refuse("transactional.id", "this producer does not support transactions yet; remove the property");
   for (std::string_view name : {"transaction.two.phase.commit.enable", "partitioner.rack.aware"}) {
     if (reader.flag(name, false)) reader.refuse(name, "only the value false is supported");
   }
-  reader.ignore({"transaction.timeout.ms"});
   if (Error error = reader.finish()) return error;
   return config;
 }

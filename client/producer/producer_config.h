@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "client/config/client_config.h"
 #include "pelton/error.h"
@@ -24,6 +25,9 @@ struct ProducerConfig {
   int64_t delivery_timeout_ms = 120'000;
   int64_t max_block_ms = 60'000;
   int64_t metadata_max_idle_ms = 300'000;
+
+  std::string transactional_id;  // It is empty for a producer without transactions.
+  int32_t transaction_timeout_ms = 60'000;
 
   size_t batch_bytes = 16'384;  // It is at most buffer_bytes and max_request_bytes.
   size_t buffer_bytes = 33'554'432;

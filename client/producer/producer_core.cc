@@ -21,6 +21,12 @@ namespace pelton::client::detail {
 using produce::Sensor;
 using produce::WaitBudget;
 
+namespace {
+
+Error no_transactional_id() { return {ErrorCode::kTransactionState, "Transactions need the property transactional.id"}; }
+
+}  // namespace
+
 struct ProducerCore::Parts final : ClusterListener {
   Parts(produce::ProducerConfig settings, std::unique_ptr<Runtime> owned_runtime, ProducerOptions options)
       : config(std::move(settings)),
@@ -30,10 +36,14 @@ struct ProducerCore::Parts final : ClusterListener {
         cluster(loop, config.client, *this),
         topics(config, *runtime, cluster),
         accumulator(config, loop.io(), [this] { signal.raise(); }),
-        reporter(config.client, std::move(options.interceptors)),
+        reporter(config.client, std::move(options.interceptors), [this](const Error& error) { on_failure(error); }),
         metrics(config, loop.io().now_ns()),
         intake(shared(), std::move(options.partitioner)),
-        sender(shared(), cluster, intake) {}
+        transactions(config.transactional_id.empty()
+                         ? nullptr
+                         : std::make_unique<produce::TransactionDriver>(shared(), cluster,
+                                                                        [this] { sender.on_partitions_added(); })),
+        sender(shared(), cluster, intake, transactions.get()) {}
 
   produce::SharedParts shared() { return {config, loop, signal, topics, accumulator, reporter, metrics}; }
 
@@ -59,12 +69,22 @@ struct ProducerCore::Parts final : ClusterListener {
 
   void on_signal() {
     if (finished) return;
-    intake.resume();
+    Error discard = aborting ? produce::aborted_error() : transactions ? transactions->discard_error() : Error();
+    intake.resume(discard);
     sender.collect();
-    if (accumulator.outstanding().closed() && accumulator.outstanding().empty()) finish();
+    if (transactions && !aborting) {
+      if (discard) sender.discard(discard);
+      transactions->advance();
+    }
+    if (!accumulator.outstanding().closed() || !accumulator.outstanding().empty()) return;
+    if (aborting || !transactions || !transactions->delays_close()) finish();
+  }
+  void on_failure(const Error& error) const {
+    if (transactions) transactions->state().fail(error);
   }
 
   void refuse_records() {
+    if (transactions) transactions->state().close();
     accumulator.outstanding().close();
     accumulator.pool().close();
     topics.close();
@@ -76,7 +96,7 @@ struct ProducerCore::Parts final : ClusterListener {
   }
   void abort() {
     if (!accumulator.outstanding().empty()) aborted = true;
-    intake.abort();
+    aborting = true;
     sender.abort();
     on_signal();
   }
@@ -84,6 +104,7 @@ struct ProducerCore::Parts final : ClusterListener {
     loop.timers().cancel(close_timer);
     topics.stop();
     sender.stop();
+    if (transactions) transactions->stop();
     cluster.close();
     metrics.set_network(cluster.counters());
     {
@@ -104,9 +125,11 @@ struct ProducerCore::Parts final : ClusterListener {
   produce::Reporter reporter;
   produce::ProducerMetrics metrics;
   produce::Intake intake;
+  const std::unique_ptr<produce::TransactionDriver> transactions;
   produce::Sender sender;
 
   Timer close_timer = Timer::bind<&Parts::abort>(this);
+  bool aborting = false;  // The close timeout has passed, so all present and future records fail.
   std::mutex close_mutex;
   std::condition_variable finished_changed;
   std::atomic<bool> finished{false};
@@ -142,8 +165,39 @@ ProducerCore::~ProducerCore() {
 }
 
 Error ProducerCore::send(const ProducerRecord& record, DeliveryCallback&& callback) {
+  if (parts_->transactions) [[unlikely]] {
+    return send_in_transaction(record, callback);
+  }
+  return accept(record, callback);
+}
+
+inline Error ProducerCore::accept(const ProducerRecord& record, DeliveryCallback& callback) {
   if (!parts_->reporter.has_interceptors() && parts_->intake.accept_quickly(record, callback)) return {};
   return send_slowly(record, callback);
+}
+
+[[gnu::noinline]] Error ProducerCore::send_in_transaction(const ProducerRecord& record, DeliveryCallback& callback) {
+  std::shared_ptr<ProducerCore> alive = weak_from_this().lock();  // The callback may destroy the Producer.
+  produce::TransactionState& state = parts_->transactions->state();
+  Error error = state.enter_send();
+  if (error) {
+    reject(record, error, callback);
+  } else {
+    error = accept(record, callback);
+  }
+  state.leave_send();
+  return error;
+}
+
+Error ProducerCore::begin_transaction() {
+  return parts_->transactions ? parts_->transactions->state().begin() : no_transactional_id();
+}
+
+Error ProducerCore::run_transaction(produce::TransactionState::Operation operation,
+                                    std::shared_ptr<const produce::TransactionOffsets> offsets) {
+  if (!parts_->transactions) return no_transactional_id();
+  WaitBudget budget = parts_->max_block();
+  return parts_->transactions->state().run(operation, budget, std::move(offsets));
 }
 
 [[gnu::noinline]] Error ProducerCore::send_slowly(const ProducerRecord& record, DeliveryCallback& callback) {

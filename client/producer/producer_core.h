@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/producer/transaction_state.h"
 #include "pelton/producer.h"
 #include "reactor/core/loop.h"
 
@@ -31,6 +32,9 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   Error flush(std::chrono::milliseconds timeout = kForever);
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
   [[nodiscard]] Metrics metrics() const;
+  Error begin_transaction();
+  Error run_transaction(produce::TransactionState::Operation operation,
+                        std::shared_ptr<const produce::TransactionOffsets> offsets = nullptr);
 
   // Refuses new records and returns. The loop delivers the queued records, and fails those left after the timeout.
   void begin_close(std::chrono::milliseconds timeout = kForever);
@@ -52,6 +56,8 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
  private:
   struct Parts;
   explicit ProducerCore(std::unique_ptr<Parts> parts);
+  Error accept(const ProducerRecord& record, DeliveryCallback& callback);
+  Error send_in_transaction(const ProducerRecord& record, DeliveryCallback& callback);
   Error send_slowly(const ProducerRecord& record, DeliveryCallback& callback);
 
   std::unique_ptr<Parts> parts_;

@@ -48,12 +48,14 @@ inline void Reporter::run(DeliveryCallback& callback, const RecordMetadata& meta
 
 void Reporter::report_failure(const ProducerRecord& record, DeliveryCallback& callback, const Error& error) const {
   CallbackScope scope;
+  on_failure_(error);
   run(callback, {.topic = record.topic, .partition = record.partition.value_or(-1)}, error);
 }
 
 [[gnu::flatten]] void Reporter::report(std::string_view topic, int32_t partition, Batch& batch) const {
   CallbackScope scope;
   const BatchProgress& outcome = batch.progress;
+  if (outcome.error) on_failure_(outcome.error);
   RecordMetadata metadata{.topic = topic, .partition = partition, .offset = outcome.base_offset};
   metadata.possibly_written = outcome.possibly_written();
   for (Batch::Receipt& receipt : batch.receipts()) {

@@ -2,6 +2,7 @@
 // further, so it cannot affect another record. Any thread may use it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -28,8 +29,10 @@ std::pair<DeliveryFuture, DeliveryCallback> make_future(bool may_wait);
 
 class Reporter {
  public:
-  Reporter(const ClientConfig& config, std::vector<std::shared_ptr<ProducerInterceptor>> interceptors)
-      : config_(config), interceptors_(std::move(interceptors)) {}
+  // `on_failure` learns of every failure before the application does.
+  Reporter(const ClientConfig& config, std::vector<std::shared_ptr<ProducerInterceptor>> interceptors,
+           std::function<void(const Error&)> on_failure)
+      : config_(config), interceptors_(std::move(interceptors)), on_failure_(std::move(on_failure)) {}
 
   [[nodiscard]] bool has_interceptors() const { return !interceptors_.empty(); }
   void intercept(ProducerRecord& record) const;
@@ -44,6 +47,7 @@ class Reporter {
 
   const ClientConfig& config_;
   const std::vector<std::shared_ptr<ProducerInterceptor>> interceptors_;
+  const std::function<void(const Error&)> on_failure_;
 };
 
 }  // namespace pelton::client::detail::produce

@@ -8,11 +8,12 @@ namespace pelton::client::detail::produce {
 
 void Route::on_timer() { sender.on_timer(*this); }
 
-Sender::Sender(const SharedParts& parts, Cluster& cluster, const Intake& intake)
+Sender::Sender(const SharedParts& parts, Cluster& cluster, const Intake& intake, TransactionDriver* transactions)
     : parts_(parts),
       config_(parts.config),
       cluster_(cluster),
       intake_(intake),
+      transactions_(transactions),
       identities_(parts.loop, config_.client, cluster, [this](const Error& error) { on_identity(error); }) {
   compressor_.codec = config_.codec;
   compressor_.levels = config_.levels;
@@ -30,14 +31,23 @@ void Sender::collect() {
     }
   }
   uint64_t flush_ticket = accumulator.outstanding().flushed_ticket();
-  if (std::exchange(seen_flush_ticket_, flush_ticket) != flush_ticket) {
+  if (std::exchange(seen_flush_ticket_, flush_ticket) != flush_ticket || draining()) {
     for (auto& [id, broker] : brokers_) reschedule(broker.lingering, false);
+  }
+}
+
+void Sender::on_partitions_added() { reschedule(awaiting_identity_, false); }
+
+void Sender::discard(const Error& error) {
+  if (parts_.accumulator.outstanding().empty()) return;
+  for (Route& route : routes_) {
+    if (route.busy) fail_batches(route, error, false);
   }
 }
 
 void Sender::on_topic(Topic& topic, bool recreated, const Error& error) {
   check_cluster_id();
-  if (config_.idempotent && !error) identities_.prefetch();
+  if (config_.idempotent && transactions_ == nullptr && !error) identities_.prefetch();
   for (const auto& partition : topic.all_partitions()) {
     Route* route = partition->route;
     if (route == nullptr) continue;
@@ -111,7 +121,10 @@ RouteList* Sender::choose_list(Route& route, const std::optional<QueueHead>& hea
     return nullptr;
   }
   if (!window.may_send(now_ns)) return nullptr;
-  if (window.needs_new_epoch()) {
+  if (transactions_ != nullptr) {
+    if (!transactions_->admit(route.partition)) return &awaiting_identity_;
+    if (window.identity() != transactions_->identity()) window.restart(transactions_->identity());
+  } else if (window.needs_new_epoch()) {
     std::optional<ProducerIdentity> identity = identities_.after(window.identity());
     if (!identity) return &awaiting_identity_;
     window.restart(*identity);
@@ -140,8 +153,7 @@ bool Sender::must_send(Route& route, const QueueHead& head) const {
       config_.linger_ms == 0 || route.released || parts_.loop.now_ns() >= head.created_ns + ns_of_ms(config_.linger_ms);
   const bool exhausted = parts_.accumulator.pool().has_waiters();
   const bool flushing = head.ticket <= outstanding.flushed_ticket();
-  // The sixth condition, that a transaction is being committed or aborted, belongs here.
-  return head.full || expired || exhausted || outstanding.closed() || flushing;
+  return head.full || expired || exhausted || outstanding.closed() || flushing || draining();
 }
 
 void Sender::update_leader(Route& route) {
@@ -223,7 +235,7 @@ void Sender::settle(Route& route) {
     if (batch->progress.error) record(Sensor::kRecordError, batch->count());
     parts_.reporter.report(route.partition.topic.name, route.partition.index, *batch);
     parts_.accumulator.retire(batch);
-    if (intake_.has_parked_records() || parts_.accumulator.outstanding().closed()) parts_.signal.raise();
+    if (intake_.has_parked_records() || parts_.accumulator.outstanding().closed() || draining()) parts_.signal.raise();
   }
   schedule(route);
 }

@@ -18,6 +18,7 @@
 #include "client/producer/identity_source.h"
 #include "client/producer/intake.h"
 #include "client/producer/send_window.h"
+#include "client/producer/transaction_driver.h"
 #include "proto/messages/produce.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
@@ -46,12 +47,16 @@ struct Route : ListHook<Route> {
 
 class Sender {
  public:
-  Sender(const SharedParts& parts, Cluster& cluster, const Intake& intake);
+  // `transactions` is null for a producer without a transactional id.
+  Sender(const SharedParts& parts, Cluster& cluster, const Intake& intake, TransactionDriver* transactions);
 
   // Handles what other threads have changed: new and full batches, a flush, a shortage of memory and close().
   void collect();
   void on_topic(Topic& topic, bool recreated, const Error& error);
   void on_can_send(int32_t broker);
+  void on_partitions_added();
+  // Fails the batches that are not in flight.
+  void discard(const Error& error);
   // Fails all present and future batches.
   void abort();
   // The cluster is about to be closed.
@@ -84,6 +89,7 @@ class Sender {
   void schedule(Route& route);
   RouteList* choose_list(Route& route, const std::optional<QueueHead>& head, uint64_t& wake_ns);
   bool must_send(Route& route, const QueueHead& head) const;
+  [[nodiscard]] bool draining() const { return transactions_ != nullptr && transactions_->state().draining(); }
   void check_cluster_id();
   void update_leader(Route& route);
   void on_timer(Route& route);
@@ -112,12 +118,13 @@ class Sender {
   const ProducerConfig& config_;
   Cluster& cluster_;
   const Intake& intake_;
+  TransactionDriver* const transactions_;
   IdentitySource identities_;
   Compressor compressor_;
 
   std::map<int32_t, BrokerQueue> brokers_;
   IntrusiveList<BrokerQueue, BrokerQueue> to_drain_;
-  RouteList awaiting_identity_;
+  RouteList awaiting_identity_;  // In a transaction, these routes wait until their partitions have been added.
   std::deque<Route> routes_;
   TurnEnd drain_ = TurnEnd::bind<&Sender::drain>(this, kPhaseWrite);
   std::string cluster_id_;

@@ -13,6 +13,7 @@ namespace pelton::client::detail::produce {
 namespace {
 
 constexpr int16_t kFirstVersionWithTopicIds = 13;
+constexpr int16_t kLastVersionWithExplicitAdds = 11;
 // These bound the bytes of a request that are not batches, apart from the client id and the topic names.
 constexpr size_t kRequestOverhead = 32;
 constexpr size_t kPartitionOverhead = 34;
@@ -61,8 +62,9 @@ bool Sender::send_request(BrokerQueue& broker, Connection& connection) {
   Request& request = *free_requests_.back();
   fill_request(broker, request);
   bool has_ids = std::ranges::none_of(request.attempts, [](const Attempt& sent) { return sent.topic_id.is_zero(); });
-  Expected<int16_t> version = connection.version<proto::ProduceRequest>(
-      has_ids ? proto::ProduceRequest::kMaxVersion : int16_t{kFirstVersionWithTopicIds - 1});
+  int16_t max_version = has_ids ? proto::ProduceRequest::kMaxVersion : int16_t{kFirstVersionWithTopicIds - 1};
+  if (transactions_ != nullptr && !transactions_->implicit_adds()) max_version = kLastVersionWithExplicitAdds;
+  Expected<int16_t> version = connection.version<proto::ProduceRequest>(max_version);
   if (!version) {
     end_remaining_attempts(request, version.error());
   } else if (!request.attempts.empty()) {
@@ -78,7 +80,7 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
   const uint64_t now_ns = parts_.loop.now_ns();
   request.attempts.clear();
   drained_.clear();
-  size_t bytes = kRequestOverhead + config_.client.client_id.size();
+  size_t bytes = kRequestOverhead + config_.client.client_id.size() + config_.transactional_id.size();
   double records = 0;
   while (!broker.ready.empty()) {
     Route& route = broker.ready.front();
@@ -107,7 +109,8 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
     batch->progress.leader = route.leader;
     batch->progress.leader_epoch = route.leader_epoch;
     uint64_t attempt_id = route.window.begin_attempt(*batch);
-    request.attempts.push_back({&route, attempt_id, topic.id, batch->seal(route.window.identity())});
+    request.attempts.push_back({&route, attempt_id, topic.id, 
+        batch->seal(route.window.identity(), transactions_ != nullptr)});
     bytes += batch->size();
     records += batch->count();
     record(Sensor::kBatchSize, static_cast<double>(batch->size()));
@@ -141,6 +144,7 @@ void Sender::encode_request(Request& request, Connection& connection, int16_t ve
   proto::ProduceRequest message{.acks = config_.acks,
                                 .timeout_ms = static_cast<int32_t>(config_.client.request_timeout_ms),
                                 .topic_data = topic_data_};
+  if (transactions_ != nullptr) message.transactional_id = config_.transactional_id;
   connection.send(message, version, [this, &request](Response& response) { on_response(request, response); },
                   {.expects_response = config_.acks != 0});
 }
@@ -225,7 +229,8 @@ void Sender::on_partition_response(Attempt& attempt, const proto::ProduceRespons
   }
   if (config_.idempotent && (code == Code::kOutOfOrderSequenceNumber || code == Code::kUnknownProducerId)) {
     // The broker cannot recognize a part of a batch as a duplicate, so here the error proves nothing.
-    if (batch->progress.whole_may_be_written && batch->progress.sent_alone) {
+    // A transactional producer gets a new epoch only by aborting.
+    if ((batch->progress.whole_may_be_written || transactions_ != nullptr) && batch->progress.sent_alone) {
       return route.window.fail(*batch, std::move(error));
     }
     // A batch that is rejected because of its predecessor neither backs off nor uses up a retry.
@@ -267,6 +272,7 @@ void Sender::retry_or_fail(Route& route, Batch& batch, Error error) {
   progress.retry_at_ns = parts_.loop.now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms,
                                                            progress.retries++, parts_.loop.io().random());
   progress.error = std::move(error);
+  if (draining()) parts_.signal.raise();
 }
 
 bool Sender::split(Route& route, Batch& batch) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -76,7 +77,22 @@ class Producer {
   [[nodiscard]] Error flush();
   [[nodiscard]] Error flush(std::chrono::milliseconds timeout);
 
-  // Delivers the queued records, and fails those that are left after the timeout with kClosed.
+  // The next five methods need transactional.id. All but begin_transaction() wait up to max.block.ms. After kTimedOut
+  // or kWouldBlock the operation continues, and the same call must be repeated to get its result. After
+  // kTransactionAbortable the transaction must be aborted. docs/producer.md lists the errors that end the producer.
+  // Fences earlier producers with the same id, and ends a transaction that one of them has left open.
+  [[nodiscard]] Error init_transactions();
+  [[nodiscard]] Error begin_transaction();
+  // Adds a consumer's offsets, so that they are committed together with the records.
+  [[nodiscard]] Error send_offsets(const std::map<TopicPartition, CommittedOffset>& offsets,
+                                   const GroupMetadata& group);
+  // Delivers the queued records first. It fails if any record of the transaction has failed.
+  [[nodiscard]] Error commit_transaction();
+  // Fails the queued records with kAborted.
+  [[nodiscard]] Error abort_transaction();
+
+  // Delivers the queued records, and fails those that are left after the timeout with kClosed. It aborts an open
+  // transaction instead of delivering its records.
   [[nodiscard]] Error close();
   [[nodiscard]] Error close(std::chrono::milliseconds timeout);
 

@@ -19,6 +19,8 @@ void run_callbacks(const Arguments& arguments);
 void run_buffer(const Arguments& arguments);
 // This mode uses one producer from many threads, and checks the results itself.
 void run_stress(const Arguments& arguments);
+// This mode reads steps from standard input and prints the error of each. An unknown word is sent as a record.
+void run_transactions(const Arguments& arguments);
 
 // These fail the program if the library has changed a signal's disposition or the calling thread's signal mask.
 Producer create_producer(const Arguments& arguments, ProducerOptions options = {});

@@ -66,7 +66,8 @@ TEST(ProducerConfig, ExplainsWhatItCannotDo) {
   expect_refused({{"value.serializer", "com.example.Avro"}}, "TypedProducer");
   expect_refused({{"partitioner.class", "com.example.P"}}, "ProducerOptions::partitioner");
   expect_refused({{"interceptor.classes", "com.example.I"}}, "ProducerOptions::interceptors");
-  expect_refused({{"transactional.id", "a"}}, "transactions");
+  expect_refused({{"transactional.id", ""}}, "transactional.id");
+  expect_refused({{"transactional.id", "a"}, {"acks", "1"}}, "idempotence");
   expect_refused({{"lingr.ms", "1"}}, "linger.ms");
 }
 
