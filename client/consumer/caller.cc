@@ -69,7 +69,8 @@ void Call::fail(const Error& error) {
   failed_ = true;
   last_error_ = error;
   bool unknown = error.code() == ErrorCode::kUnknownTopicOrPartition && attempts_ >= kAttemptsForUnknownTopic;
-  if (unknown || !is_transient(error)) finish(error);
+  bool transient = is_transient(error) || (retry_if_ && retry_if_(error));
+  if (unknown || !transient) finish(error);
 }
 
 void Call::on_deadline() {

@@ -62,6 +62,8 @@ class Call : public std::enable_shared_from_this<Call> {
 
   // Fails the attempt, or the whole call if the error is not transient.
   void fail(const Error& error);
+  // Makes fail() also treat an error as transient if `test` returns true for it.
+  void retry_if(std::function<bool(const Error&)> test) { retry_if_ = std::move(test); }
   // Ends the call.
   void finish(const Error& error);
   Caller& caller() { return caller_; }
@@ -80,6 +82,7 @@ class Call : public std::enable_shared_from_this<Call> {
   CallOptions options_;
   Attempt attempt_;
   CallDone done_;
+  std::function<bool(const Error&)> retry_if_;
   std::list<std::shared_ptr<Call>>::iterator place_;
   Timer deadline_ = Timer::bind<&Call::on_deadline>(this);
   Timer next_attempt_ = Timer::bind<&Call::attempt>(this);

@@ -17,8 +17,34 @@ Expected<Consumer> Consumer::create(const Properties& properties, ConsumerOption
 
 Consumer::Consumer(std::shared_ptr<detail::ConsumerCore> core) : core_(std::move(core)) {}
 Consumer::Consumer(Consumer&& other) noexcept = default;
-Consumer& Consumer::operator=(Consumer&& other) noexcept = default;
-Consumer::~Consumer() = default;
+
+// Closing runs a rebalance callback, which may call this object. It therefore happens while `core_` is still set.
+Consumer& Consumer::operator=(Consumer&& other) noexcept {
+  if (this == &other) return *this;
+  if (core_) core_->close();
+  core_ = std::move(other.core_);
+  return *this;
+}
+
+Consumer::~Consumer() {
+  if (core_) core_->close();
+}
+
+Error Consumer::subscribe(const std::vector<std::string>& topics, RebalanceListener listener) {
+  if (topics.empty()) return {ErrorCode::kInvalidArgument, "a subscription needs at least one topic"};
+  return core_->subscribe({.topics = topics}, std::move(listener));
+}
+
+Error Consumer::subscribe_pattern(std::string_view pattern, RebalanceListener listener) {
+  if (Error error = detail::check_name("pattern", pattern)) return error;
+  return core_->subscribe({.pattern = std::string(pattern)}, std::move(listener));
+}
+
+Error Consumer::unsubscribe() { return core_->unsubscribe(); }
+
+Subscription Consumer::subscription() const { return core_->subscription(); }
+
+GroupMetadata Consumer::group_metadata() const { return core_->group_metadata(); }
 
 Error Consumer::assign(const Partitions& partitions) { return core_->assign(partitions); }
 

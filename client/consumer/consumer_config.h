@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "client/config/client_config.h"
@@ -22,6 +23,11 @@ struct ConsumerConfig {
   int64_t auto_commit_interval_ms = 5000;
   OffsetReset offset_reset = OffsetReset::kLatest;
   int64_t reset_duration_ms = 0;
+
+  int32_t max_poll_interval_ms = 300'000;
+  std::optional<std::string> instance_id;
+  std::optional<std::string> remote_assignor;
+  Error membership_error;  // If it is set, the properties do not allow a subscription.
 
   int32_t fetch_min_bytes = 1;
   int32_t fetch_max_bytes = 52'428'800;

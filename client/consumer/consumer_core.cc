@@ -29,13 +29,27 @@ void ConsumerCore::Access::wait(uint64_t deadline_ns) {
   state.lock();
 }
 
-// The fetcher only stores the reference to the caller, which is constructed after it.
+void ConsumerCore::Access::unlock() {
+  signal_fetcher();
+  state.unlock();
+  reading_.unlock();
+}
+
+void ConsumerCore::Access::lock() {
+  reading_.lock();
+  state.lock();
+}
+
+// The membership and the fetcher only store the reference to the caller, which is constructed after them.
 ConsumerCore::ConsumerCore(ConsumerConfig config, std::unique_ptr<Runtime> runtime)
     : config_(std::move(config)),
       assignment_(config_.prefetch_bytes),
-      fetcher_(config_, assignment_, caller_),
+      group_{.identity = {config_.group_id}},
+      membership_(config_, assignment_, group_, caller_),
+      fetcher_(config_, assignment_, membership_, caller_),
       caller_(std::move(runtime), config_.client, fetcher_),
-      signal_(caller_.runtime(), [this] { fetcher_.on_signal(); }) {
+      signal_(caller_.runtime(), [this] { fetcher_.on_signal(); }),
+      group_signal_(caller_.runtime(), [this] { membership_.advance(); }) {
   if (config_.auto_commit) next_commit_ns_ = now_ns() + ns_of_ms(config_.auto_commit_interval_ms);
   caller_.runtime().start("pelton-consumer");
 }
@@ -46,10 +60,15 @@ Error ConsumerCore::assign(const Partitions& partitions) {
   }
   Access access(*this);
   if (closed_) return client_closed();
+  if (group_.subscribed()) return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
+  replace_assignment(partitions);
+  return {};
+}
+
+void ConsumerCore::replace_assignment(const Partitions& partitions) {
   if (config_.auto_commit) commit_in_background(positions());
   assignment_.assign(partitions);
   assignment_.progress.notify_all();
-  return {};
 }
 
 ConsumerCore::Partitions ConsumerCore::assignment() {
@@ -106,10 +125,26 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout, 
   uint64_t now = now_ns();
   uint64_t deadline_ns = now + ns_of_ms(timeout.count());
   Access access(*this);
+  if (Error error = check_outside_callback()) return error;
   for (;; now = now_ns()) {
     if (closed_) return client_closed();
+    group_.last_poll_ns = now;
     if (std::exchange(wakeup_, false)) return ConsumerRecords{};
-    if (assignment_.partitions().empty()) return Error(ErrorCode::kInvalidArgument, "no partition is assigned");
+    if (rebalancer_) {
+      if (now >= deadline_ns) return ConsumerRecords{};
+      access.wait(deadline_ns);
+      continue;
+    }
+    if (group_.rebalance_due) {
+      rebalance(access);
+      continue;
+    }
+    if (group_.subscribed()) {
+      if (group_.error) return std::exchange(group_.error, {});
+      if (!std::exchange(group_.active, true)) group_signal_.raise();
+    } else if (assignment_.partitions().empty()) {
+      return Error(ErrorCode::kInvalidArgument, "no partition is assigned");
+    }
     // This commits only what earlier calls have returned.
     if (now >= next_commit_ns_) {
       next_commit_ns_ = now + ns_of_ms(std::max<int64_t>(config_.auto_commit_interval_ms, 1));
@@ -123,7 +158,10 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout, 
     assignment_.evict_paused();
     if (now >= deadline_ns) return ConsumerRecords{};
     // Reading releases the mutex, so a notification may have been missed.
-    if (assignment_.next_ready() == nullptr && !wakeup_) access.wait(std::min(deadline_ns, next_commit_ns_));
+    if (assignment_.next_ready() != nullptr || wakeup_ || group_.rebalance_due || group_.error) continue;
+    ++group_.waiting_polls;
+    access.wait(std::min(deadline_ns, next_commit_ns_));
+    --group_.waiting_polls;
   }
 }
 
@@ -181,7 +219,7 @@ void ConsumerCore::commit_in_background(CommitMap offsets) {
   ++background_commits_;
   caller_.post(
       {.timeout_ms = config_.client.request_timeout_ms, .ordered = true},
-      [this, offsets = std::move(offsets)](Call& call) { commit_offsets(call, config_.group_id, offsets); },
+      [this, term = group_.term, offsets = std::move(offsets)](Call& call) { membership_.commit(call, term, offsets); },
       [this](const Error& error) {
         --background_commits_;
         if (error) config_.client.log(LogLevel::kWarn, "an automatic commit failed: " + error.message());
@@ -190,14 +228,32 @@ void ConsumerCore::commit_in_background(CommitMap offsets) {
 
 Error ConsumerCore::commit_positions() {
   CommitMap offsets;
+  uint64_t term = 0;
   {
     Access access(*this);
     offsets = positions();
+    term = group_.term;
   }
-  return commit(offsets);
+  return commit_in_term(term, offsets);
 }
 
 Error ConsumerCore::commit(const CommitMap& offsets) {
+  std::unique_lock lock(assignment_.mutex);
+  uint64_t term = group_.term;
+  lock.unlock();
+  return commit_in_term(term, offsets);
+}
+
+// With enable.auto.commit, this commits the offsets and waits for the earlier automatic commits too.
+Error ConsumerCore::commit_before_release(uint64_t term, const CommitMap& offsets) {
+  if (!config_.auto_commit || (offsets.empty() && background_commits_ == 0)) return {};
+  int64_t timeout_ms = std::min(config_.api_timeout_ms, config_.client.request_timeout_ms);
+  return caller_.run({.timeout_ms = timeout_ms, .ordered = true}, [&](Call& call) {
+    if (!offsets.empty()) membership_.commit(call, term, offsets);
+  });
+}
+
+Error ConsumerCore::commit_in_term(uint64_t term, const CommitMap& offsets) {
   if (config_.group_id.empty()) return needs_group();
   for (const auto& [partition, commit] : offsets) {
     if (Error error = check_partition(partition)) return error;
@@ -207,7 +263,7 @@ Error ConsumerCore::commit(const CommitMap& offsets) {
     }
   }
   return caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!offsets.empty()) commit_offsets(call, config_.group_id, offsets);
+    if (!offsets.empty()) membership_.commit(call, term, offsets);
   });
 }
 
@@ -218,7 +274,7 @@ Expected<CommitMap> ConsumerCore::committed(const Partitions& partitions) {
   }
   CommitMap result;
   Error error = caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!partitions.empty()) query_committed(call, config_.group_id, &partitions, result);
+    if (!partitions.empty()) membership_.fetch_committed(call, partitions, result);
   });
   if (error) return error;
   return result;
@@ -249,25 +305,34 @@ Error ConsumerCore::close() {
   // A broker evicts an abandoned fetch session by itself, so closing one is not worth a long wait.
   constexpr int64_t kCloseSessionsMs = 1000;
   if (caller_.runtime().on_loop_thread()) return {ErrorCode::kWouldBlock, "a LogSink cannot close its consumer"};
+  {
+    std::lock_guard lock(assignment_.mutex);
+    if (Error error = check_outside_callback()) return error;
+  }
   std::lock_guard closing(closing_);
+  Error error;
   CommitMap offsets;
+  uint64_t term = 0;
   {
     Access access(*this);
-    if (std::exchange(closed_, true)) return {};
+    if (closed_) return {};
+    // Neither cause of an error is possible here.
+    (void)await_rebalance(access);
+    if (group_.subscribed()) error = end_subscription(access);
+    closed_ = true;
     offsets = positions();
+    term = group_.term;
     assignment_.assign({});
     assignment_.progress.notify_all();
+    await_leave(access);
   }
-  Error error;
-  if (config_.auto_commit && (!offsets.empty() || background_commits_ > 0)) {
-    int64_t timeout_ms = std::min(config_.api_timeout_ms, config_.client.request_timeout_ms);
-    error = caller_.run({.timeout_ms = timeout_ms, .ordered = true}, [&](Call& call) {
-      if (!offsets.empty()) commit_offsets(call, config_.group_id, offsets);
-    });
-  }
+  if (!error) error = commit_before_release(term, offsets);
   caller_.run({.timeout_ms = kCloseSessionsMs, .retries = false},
               [this](Call& call) { fetcher_.close_sessions(call); });
-  caller_.close([this] { fetcher_.stop(); });
+  caller_.close([this] {
+    membership_.stop();
+    fetcher_.stop();
+  });
   return error;
 }
 

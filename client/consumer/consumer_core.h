@@ -8,12 +8,15 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #include "client/consumer/assignment.h"
 #include "client/consumer/caller.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetcher.h"
+#include "client/consumer/group_state.h"
+#include "client/consumer/membership.h"
 #include "client/consumer/queries.h"
 #include "client/consumer/record_reader.h"
 #include "client/runtime/runtime.h"
@@ -28,6 +31,10 @@ class ConsumerCore {
   ConsumerCore(ConsumerConfig config, std::unique_ptr<Runtime> runtime);
   ~ConsumerCore() { close(); }
 
+  Error subscribe(Subscription subscription, RebalanceListener listener);
+  Error unsubscribe();
+  Subscription subscription();
+  GroupMetadata group_metadata();
   Error assign(const Partitions& partitions);
   Partitions assignment();
   Error seek(const Partitions& partitions, Lookup lookup, int64_t offset = -1);
@@ -53,6 +60,8 @@ class ConsumerCore {
     // Releases both mutexes until the fetcher reports progress or the deadline passes.
     void wait(uint64_t deadline_ns);
     void signal_fetcher();
+    void unlock();
+    void lock();
 
    private:
     ConsumerCore& core_;
@@ -66,15 +75,34 @@ class ConsumerCore {
   Error change(const Partitions& partitions, Change apply);
   Expected<AssignedPartition*> find(const TopicPartition& id);
   Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
+  void replace_assignment(const Partitions& partitions);
   CommitMap positions();
+  Error commit_in_term(uint64_t term, const CommitMap& offsets);
+  Error commit_before_release(uint64_t term, const CommitMap& offsets);
   void commit_in_background(CommitMap offsets);
   uint64_t now_ns() { return caller_.runtime().loop().io().now_ns(); }
 
+  // These are in consumer_rebalance.cc, and require both mutexes.
+  [[nodiscard]] Error check_outside_callback() const;
+  Error await_rebalance(Access& access);
+  template <class Work>
+  void run_exclusively(Access& access, const Work& work);
+  void rebalance(Access& access);
+  void drop_lost(Access& access);
+  Error revoke(Access& access, const Partitions& partitions);
+  void release(const Partitions& partitions);
+  void assign_held();
+  Error end_subscription(Access& access);
+  void await_leave(Access& access);
+
   const ConsumerConfig config_;
   Assignment assignment_;
+  GroupState group_;
+  Membership membership_;
   Fetcher fetcher_;
   Caller caller_;
   Signal signal_;
+  Signal group_signal_;
   std::mutex closing_;
   std::atomic<int32_t> background_commits_{0};
 
@@ -83,6 +111,8 @@ class ConsumerCore {
   Decompressor decompressor_;
 
   // The assignment's mutex guards these.
+  std::optional<std::thread::id> rebalancer_;  // This thread is in a rebalance, and may use the listener without a mutex.
+  RebalanceListener listener_;
   bool closed_ = false;
   bool wakeup_ = false;
   uint64_t next_commit_ns_ = UINT64_MAX;

@@ -16,6 +16,7 @@
 #include "client/consumer/caller.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetch_session.h"
+#include "client/consumer/membership.h"
 #include "client/net/cluster.h"
 #include "proto/messages/fetch.h"
 #include "reactor/core/timer_wheel.h"
@@ -25,8 +26,8 @@ namespace pelton::client::detail {
 class Fetcher final : public ClusterListener {
  public:
   // The arguments must outlive the fetcher.
-  Fetcher(const ConsumerConfig& config, Assignment& assignment, Caller& caller)
-      : config_(config), assignment_(assignment), caller_(caller) {}
+  Fetcher(const ConsumerConfig& config, Assignment& assignment, Membership& membership, Caller& caller)
+      : config_(config), assignment_(assignment), membership_(membership), caller_(caller) {}
 
   // Reacts to what the application has changed in the assignment.
   void on_signal();
@@ -97,6 +98,7 @@ class Fetcher final : public ClusterListener {
 
   const ConsumerConfig& config_;
   Assignment& assignment_;
+  Membership& membership_;
   Caller& caller_;
   std::map<std::string, std::map<int32_t, PartitionPtr>, std::less<>> topics_;
   std::set<std::string> missing_topics_;  // A warning has been logged for each of them.

@@ -25,9 +25,7 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
   for (const Asked& one : asked) query->partitions.push_back(*one.partition->id);
   std::ranges::sort(query->partitions, std::less{});
 
-  auto attempt = [this, query](Call& call) {
-    query_committed(call, config_.group_id, &query->partitions, query->offsets);
-  };
+  auto attempt = [this, query](Call& call) { membership_.fetch_committed(call, query->partitions, query->offsets); };
   auto done = [this, query, asked = std::move(asked)](const Error& error) {
     step([&] {
       for (const Asked& one : asked) {

@@ -4,10 +4,12 @@ sources = files(
   'consumer.cc',
   'consumer_config.cc',
   'consumer_core.cc',
+  'consumer_rebalance.cc',
   'fetch_session.cc',
   'fetcher.cc',
   'fetcher_fetches.cc',
   'fetcher_lookups.cc',
+  'membership.cc',
   'queries.cc',
   'record_reader.cc',
 )

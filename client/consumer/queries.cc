@@ -262,9 +262,9 @@ void with_coordinator(Call& call, const std::string& group, std::move_only_funct
 }
 
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,
-                     CommitMap& result) {
+                     CommitMap& result, const GroupMetadata& member) {
   using Request = proto::OffsetFetchRequest;
-  auto write = [&group, partitions](int16_t version, auto send) {
+  auto write = [&group, partitions, member](int16_t version, auto send) {
     Request request;
     // A consumer must not start from an offset that an open transaction is about to replace.
     request.require_stable = version >= 7 && partitions != nullptr;
@@ -277,6 +277,10 @@ void query_committed(Call& call, const std::string& group, const std::vector<Top
     auto array = indexes_by_topic<Request::OffsetFetchRequestTopics>(partitions);
     Request::OffsetFetchRequestGroup entry{.group_id = group,
                                            .topics = partitions ? std::optional(array.topics()) : std::nullopt};
+    if (!member.member_id.empty()) {
+      entry.member_id = member.member_id;
+      entry.member_epoch = member.member_epoch;
+    }
     request.groups = {&entry, 1};
     send(request);
   };
@@ -290,15 +294,19 @@ void query_committed(Call& call, const std::string& group, const std::vector<Top
   });
 }
 
-void commit_offsets(Call& call, const std::string& group, const CommitMap& offsets) {
+void commit_offsets(Call& call, const std::string& group, const CommitMap& offsets, const GroupMetadata& member) {
   using Request = proto::OffsetCommitRequest;
   using Topic = Request::OffsetCommitRequestTopic;
-  auto write = [&group, &offsets](int16_t, auto send) {
+  auto write = [&group, &offsets, member](int16_t, auto send) {
     TopicArray<Topic, Request::OffsetCommitRequestPartition, &Topic::partitions> array(offsets.size());
     for (const auto& [partition, commit] : offsets) {
       array.add(partition.topic, {partition.partition, commit.offset, commit.leader_epoch, commit.metadata});
     }
-    send(Request{.group_id = group, .topics = array.topics()});
+    send(Request{.group_id = group,
+                 .generation_id_or_member_epoch = member.member_epoch,
+                 .member_id = member.member_id,
+                 .group_instance_id = member.instance_id,
+                 .topics = array.topics()});
   };
   auto read = [&call, &offsets](const proto::OffsetCommitResponse& reply, int16_t) {
     size_t committed = 0;

@@ -54,8 +54,9 @@ Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::
 
 void with_coordinator(Call& call, const std::string& group, std::move_only_function<void(int32_t broker)> then);
 // Adds the group's offsets for the partitions, or for all partitions if the pointer is null, to `result`.
+// In both functions, a `member` without a member id stands for a client outside the group.
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,
-                     CommitMap& result);
-void commit_offsets(Call& call, const std::string& group, const CommitMap& offsets);
+                     CommitMap& result, const GroupMetadata& member = {});
+void commit_offsets(Call& call, const std::string& group, const CommitMap& offsets, const GroupMetadata& member);
 
 }  // namespace pelton::client::detail

@@ -38,6 +38,8 @@ constexpr std::string_view kProducerProperties[] = {
     "partitioner.availability.timeout.ms",
     "partitioner.ignore.keys",
     "retries",
+    "transaction.timeout.ms",
+    "transactional.id",
 };
 constexpr std::string_view kConsumerProperties[] = {
     "allow.auto.create.topics",
@@ -52,21 +54,22 @@ constexpr std::string_view kConsumerProperties[] = {
     "max.poll.records",
     "pelton.max.decompressed.batch.bytes",
 };
-// The tool never joins a group and never commits an offset.
+// Only `consume --group` joins a group and commits offsets.
 constexpr std::string_view kGroupProperties[] = {
     "auto.commit.interval.ms", "enable.auto.commit", "group.id",
     "group.instance.id",       "group.protocol",     "heartbeat.interval.ms",
     "max.poll.interval.ms",    "session.timeout.ms", "partition.assignment.strategy",
+    "group.remote.assignor",
 };
 
-enum class ClientKind { kProducer, kConsumer, kAdmin };
+enum class ClientKind { kProducer, kConsumer, kGroupMember, kAdmin };
 
 bool applies_to(ClientKind kind, std::string_view name) {
   auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
   if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
-  if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer;
+  if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer || kind == ClientKind::kGroupMember;
   if (name == "default.api.timeout.ms") return kind != ClientKind::kProducer;
-  return !is_in(kGroupProperties);
+  return kind == ClientKind::kGroupMember || !is_in(kGroupProperties);
 }
 
 client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) {
@@ -127,11 +130,18 @@ Expected<Client> Clients::create(const client::Properties& properties) {
 }
 
 Expected<client::Producer> Clients::producer() {
+  if (properties_.contains("transactional.id")) {
+    arguments_.fail("this command does not write transactions; remove the property transactional.id");
+  }
   return create<client::Producer, client::ProducerOptions>(properties_for(ClientKind::kProducer, properties_));
 }
 
 Expected<client::Consumer> Clients::consumer() {
   return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kConsumer, properties_));
+}
+
+Expected<client::Consumer> Clients::group_member() {
+  return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kGroupMember, properties_));
 }
 
 Expected<client::Admin> Clients::admin() {

@@ -26,6 +26,8 @@ class Clients {
 
   Expected<client::Producer> producer();
   Expected<client::Consumer> consumer();
+  // Unlike consumer(), this passes on group.id and the other group properties.
+  Expected<client::Consumer> group_member();
   Expected<client::Admin> admin();
 
  private:

@@ -1,4 +1,4 @@
-// The consume command prints the records of a topic. It joins no group and commits no offsets.
+// The consume command prints the records of a topic. It joins a group and commits offsets only with --group.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -97,7 +97,13 @@ class ConsumeRun {
         remaining_(arguments.number("--max-messages", 0).value_or(INT64_MAX)),
         timeout_ms_(arguments.number("--timeout-ms", 0, INT32_MAX)),
         exit_at_end_(arguments.has("--exit-at-end")),
+        in_group_(arguments.has("--group")),
         printer_(arguments) {}
+
+  Error subscribe(Consumer& consumer) {
+    auto partitions = partitions_of(consumer, topic_);
+    return partitions ? consumer.subscribe({topic_}) : partitions.error();
+  }
 
   Error assign(Consumer& consumer) {
     auto partitions = partitions_of(consumer, topic_);
@@ -120,10 +126,11 @@ class ConsumeRun {
 
   Error run(Consumer& consumer) {
     Error error = print_records(consumer);
-    // Closing ends a lookup that is in progress. It has no offsets to commit, so its result does not matter.
-    (void)consumer.close();
+    // Closing commits the offsets of a group, and ends a lookup that is in progress.
+    Error commit_error = consumer.close();
     if (lookup_.valid()) lookup_.wait();
-    return error;
+    if (error || !commit_error) return error;
+    return {commit_error.code(), "the offsets were not committed: " + commit_error.message()};
   }
 
  private:
@@ -149,7 +156,9 @@ class ConsumeRun {
 
   Error print_some(Consumer& consumer, const client::ConsumerRecords& records) {
     text_.clear();
+    size_t taken = 0;
     for (const client::ConsumerRecord& record : records) {
+      ++taken;
       if (exit_at_end_ && !is_before_end(record)) {
         if (Error error = consumer.pause({{topic_, record.partition}})) return error;
         continue;
@@ -157,7 +166,20 @@ class ConsumeRun {
       printer_.append(record, text_);
       if (--remaining_ == 0) break;
     }
-    return print(text_);
+    Error error = print(text_);
+    if (!in_group_) return error;
+    Error seek_error = put_back(consumer, records, error || output_closed() ? 0 : taken);
+    return error ? error : seek_error;
+  }
+
+  // Moves the positions back to the records that were not printed, so that the commit does not cover them.
+  Error put_back(Consumer& consumer, const client::ConsumerRecords& records, size_t printed) {
+    std::map<int32_t, int64_t> first_offsets;
+    for (size_t i = printed; i < records.size(); ++i) first_offsets.emplace(records[i].partition, records[i].offset);
+    for (auto [partition, offset] : first_offsets) {
+      if (Error error = consumer.seek({topic_, partition}, offset)) return error;
+    }
+    return {};
   }
 
   // Also marks the partition as finished if no earlier record can follow.
@@ -197,6 +219,7 @@ class ConsumeRun {
   int64_t remaining_;
   std::optional<int64_t> timeout_ms_;
   bool exit_at_end_;
+  bool in_group_;
   RecordPrinter printer_;
   std::map<int32_t, int64_t> unfinished_;  // With --exit-at-end, the end offsets that have not been reached.
   std::string text_;
@@ -204,10 +227,25 @@ class ConsumeRun {
   std::future<Error> lookup_;
 };
 
+Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) {
+  // The group decides which partitions this process reads, and where they start.
+  for (std::string_view option : {"--partition", "--offset", "--from-time", "--exit-at-end"}) {
+    arguments.exclusive({"--group", option});
+  }
+  clients.set_from_option("group.id", "--group");
+  if (arguments.has("--from-beginning")) clients.set("auto.offset.reset", "earliest");
+  auto consumer = clients.group_member();
+  if (!consumer) return consumer.error();
+  if (Error error = run.subscribe(*consumer)) return error;
+  catch_interrupts();
+  return run.run(*consumer);
+}
+
 Error run_consume(Arguments& arguments) {
   ConsumeRun run(arguments);
   Clients clients(arguments);
   clients.set_from_option("isolation.level", "--isolation-level");
+  if (arguments.has("--group")) return consume_in_group(arguments, run, clients);
   // If retention overtakes a slow reader, it continues with the oldest record that is left.
   clients.set_default("auto.offset.reset", "earliest");
   auto consumer = clients.consumer();
@@ -227,6 +265,7 @@ Command consume_command() {
       .options =
           {
               {"--topic", "TOPIC", "The topic to read."},
+              {"--group", "GROUP", "Join this consumer group, start at its offsets, and commit what was printed."},
               {"--partition", "N", "Read only this partition."},
               {"--from-beginning", "", "Start at the oldest record. The default is to wait for new records."},
               {"--offset", "OFFSET", "Start at this offset, or at 'earliest' or 'latest'."},

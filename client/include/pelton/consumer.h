@@ -1,13 +1,15 @@
-// The consumer reads the partitions that the application assigns to it. A background thread fetches ahead.
-// Every method may be called from any number of threads at once.
+// The consumer reads the partitions that its group or the application assigns to it. A background thread fetches ahead
+// and sends the group's heartbeats. Every method may be called from any number of threads at once.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -71,6 +73,24 @@ struct ConsumerOptions {
   LogSink log{};  // It must not call the consumer.
 };
 
+// At most one of the two members is set.
+struct Subscription {
+  std::vector<std::string> topics{};
+  std::string pattern{};
+};
+
+// The callbacks run inside poll(), unsubscribe() and close(), on the calling thread, and never with an empty list. They
+// may call every method of the consumer except these three, assign() and the subscribe methods. They must not throw.
+struct RebalanceListener {
+  using Callback = std::function<void(const std::vector<TopicPartition>& partitions)>;
+  // The partitions have been added, and poll() has not returned any of their records yet.
+  Callback on_assigned{};
+  // The partitions are about to be removed. No other member gets them before the callback returns.
+  Callback on_revoked{};
+  // Other members may own the partitions already, so commits fail. If it is empty, on_revoked runs in its place.
+  Callback on_lost{};
+};
+
 namespace detail {
 class ConsumerCore;
 }
@@ -90,7 +110,18 @@ class Consumer {
   // Calls close().
   ~Consumer();
 
-  // Replaces the assignment. A new partition starts at its committed offset, or where auto.offset.reset says.
+  // These replace the subscription and the listener. The next poll() joins the group group.id, with the protocol of
+  // KIP-848. The broker matches the pattern, which has RE2 syntax, against whole topic names.
+  [[nodiscard]] Error subscribe(const std::vector<std::string>& topics, RebalanceListener listener = {});
+  [[nodiscard]] Error subscribe_pattern(std::string_view pattern, RebalanceListener listener = {});
+  // Gives up all partitions, including those from assign(), and leaves the group.
+  [[nodiscard]] Error unsubscribe();
+  [[nodiscard]] Subscription subscription() const;
+  // Returns the consumer's current identity, for Producer::send_offsets().
+  [[nodiscard]] GroupMetadata group_metadata() const;
+
+  // Replaces the assignment of a consumer without a subscription.
+  // A new partition starts at its committed offset, or where auto.offset.reset says.
   [[nodiscard]] Error assign(const Partitions& partitions);
   [[nodiscard]] Partitions assignment() const;
   [[nodiscard]] Error seek(const TopicPartition& partition, int64_t offset);
@@ -122,7 +153,7 @@ class Consumer {
   Expected<TimedOffsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
 
   [[nodiscard]] Metrics metrics() const;
-  // Commits the positions if enable.auto.commit is set, and ends the background thread.
+  // Commits the positions if enable.auto.commit is set, leaves the group, and ends the background thread.
   [[nodiscard]] Error close();
 
  private:

@@ -85,6 +85,9 @@ Json json(const CommittedOffset& commit) { return row(commit.offset, commit.meta
 Json json(const TopicDescription& topic) { return row(topic.name, topic.id, topic.partitions); }
 Json json(const GroupListing& group) { return row(group.id, group.state, group.type); }
 Json json(const GroupMember& member) { return row(member.id, member.client_id, member.assignment); }
+Json json(const GroupMetadata& member) {
+  return row(member.group_id, member.member_id, member.member_epoch, NullableBytes(member.instance_id));
+}
 Json json(const GroupDescription& group) { return row(group.id, group.state, group.members); }
 
 Json json(const Error& error) {
@@ -159,6 +162,14 @@ class Driver {
 
   Json run_consumer(Consumer& consumer, const std::string& command, const Words& words) {
     if (command == "assign") return json(consumer.assign(partitions_of(words)));
+    if (command == "subscribe") return json(consumer.subscribe(words, listener(consumer)));
+    if (command == "subscribe_pattern") return json(consumer.subscribe_pattern(words.at(0), listener(consumer)));
+    if (command == "unsubscribe") return json(consumer.unsubscribe());
+    if (command == "subscription") return row(consumer.subscription().topics, consumer.subscription().pattern);
+    if (command == "assignment") return json(consumer.assignment());
+    if (command == "group_metadata") return json(consumer.group_metadata());
+    if (command == "events") return json(std::exchange(events_, {}));
+    if (command.starts_with("on_")) return json(set_action(command.substr(3), words));
     if (command == "seek") return json(consumer.seek(partition_of(words.at(0)), std::stoll(words.at(1))));
     if (command == "seek_to_beginning") return json(consumer.seek_to_beginning(partitions_of(words)));
     if (command == "seek_to_end") return json(consumer.seek_to_end(partitions_of(words)));
@@ -183,6 +194,25 @@ class Driver {
     Consumer::Commits commits;
     for (const auto& [id, offset] : numbers_of(words)) commits[id] = {offset, "note"};
     return json(consumer.commit(commits));
+  }
+
+  // "on_revoked commit" makes that callback run the command "commit".
+  Error set_action(const std::string& event, const Words& words) {
+    actions_[event] = words;
+    return {};
+  }
+
+  // Each callback records its name, its partitions and the result of its command.
+  RebalanceListener listener(Consumer& consumer) {
+    auto callback = [this, &consumer](const std::string& event) {
+      return [this, &consumer, event](const Consumer::Partitions& partitions) {
+        const Words& action = actions_[event];
+        Json result{"null"};
+        if (!action.empty()) result = run_consumer(consumer, action[0], Words(action.begin() + 1, action.end()));
+        events_.push_back(row(event, partitions, result));
+      };
+    };
+    return {callback("assigned"), callback("revoked"), callback("lost")};
   }
 
   static Json records_json(const ConsumerRecords& records) {
@@ -261,6 +291,9 @@ class Driver {
     return row(count, static_cast<double>(std::clock() - start) * 1e9 / CLOCKS_PER_SEC / static_cast<double>(wanted));
   }
 
+  // The destructor of the consumer runs a callback that uses these two.
+  std::map<std::string, Words> actions_;
+  std::vector<Json> events_;
   std::optional<Consumer> consumer_;
   std::optional<Admin> admin_;
   ConsumerRecords held_;

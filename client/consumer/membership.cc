@@ -1,0 +1,361 @@
+#include "client/consumer/membership.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <mutex>
+#include <utility>
+
+#include "client/config/errors.h"
+#include "proto/messages/error_code.h"
+#include "reactor/base/printable.h"
+
+namespace pelton::client::detail {
+namespace {
+
+constexpr int32_t kJoinEpoch = 0;
+constexpr int32_t kLeaveEpoch = -1;
+constexpr int32_t kStaticLeaveEpoch = -2;  // The coordinator keeps the partitions for the instance's next member.
+
+// These limits bound the load and the memory that a response can cause.
+constexpr int32_t kMinHeartbeatIntervalMs = 10;
+constexpr size_t kMaxAssignedPartitions = 1'000'000;
+constexpr size_t kMaxAssignedNameBytes = 249;
+
+}  // namespace
+
+// Runs `work` with the assignment's mutex, sends the requests that are due and wakes the application.
+template <class Work>
+void Membership::step(const Work& work) {
+  if (stopped_) return;
+  std::unique_lock lock(assignment_.mutex);
+  work();
+  start_requests();
+  lock.unlock();
+  assignment_.progress.notify_all();
+}
+
+void Membership::advance() {
+  step([] {});
+}
+
+void Membership::stop() {
+  stopped_ = true;
+  loop().timers().cancel(timer_);
+}
+
+void Membership::start_requests() {
+  uint64_t now = loop().now_ns();
+  uint64_t poll_deadline_ns =
+      (group_.waiting_polls > 0 ? now : group_.last_poll_ns) + ns_of_ms(config_.max_poll_interval_ms);
+  if (group_.active && now >= poll_deadline_ns) {
+    config_.client.log(LogLevel::kWarn, "the consumer leaves group " + printable(config_.group_id) +
+                                            " because poll() was not called within max.poll.interval.ms; raise that"
+                                            " limit or lower max.poll.records");
+    withdraw();
+  }
+  if (group_.must_leave && !in_flight_) start_leave();
+  if (!group_.active) return loop().timers().cancel(timer_);
+
+  if (group_.subscription_changed && !checking_topics_) start_topic_check();
+  if (names_due_ && !looking_up_names_ && names_.size() < assigned_.size()) start_name_lookup();
+  if (group_.report_due) hasten_heartbeat();
+  bool may_send = !in_flight_ && !group_.lost;
+  if (may_send && now >= next_heartbeat_ns_) start_heartbeat();
+  loop().timers().start(timer_,
+                        may_send && !in_flight_ ? std::min(next_heartbeat_ns_, poll_deadline_ns) : poll_deadline_ns);
+}
+
+// A backoff after a failure stays in force.
+void Membership::hasten_heartbeat() {
+  if (failures_ == 0) next_heartbeat_ns_ = 0;
+}
+
+// Leaves the group until the next poll().
+void Membership::withdraw() {
+  group_.end_term();
+  group_.active = false;
+  group_.must_leave = true;
+}
+
+Membership::Request Membership::base_request(int32_t epoch) const {
+  return {.group_id = config_.group_id,
+          .member_id = member_id_,
+          .member_epoch = epoch,
+          .instance_id = config_.instance_id};
+}
+
+// Heartbeats
+
+void Membership::start_heartbeat() {
+  if (member_id_.empty()) member_id_ = random_uuid(loop().io()).to_string();
+  in_flight_ = true;
+  uint64_t term = group_.term;
+  auto done = [this, term](const Error& error) {
+    step([&] {
+      in_flight_ = false;
+      if (error && term == group_.term) on_heartbeat_failure(error);
+    });
+  };
+  caller_.start(
+      {.timeout_ms = config_.client.request_timeout_ms, .retries = false},
+      [this, term](Call& call) { send_heartbeat(call, term); }, done);
+}
+
+void Membership::send_heartbeat(Call& call, uint64_t term) {
+  // Failing the call runs its completion, which takes the mutex.
+  auto write = [this, &call, term](int16_t version, auto send) {
+    std::unique_lock lock(assignment_.mutex);
+    if (term != group_.term) return;
+    RequestArrays arrays;
+    Expected<Request> request = build_heartbeat(version, arrays);
+    if (request) {
+      registered_ = true;
+      return send(*request);
+    }
+    lock.unlock();
+    call.fail(request.error());
+  };
+  auto read = [this, &call, term](const Reply& reply, int16_t) {
+    std::unique_lock lock(assignment_.mutex);
+    Error error = term == group_.term ? accept(reply) : Error();
+    lock.unlock();
+    if (error) call.fail(error);
+  };
+  with_coordinator(call, config_.group_id, [&call, write, read](int32_t broker) {
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+}
+
+Expected<Membership::Request> Membership::build_heartbeat(int16_t version, RequestArrays& arrays) {
+  const Subscription& subscription = group_.subscription;
+  if (version < 1 && !subscription.pattern.empty()) {
+    return Error(ErrorCode::kUnsupportedVersion, "a pattern needs version 1 of ConsumerGroupHeartbeat");
+  }
+  Request request = base_request(group_.joined ? group_.identity.member_epoch : kJoinEpoch);
+  if (!std::exchange(group_.report_due, false) && group_.joined) return request;
+
+  if (!config_.client.client_rack.empty()) request.rack_id = config_.client.client_rack;
+  request.rebalance_timeout_ms = config_.max_poll_interval_ms;
+  request.server_assignor = config_.remote_assignor;
+  arrays.topics.assign(subscription.topics.begin(), subscription.topics.end());
+  request.subscribed_topic_names = arrays.topics;
+  // An empty pattern removes an earlier one.
+  if (version >= 1) request.subscribed_topic_regex = subscription.pattern;
+
+  if (!group_.joined) {
+    assigned_.clear();
+    names_.clear();
+  }
+  PartitionsById owned = assigned_;
+  for (const auto& [partition, topic_id] : group_.held) owned[topic_id].insert(partition.partition);
+  arrays.indexes.reserve(owned.size());
+  for (const auto& [topic_id, indexes] : owned) {
+    arrays.owned.push_back({topic_id, arrays.indexes.emplace_back(indexes.begin(), indexes.end())});
+  }
+  request.topic_partitions = arrays.owned;
+  return request;
+}
+
+Error Membership::accept(const Reply& reply) {
+  if (reply.error_code != 0) {
+    return broker_error(reply.error_code, "the heartbeat for group " + printable(config_.group_id) + " failed",
+                        reply.error_message.value_or(""));
+  }
+  const Error malformed(ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid");
+  std::string_view member_id = reply.member_id.value_or("");
+  if (reply.member_epoch <= kJoinEpoch || member_id.size() > INT16_MAX) return malformed;
+  if (reply.assignment != nullptr) {
+    PartitionsById assigned;
+    size_t count = 0;
+    for (const auto& topic : reply.assignment->topic_partitions) {
+      for (int32_t index : topic.partitions) {
+        if (index < 0 || ++count > kMaxAssignedPartitions) return malformed;
+        assigned[topic.topic_id].insert(index);
+      }
+    }
+    if (assigned != assigned_) {
+      assigned_ = std::move(assigned);
+      std::erase_if(names_, [this](const auto& entry) { return !assigned_.contains(entry.first); });
+      group_.report_due = true;
+      publish_target();
+    }
+  }
+  // With version 0, the coordinator may choose the id.
+  if (!member_id.empty()) member_id_ = member_id;
+  group_.identity = {config_.group_id, member_id_, reply.member_epoch, config_.instance_id};
+  group_.joined = true;
+  // A broker may not know a new topic yet, so each heartbeat repeats the lookup of the missing names.
+  names_due_ = true;
+  failures_ = 0;
+  next_heartbeat_ns_ = loop().now_ns() + ns_of_ms(std::max(reply.heartbeat_interval_ms, kMinHeartbeatIntervalMs));
+  return {};
+}
+
+void Membership::on_heartbeat_failure(const Error& error) {
+  const ClientConfig& client = config_.client;
+  next_heartbeat_ns_ =
+      loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_, loop().io().random());
+  failures_ = std::min(failures_ + 1, 64);
+  // The response may have been lost, and only a complete request makes the coordinator repeat the assignment.
+  group_.report_due = true;
+  if (is_transient(error)) return client.log(LogLevel::kDebug, error.message());
+
+  bool fenced = error.code() == ErrorCode::kFencedMemberEpoch ||
+                error.code() == ErrorCode::kUnknownMemberId || error.code() == ErrorCode::kGroupIdNotFound;
+  if (fenced && group_.joined) {
+    client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
+    return group_.end_term();
+  }
+  group_.error = error;
+  if (error.code() == ErrorCode::kUnsupportedVersion) {
+    group_.error = {error.code(), "subscribing needs a broker with the consumer group protocol of KIP-848 (feature "
+                                  "group.version=1): " +
+                                      error.message()};
+  }
+  withdraw();
+}
+
+// Leaving
+
+void Membership::start_leave() {
+  if (!std::exchange(registered_, false)) {
+    group_.must_leave = false;
+    return;
+  }
+  in_flight_ = true;
+  auto done = [this](const Error& error) {
+    step([&] {
+      in_flight_ = false;
+      group_.must_leave = false;
+      hasten_heartbeat();
+      // Any other error means that the coordinator does not have this member.
+      if (!is_transient(error)) return;
+      config_.client.log(LogLevel::kWarn, "the consumer stays in its group until its session ends: " + error.message());
+    });
+  };
+  caller_.start({.timeout_ms = kLeaveTimeoutMs}, [this](Call& call) { send_leave(call); }, done);
+}
+
+void Membership::send_leave(Call& call) {
+  auto write = [this](int16_t, auto send) {
+    send(base_request(config_.instance_id ? kStaticLeaveEpoch : kLeaveEpoch));
+  };
+  auto read = [this, &call](const Reply& reply, int16_t) {
+    if (reply.error_code != 0) call.fail(broker_error(reply.error_code, "leaving " + printable(config_.group_id)));
+  };
+  with_coordinator(call, config_.group_id, [&call, write, read](int32_t broker) {
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+}
+
+// Topics
+
+// The coordinator ignores a topic that does not exist. This creates such a topic if that is allowed, or logs a warning.
+void Membership::start_topic_check() {
+  group_.subscription_changed = false;
+  if (group_.subscription.topics.empty()) return;
+  checking_topics_ = true;
+  auto warn = [this](const proto::MetadataResponse& reply) {
+    for (const TopicReply& topic : reply.topics) {
+      Error error = broker_error(topic.error_code, "subscribed topic " + printable(topic.name.value_or("")));
+      // A topic that this request has created is reported as unknown or without a leader.
+      if (!error || (config_.client.allow_auto_create_topics && is_transient(error))) continue;
+      config_.client.log(LogLevel::kWarn, error.message() + "; the consumer waits until the topic is available");
+    }
+  };
+  auto attempt = [this, warn, topics = group_.subscription.topics](Call& call) {
+    query_metadata(call, topics, config_.client.allow_auto_create_topics, warn);
+  };
+  caller_.start({.timeout_ms = config_.api_timeout_ms}, std::move(attempt),
+                [this](const Error&) { step([this] { checking_topics_ = false; }); });
+}
+
+void Membership::start_name_lookup() {
+  names_due_ = false;
+  looking_up_names_ = true;
+  auto done = [this](const Error& error) {
+    step([&] {
+      looking_up_names_ = false;
+      if (!group_.joined) return;
+      if (error && !is_transient(error)) group_.error = error;
+      publish_target();
+    });
+  };
+  caller_.start({.timeout_ms = config_.client.request_timeout_ms}, [this](Call& call) { query_names(call); }, done);
+}
+
+void Membership::query_names(Call& call) {
+  using Query = proto::MetadataRequest;
+  auto write = [this, &call](int16_t version, auto send) {
+    if (version < 12) {
+      return call.fail({ErrorCode::kUnsupportedVersion, "the broker does not support version 12 of Metadata"});
+    }
+    std::vector<Query::MetadataRequestTopic> topics;
+    for (const auto& entry : assigned_) {
+      if (!names_.contains(entry.first)) topics.push_back({.topic_id = entry.first, .name = std::nullopt});
+    }
+    send(Query{.topics = topics, .allow_auto_topic_creation = false});
+  };
+  auto read = [this, &call](const proto::MetadataResponse& reply, int16_t) {
+    Error failure;
+    for (const TopicReply& topic : reply.topics) {
+      std::string_view name = topic.name.value_or("");
+      Error error = broker_error(topic.error_code, "looking up the assigned topic " + topic.topic_id.to_string());
+      if (error && !is_transient(error)) failure = error;
+      if (error || name.empty() || name.size() > kMaxAssignedNameBytes) continue;
+      if (assigned_.contains(topic.topic_id)) names_[topic.topic_id] = name;
+    }
+    if (failure) call.fail(failure);
+  };
+  call.request<Query, proto::MetadataResponse>(kAnyBroker, Query::kMaxVersion, write, read);
+}
+
+// A topic whose name is not known yet must not delay the other topics.
+void Membership::publish_target() {
+  group_.target.clear();
+  for (const auto& [topic_id, name] : names_) {
+    for (int32_t index : assigned_.at(topic_id)) group_.target.emplace(TopicPartition{name, index}, topic_id);
+  }
+  group_.rebalance_due = true;
+}
+
+// Offsets
+
+void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
+  std::unique_lock lock(assignment_.mutex);
+  GroupMetadata identity = group_.identity;
+  bool outdated = term != group_.term || (!group_.joined && !identity.member_id.empty());
+  lock.unlock();
+  if (outdated) {
+    return call.fail(broker_error(proto::wire(proto::ErrorCode::kUnknownMemberId), "committing offsets",
+                                  "the consumer has lost its place in the group; poll() joins it again"));
+  }
+  call.retry_if([this, &offsets](const Error& error) {
+    bool stale = error.code() == ErrorCode::kStaleMemberEpoch;
+    if (!stale && error.code() != ErrorCode::kUnknownMemberId) return false;
+    // With the new epoch, a commit for a partition that has moved would overwrite the offset of its new owner.
+    bool all_held = false;
+    step([&] {
+      hasten_heartbeat();
+      all_held = std::ranges::all_of(offsets, [this](const auto& entry) { return group_.held.contains(entry.first); });
+    });
+    return stale && all_held;
+  });
+  commit_offsets(call, config_.group_id, offsets, identity);
+}
+
+void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result) {
+  std::unique_lock lock(assignment_.mutex);
+  GroupMetadata identity = group_.joined ? group_.identity : GroupMetadata{};
+  lock.unlock();
+  // The next heartbeat either brings the current epoch or ends the membership.
+  call.retry_if([this, is_member = !identity.member_id.empty()](const Error& error) {
+    bool outdated =
+        error.code() == ErrorCode::kStaleMemberEpoch || error.code() == ErrorCode::kUnknownMemberId;
+    if (is_member && outdated) step([this] { hasten_heartbeat(); });
+    return is_member && outdated;
+  });
+  query_committed(call, config_.group_id, &partitions, result, identity);
+}
+
+}  // namespace pelton::client::detail
