@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "broker/config/features.h"
 #include "broker/controller/registration.h"
 #include "proto/messages/metadata_records.h"
 
@@ -61,7 +62,36 @@ TEST_F(FeatureChangeTest, WhatIsNotSupported) {
   EXPECT_FALSE(change(0, kSafeDowngrade));
   EXPECT_FALSE(change(kMetadataVersion, static_cast<UpgradeType>(0)));
   EXPECT_FALSE(change(kMetadataVersion, static_cast<UpgradeType>(4)));
-  EXPECT_FALSE(change(1, kUpgrade, "group.version"));
+  EXPECT_FALSE(change(1, kUpgrade, "share.version"));
+  EXPECT_FALSE(change(2, kUpgrade, "group.version"));
+  EXPECT_FALSE(change(-1, kSafeDowngrade, "group.version"));
+}
+
+TEST_F(FeatureChangeTest, OtherFeaturesGoUpAndDown) {
+  EXPECT_TRUE(change(2, kUpgrade, "transaction.version"));
+  EXPECT_FALSE(change(1, kUpgrade, "transaction.version"));
+  EXPECT_TRUE(change(1, kSafeDowngrade, "transaction.version"));
+  EXPECT_EQ(state.features().at("transaction.version"), 1);
+  EXPECT_TRUE(change(0, kSafeDowngrade, "transaction.version"));
+  EXPECT_FALSE(state.features().contains("transaction.version"));
+}
+
+TEST_F(FeatureChangeTest, InitialLevelsFollowTheConfigurationAndTheMetadataVersion) {
+  MetadataRecords records;
+  plan_initial_features(state, {}, 21, records);
+  EXPECT_TRUE(records.empty()) << "Apache Kafka 3.9 must still open the directory";
+  plan_initial_features(state, {.format_features = "transaction.version=1, group.version=0"}, kMetadataVersion, records);
+  apply(records);
+  EXPECT_EQ(state.features().at("transaction.version"), 1);
+  EXPECT_FALSE(state.features().contains("group.version"));
+}
+
+TEST(FeatureLevels, RejectsBadText) {
+  EXPECT_EQ(parse_feature_levels(""), (FeatureLevels{1, 2}));
+  for (const char* text : {"group.version", "group.version=2", "group.version=-1", "group.version=", "share.version=1",
+                           "group.version=0,group.version=1"}) {
+    EXPECT_FALSE(parse_feature_levels(text)) << text;
+  }
 }
 
 TEST_F(OldLevelTest, GoesUpAndIsKept) {
