@@ -19,7 +19,8 @@ class Ownership {
   // No partition has an owner at first.
   explicit Ownership(const Input& input);
 
-  // Gives each partition to its previous owner, if that member still subscribes to the topic.
+  // Gives each partition to its previous owner, if that member still subscribes to the topic. If several
+  // previous targets contain a partition, which a crash can cause, the last of those members gets it.
   void restore_previous_targets();
 
   // The owners of one topic's partitions, indexed by partition number.

@@ -69,8 +69,9 @@ void assign_homogeneous(const Input& input, Ownership& ownership) {
   }
 }
 
-// Moves partitions until no subscriber of a topic has 2 partitions fewer than an owner of that topic. Members are
-// indexed per subscription, so a pass costs the size of the input and not members times topics.
+// Moves partitions until no subscriber of a topic has 2 partitions fewer than an owner of that topic. As in Apache
+// Kafka, members without a common topic can still differ by more. Members are indexed per subscription, so a pass costs
+// the size of the input and not members times topics.
 class HeterogeneousAssignor {
  public:
   HeterogeneousAssignor(const Input& input, Ownership& ownership)
@@ -163,7 +164,9 @@ class HeterogeneousAssignor {
 
     // Each donor is listed with its load and its next candidate.
     std::priority_queue<std::tuple<size_t, bool, size_t>> donors;
-    auto offer = [&](size_t index) { donors.emplace(loads_[candidates[index].owner], candidates[index].is_new, index); };
+    auto offer = [&](size_t index) {
+      donors.emplace(loads_[candidates[index].owner], candidates[index].is_new, index);
+    };
     for (size_t index = 0; index < candidates.size(); ++index) {
       if (index + 1 == candidates.size() || candidates[index + 1].owner != candidates[index].owner) offer(index);
     }

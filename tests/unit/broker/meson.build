@@ -3,6 +3,7 @@ unit_programs += {
   'folder' : 'broker',
   'uses' : [broker_dep],
   'files' : [
+    'assignor/assignor_test.cc',
     'common/notices_test.cc',
     'config/config_describe_test.cc',
     'config/config_dynamic_test.cc',
