@@ -42,6 +42,7 @@ load_sockets_dep = declare_dependency(link_with : load_libs['sockets'], dependen
 
 load_programs = []
 foreach name : [
+  'consumer_group_join',
   'fan_out',
   'group_rebalance',
   'handshakes',

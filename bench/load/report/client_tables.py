@@ -7,10 +7,11 @@ from bench.load.suite import client_rows
 from bench.load.suite.results import short, value
 
 Document = dict[str, Any]
+# A table has its column titles by kind, and its lines as case, metric and label.
+Table = tuple[dict[str, str], list[tuple[str, str, str]]]
 
 _CLIENTS = {"pelton": "Pelton", "librdkafka": "librdkafka", "franz-go": "franz-go", "java": "Java", "raw": "Raw"}
-# Each table has its columns by kind, and its lines as case, metric and label.
-_TABLES = [
+_TABLES: list[Table] = [
     (
         _CLIENTS,
         [
@@ -40,15 +41,23 @@ _TABLES = [
 
 
 def markdown(document: Document) -> str:
+    machine = document["machine"]
+    versions = (
+        f"Pelton {machine['pelton']}, librdkafka {machine['librdkafka']}, franz-go {machine['franz_go']} and Apache "
+        f"Kafka's producer {machine['apache_kafka']} on Java {machine['java']}."
+    )
+    return render(document, versions, _TABLES)
+
+
+def render(document: Document, versions: str, tables: list[Table]) -> str:
+    """Returns the setup, the tables, the targets and the failed samples of any comparison."""
     machine, settings = document["machine"], document["settings"]
     setup = (
         f"These figures come from one run of `{settings['command']}` with {settings['rounds']} round(s), on "
-        f"{machine['cores']} cores of {machine['processor']} and Linux {machine['kernel']}. The versions are Pelton "
-        f"{machine['pelton']}, librdkafka {machine['librdkafka']}, franz-go {machine['franz_go']} and Apache Kafka's "
-        f"producer {machine['apache_kafka']} on Java {machine['java']}."
+        f"{machine['cores']} cores of {machine['processor']} and Linux {machine['kernel']}. The versions are {versions}"
     )
     lines = [textwrap.fill(setup, 120, break_on_hyphens=False)]
-    for columns, rows in _TABLES:
+    for columns, rows in tables:
         cells = [[label, *(_cell(document, case, kind, metric) for kind in columns)] for case, metric, label in rows]
         lines += _table(["Measurement", *columns.values()], [row for row in cells if any(row[1:])])
     verdicts = [

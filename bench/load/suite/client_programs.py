@@ -24,7 +24,7 @@ def command(client: str) -> Command:
             hint = "install librdkafka-dev, reconfigure the build and " if client == "librdkafka" else ""
             raise FileNotFoundError(f"{program} is missing: {hint}run tools/build release load_programs")
         return [program]
-    return {"franz-go": _franz_go, "java": _java}[client]()
+    return go_program("franz_client") if client == "franz-go" else _java()
 
 
 def versions() -> dict[str, str]:
@@ -34,16 +34,16 @@ def versions() -> dict[str, str]:
     return {"librdkafka": rdkafka, "franz_go": words[words.index("github.com/twmb/franz-go") + 1].removeprefix("v")}
 
 
-def _franz_go() -> Command:
-    sources = [*_GO_MODULE, _SOURCES / "franz_client.go"]
+def go_program(name: str) -> Command:
+    sources = [*_GO_MODULE, _SOURCES / f"{name}.go"]
 
     def build(folder: pathlib.Path) -> None:
         for source in sources:
             shutil.copy(source, folder)
-        go_build = [toolchains.go(), "build", "-mod=readonly", "-buildvcs=false", "-o", "franz_client", "."]
+        go_build = [toolchains.go(), "build", "-mod=readonly", "-buildvcs=false", "-o", name, "."]
         cache.fetch(go_build, folder, 900, env=toolchains.go_environment() | {"CGO_ENABLED": "0"})
 
-    return [cache.entry("bench-franz-go", sources, build) / "franz_client"]
+    return [cache.entry("bench-franz-go", sources, build) / name]
 
 
 def _java() -> Command:

@@ -79,6 +79,22 @@ class AgainstBest:
         return Verdict(self.row, self.text, f"{ratio:.3g} times", COMPARE[self.relation](ratio, self.factor))
 
 
+@dataclasses.dataclass
+class Growth:
+    """Pelton's figure in one row divided by its figure in a smaller row."""
+    row: str
+    smaller_row: str
+    metric: str
+    factor: float
+    text: str
+
+    def judge(self, results):
+        large, small = (value(results, row, "pelton", self.metric) for row in (self.row, self.smaller_row))
+        if large is None or not small:
+            return None
+        return Verdict(self.row, self.text, f"{large / small:.3g} times", large / small <= self.factor)
+
+
 PEERS = ("librdkafka", "franz-go", "java")
 # These are the targets of bench/load/compare_clients.
 CLIENT_GOALS = [
@@ -89,6 +105,20 @@ CLIENT_GOALS = [
     AgainstBest("client-consume", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of librdkafka's", ("librdkafka",)),
     AgainstBest("client-partitions", "cpu_ns_per_record", "<=", 1.5,
                 "CPU at 10,000 partitions at most 1.5 times that at 10", ("10",), ours="10000"),
+]
+
+KAFKA_SHORT_BACKOFF = "kafka-1ms"
+# These are the targets of bench/load/compare_coordinators.
+COORDINATOR_GOALS = [
+    *(AgainstBest(row, "transactions_per_s", ">=", 3, f"rate at least 3 times {text}", (kind,))
+      for row in ("transactions-1", "transactions-16")
+      for kind, text in (("kafka", "Apache Kafka's"), (KAFKA_SHORT_BACKOFF, "Apache Kafka's with 1 ms backoff"))),
+    *(AgainstBest("commit-to-consumer", f"{rank}_us", "<", 1, f"{rank} below the faster Apache Kafka's",
+                  ("kafka", KAFKA_SHORT_BACKOFF)) for rank in ("p50", "p99")),
+    *(goal
+      for metric, text in (("cpu_ms_to_target", "CPU until the new epoch"), ("cpu_ms_to_stable", "CPU until stable"))
+      for goal in (AgainstBest("join-large", metric, "<", 1, f"{text} below Apache Kafka's", ("kafka",)),
+                   Growth("join-large", "join-small", metric, 15, f"{text} at most 15 times that at 1/10 the size"))),
 ]
 
 GOALS = [

@@ -1,4 +1,4 @@
-"""Tests the targets and the report of the client comparison: python3 -m unittest tests/unit/bench/clients_test.py"""
+"""Tests the targets and the reports of the comparisons: python3 -m unittest tests/unit/bench/clients_test.py"""
 
 import pathlib
 import shutil
@@ -11,10 +11,13 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
 from bench.load.report import published  # noqa: E402
-from bench.load.suite import client_rows, goals, results  # noqa: E402
+from bench.load.suite import goals, results  # noqa: E402
+from bench.load.suite.comparisons import Comparison  # noqa: E402
 
 FACTS = ["cores", "processor", "kernel", "pelton", "librdkafka", "franz_go", "apache_kafka", "java"]
 METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99_us", "cpu_s_per_gb"]
+METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_ms_to_stable"]
+CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
 def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
@@ -22,8 +25,8 @@ def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
     return [verdict.reached for verdict in goals.judge(summary, goals.CLIENT_GOALS)]
 
 
-def all_samples(figure: float) -> dict[str, Any]:
-    return {case.name: {kind: [dict.fromkeys(METRICS, figure)] for kind in case.kinds} for case in client_rows.CASES}
+def all_samples(figure: float, comparison: Comparison = published.CLIENTS) -> dict[str, Any]:
+    return {case.name: {kind: [dict.fromkeys(METRICS, figure)] for kind in case.kinds} for case in comparison.cases}
 
 
 class Targets(unittest.TestCase):
@@ -39,9 +42,16 @@ class Targets(unittest.TestCase):
         self.assertEqual(verdicts("client-latency", "ack_p99_us", dict.fromkeys(["pelton", *goals.PEERS], 50)), [False])
 
     def test_the_cases_provide_what_every_target_needs(self) -> None:
-        self.assertEqual(
-            len(goals.judge(results.summarise(all_samples(1)), goals.CLIENT_GOALS)), len(goals.CLIENT_GOALS)
-        )
+        for comparison in (published.CLIENTS, published.COORDINATORS):
+            judged = goals.judge(results.summarise(all_samples(1, comparison)), comparison.goals)
+            self.assertEqual(len(judged), len(comparison.goals))
+
+    def test_growth_is_judged_against_the_smaller_group(self) -> None:
+        for large, reached in ((30, True), (31, False)):
+            figures = {"join-large": large, "join-small": 2}
+            samples = {case: {"pelton": [{"cpu_ms_to_stable": figure}]} for case, figure in figures.items()}
+            [verdict] = goals.judge(results.summarise(samples), goals.COORDINATOR_GOALS)
+            self.assertEqual(verdict.reached, reached)
 
 
 class Publishing(unittest.TestCase):
@@ -53,22 +63,35 @@ class Publishing(unittest.TestCase):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
         self.page = self.root / "docs" / "performance.md"
+        self.comparison = published.CLIENTS
 
     def publish(self, samples: dict[str, Any], quick: bool = False, failures: tuple[str, ...] = ()) -> None:
         settings = {"quick": quick, "rounds": 1, "command": "compare_clients"}
-        judged = goals.judge(results.summarise(samples), goals.CLIENT_GOALS)
+        judged = goals.judge(results.summarise(samples), self.comparison.goals)
         results.write(self.root / "run.json", dict.fromkeys(FACTS, "1"), settings, samples, judged, failures)
-        published.publish_clients(self.root, self.root / "run.json")
+        published.publish_comparison(self.root, self.comparison, self.root / "run.json")
 
     def test_replaces_only_the_client_figures(self) -> None:
-        before = self.page.read_text().partition(published.CLIENT_BEGIN)[0]
+        before = self.page.read_text().partition(CLIENT_BEGIN)[0]
         self.publish(all_samples(777))
-        head, _, clients = self.page.read_text().partition(published.CLIENT_BEGIN)
+        head, _, clients = self.page.read_text().partition(CLIENT_BEGIN)
         self.assertEqual(head, before)
         self.assertIn("| Producer CPU per record, ns | 777 | 777 | 777 | 777 | 777 |", clients)
         self.assertIn("**missed**", clients)
         self.assertNotIn(self.page, published.stale_files(self.root))
-        self.page.write_text(head + published.CLIENT_BEGIN + clients.replace("777", "7"))
+        self.page.write_text(head + CLIENT_BEGIN + clients.replace("777", "7"))
+        self.assertIn(self.page, published.stale_files(self.root))
+
+    def test_replaces_only_the_coordinator_figures(self) -> None:
+        self.comparison = published.COORDINATORS
+        marker = published.marker_of(self.comparison)
+        head, _, rest = self.page.read_text().partition(marker)
+        self.publish(all_samples(777, self.comparison))
+        text = self.page.read_text()
+        self.assertTrue(text.startswith(head + marker) and text.endswith(rest[rest.index(published.END) :]))
+        self.assertIn("| Transactions per second, 1 producer | 777 | 777 | 777 | 777 |", text)
+        self.assertNotIn(self.page, published.stale_files(self.root))
+        self.page.write_text(text.replace("| 777 | 777 |", "| 777 | 7 |"))
         self.assertIn(self.page, published.stale_files(self.root))
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
@@ -80,6 +103,7 @@ class Publishing(unittest.TestCase):
         self.assertRaises(ValueError, self.publish, complete, quick=True)
         self.assertRaises(ValueError, self.publish, complete, failures=("client-produce java: failed",))
         self.assertRaises(ValueError, self.publish, {"client-produce": complete["client-produce"]})
+        self.assertRaises(ValueError, self.publish, complete | {"client-produce": {"pelton": [{"p50_us": 1}]}})
         self.assertEqual(self.page.read_text(), before)
 
 

@@ -1,0 +1,83 @@
+"""The command line and the rounds that bench/load/compare_clients and bench/load/compare_coordinators share."""
+
+import argparse
+import dataclasses
+import pathlib
+import shlex
+import signal
+import sys
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from bench.load.suite import client_programs, goals, machine, results
+from bench.load.suite.client_rows import Case, Sample
+from bench.load.suite.context import Context
+from tests.support import processes
+
+OUTPUT = processes.ROOT / "build" / "bench"
+
+
+@dataclasses.dataclass
+class Comparison:
+    name: str  # The command is bench/load/compare_NAME, and its result file is NAME.json.
+    cases: Sequence[Case]
+    take_sample: Callable[[Case, Context, str], Sample]
+    goals: Sequence[Any]
+    markdown: Callable[[dict[str, Any]], str]
+
+
+class Run:
+    """One run of a comparison, as the command line selects it."""
+
+    def __init__(self, comparison: Comparison, description: str) -> None:
+        self._comparison = comparison
+        self.arguments = _parse_arguments(comparison.cases, description)
+        self.cases = [case for case in comparison.cases if case.name.startswith(tuple(self.arguments.cases or [""]))]
+        self.failures: list[str] = []
+        self.result_file: pathlib.Path = OUTPUT / f"{comparison.name}.json"
+        self._rounds = self.arguments.rounds or (1 if self.arguments.quick else 3)
+        self._samples: dict[str, dict[str, list[Sample]]] = {}
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(f"compare_{comparison.name}: ended by SIGTERM"))
+        OUTPUT.mkdir(parents=True, exist_ok=True)
+        self._facts = machine.facts(OUTPUT) | client_programs.versions()
+
+    def measure(self, case: Case, context: Context) -> None:
+        """Runs the kinds one after another in each round, and reverses their order between rounds."""
+        kinds = [kind for kind in case.kinds if kind in (self.arguments.only or case.kinds)]
+        for context.round in range(self._rounds):
+            for kind in kinds[:: -1 if context.round % 2 else 1]:
+                try:
+                    sample = self._comparison.take_sample(case, context, kind)
+                except (AssertionError, OSError, ValueError) as problem:
+                    self.failures.append(f"{case.name} {kind}: {problem}")
+                    print(f"FAILED: {self.failures[-1]}", flush=True)
+                    continue
+                self._samples.setdefault(case.name, {}).setdefault(kind, []).append(sample)
+                figures = "  ".join(f"{name}={figure:.4g}" for name, figure in sample.items())
+                print(f"{case.name:22}{kind:12}{figures}", flush=True)
+
+    def report(self) -> None:
+        """Writes the result file and the tables, and prints the tables."""
+        verdicts = goals.judge(results.summarise(self._samples), self._comparison.goals)
+        command = shlex.join([f"bench/load/compare_{self._comparison.name}", *sys.argv[1:]])
+        settings = {"quick": self.arguments.quick, "rounds": self._rounds, "command": command}
+        document = results.write(self.result_file, self._facts, settings, self._samples, verdicts, self.failures)
+        report = self._comparison.markdown(document)
+        self.result_file.with_suffix(".md").write_text(report)
+        print(f"\n{report}")
+
+
+def _parse_arguments(cases: Sequence[Case], description: str) -> argparse.Namespace:
+    names, kinds = [case.name for case in cases], sorted({kind for case in cases for kind in case.kinds})
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("--quick", action="store_true", help="take one round of small loads; the figures are rough")
+    parser.add_argument("--publish", action="store_true", help="replace these figures in docs/performance.md")
+    parser.add_argument("--rounds", type=int, help="the default is 3")
+    parser.add_argument("--only", action="append", choices=kinds, help="measure only this; it can be repeated")
+    parser.add_argument("cases", nargs="*", help=f"names, or their beginnings, out of: {', '.join(names)}")
+    arguments = parser.parse_args()
+    if unknown := [prefix for prefix in arguments.cases if not any(name.startswith(prefix) for name in names)]:
+        parser.error(f"no such case: {', '.join(unknown)}")
+    if arguments.publish and (arguments.quick or arguments.cases or arguments.only):
+        parser.error("--publish needs all cases, and neither --quick nor --only")
+    return arguments
