@@ -1,12 +1,11 @@
-// FindCoordinator: who coordinates groups (and, once there are some, transactions and share
-// groups).
+// FindCoordinator: the broker that coordinates a group or a transactional id.
 
 #include "proto/messages/find_coordinator.h"
 
 #include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
 #include "broker/controller/internal_topics.h"
-#include "broker/group/group_lookup.h"
+#include "broker/coordinator/coordinator_lookup.h"
 #include "broker/handlers/handlers.h"
 #include "broker/metadata/topology.h"
 #include "broker/request/request.h"
@@ -26,7 +25,7 @@ constexpr int16_t kSeveralKeysFrom = 4;
 constexpr int16_t kShareKeysFrom = 6;
 
 struct Finding {
-  KeyType type;
+  std::string_view topic;
   std::span<Coordinator> answers;
 };
 
@@ -83,8 +82,8 @@ void find(BrokerShard& here, Request& request) {
   Topology seen = topology(*here.catalog, request.connection(), here.config);
   for (Coordinator& answer : finding.answers) {
     if (answer.error_code != 0) continue;
-    auto place = group::coordinator_place(*here.catalog, answer.key);
-    const BrokerNode* node = place ? seen.coordinator(kOffsetsTopic, place->partition) : nullptr;
+    auto place = coordinator::place_of(*here.catalog, finding.topic, answer.key);
+    const BrokerNode* node = place ? seen.coordinator(finding.topic, place->partition) : nullptr;
     if (node == nullptr) {
       set_error(answer, ErrorCode::kCoordinatorNotAvailable);
       continue;
@@ -106,11 +105,9 @@ bool check(const Request& request, KeyType type, std::span<Coordinator> answers)
       set_error(answer, ErrorCode::kInvalidRequest, "unknown key type");
     } else if (!allowed(request, type, answer.key)) {
       set_error(answer, refusal(type));
-    } else if (type != KeyType::kGroup) {
+    } else if (type == KeyType::kShare) {
       // An error that clients do not retry: waiting does not bring the feature.
-      set_error(answer, ErrorCode::kUnsupportedVersion,
-                type == KeyType::kTransaction ? "transactions are not supported by this broker"
-                                              : "share groups are not supported by this broker");
+      set_error(answer, ErrorCode::kUnsupportedVersion, "share groups are not supported by this broker");
     } else {
       any = true;
     }
@@ -136,9 +133,9 @@ void handle(BrokerShard& here, Request& request) {
   auto type = static_cast<KeyType>(asked->key_type);
   if (!check(request, type, answers)) return respond(request, answers);
   Finding* finding = request.arena().make<Finding>();
-  *finding = {type, answers};
+  *finding = {type == KeyType::kGroup ? kOffsetsTopic : kTransactionsTopic, answers};
   request.state = finding;
-  ensure_internal_topic(here, request, kOffsetsTopic, &find);
+  ensure_internal_topic(here, request, finding->topic, &find);
 }
 
 }  // namespace pelton::broker::find_coordinator_api

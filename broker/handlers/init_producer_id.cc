@@ -1,57 +1,83 @@
-// InitProducerId: ids for idempotent producers. Transactions are not there yet.
+// InitProducerId: a new id for an idempotent producer, or the id and next epoch of a transactional id.
 
 #include "proto/messages/init_producer_id.h"
 
 #include "broker/auth/authorize.h"
 #include "broker/controller/writer.h"
+#include "broker/coordinator/coordinator_lookup.h"
 #include "broker/handlers/handlers.h"
+#include "broker/metadata/well_known.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/transaction/transaction_shard.h"
 
 namespace pelton::broker::init_producer_id_api {
 namespace {
 
+using coordinator::Producer;
 using proto::ErrorCode;
 using proto::InitProducerIdRequest;
 using proto::InitProducerIdResponse;
+
+constexpr int16_t kProducerFencedFrom = 4;
 
 struct State : CatalogWriter::ProducerIdWaiter {
   Request* request = nullptr;
 };
 
-void respond(Request& request, ErrorCode error, int64_t producer_id) {
+void respond(Request& request, ErrorCode error, Producer producer = {}) {
+  if (request.version() < kProducerFencedFrom) error = transaction::without_producer_fenced(error);
   InitProducerIdResponse response;
   response.error_code = static_cast<int16_t>(error);
-  response.producer_id = proto::ProducerId(producer_id);
-  response.producer_epoch = error == ErrorCode::kNone ? 0 : -1;
+  response.producer_id = proto::ProducerId(producer.id);
+  response.producer_epoch = producer.epoch;
   request.respond(response);
 }
 
 void on_producer_id(void* owner, ErrorCode error, int64_t producer_id) {
+  Request& request = *static_cast<State*>(owner)->request;
   // Whatever kept the block from being written, clients know this one and try again.
-  if (error != ErrorCode::kNone) error = ErrorCode::kCoordinatorNotAvailable;
-  respond(*static_cast<State*>(owner)->request, error, producer_id);
+  if (error != ErrorCode::kNone) return respond(request, ErrorCode::kCoordinatorNotAvailable);
+  respond(request, error, {producer_id, 0});
 }
 
 void ask_for_id(BrokerShard& here, Request& request) {
   here.catalog_writer->next_producer_id(*static_cast<State*>(request.state));
 }
 
+void init_on_coordinator(BrokerShard& here, Request& request) {
+  const auto& body = *static_cast<InitProducerIdRequest*>(request.state);
+  transaction::InitCall call{.timeout_ms = body.transaction_timeout_ms};
+  if (body.producer_id.value != transaction::kNoProducerId)
+    call.expected = Producer{body.producer_id.value, body.producer_epoch};
+  here.transactions->submit(*body.transactional_id, call,
+                            [&request](ErrorCode error, Producer producer) { respond(request, error, producer); });
+}
+
+void init_transactional(BrokerShard& here, Request& request, InitProducerIdRequest& body) {
+  if (!authorize(request, Operation::kWrite, ResourceType::kTransactionalId, *body.transactional_id))
+    return respond(request, ErrorCode::kTransactionalIdAuthorizationFailed);
+  bool has_id = body.producer_id.value != transaction::kNoProducerId;
+  if (has_id != (body.producer_epoch != transaction::kNoEpoch) || body.transactional_id->empty())
+    return respond(request, ErrorCode::kInvalidRequest);
+  if (body.transaction_timeout_ms <= 0 || body.transaction_timeout_ms > here.config.transactions.max_timeout_ms)
+    return respond(request, ErrorCode::kInvalidTransactionTimeout);
+  request.state = &body;
+  if (!coordinator::route(here, request, kTransactionsTopic, *body.transactional_id, &init_on_coordinator))
+    respond(request, ErrorCode::kNotCoordinator);
+}
+
 }  // namespace
 
-void handle(BrokerShard&, Request& request) {
-  const auto* asked = request.decode<InitProducerIdRequest>();
+void handle(BrokerShard& here, Request& request) {
+  auto* asked = request.decode<InitProducerIdRequest>();
   if (asked == nullptr) return;
-  constexpr int64_t kNone = -1;
-  if (asked->transactional_id) {
-    bool named = !asked->transactional_id->empty();
-    return respond(request, named ? ErrorCode::kUnsupportedVersion : ErrorCode::kInvalidRequest, kNone);
-  }
+  if (asked->transactional_id) return init_transactional(here, request, *asked);
   if ((asked->producer_id.value < 0) != (asked->producer_epoch < 0)) {
-    return respond(request, ErrorCode::kInvalidRequest, kNone);
+    return respond(request, ErrorCode::kInvalidRequest);
   }
   if (!authorize(request, Operation::kIdempotentWrite, ResourceType::kCluster, kClusterResource)) {
-    return respond(request, ErrorCode::kClusterAuthorizationFailed, kNone);
+    return respond(request, ErrorCode::kClusterAuthorizationFailed);
   }
   State& state = request.make_state<State>();
   state.owner = &state;
