@@ -24,8 +24,8 @@ inline constexpr std::string_view kClusterResource = "kafka-cluster";
 bool authorize(const Request& request, Operation operation, ResourceType type,
                std::string_view resource);
 
-// Whether the request's principal may act as a broker of the cluster (ClusterAction): ending other clients'
-// transactions is no client's business. Who may is named in super.users and has shown its certificate; on other
+// Whether the request's principal may act as a broker of the cluster (ClusterAction): a replica's Fetch returns
+// records that are not committed. Who may is named in super.users and has shown its certificate; on other
 // connections nobody knows who speaks. On the connection's shard.
 bool authorize_broker(const Request& request);
 

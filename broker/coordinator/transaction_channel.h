@@ -48,6 +48,7 @@ struct TransactionStatus {
   int64_t producer_id = -1;
   int16_t producer_epoch = -1;
   Phase phase = Phase::kIdle;
+  int16_t transaction_version = 0;  // The protocol version of the client that ran the last transaction.
   std::vector<TransactionPartition> partitions;
 };
 

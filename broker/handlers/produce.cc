@@ -50,6 +50,7 @@ void locate_all(ProduceState& state) {
       ProduceSlot& slot = state.slots[next++];
       slot.index = partition.index;
       slot.acks = state.asked.acks;
+      slot.version = state.request.version();
       slot.timeout_ms = state.asked.timeout_ms;
       locate(state.home, state.request, topic, slot);
       if (slot.shard == kNoShard) continue;
@@ -67,13 +68,18 @@ bool is_transactional(Bytes records) {
   return size && *size <= records.size() && BatchView(records).transactional();
 }
 
-// A transactional batch in a request without a transactional id: there is nobody to authorize.
-bool has_stray_transactional(const ProduceRequest& asked) {
-  if (asked.transactional_id) return false;
+bool has_transactional(const ProduceRequest& asked) {
   for (const auto& topic : asked.topic_data)
     for (const auto& partition : topic.partition_data)
       if (is_transactional(partition.records.bytes)) return true;
   return false;
+}
+
+// Transactional batches need a transactional id that the client may write.
+bool may_write_transactional(const ProduceState& state) {
+  if (!has_transactional(state.asked)) return true;
+  const auto& id = state.asked.transactional_id;
+  return id && authorize(state.request, Operation::kWrite, ResourceType::kTransactionalId, *id);
 }
 
 // The transactional batches of a request belong to one producer.
@@ -98,7 +104,7 @@ bool has_several_producers(const ProduceState& state) {
 void check_request(ProduceState& state) {
   ErrorCode whole = ErrorCode::kNone;
   std::string_view why;
-  if (has_stray_transactional(state.asked)) {
+  if (!may_write_transactional(state)) {
     whole = ErrorCode::kTransactionalIdAuthorizationFailed;
   } else if (has_several_producers(state)) {
     whole = ErrorCode::kInvalidProducerIdMapping;
@@ -120,6 +126,11 @@ void check_batch(ProduceState& state, ProduceSlot& slot) {
   const storage::LogConfig& config = slot.topic->log_config;
   check_header(slot, config);
   if (slot.error != ErrorCode::kNone) return;
+  if (BatchView(slot.batch).transactional()) {
+    slot.transactional_id = state.asked.transactional_id.value_or(std::string_view());
+    // A commit is acknowledged before its markers are written, so the batches before it must be durable already.
+    if (slot.acks == 1) slot.acks = -1;
+  }
   prepare_slot(state, slot, config);
 }
 

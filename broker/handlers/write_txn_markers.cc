@@ -1,17 +1,17 @@
-// WriteTxnMarkers: a transaction's coordinator ends it in the partitions that it wrote to.
+// WriteTxnMarkers ends transactions in partitions. Coordinators of other brokers and kafka-transactions.sh send it.
 
 #include "proto/messages/write_txn_markers.h"
 
+#include <span>
+#include <string>
 #include <vector>
 
+#include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
-#include "broker/handlers/dispatch.h"
+#include "broker/coordinator/transaction_channel.h"
 #include "broker/handlers/handlers.h"
-#include "broker/partition/partition_set.h"
-#include "broker/request/fan_out.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
-#include "proto/records/batch_builder.h"
 
 namespace pelton::broker::write_txn_markers_api {
 namespace {
@@ -19,100 +19,77 @@ namespace {
 using proto::ErrorCode;
 using proto::WriteTxnMarkersRequest;
 using proto::WriteTxnMarkersResponse;
+using MarkerResult = WriteTxnMarkersResponse::WritableTxnMarkerResult;
+using TopicResult = WriteTxnMarkersResponse::WritableTxnMarkerTopicResult;
+using PartitionResult = WriteTxnMarkersResponse::WritableTxnMarkerPartitionResult;
 
-struct MarkerSlot : FanOut<MarkerSlot>::SlotBase {
-  Uuid topic_id;
-  int32_t index = 0;
-  const WriteTxnMarkersRequest::WritableTxnMarker* marker = nullptr;
-  ErrorCode error = ErrorCode::kNone;
-  std::vector<uint8_t> batch;  // until it is written
-  CommitWaiter waiter;
-};
+// A marker holds less memory than this until it is committed.
+constexpr size_t kBytesPerMarker = 1024;
 
 struct MarkersState {
-  const WriteTxnMarkersRequest* asked;
-  std::span<MarkerSlot> slots;
+  Request& request;
+  WriteTxnMarkersResponse response;
+  size_t pending = 1;  // It counts the channel's calls, and the handler itself while it starts them.
+
+  void finish_one() {
+    if (--pending == 0) request.respond(response);
+  }
 };
 
-std::vector<uint8_t> marker_batch(const WriteTxnMarkersRequest::WritableTxnMarker& marker, int64_t now_ms) {
-  proto::BatchOptions options{.producer_id = marker.producer_id.value,
-                              .producer_epoch = marker.producer_epoch,
-                              .transactional = true,
-                              .control = true};
-  auto type = marker.transaction_result ? proto::ControlType::kCommit : proto::ControlType::kAbort;
-  std::vector<uint8_t> batch;
-  proto::build_end_transaction_marker(options, now_ms, type, marker.coordinator_epoch, batch);
-  return batch;
+ErrorCode check_marker(const Request& request, const WriteTxnMarkersRequest::WritableTxnMarker& marker) {
+  bool allowed = authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource) ||
+                 authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+  if (!allowed) return ErrorCode::kClusterAuthorizationFailed;
+  return marker.producer_id.value < 0 || marker.producer_epoch < 0 ? ErrorCode::kInvalidRequest : ErrorCode::kNone;
 }
 
-bool append(BrokerShard& here, MarkerSlot& slot) {
-  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
-  if (partition == nullptr) {
-    slot.error = ErrorCode::kNotLeaderOrFollower;
-    return true;
-  }
-  int64_t now_ms = here.shard.loop().wall_ms();
-  slot.batch = marker_batch(*slot.marker, now_ms);
-  auto appended = partition->append(slot.batch, storage::AppendOrigin::kCoordinator, now_ms,
-                                    slot.marker->transaction_version);
-  slot.error = appended.error;
-  if (slot.error != ErrorCode::kNone) return true;
-  slot.waiter.offset = appended.last_offset + 1;
-  slot.waiter.owner = &slot;
-  slot.waiter.done = [](void* owner, ErrorCode error) {
-    auto& its_slot = *static_cast<MarkerSlot*>(owner);
-    its_slot.error = error;
-    FanOut<MarkerSlot>::finish(its_slot);
-  };
-  partition->wait_committed(slot.waiter);
-  return false;
+// The sender addresses partitions, so an unavailable group coordinator is reported as a partition without a leader.
+ErrorCode translate_marker_error(ErrorCode error) {
+  bool unavailable = error == ErrorCode::kCoordinatorNotAvailable || error == ErrorCode::kNotCoordinator ||
+                     error == ErrorCode::kCoordinatorLoadInProgress;
+  return unavailable ? ErrorCode::kNotLeaderOrFollower : error;
 }
 
-void respond(BrokerShard&, Request& request) {
-  auto& state = *static_cast<MarkersState*>(request.state);
-  proto::Arena& arena = request.arena();
-  auto markers = arena.array<WriteTxnMarkersResponse::WritableTxnMarkerResult>(state.asked->markers.size());
-  size_t next = 0;
-  for (size_t i = 0; i < markers.size(); ++i) {
-    const auto& asked = state.asked->markers[i];
-    markers[i].producer_id = asked.producer_id;
-    auto topics = arena.array<WriteTxnMarkersResponse::WritableTxnMarkerTopicResult>(asked.topics.size());
-    for (size_t each = 0; each < topics.size(); ++each) {
-      topics[each].name = asked.topics[each].name;
-      topics[each].partitions =
-          arena.array<WriteTxnMarkersResponse::WritableTxnMarkerPartitionResult>(
-              asked.topics[each].partition_indexes.size());
-      for (auto& answer : topics[each].partitions) {
-        const MarkerSlot& slot = state.slots[next++];
-        answer.partition_index = slot.index;
-        answer.error_code = proto::wire(slot.error);
+void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersRequest::WritableTxnMarker& marker,
+                  MarkerResult& result) {
+  proto::Arena& arena = state.request.arena();
+  ErrorCode rejection = check_marker(state.request, marker);
+  std::vector<coordinator::TransactionPartition> partitions;
+  std::vector<PartitionResult*> rows;
+  auto topics = arena.array<TopicResult>(marker.topics.size());
+  for (size_t t = 0; t < topics.size(); ++t) {
+    const auto& topic = marker.topics[t];
+    auto topic_rows = arena.array<PartitionResult>(topic.partition_indexes.size());
+    for (size_t p = 0; p < topic_rows.size(); ++p) {
+      PartitionResult& row = topic_rows[p];
+      row.partition_index = topic.partition_indexes[p];
+      if (rejection != ErrorCode::kNone) {
+        row.error_code = proto::wire(rejection);
+      } else if (here.catalog->find_partition(topic.name, row.partition_index) == nullptr) {
+        // The name of an unknown topic may be long, so it is not copied for each partition.
+        row.error_code = proto::wire(ErrorCode::kUnknownTopicOrPartition);
+      } else {
+        partitions.push_back({std::string(topic.name), row.partition_index});
+        rows.push_back(&row);
       }
     }
-    markers[i].topics = topics;
+    topics[t].name = topic.name;
+    topics[t].partitions = topic_rows;
   }
-  WriteTxnMarkersResponse response;
-  response.markers = markers;
-  request.respond(response);
-}
-
-void locate(BrokerShard& here, std::string_view topic, MarkerSlot& slot) {
-  if (slot.marker->producer_id.value < 0 || slot.marker->producer_epoch < 0) {
-    slot.error = ErrorCode::kInvalidRequest;
-    return;
-  }
-  const TopicInfo* info = here.catalog->find(topic);
-  const PartitionInfo* partition = here.catalog->find_partition(topic, slot.index);
-  if (partition == nullptr) {
-    slot.error = ErrorCode::kUnknownTopicOrPartition;
-    return;
-  }
-  // Coordinators write their partitions alone: one that takes part in transactions ends them itself.
-  if (info->internal) {
-    slot.error = ErrorCode::kNotLeaderOrFollower;
-    return;
-  }
-  slot.topic_id = info->id;
-  slot.shard = partition->shard;
+  result.producer_id = marker.producer_id;
+  result.topics = topics;
+  if (partitions.empty()) return;
+  ++state.pending;
+  here.transaction_channel->write_markers(
+      {.producer_id = marker.producer_id.value,
+       .producer_epoch = marker.producer_epoch,
+       .coordinator_epoch = marker.coordinator_epoch,
+       .transaction_version = marker.transaction_version,
+       .commit = marker.transaction_result},
+      std::move(partitions), [&state, rows = std::move(rows)](const std::vector<ErrorCode>& errors) {
+        for (size_t i = 0; i < rows.size(); ++i) rows[i]->error_code = proto::wire(translate_marker_error(errors[i]));
+        state.finish_one();
+      });
 }
 
 }  // namespace
@@ -121,29 +98,17 @@ void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<WriteTxnMarkersRequest>();
   if (asked == nullptr) return;
   size_t count = 0;
-  for (const auto& marker : asked->markers)
-    for (const auto& topic : marker.topics) count += topic.partition_indexes.size();
-  if (!answer_has_room(request.arena(), count * sizeof(MarkerSlot)))
-    return request.close_connection("too many partitions in one WriteTxnMarkers request");
-  auto slots = request.make_states<MarkerSlot>(count);
-  request.state = &request.make_state<MarkersState>(MarkersState{asked, slots});
-  bool allowed = authorize_broker(request);
-  size_t next = 0;
   for (const auto& marker : asked->markers) {
-    for (const auto& topic : marker.topics) {
-      for (int32_t index : topic.partition_indexes) {
-        MarkerSlot& slot = slots[next++];
-        slot.index = index;
-        slot.marker = &marker;
-        if (allowed) {
-          locate(here, topic.name, slot);
-        } else {
-          slot.error = ErrorCode::kClusterAuthorizationFailed;
-        }
-      }
-    }
+    for (const auto& topic : marker.topics) count += topic.partition_indexes.size();
   }
-  request.make_state<FanOut<MarkerSlot>>(here, request, &append, &respond).start(slots);
+  if (!answer_has_room(request.arena(), count * kBytesPerMarker)) {
+    return request.close_connection("too many partitions in one WriteTxnMarkers request");
+  }
+  auto& state = request.make_state<MarkersState>(MarkersState{.request = request});
+  auto results = request.arena().array<MarkerResult>(asked->markers.size());
+  state.response.markers = results;
+  for (size_t i = 0; i < results.size(); ++i) start_marker(here, state, asked->markers[i], results[i]);
+  state.finish_one();
 }
 
 }  // namespace pelton::broker::write_txn_markers_api

@@ -24,7 +24,7 @@ Partition::Partition(Notices& notices, WatchTurns& watch_turns, storage::TopicPa
       always_synced_(always_synced) {}
 
 Partition::~Partition() {
-  CHECK(committed_waiters_.empty() && written_waiters_.empty() && warming_waiters_.empty(),
+  CHECK(committed_waiters_.empty() && written_waiters_.empty() && synced_waiters_.empty() && warming_waiters_.empty(),
         "retire the partition first");
 }
 
@@ -97,6 +97,14 @@ void Partition::wait_written(CommitWaiter& waiter) {
   wait_in(written_waiters_, waiter);
 }
 
+void Partition::wait_synced(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  if (waiter.offset <= log_->synced_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (log_->failed()) return waiter.done(waiter.owner, proto::ErrorCode::kKafkaStorageError);
+  wait_in(synced_waiters_, waiter);
+  log_->request_sync();
+}
+
 void Partition::wait_in(Waiters& waiters, CommitWaiter& waiter) {
   // Nearly always the last place: only a repeated batch waits for an offset before others.
   auto place = waiters.end();
@@ -161,6 +169,7 @@ void Partition::on_written() {
 
 void Partition::on_synced() {
   if (synced_policy()) advance_high_watermark(log_->synced_end());
+  wake_up_to(synced_waiters_, log_->synced_end().offset);
 }
 
 void Partition::on_suspended(SysError error) {
@@ -185,6 +194,7 @@ void Partition::on_log_failed(SysError error) {
   }
   end_all(written_waiters_, proto::ErrorCode::kKafkaStorageError);
   end_all(committed_waiters_, proto::ErrorCode::kKafkaStorageError);
+  end_all(synced_waiters_, proto::ErrorCode::kKafkaStorageError);
   end_all(warming_waiters_, proto::ErrorCode::kKafkaStorageError);
   tell_watches();
   if (owner_ != nullptr && !retired_) owner_->on_log_failed(*this, error);
@@ -198,6 +208,7 @@ void Partition::retire(proto::ErrorCode error) {
   retired_ = true;
   end_all(written_waiters_, error);
   end_all(committed_waiters_, error);
+  end_all(synced_waiters_, error);
   end_all(warming_waiters_, error);
   tell_watches();
 }

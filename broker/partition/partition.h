@@ -80,6 +80,8 @@ class Partition final : public storage::LogObserver {
   void warmed();
   void wait_committed(CommitWaiter& waiter);  // acks=all
   void wait_written(CommitWaiter& waiter);    // acks=1 and acks=0 (for the bytes' sake)
+  // Syncs the log up to the waiter's offset, whatever flush.messages specifies. That offset must have been written.
+  void wait_synced(CommitWaiter& waiter);
   // Told once, when readers can see more or other things: the high watermark (and with it the last stable offset) or
   // the log start moved, or the partition is going away.
   void watch(PartitionWatch& watch) { watches_.push_back(watch); }
@@ -141,6 +143,7 @@ class Partition final : public storage::LogObserver {
   uint32_t log_generation_ = 0;
   Waiters committed_waiters_;
   Waiters written_waiters_;
+  Waiters synced_waiters_;
   Waiters warming_waiters_;  // to append
   PartitionWatches watches_;
   PartitionWatches log_end_watches_;

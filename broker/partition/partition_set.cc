@@ -231,6 +231,7 @@ void PartitionSet::on_reloaded(Partition& partition) {
   set_unusable(partition, false);
   // The coordinator of the partition loads it now.
   if (is_internal_topic(partition.id().topic)) here_.notify_catalog_applied();
+  if (reload_listener_) reload_listener_(partition);
 }
 
 void PartitionSet::set_unusable(const Partition& partition, bool unusable) {

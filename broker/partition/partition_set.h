@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -56,6 +57,10 @@ class PartitionSet final : private PartitionOwner {
   // Returns how many partitions of the catalog belong here and could not be created yet.
   size_t uncreated() const { return uncreated_; }
   WatchTurns& watch_turns() { return watch_turns_; }
+
+  // The listener is called when the log of an offline partition has been loaded again.
+  using ReloadListener = std::move_only_function<void(Partition& partition)>;
+  void set_reload_listener(ReloadListener listener) { reload_listener_ = std::move(listener); }
 
   // Records whether a partition of an internal topic is offline, or its coordinator cannot load it.
   void set_unusable(const Partition& partition, bool unusable);
@@ -132,6 +137,7 @@ class PartitionSet final : private PartitionOwner {
   size_t tried_in_vain_ = 0;
   std::string first_failure_;
   std::string logged_failure_;
+  ReloadListener reload_listener_;
   LogReloader reloader_;  // It may hold a log of one of the partitions, so it is destroyed before them.
   mutable std::mutex unusable_mutex_;
   std::set<std::pair<Uuid, int32_t>> unusable_;

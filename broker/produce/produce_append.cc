@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "broker/partition/partition_set.h"
+#include "broker/produce/produce_shard.h"
+#include "broker/produce/warm_append.h"
 #include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
@@ -34,23 +36,17 @@ void start_timeout(ProduceSlot& slot) {
   loop.timers().start(slot.timeout, loop.now_ns() + ms * 1'000'000);
 }
 
-// A transaction may go on where it is ongoing. Whether one may begin its coordinator says, and there is none:
-// what Apache Kafka's answers for a transactional id that it does not know.
-ErrorCode check_transaction(const storage::Log& log, const proto::BatchView& batch) {
-  if (!batch.transactional()) return ErrorCode::kNone;
-  switch (log.transaction_standing(batch.producer_id(), batch.producer_epoch())) {
-    case storage::TransactionStanding::kOngoing: return ErrorCode::kNone;
-    case storage::TransactionStanding::kStaleEpoch: return ErrorCode::kInvalidProducerEpoch;
-    case storage::TransactionStanding::kUnknown: break;
-  }
-  return ErrorCode::kInvalidProducerIdMapping;
+bool admit_slot(ProduceSlot& slot, Partition& partition) {
+  if (proto::BatchView(slot.batch).transactional()) return slot.here->produce->verifier().admit(slot, partition);
+  return append_admitted(slot, partition);
 }
 
-// True: the slot has its answer.
-bool append_now(ProduceSlot& slot, Partition& partition) {
+void finish_slot(ProduceSlot& slot) { FanOut<ProduceSlot>::finish(slot); }
+
+}  // namespace
+
+bool append_admitted(ProduceSlot& slot, Partition& partition) {
   BrokerShard& here = *slot.here;
-  slot.error = check_transaction(partition.log(), proto::BatchView(slot.batch));
-  if (slot.error != ErrorCode::kNone) return true;
   slot.appended = partition.append(slot.batch, storage::AppendOrigin::kClient, here.shard.loop().wall_ms());
   slot.error = slot.appended.error;
   if (!hides_start_offset(slot.error)) slot.log_start_offset = partition.log().log_start_offset();
@@ -68,38 +64,6 @@ bool append_now(ProduceSlot& slot, Partition& partition) {
   }
   return false;
 }
-
-// Its turn has come, behind the slot that had the log's end looked at.
-void on_warm(void* owner, ErrorCode error) {
-  auto* slot = static_cast<ProduceSlot*>(owner);
-  slot->error = error;
-  if (error != ErrorCode::kNone || append_now(*slot, *slot->partition)) FanOut<ProduceSlot>::finish(*slot);
-}
-
-void warm_up(void* owner);
-
-// False: warm_up() comes later.
-bool look_at_end(ProduceSlot& slot, Partition& partition) {
-  return run_lookup(slot.here->storage, slot.cold, &slot, &warm_up, [&] { partition.log().look_at_end(); });
-}
-
-void warm_up(void* owner) {
-  auto& slot = *static_cast<ProduceSlot*>(owner);
-  // It may have been deleted meanwhile.
-  Partition* partition = slot.here->partitions->find(slot.topic_id, slot.index);
-  bool gone = partition == nullptr || partition->retired();
-  if (!gone && !look_at_end(slot, *partition)) return;
-  slot.cold.reset();
-  if (gone) {
-    slot.error = ErrorCode::kNotLeaderOrFollower;
-    return FanOut<ProduceSlot>::finish(slot);
-  }
-  bool answered = append_now(slot, *partition);
-  partition->warmed();
-  if (answered) FanOut<ProduceSlot>::finish(slot);
-}
-
-}  // namespace
 
 // The batch stays in the log and may be committed later; the client may send it again.
 void ProduceSlot::on_timeout() {
@@ -123,19 +87,7 @@ bool append_slot(BrokerShard& here, ProduceSlot& slot) {
     return true;
   }
   slot.here = &here;
-  slot.waiter.owner = &slot;
-  if (partition->log().failed()) return append_now(slot, *partition);  // which says so
-  if (partition->warming()) {
-    slot.partition = partition;
-    slot.waiter.done = &on_warm;
-    partition->wait_warm(slot.waiter);
-    return false;
-  }
-  if (!partition->log().ready_for_append() && !look_at_end(slot, *partition)) {
-    partition->begin_warming();
-    return false;
-  }
-  return append_now(slot, *partition);
+  return WarmAppend<ProduceSlot, &admit_slot, &finish_slot>::start(slot, *partition);
 }
 
 }  // namespace pelton::broker

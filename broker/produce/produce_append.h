@@ -12,5 +12,7 @@ struct BrokerShard;
 
 // True: the slot has its answer. False: FanOut::finish follows.
 bool append_slot(BrokerShard& here, ProduceSlot& slot);
+// Appends a batch that needs no further admission. The result is that of append_slot().
+bool append_admitted(ProduceSlot& slot, Partition& partition);
 
 }  // namespace pelton::broker

@@ -1,5 +1,5 @@
 // ProduceShard: what the Produce requests of one shard's connections share: the order of each connection,
-// and how much decompressing the shard does itself.
+// and how much decompressing the shard does itself. It also admits and ends transactions in the shard's partitions.
 //
 // Owner shard: one. Lifetime: its BrokerShard's.
 #pragma once
@@ -7,7 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "broker/common/notices.h"
+#include "broker/produce/marker_writer.h"
 #include "broker/produce/produce_order.h"
+#include "broker/produce/transaction_verifier.h"
 #include "proto/compression/compression.h"
 
 namespace pelton::broker {
@@ -25,6 +28,13 @@ class ProduceShard {
   // A batch that is written anew counts as so much of it.
   static constexpr size_t kRebuildWork = 32 * 1024;
 
+  explicit ProduceShard(BrokerShard& here);
+
+  TransactionVerifier& verifier() { return verifier_; }
+  MarkerWriter& markers() { return markers_; }
+  // Logs that the broker has ended the producer's open transaction without its coordinator.
+  void log_hanging_transaction(const Partition& partition, const storage::ActiveProducer& producer, bool committed);
+
   ProduceOrder& order() { return order_; }
   proto::CodecContexts& contexts() { return contexts_; }
 
@@ -39,6 +49,9 @@ class ProduceShard {
   void worked_inline(size_t bytes) { left_ -= bytes < left_ ? bytes : left_; }
 
  private:
+  TransactionVerifier verifier_;
+  MarkerWriter markers_;
+  RepeatedNotice hanging_;
   ProduceOrder order_;
   proto::CodecContexts contexts_;
   uint64_t turn_ns_ = 0;

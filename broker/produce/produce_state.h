@@ -41,7 +41,9 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   Uuid topic_id;
   int32_t index = 0;
   int16_t acks = 0;
+  int16_t version = 0;  // The version of the request.
   int32_t timeout_ms = 0;
+  std::string_view transactional_id;
   MutableBytes batch;
   bool superseded = false;  // a later entry of the request names the partition again: that one counts
   std::unique_ptr<RebuiltBatch> rebuilt;

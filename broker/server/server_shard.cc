@@ -8,6 +8,9 @@
 #include "broker/net/connection_set.h"
 #include "broker/partition/partition_set.h"
 #include "broker/produce/produce_shard.h"
+#include "broker/server/local_transaction_channel.h"
+#include "broker/server/transaction_recovery.h"
+#include "broker/transaction/transaction_shard.h"
 
 namespace pelton::broker {
 namespace {
@@ -27,19 +30,26 @@ std::unique_ptr<FetchSessions> make_fetch_sessions(const BrokerConfig& config, s
 ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
                          const std::vector<std::unique_ptr<BrokerShard>>& peers)
     : BrokerShard(its_shard, its_config, its_log_dirs, peers) {
+  channel_ = std::make_unique<LocalTransactionChannel>(*this);
+  transaction_channel = channel_.get();
   partitions_ = std::make_unique<PartitionSet>(*this);
   partitions = partitions_.get();
   sessions_ = make_fetch_sessions(config, shard.count());
   sessions = sessions_.get();
-  produce_ = std::make_unique<ProduceShard>();
+  produce_ = std::make_unique<ProduceShard>(*this);
   produce = produce_.get();
   connections_ = std::make_unique<ConnectionSet>(*this, &find_handler, *sessions);
   connections = connections_.get();
   groups_ = std::make_unique<group::GroupShard>(*this);
   groups = groups_.get();
   metadata_listeners.push_back(groups);
+  transactions_ = std::make_unique<transaction::TransactionShard>(*this);
+  transactions = transactions_.get();
+  metadata_listeners.push_back(transactions);
+  recovery_ = std::make_unique<TransactionRecovery>(*this);
+  metadata_listeners.push_back(recovery_.get());
 }
 
-ServerShard::~ServerShard() = default;
+ServerShard::~ServerShard() { channel_->close(); }
 
 }  // namespace pelton::broker

@@ -10,6 +10,9 @@
 
 namespace pelton::broker {
 
+class LocalTransactionChannel;
+class TransactionRecovery;
+
 class ServerShard final : public BrokerShard {
  public:
   ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
@@ -18,10 +21,13 @@ class ServerShard final : public BrokerShard {
 
  private:
   // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
+  std::unique_ptr<LocalTransactionChannel> channel_;
   std::unique_ptr<PartitionSet> partitions_;
   std::unique_ptr<FetchSessions> sessions_;
   std::unique_ptr<ProduceShard> produce_;
   std::unique_ptr<group::GroupShard> groups_;
+  std::unique_ptr<transaction::TransactionShard> transactions_;
+  std::unique_ptr<TransactionRecovery> recovery_;
   std::unique_ptr<ConnectionSet> connections_;
 };
 

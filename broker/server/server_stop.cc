@@ -12,6 +12,7 @@
 #include "broker/partition/partition_set.h"
 #include "broker/server/server.h"
 #include "broker/service/shutdown_progress.h"
+#include "broker/transaction/transaction_shard.h"
 #include "reactor/base/log.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_starts.h"
@@ -65,6 +66,7 @@ void ServerStop::OneShard::enter(Shard& shard) {
       if (here.connection_limits != nullptr) here.connection_limits->stop();
       here.helpers->stop();
       here.connections->stop_accepting();
+      here.transactions->stop();
       here.groups->stop();
       here.partitions->for_each([](Partition& partition) { partition.end_waits(); });
       here.connections->drain();

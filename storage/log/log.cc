@@ -103,15 +103,24 @@ void Log::expire_producers(int64_t now_ms) {
   parts_->producers->expire(now_ms, parts_->config.producer_id_expiration_ms);
 }
 
+static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
+  int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
+  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
+          entry.transaction_first_offset};
+}
+
 std::vector<ActiveProducer> Log::active_producers() const {
   std::vector<ActiveProducer> all;
   all.reserve(producer_count());
-  parts_->producers->for_each([&](int64_t id, const ProducerEntry& entry) {
-    int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
-    all.push_back({id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
-                   entry.transaction_first_offset});
-  });
+  parts_->producers->for_each(
+      [&](int64_t id, const ProducerEntry& entry) { all.push_back(describe_producer(id, entry)); });
   return all;
+}
+
+std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {
+  const ProducerEntry* entry = parts_->producers->find(producer_id);
+  if (entry == nullptr) return std::nullopt;
+  return describe_producer(producer_id, *entry);
 }
 
 TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch) const {

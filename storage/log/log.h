@@ -68,6 +68,8 @@ struct ActiveProducer {
   int64_t last_timestamp = -1;
   int32_t coordinator_epoch = -1;
   int64_t transaction_first_offset = -1;  // -1: no transaction is ongoing
+
+  friend bool operator==(const ActiveProducer&, const ActiveProducer&) = default;
 };
 
 // May a transactional batch be appended without asking the transaction's coordinator?
@@ -142,6 +144,7 @@ class Log {
   void expire_producers(int64_t now_ms);
   // In no order.
   std::vector<ActiveProducer> active_producers() const;
+  std::optional<ActiveProducer> find_producer(int64_t producer_id) const;
   TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const;
 
   // The partition leads in this epoch from now on: the epoch is known before its first record.

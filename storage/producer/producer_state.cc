@@ -44,7 +44,9 @@ constexpr int16_t kEpochPerTransaction = 2;
 // A marker that is written again, after an answer that was lost, is let through.
 bool stale_epoch(const ProducerEntry& entry, int16_t epoch, int16_t transaction_version) {
   if (transaction_version < kEpochPerTransaction) return epoch < entry.epoch;
-  bool again = epoch == entry.epoch && entry.transaction_first_offset < 0;
+  // The last epoch cannot be raised any further, so its marker may end an open transaction.
+  bool last_epoch = epoch == std::numeric_limits<int16_t>::max();
+  bool again = epoch == entry.epoch && (entry.transaction_first_offset < 0 || last_epoch);
   return epoch <= entry.epoch && !again;
 }
 

@@ -1,15 +1,17 @@
-"""Readers of committed records, on a hand-made log: no client of ours can write transactions before there is a
-coordinator for them. Who wants one is told so."""
+"""Transactions as partitions see them: read_committed readers, late batches and kafka-transactions.sh."""
 
 import time
 
-from tests.e2e.case import case, expect, expect_equal
-from tests.support import hand_made, kafka_tools
+from tests.e2e.case import await_equal, case, expect, expect_equal
+from tests.support import hand_made, kafka_codec, kafka_tools, transactional
 from tests.support.connection import Connection
+from tests.support.transactional import Producer, checked_calls, error_codes
+
+OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, TRANSACTION_ABORTABLE = 45, 47, 48, 120
 
 
 def _log():
-    """A log, its committed values, and all its values. The last stable offset is before "open"."""
+    """Returns a log, its committed values, and all its values."""
     log = hand_made.Log(int(time.time() * 1000) - 60_000)
     committed, everything = [], []
 
@@ -19,21 +21,26 @@ def _log():
         committed.extend([value] * 2 if commits else [])
 
     write("plain")
-    write("committed", 1)
-    write("aborted", 2, commits=False)
+    write("committed", 1001)
+    write("aborted", 1002, commits=False)
     log.roll()
-    write("committed too", 1, codec="gzip")
-    log.marker(2, hand_made.ABORT)
-    write("committed after an abort", 2)
-    log.marker(1, hand_made.COMMIT)
+    write("committed too", 1001, codec="gzip")
+    log.marker(1002, hand_made.ABORT)
+    write("committed after an abort", 1002)
+    log.marker(1001, hand_made.COMMIT)
     log.roll()
-    write("aborted again", 3, commits=False)
-    log.marker(2, hand_made.COMMIT)
+    write("aborted again", 1003, commits=False)
+    log.marker(1002, hand_made.COMMIT)
     write("plain at the end")
-    log.marker(3, hand_made.ABORT)
-    write("open", 4, commits=False)
-    write("behind the open one", commits=False)
+    log.marker(1003, hand_made.ABORT)
     return log, committed, everything
+
+
+def _producer(connection, name):
+    transactional.wait_for_transaction_coordinators(connection)
+    producer = Producer(checked_calls(connection), name)
+    producer.init()
+    return producer
 
 
 def _consume(broker, topic, isolation, count):
@@ -52,6 +59,11 @@ def read_committed(context):
         topic_id = connection.create_topic(topic, 1, {"index.interval.bytes": 100})
     log, committed, everything = _log()
     broker.plant({(topic, 0): log.segments})
+    with Connection(broker.port) as connection:
+        connection.wait_for_leader(topic_id)
+        _producer(connection, "open").produce(topic, 0, b"open")
+        connection.produce(topic_id, 0, kafka_codec.batch([(None, b"behind it")], timestamp=log.now))
+    everything += ["open", "behind it"]
     for stop in (None, broker.stop, broker.kill9):
         if stop is not None:
             stop()
@@ -63,21 +75,87 @@ def read_committed(context):
         expect_equal(_consume(broker, topic, "read_uncommitted", len(everything)), everything, "read_uncommitted")
 
 
-@case(smoke=True, brokers=("pelton",))
-def no_coordinator(context):
-    """An error that clients do not retry, with a sentence that says why: the Java producer ends with it, at once."""
-    broker, why = context.shared(), "transactions are not supported by this broker"
+def _end_offsets(connection, topic):
+    """Returns the latest offset for read_uncommitted and for read_committed."""
+    topics = [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "CurrentLeaderEpoch": -1, "Timestamp": -1}]}]
+    responses = (connection.call("ListOffsets", 7, {"ReplicaId": -1, "IsolationLevel": level, "Topics": topics})
+                 for level in (0, 1))
+    return tuple(response["Topics"][0]["Partitions"][0]["Offset"] for response in responses)
+
+
+def _producers(connection, topic):
+    """Maps each producer id to its epoch, last sequence and the start of its open transaction."""
+    described = connection.call("DescribeProducers", 0, {"Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
+    return {row["ProducerId"]: (row["ProducerEpoch"], row["LastSequence"], row["CurrentTxnStartOffset"])
+            for row in described["Topics"][0]["Partitions"][0]["ActiveProducers"]}
+
+
+def _values(connection, topic_id):
+    return [value for _, value in transactional.read_committed(connection, topic_id)]
+
+
+@case(smoke=True)
+def readers(context):
+    """Fetch, ListOffsets and DescribeProducers follow two interleaved transactions."""
+    topic = context.topic("readers")
+    with Connection(context.shared().port) as connection:
+        topic_id = connection.create_topic(topic)
+        first, second = _producer(connection, f"{topic}-first"), _producer(connection, f"{topic}-second")
+        first.produce(topic, 0, b"aborted")
+        second.produce(topic, 0, b"committed")
+        first.produce(topic, 0, b"aborted too")
+        expect_equal(_end_offsets(connection, topic), (3, 0), "the end offsets with two open transactions")
+        expect_equal(_producers(connection, topic), {first.id: (0, 1, 0), second.id: (0, 0, 1)}, "the producers")
+        first.end(False)
+        await_equal(lambda: _end_offsets(connection, topic), (4, 1), "the end offsets after the abort")
+        expect_equal(_values(connection, topic_id), [], "the values after the abort")
+        second.end(True)
+        await_equal(lambda: _end_offsets(connection, topic), (5, 5), "the end offsets after the commit")
+        expect_equal(_values(connection, topic_id), [b"committed"], "the values after the commit")
+        expect_equal(_producers(connection, topic), {first.id: (1, -1, -1), second.id: (1, -1, -1)}, "the producers")
+
+
+@case(smoke=True)
+def late_batches(context):
+    """A batch that arrives after the end of its transaction is rejected with both protocols, and opens nothing."""
+    topic = context.topic("late")
+    with Connection(context.shared().port) as connection:
+        connection.create_topic(topic)
+        old, new = _producer(connection, f"{topic}-old"), _producer(connection, f"{topic}-new")
+        old.add_partitions({topic: [0]})
+        old.produce(topic, 0, version=11)
+        old.end(False, version=4)
+        new.produce(topic, 0)
+        new.end(False)
+        for producer in (old, new):
+            transactional.wait_until_ended(connection, producer.name)
+            producer.call = connection.call
+        for response, error, what in (
+            (old.produce(topic, 0, version=10), INVALID_TXN_STATE, "a late batch of version 10"),
+            (old.produce(topic, 0, version=11), TRANSACTION_ABORTABLE, "a late batch of version 11"),
+            (new.produce(topic, 0, producer_epoch=0, sequence=1), INVALID_PRODUCER_EPOCH, "a late batch of version 12"),
+        ):
+            expect_equal(error_codes(response), {error}, what)
+        expect_equal(_end_offsets(connection, topic), (4, 4), "the end offsets")
+        expect_equal(error_codes(new.produce(topic, 0, sequence=1)), {OUT_OF_ORDER_SEQUENCE_NUMBER}, "a gap")
+
+
+@case()
+def tool_aborts_a_hanging_transaction(context):
+    """Without verification a client can leave a transaction hanging. kafka-transactions.sh shows and aborts it."""
+    broker, topic = context.own({"transaction.partition.verification.enable": "false"}), context.topic("hanging")
+
+    def tool(*arguments):
+        return kafka_tools.run("kafka-transactions", "--bootstrap-server", broker.bootstrap, *arguments).stdout
+
     with Connection(broker.port) as connection:
-        for version in (1, 3, 4, 6):
-            answer = connection.call("FindCoordinator", version, {
-                "KeyType": 1, "Key": "mine", "CoordinatorKeys": ["mine"]}, fit=True)
-            found = answer["Coordinators"][0] if version >= 4 else answer
-            expect_equal((found["ErrorCode"], found["ErrorMessage"], found["NodeId"]), (35, why, -1), f"v{version}")
-        given = connection.call("InitProducerId", 5, {"TransactionalId": "mine", "TransactionTimeoutMs": 60000,
-                                                      "ProducerId": -1, "ProducerEpoch": -1})
-        expect_equal((given["ErrorCode"], given["ProducerId"]), (35, -1), "InitProducerId")
-    # Less than the producer's max.block.ms, for which it would try again.
-    done = kafka_tools.run("kafka-producer-perf-test", "--bootstrap-server", broker.bootstrap, "--topic",
-                           context.topic("none"), "--num-records", 10, "--record-size", 10, "--throughput", -1,
-                           "--transactional-id", "mine", check=False, timeout=40)
-    expect(done.returncode != 0 and why in done.stdout + done.stderr, f"{done.returncode}: {done.stdout}{done.stderr}")
+        topic_id = connection.create_topic(topic)
+        producer = _producer(connection, "careless")
+        producer.produce(topic, 0, version=11, timestamp=int(time.time() * 1000) - 3_600_000)
+        expect_equal(_end_offsets(connection, topic), (1, 0), "the end offsets")
+        found = tool("find-hanging", "--topic", topic, "--partition", 0, "--max-transaction-timeout", 15)
+        rows = [line.split()[:3] for line in found.splitlines()]
+        expect([topic, "0", str(producer.id)] in rows, f"find-hanging does not list the transaction: {found}")
+        tool("abort", "--topic", topic, "--partition", 0, "--start-offset", 0)
+        expect_equal(_end_offsets(connection, topic), (2, 2), "the end offsets after the abort")
+        expect_equal(_values(connection, topic_id), [], "the committed values")

@@ -11,12 +11,14 @@
 namespace pelton::broker {
 namespace {
 
-bool peer_is_broker = true;
+Operation allowed = Operation::kAll;
 
 }  // namespace
 
-bool authorize(const Request&, Operation, ResourceType, std::string_view) { return true; }
-bool authorize_broker(const Request&) { return peer_is_broker; }
+bool authorize(const Request&, Operation operation, ResourceType, std::string_view) {
+  return allowed == Operation::kAll || operation == allowed;
+}
+bool authorize_broker(const Request&) { return false; }
 
 namespace {
 
@@ -27,7 +29,7 @@ using proto::WriteTxnMarkersResponse;
 class WriteTxnMarkersTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    peer_is_broker = true;
+    allowed = Operation::kAll;
     broker_.start();
     broker_.create_topic("t", 2);
   }
@@ -77,12 +79,16 @@ class WriteTxnMarkersTest : public ::testing::Test {
 
 using Errors = std::vector<ErrorCode>;
 
-TEST_F(WriteTxnMarkersTest, NobodyButABroker) {
+TEST_F(WriteTxnMarkersTest, NeedsClusterActionOrAlter) {
   write(7, 0);
-  peer_is_broker = false;
+  allowed = Operation::kWrite;
   EXPECT_EQ(end(7, true), (Errors{ErrorCode::kClusterAuthorizationFailed, ErrorCode::kClusterAuthorizationFailed}));
   EXPECT_EQ(broker_.partition("t").log().next_offset(), 1) << "nothing was written";
   EXPECT_EQ(stable(0), 0);
+  for (Operation operation : {Operation::kClusterAction, Operation::kAlter}) {
+    allowed = operation;
+    EXPECT_EQ(end(7, true), (Errors{ErrorCode::kNone, ErrorCode::kNone}));
+  }
 }
 
 TEST_F(WriteTxnMarkersTest, EndsTransactions) {

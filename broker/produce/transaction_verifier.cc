@@ -1,0 +1,243 @@
+#include "broker/produce/transaction_verifier.h"
+
+#include <algorithm>
+#include <boost/container_hash/hash.hpp>
+#include <string>
+
+#include "broker/partition/partition_set.h"
+#include "broker/produce/produce_append.h"
+#include "broker/produce/produce_shard.h"
+#include "broker/shard/broker_shard.h"
+
+namespace pelton::broker {
+namespace {
+
+using proto::ErrorCode;
+
+constexpr int16_t kFirstVersionWithAbortable = 11;
+constexpr int16_t kFirstVersionWithImplicitAdd = 12;
+// The markers of the producer's previous transaction are usually written within a few milliseconds, and waiting for them
+// here is faster than a retry by the client.
+constexpr uint64_t kFirstAddRetryNs = 1'000'000;
+constexpr uint64_t kMaxAddRetryNs = 8'000'000;
+constexpr uint64_t kAddRetryPeriodNs = 100'000'000;
+
+bool adds_partition(const ProduceSlot& slot) { return slot.version >= kFirstVersionWithImplicitAdd; }
+
+// Translates the coordinator's error into one that a producer of the request's version handles correctly.
+ErrorCode translate_verification_error(const ProduceSlot& slot, ErrorCode error) {
+  switch (error) {
+    case ErrorCode::kProducerFenced:
+      return ErrorCode::kInvalidProducerEpoch;
+    case ErrorCode::kTransactionAbortable:
+      return slot.version >= kFirstVersionWithAbortable ? error : ErrorCode::kInvalidTxnState;
+    case ErrorCode::kConcurrentTransactions:
+      return adds_partition(slot) ? error : ErrorCode::kNotEnoughReplicas;
+    // Every client retries NOT_ENOUGH_REPLICAS, and none refreshes its metadata first.
+    case ErrorCode::kNetworkException:
+    case ErrorCode::kCoordinatorLoadInProgress:
+    case ErrorCode::kCoordinatorNotAvailable:
+    case ErrorCode::kNotCoordinator:
+      return ErrorCode::kNotEnoughReplicas;
+    default:
+      return error;
+  }
+}
+
+}  // namespace
+
+// The batches of one producer for one partition. The first is being verified.
+struct TransactionVerifier::Verification {
+  Verification(TransactionVerifier& its_verifier, const Key& its_key) : verifier(its_verifier), key(its_key) {}
+
+  ProduceSlot& first() { return *static_cast<ProduceSlot*>(slots.front().owner); }
+  void on_retry() { verifier.query(*this); }
+
+  TransactionVerifier& verifier;
+  Key key;
+  coordinator::TransactionPartition partition;
+  IntrusiveList<CommitWaiter, CommitTag> slots;
+  bool voided = false;
+  uint64_t retry_until_ns = 0;
+  uint64_t retry_delay_ns = 0;
+  Timer retry = Timer::bind<&Verification::on_retry>(this);
+};
+
+size_t TransactionVerifier::KeyHash::operator()(const Key& key) const noexcept {
+  size_t hash = std::hash<Uuid>{}(key.topic_id);
+  boost::hash_combine(hash, key.index);
+  boost::hash_combine(hash, key.producer_id);
+  return hash;
+}
+
+TransactionVerifier::TransactionVerifier(BrokerShard& here) : here_(here) {}
+
+TransactionVerifier::~TransactionVerifier() = default;
+
+TransactionVerifier::Key TransactionVerifier::key_of(const ProduceSlot& slot) {
+  return {slot.topic_id, slot.index, proto::BatchView(slot.batch).producer_id()};
+}
+
+bool TransactionVerifier::admit(ProduceSlot& slot, Partition& partition) {
+  Key key = key_of(slot);
+  if (auto found = verifications_.find(key); found != verifications_.end()) {
+    found->second->slots.push_back(slot.waiter);
+    return false;
+  }
+  if (std::optional<bool> has_result = append_if_decided(slot, partition)) return *has_result;
+  Verification& verification = *verifications_.emplace(key, std::make_unique<Verification>(*this, key)).first->second;
+  verification.partition = {partition.id().topic, slot.index};
+  verification.slots.push_back(slot.waiter);
+  begin(verification);
+  return false;
+}
+
+std::optional<bool> TransactionVerifier::append_if_decided(ProduceSlot& slot, Partition& partition) {
+  if (partition.log().failed()) return append_admitted(slot, partition);  // The append reports the failure.
+  proto::BatchView batch(slot.batch);
+  switch (partition.log().transaction_standing(batch.producer_id(), batch.producer_epoch())) {
+    case storage::TransactionStanding::kOngoing:
+      return append_admitted(slot, partition);
+    case storage::TransactionStanding::kStaleEpoch:
+      slot.error = ErrorCode::kInvalidProducerEpoch;
+      return true;
+    case storage::TransactionStanding::kUnknown:
+      break;
+  }
+  if (!adds_partition(slot) && !here_.config.transactions.verify_partitions) return append_admitted(slot, partition);
+  return std::nullopt;
+}
+
+void TransactionVerifier::begin(Verification& verification) {
+  verification.retry_until_ns = here_.shard.loop().now_ns() + kAddRetryPeriodNs;
+  verification.retry_delay_ns = kFirstAddRetryNs;
+  query(verification);
+}
+
+void TransactionVerifier::query(Verification& verification) {
+  const ProduceSlot& slot = verification.first();
+  verification.voided = false;
+  here_.transaction_channel->add_partition(
+      {.transactional_id = std::string(slot.transactional_id),
+       .producer_id = verification.key.producer_id,
+       .producer_epoch = proto::BatchView(slot.batch).producer_epoch(),
+       .partition = verification.partition,
+       .verify_only = !adds_partition(slot)},
+      [this, &verification](ErrorCode error) { on_response(verification, error); });
+}
+
+void TransactionVerifier::on_response(Verification& verification, ErrorCode error) {
+  ProduceSlot& slot = verification.first();
+  Loop& loop = here_.shard.loop();
+  bool may_retry = loop.now_ns() < verification.retry_until_ns;
+  if (error == ErrorCode::kConcurrentTransactions && adds_partition(slot) && may_retry) {
+    loop.timers().start(verification.retry, loop.now_ns() + verification.retry_delay_ns);
+    verification.retry_delay_ns = std::min(2 * verification.retry_delay_ns, kMaxAddRetryNs);
+    return;
+  }
+  if (error == ErrorCode::kNone && verification.voided) {
+    if (may_retry) return query(verification);
+    error = ErrorCode::kConcurrentTransactions;
+  }
+  verification.slots.pop_front();
+  Partition* partition = here_.partitions->find(slot.topic_id, slot.index);
+  bool has_result = true;
+  if (partition == nullptr) {
+    slot.error = ErrorCode::kNotLeaderOrFollower;
+  } else if (error != ErrorCode::kNone) {
+    reject(slot, error);
+  } else {
+    has_result = append_verified(slot, *partition);
+  }
+  if (has_result) FanOut<ProduceSlot>::finish(slot);
+  advance(verification);
+}
+
+bool TransactionVerifier::append_verified(ProduceSlot& slot, Partition& partition) {
+  proto::BatchView batch(slot.batch);
+  std::optional<storage::ActiveProducer> producer = partition.log().find_producer(batch.producer_id());
+  if (producer && producer->epoch > batch.producer_epoch()) {
+    slot.error = ErrorCode::kInvalidProducerEpoch;
+    return true;
+  }
+  if (skips_sequence(slot, producer)) {
+    slot.error = ErrorCode::kOutOfOrderSequenceNumber;
+    slot.log_start_offset = partition.log().log_start_offset();
+    return true;
+  }
+  // The coordinator has moved on to a later epoch, so no marker will come for this transaction. Its records must not
+  // become part of the new one.
+  if (producer && producer->transaction_first_offset >= 0 && producer->epoch < batch.producer_epoch()) {
+    slot.error = here_.produce->markers().append_now(partition, abort_marker_for(*producer));
+    if (slot.error != ErrorCode::kNone) return true;
+    here_.produce->log_hanging_transaction(partition, *producer, /*committed=*/false);
+  }
+  Key key = key_of(slot);
+  int32_t sequence = batch.base_sequence();
+  int16_t epoch = batch.producer_epoch();
+  if (!append_admitted(slot, partition)) {
+    rejected_.erase(key);
+    return false;
+  }
+  // The client retries after a storage error, and the batches behind this one must not overtake it.
+  if (slot.error == ErrorCode::kKafkaStorageError) remember_rejected(key, {epoch, sequence});
+  return true;
+}
+
+bool TransactionVerifier::skips_sequence(const ProduceSlot& slot,
+                                         const std::optional<storage::ActiveProducer>& producer) const {
+  if (producer && producer->last_sequence != proto::kNoSequence) return false;  // The log checks the sequence.
+  proto::BatchView batch(slot.batch);
+  // With an epoch for each transaction, every transaction starts at sequence 0.
+  if (adds_partition(slot)) return batch.base_sequence() != 0;
+  auto rejected = rejected_.find(key_of(slot));
+  return rejected != rejected_.end() && rejected->second.epoch == batch.producer_epoch() &&
+         rejected->second.sequence < batch.base_sequence();
+}
+
+void TransactionVerifier::reject(ProduceSlot& slot, ErrorCode error) {
+  slot.error = translate_verification_error(slot, error);
+  if (slot.error == ErrorCode::kInvalidTxnState) {
+    slot.message = "the partition was not added to the transaction";
+  } else if (slot.error == ErrorCode::kNotEnoughReplicas) {
+    slot.message = "the transaction coordinator cannot verify the partition now";
+  }
+  proto::BatchView batch(slot.batch);
+  remember_rejected(key_of(slot), {batch.producer_epoch(), batch.base_sequence()});
+}
+
+void TransactionVerifier::remember_rejected(const Key& key, RejectedBatch batch) {
+  if (rejected_.size() >= kMaxRejected && !rejected_.contains(key)) rejected_.erase(rejected_.begin());
+  RejectedBatch& lowest = rejected_.try_emplace(key, batch).first->second;
+  if (batch.epoch > lowest.epoch || (batch.epoch == lowest.epoch && batch.sequence < lowest.sequence)) lowest = batch;
+}
+
+// Appends the waiting batches up to the next one that needs a verification.
+void TransactionVerifier::advance(Verification& verification) {
+  while (!verification.slots.empty()) {
+    ProduceSlot& slot = verification.first();
+    verification.slots.pop_front();
+    Partition* partition = here_.partitions->find(slot.topic_id, slot.index);
+    if (partition == nullptr) slot.error = ErrorCode::kNotLeaderOrFollower;
+    std::optional<bool> has_result = partition == nullptr ? true : append_if_decided(slot, *partition);
+    if (!has_result) {
+      verification.slots.push_front(slot.waiter);
+      return begin(verification);
+    }
+    if (*has_result) FanOut<ProduceSlot>::finish(slot);
+  }
+  verifications_.erase(Key(verification.key));
+}
+
+void TransactionVerifier::on_marker(const Partition& partition, const coordinator::Marker& marker) {
+  Key key{partition.topic_id(), partition.id().partition, marker.producer_id};
+  rejected_.erase(key);
+  auto found = verifications_.find(key);
+  if (found == verifications_.end() || found->second->slots.empty()) return;
+  // From transaction version 2 on, a marker carries the epoch of the transaction after the one that it ends.
+  int16_t epoch = proto::BatchView(found->second->first().batch).producer_epoch();
+  bool ends_earlier_transaction = marker.transaction_version >= 2 && marker.producer_epoch <= epoch;
+  if (!ends_earlier_transaction) found->second->voided = true;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,137 @@
+"""The logs of transactions: transactions that are open at startup, and compaction of both internal topics."""
+
+import itertools
+import time
+
+from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
+from tests.support import hand_made, kafka_codec, transactional
+from tests.support.connection import Connection
+from tests.support.transactional import Producer, checked_calls
+
+OFFSETS, STATE = "__consumer_offsets", "__transaction_state"
+ONE_PARTITION_EACH = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
+
+
+def _producer(connection, name):
+    transactional.wait_for_transaction_coordinators(connection)
+    transactional.call_when_ready(connection, "FindCoordinator", 4, {"KeyType": 0, "CoordinatorKeys": ["group"]})
+    producer = Producer(checked_calls(connection), name)
+    producer.init()
+    return producer
+
+
+def _values(connection, topic_id):
+    return [value for _, value in transactional.read_committed(connection, topic_id)]
+
+
+def _stored_batches(data):
+    position = 0
+    while position < len(data):
+        batch = kafka_codec.read_batch(data, position)
+        yield position, batch
+        position = batch["end"]
+
+
+def _without_last_marker(broker, topic):
+    """Returns the only segment of partition 0 as a power loss before the sync of its last marker leaves it."""
+    data = (broker.data_dir / f"{topic}-0" / f"{0:020}.log").read_bytes()
+    position, batch = list(_stored_batches(data))[-1]
+    expect(batch["attributes"] & hand_made.CONTROL, f"{topic} does not end with a marker: {batch}")
+    return {0: data[:position]}
+
+
+@case(smoke=True, brokers=("pelton",))
+def hanging_without_a_coordinator(context):
+    """A transaction that a directory without __transaction_state leaves open is aborted, once."""
+    broker, topic = context.own(), context.topic("hanging")
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic(topic)
+    log = hand_made.Log(int(time.time() * 1000))
+    log.data(4, value=b"hanging")
+    log.data(value=b"behind it")
+    broker.plant({(topic, 0): log.segments})
+    await_log(broker, f"{topic}-0: aborted the hanging transaction of producer 4 (epoch 0) that began at offset 0")
+    for restart in (False, True):
+        if restart:
+            broker.kill9()
+            broker.start()
+        with Connection(broker.port) as connection:
+            expect_equal(_values(connection, topic_id), [b"behind it"], "the committed values")
+            expect_equal(len(list(connection.read_log(topic_id))), 3, "the number of batches")
+
+
+@case(smoke=True, brokers=("pelton",))
+def lost_markers(context):
+    """A lost marker is written again with the outcome that the coordinator proves. A live transaction stays open."""
+    broker = context.own(ONE_PARTITION_EACH)
+    with Connection(broker.port) as connection:
+        ids = {name: connection.create_topic(name) for name in ("committed", "aborted", "live")}
+        producers = {name: _producer(connection, name) for name in ids}
+        for name, producer in producers.items():
+            producer.produce(name, 0, name.encode())
+        producers["committed"].commit_offsets("group", "live", {0: 7})
+        for name in ("committed", "aborted"):
+            producers[name].end(name == "committed")
+            transactional.wait_until_ended(connection, name)
+    broker.plant({(name, 0): _without_last_marker(broker, name) for name in ("committed", "aborted", OFFSETS)})
+    with Connection(broker.port) as connection:
+        await_equal(lambda: _values(connection, ids["committed"]), [b"committed"], "the committed transaction")
+        await_equal(lambda: transactional.stable_offsets(connection, "group", "live", [0]), [7], "its offsets")
+        await_that(lambda: not transactional.has_open_transaction(connection, ids["aborted"]), "the abort hangs")
+        expect_equal(_values(connection, ids["aborted"]), [], "the aborted transaction")
+        expect(transactional.has_open_transaction(connection, ids["live"]), "the live transaction was ended")
+        live = producers["live"]
+        live.call = checked_calls(connection)
+        live.produce("live", 0, b"later")
+        live.end(True)
+        await_equal(lambda: _values(connection, ids["live"]), [b"live", b"later"], "the live transaction")
+
+
+def _stored_records(connection, topic):
+    """Counts the records of partition 0 that a fetch returns, markers included."""
+    topic_id = connection.call("Metadata", 12, {"Topics": [{"Name": topic}]})["Topics"][0]["TopicId"]
+    return sum(batch["count"] for batch in connection.read_log(topic_id))
+
+
+@case(brokers=("pelton",))
+def compaction_of_internal_topics(context):
+    """Compaction removes old offsets, aborted offsets, their markers and old states. A restart finds the last committed
+    offset, and a transaction that was open throughout can still commit."""
+    broker = context.own(ONE_PARTITION_EACH | {"log.cleaner.backoff.ms": 20})
+    with Connection(broker.port) as connection:
+        connection.create_topic("input", 2)
+        busy, slow = _producer(connection, "busy"), _producer(connection, "slow")
+        settings = {"segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"}
+        configs = [{"Name": key, "ConfigOperation": 0, "Value": value} for key, value in settings.items()]
+        resources = [{"ResourceType": 2, "ResourceName": topic, "Configs": configs} for topic in (OFFSETS, STATE)]
+        checked_calls(connection)("IncrementalAlterConfigs", 1, {"Resources": resources})
+        aborted = itertools.count(1000)
+
+        def abort_one():
+            busy.commit_offsets("group", "input", {0: next(aborted)})
+            busy.end(False)
+
+        for offset in range(20):
+            busy.commit_offsets("group", "input", {0: offset})
+            busy.end(True)
+            abort_one()
+
+        def is_compacted():
+            abort_one()  # A marker goes only in a later round than its records, and a round needs new records.
+            time.sleep(0.1)
+            return _stored_records(connection, OFFSETS) < 20 and _stored_records(connection, STATE) < 20
+
+        await_that(is_compacted, "the internal topics were not compacted")
+        slow.commit_offsets("group", "input", {1: 5})
+        for _ in range(5):
+            abort_one()
+            time.sleep(0.03)
+        transactional.wait_until_ended(connection, "busy")
+    broker.kill9()
+    broker.start()
+    with Connection(broker.port) as connection:
+        expect_equal(transactional.stable_offsets(connection, "group", "input", [0, 1]), [19, None], "the offsets")
+        expect_equal(transactional.describe(connection, "busy")["ProducerEpoch"], busy.epoch, "the epoch")
+        slow.call = checked_calls(connection)
+        slow.end(True)
+        await_equal(lambda: transactional.stable_offsets(connection, "group", "input", [0, 1]), [19, 5], "the offsets")
