@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import pathlib
 import shutil
 
 from bench.load.suite import pair
@@ -13,7 +14,7 @@ MIB = 1 << 20
 @dataclasses.dataclass
 class Context:
     """What the rows share. `pair` is up while rows of throughput, latency and calls run."""
-    work_dir: object
+    work_dir: pathlib.Path
     quick: bool
     scale: float = 1.0
     pair: object = None
