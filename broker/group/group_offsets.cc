@@ -17,23 +17,44 @@ constexpr int16_t kGroupNotFoundFrom = 9;
 constexpr size_t kCommitBaseBytes = size_t{4} << 20;
 constexpr size_t kCommitBytesPerPartition = 512;
 
+Committer committer_of(const OffsetCommit& commit) {
+  return {.member_id = commit.member_id,
+          .instance_id = commit.instance_id,
+          .generation = commit.generation,
+          .version = commit.version,
+          .transactional = commit.producer.has_value()};
+}
+
+bool metadata_too_large(const OffsetCommitPartition& partition, const GroupConfig& config) {
+  auto longest = static_cast<size_t>(config.offset_metadata_max_bytes);
+  return partition.metadata && partition.metadata->size() > longest && utf16_length(*partition.metadata) > longest;
+}
+
 }  // namespace
 
 ErrorCode GroupCoordinator::check_commit(const OffsetCommit& commit) const {
-  const ClassicGroup* group = groups_.find(commit.group_id);
-  if (group != nullptr) {
-    return group->validate_offset_commit(commit.member_id, commit.instance_id, commit.generation);
+  std::optional<Group> group = find_group(commit.group_id);
+  if (!group) {
+    if (commit.generation < 0) return ErrorCode::kNone;  // Replaying the commit creates a simple group.
+    bool client_knows = commit.producer || commit.version >= kGroupNotFoundFrom;
+    return client_knows ? ErrorCode::kGroupIdNotFound : ErrorCode::kIllegalGeneration;
   }
-  if (commit.generation < 0) return ErrorCode::kNone;  // replaying the commit makes a simple group
-  return commit.version >= kGroupNotFoundFrom ? ErrorCode::kGroupIdNotFound
-                                              : ErrorCode::kIllegalGeneration;
+  Committer committer = committer_of(commit);
+  ErrorCode error = group->validate_offset_commit(committer);
+  for (const OffsetCommitPartition& partition : commit.partitions) {
+    if (error != ErrorCode::kNone) break;
+    if (metadata_too_large(partition, config_)) continue;
+    error = group->validate_offset_commit(committer, partition.topic_id, partition.partition);
+  }
+  return error;
 }
 
 ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
                                            coordinator::Continuation& then) {
   ErrorCode error = check_commit(commit);
   if (error != ErrorCode::kNone) return error;
-  if (ClassicGroup* group = groups_.find(commit.group_id))
+  // A transactional commit comes from a producer, so it does not show that the member is alive.
+  if (ClassicGroup* group = commit.producer ? nullptr : groups_.find(commit.group_id))
     groups_.keep_alive(*group, commit.member_id);
   if (!memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
   if (!add_commit_records(commit)) {
@@ -41,19 +62,25 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
     log_limit(Limit::kCoordinatorBatch, commit.group_id);
     return ErrorCode::kUnknownServerError;
   }
-  writer_.write(records_, coordinator::Replay::kYes, &then);
+  if (commit.producer && !records_.empty()) {
+    writer_.write_transactional(records_, *commit.producer, then);
+  } else {
+    writer_.write(records_, coordinator::Replay::kYes, &then);
+  }
   records_.clear();
   return ErrorCode::kNone;
 }
 
-// Commits that replace what is there are welcome also when memory is short.
+// Commits that replace what is there are welcome also when memory is short. One open transaction at a time may
+// replace each offset in this way.
 bool GroupCoordinator::memory_admits(const OffsetCommit& commit) {
   size_t bytes = 0;
   for (const OffsetCommitPartition& partition : commit.partitions) {
     size_t metadata = partition.metadata.value_or("").size();
     const CommittedOffset* present =
         offsets_.find(commit.group_id, partition.topic, partition.partition);
-    if (present == nullptr) {
+    if (present == nullptr ||
+        (commit.producer && offsets_.has_pending(commit.group_id, partition.topic, partition.partition))) {
       bytes += OffsetStore::bytes_of({}) + metadata;
     } else {
       bytes += metadata - std::min(metadata, present->metadata.size());
@@ -65,12 +92,11 @@ bool GroupCoordinator::memory_admits(const OffsetCommit& commit) {
 // False: more than one batch can hold.
 bool GroupCoordinator::add_commit_records(const OffsetCommit& commit) {
   int64_t now = environment_.wall_ms();
-  auto longest = static_cast<size_t>(config_.offset_metadata_max_bytes);
   size_t allowed_bytes = kCommitBaseBytes;
   records_.clear();
   for (const OffsetCommitPartition& partition : commit.partitions) {
     std::string_view metadata = partition.metadata.value_or("");
-    if (metadata.size() > longest && utf16_length(metadata) > longest) {
+    if (metadata_too_large(partition, config_)) {
       *partition.error_code = proto::wire(ErrorCode::kOffsetMetadataTooLarge);
       continue;
     }

@@ -68,6 +68,7 @@ GroupShard::Listed GroupShard::list_from(int32_t index) {
 
 void GroupShard::complete_transaction(int32_t partition, const coordinator::Marker& marker,
                                       coordinator::ErrorCallback done) {
+  if (marker.producer_id < 0 || marker.producer_epoch < 0) return done(ErrorCode::kInvalidProducerEpoch);
   auto found = coordinators_.find_partition(partition);
   if (found.error != ErrorCode::kNone) return done(found.error);
   found.writer->write_marker(marker, coordinator::continue_with(std::move(done)));
@@ -76,11 +77,14 @@ void GroupShard::complete_transaction(int32_t partition, const coordinator::Mark
 void GroupShard::on_catalog_applied(BrokerShard& here) {
   coordinators_.follow_catalog();
   // A coordinator that is still loading checks its topics when it has loaded.
-  if (applied_ && !here.catalog->changes_since(applied_.get()).removed.empty()) {
-    coordinators_.for_each_loaded([](auto& machine) { as_group_coordinator(&machine)->topics_deleted(); });
+  if (applied_) {
+    auto changes = here.catalog->changes_since(applied_.get());
+    coordinators_.for_each_loaded([&](auto& machine) { as_group_coordinator(&machine)->topics_changed(changes); });
   }
   applied_ = here.catalog;
 }
+
+const std::shared_ptr<const CatalogSnapshot>& GroupShard::catalog() const { return here_.catalog; }
 
 bool GroupShard::exists(std::string_view name, Uuid id) const {
   const TopicInfo* topic = here_.catalog->find(name);

@@ -58,6 +58,7 @@ class GroupShard final : public MetadataListener,
   // --- MemoryGauge::Relief, TopicDirectory ---
   void memory_is_short() override;
   bool exists(std::string_view name, Uuid id) const override;
+  const std::shared_ptr<const CatalogSnapshot>& catalog() const override;
 
   BrokerShard& here_;
   const GroupConfig config_;

@@ -68,12 +68,23 @@ void OffsetStore::put(std::string_view group, std::string_view topic, int32_t pa
 
 void OffsetStore::put_pending(int64_t producer_id, std::string_view group, std::string_view topic,
                               int32_t partition, CommittedOffset offset) {
-  put_into(pending_[producer_id], group, topic, partition, std::move(offset));
+  GroupOffsets& pending = pending_[producer_id];
+  put_into(pending, group, topic, partition, std::move(offset));
+  const auto& [stored_group, topics] = *pending.find(group);
+  if (pending_index_.insert({stored_group, topics.find(topic)->first, partition, producer_id}).second)
+    add_bytes(kPendingKeyBytes);
 }
 
 void OffsetStore::remove(std::string_view group, std::string_view topic, int32_t partition) {
   erase_from(offsets_, group, topic, partition);
-  for (auto& [producer_id, pending] : pending_) erase_from(pending, group, topic, partition);
+  for (auto at = first_pending(group, topic, partition); at != pending_index_.end();
+       at = first_pending(group, topic, partition)) {
+    auto pending = pending_.find(at->producer_id);
+    pending_index_.erase(at);
+    take_off_bytes(kPendingKeyBytes);
+    erase_from(pending->second, group, topic, partition);
+    if (pending->second.empty()) pending_.erase(pending);
+  }
 }
 
 void OffsetStore::end_transaction(int64_t producer_id, bool committed) {
@@ -86,7 +97,8 @@ void OffsetStore::end_transaction(int64_t producer_id, bool committed) {
     for (auto& [topic, partitions] : topics) {
       bytes += bytes_of_name(topic);
       for (auto& [partition, offset] : partitions) {
-        bytes += bytes_of(offset);
+        bytes += bytes_of(offset) + kPendingKeyBytes;
+        pending_index_.erase({group, topic, partition, producer_id});
         if (!committed) continue;
         // A plain commit made after the transactional one wins.
         const CommittedOffset* present = find(group, topic, partition);
@@ -96,10 +108,6 @@ void OffsetStore::end_transaction(int64_t producer_id, bool committed) {
     }
     take_off_bytes(bytes);
   }
-}
-
-void OffsetStore::abort_transactions() {
-  while (!pending_.empty()) end_transaction(pending_.begin()->first, false);
 }
 
 const CommittedOffset* OffsetStore::find(std::string_view group, std::string_view topic,
@@ -115,20 +123,29 @@ const TopicOffsets* OffsetStore::find(std::string_view group) const {
   return child(offsets_, group);
 }
 
+std::set<OffsetStore::PendingKey>::const_iterator OffsetStore::first_pending(std::string_view group,
+                                                                             std::string_view topic,
+                                                                             int32_t partition) const {
+  auto at = pending_index_.lower_bound({.group = group, .topic = topic, .partition = partition});
+  bool found = at != pending_index_.end() && at->partition == partition && at->topic == topic && at->group == group;
+  return found ? at : pending_index_.end();
+}
+
 bool OffsetStore::has_pending(std::string_view group, std::string_view topic,
                               int32_t partition) const {
-  bool has = false;
-  for_each_pending(group, [&](const TopicOffsets& topics) {
-    const PartitionOffsets* partitions = child(topics, topic);
-    has |= partitions != nullptr && partitions->contains(partition);
-  });
-  return has;
+  return first_pending(group, topic, partition) != pending_index_.end();
 }
 
 bool OffsetStore::has_pending(std::string_view group) const {
-  bool has = false;
-  for_each_pending(group, [&](const TopicOffsets&) { has = true; });
-  return has;
+  auto at = pending_index_.lower_bound({.group = group});
+  return at != pending_index_.end() && at->group == group;
+}
+
+std::set<int64_t> OffsetStore::producers_of(std::string_view group) const {
+  std::set<int64_t> producers;
+  for (auto at = pending_index_.lower_bound({.group = group}); at != pending_index_.end() && at->group == group; ++at)
+    producers.insert(at->producer_id);
+  return producers;
 }
 
 }  // namespace pelton::broker::group

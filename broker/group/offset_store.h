@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -40,7 +41,6 @@ class OffsetStore {
                    int32_t partition, CommittedOffset offset);
   void remove(std::string_view group, std::string_view topic, int32_t partition);
   void end_transaction(int64_t producer_id, bool committed);
-  void abort_transactions();  // all that are open
 
   const CommittedOffset* find(std::string_view group, std::string_view topic,
                               int32_t partition) const;
@@ -52,15 +52,27 @@ class OffsetStore {
   // visit(const TopicOffsets&) for each open transaction's offsets of the group.
   template <class Visit>
   void for_each_pending(std::string_view group, Visit&& visit) const {
-    for (const auto& [producer_id, pending] : pending_) {
-      auto found = pending.find(group);
-      if (found != pending.end()) visit(found->second);
-    }
+    for (int64_t producer_id : producers_of(group)) visit(pending_.at(producer_id).find(group)->second);
   }
   // What another offset takes in memory, about, in a topic and a group that have some.
   static size_t bytes_of(const CommittedOffset& offset);
 
  private:
+  // The views refer to the keys in pending_.
+  struct PendingKey {
+    std::string_view group;
+    std::string_view topic;
+    int32_t partition = INT32_MIN;
+    int64_t producer_id = INT64_MIN;
+
+    friend auto operator<=>(const PendingKey&, const PendingKey&) = default;
+  };
+  static constexpr size_t kPendingKeyBytes = kNodeBytes + sizeof(PendingKey);
+
+  std::set<int64_t> producers_of(std::string_view group) const;
+  // Returns the end of the index if no transaction has an offset for the partition.
+  std::set<PendingKey>::const_iterator first_pending(std::string_view group, std::string_view topic,
+                                                     int32_t partition) const;
   void put_into(GroupOffsets& offsets, std::string_view group, std::string_view topic,
                 int32_t partition, CommittedOffset offset);
   void erase_from(GroupOffsets& offsets, std::string_view group, std::string_view topic,
@@ -71,6 +83,7 @@ class OffsetStore {
   MemoryCharge charge_;
   GroupOffsets offsets_;
   std::map<int64_t, GroupOffsets> pending_;  // by producer id
+  std::set<PendingKey> pending_index_;       // It has one entry for each offset in pending_.
 };
 
 }  // namespace pelton::broker::group

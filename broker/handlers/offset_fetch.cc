@@ -210,8 +210,13 @@ void prepare_topic(BrokerShard& here, Request& request, const RequestTopic& aske
 Fetching::Step Fetching::visit(BrokerShard& here, Item& item) {
   ResponseGroup& answer = answers[item.index()];
   auto found = here.groups->find(answer.group_id);
-  if (found.error != ErrorCode::kNone) {
-    set_error(answer, found.error);
+  ErrorCode error = found.error;
+  if (auto group = error == ErrorCode::kNone ? found.coordinator->find_group(answer.group_id) : std::nullopt) {
+    const RequestGroup& requested = asked.groups[item.index()];
+    error = group->validate_offset_fetch(requested.member_id, requested.member_epoch);
+  }
+  if (error != ErrorCode::kNone) {
+    set_error(answer, error);
     topic_at_ = partition_at_ = 0;
     return Step::kDone;
   }
