@@ -1,0 +1,17 @@
+sources = files(
+  'background.cc',
+  'consumer_groups.cc',
+  'group.cc',
+  'group_settings.cc',
+  'heartbeat.cc',
+  'heartbeat_validation.cc',
+  'member.cc',
+  'membership.cc',
+  'metadata_hash.cc',
+  'reconciliation.cc',
+  'records.cc',
+  'regex_resolution.cc',
+  'replay.cc',
+  'target_computation.cc',
+  'xxh3.cc',
+)
