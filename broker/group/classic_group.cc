@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "broker/group/subscription.h"
+#include "broker/group/embedded_protocol.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::group {
@@ -335,7 +335,7 @@ std::vector<JoinGroupResponse::JoinGroupResponseMember> ClassicGroup::join_membe
 
 ErrorCode ClassicGroup::validate_offset_commit(std::string_view member_id,
                                                const std::optional<std::string_view>& instance_id,
-                                               int32_t generation) const {
+                                               int32_t generation, bool transactional) const {
   // Generation -1: an admin client or a consumer without group membership, welcome while nobody
   // else is.
   if (generation < 0 && is(GroupState::kEmpty)) return ErrorCode::kNone;
@@ -343,10 +343,11 @@ ErrorCode ClassicGroup::validate_offset_commit(std::string_view member_id,
     ErrorCode error = validate(member_id, instance_id);
     if (error != ErrorCode::kNone) return error;
     if (generation != generation_) return ErrorCode::kIllegalGeneration;
-  } else if (!is(GroupState::kEmpty)) {
+  } else if (!transactional) {
+    // Only a transactional producer may commit for a group with members without naming a member.
     return ErrorCode::kUnknownMemberId;
   }
-  return is(GroupState::kCompletingRebalance) ? ErrorCode::kRebalanceInProgress : ErrorCode::kNone;
+  return !transactional && is(GroupState::kCompletingRebalance) ? ErrorCode::kRebalanceInProgress : ErrorCode::kNone;
 }
 
 }  // namespace pelton::broker::group

@@ -113,7 +113,7 @@ class ClassicGroup {
   // --- offsets ---
   proto::ErrorCode validate_offset_commit(std::string_view member_id,
                                           const std::optional<std::string_view>& instance_id,
-                                          int32_t generation) const;
+                                          int32_t generation, bool transactional) const;
   std::optional<int64_t> state_timestamp() const { return state_timestamp_; }
   bool uses_consumer_protocol() const { return protocol_type_ == "consumer"; }
   // nullopt: not known (another protocol type, or metadata that does not parse).

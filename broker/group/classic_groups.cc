@@ -6,6 +6,23 @@ namespace pelton::broker::group {
 
 using proto::ErrorCode;
 
+namespace {
+
+void reject_waiters(ClassicGroup& group, ErrorCode error) {
+  for (const auto& [member_id, member] : group.members()) {
+    proto::JoinGroupResponse join;
+    join.member_id = member_id;
+    join.error_code = proto::wire(error);
+    join.protocol_name = std::nullopt;
+    group.answer_join(*member, join);
+    proto::SyncGroupResponse sync;
+    sync.error_code = proto::wire(error);
+    group.answer_sync(*member, sync);
+  }
+}
+
+}  // namespace
+
 ClassicGroups::ClassicGroups(const GroupConfig& config, coordinator::Environment& environment,
                              coordinator::RecordWriter& writer, MemoryGauge& memory,
                              GroupOwner& owner)
@@ -32,6 +49,11 @@ ClassicGroup* ClassicGroups::find(std::string_view group_id) const {
   return found == nullptr ? nullptr : &found->group;
 }
 
+const ClassicGroup* ClassicGroups::next(std::optional<std::string_view> after) const {
+  auto found = after ? entries_.upper_bound(*after) : entries_.begin();
+  return found == entries_.end() ? nullptr : &found->second->group;
+}
+
 ClassicGroups::Entry& ClassicGroups::create(std::string_view group_id, GroupState state) {
   auto created = std::make_unique<Entry>(*this, std::string(group_id), state, now_ms());
   Entry& entry = *created;
@@ -45,7 +67,9 @@ ClassicGroup& ClassicGroups::put(std::string_view group_id, GroupState state) {
 
 void ClassicGroups::erase(std::string_view group_id) {
   auto found = entries_.find(group_id);
-  if (found != entries_.end()) entries_.erase(found);
+  if (found == entries_.end()) return;
+  reject_waiters(found->second->group, ErrorCode::kRebalanceInProgress);
+  entries_.erase(found);
 }
 
 void ClassicGroups::start_timer(Timer& timer, int64_t delay_ms) {
@@ -64,29 +88,20 @@ void ClassicGroups::keep_alive(ClassicGroup& group, std::string_view member_id) 
   if (ClassicMember* member = group.member(member_id)) start_session(*member);
 }
 
+void ClassicGroups::resume(std::string_view group_id, bool rebalance) { resume(*entry(group_id), rebalance); }
+
+void ClassicGroups::resume(Entry& entry, bool rebalance) {
+  for (const auto& [member_id, member] : entry.group.members()) start_session(*member);
+  if (rebalance) prepare_rebalance(entry);
+}
+
 void ClassicGroups::loaded() {
-  for (auto& [id, entry] : entries_) {
-    ClassicGroup& group = entry->group;
-    for (const auto& [member_id, member] : group.members()) start_session(*member);
-    // The limit was lowered: a rebalance leaves the surplus out.
-    if (group.members().size() > static_cast<size_t>(config_.max_size)) prepare_rebalance(*entry);
-  }
+  // If the limit was lowered, a rebalance leaves the surplus out.
+  for (auto& [id, entry] : entries_) resume(*entry, std::cmp_greater(entry->group.members().size(), config_.max_size));
 }
 
 void ClassicGroups::unloaded(ErrorCode error) {
-  for (auto& [id, entry] : entries_) {
-    ClassicGroup& group = entry->group;
-    for (const auto& [member_id, member] : group.members()) {
-      proto::JoinGroupResponse join;
-      join.member_id = member_id;
-      join.error_code = proto::wire(error);
-      join.protocol_name = std::nullopt;
-      group.answer_join(*member, join);
-      proto::SyncGroupResponse sync;
-      sync.error_code = proto::wire(error);
-      group.answer_sync(*member, sync);
-    }
-  }
+  for (auto& [id, entry] : entries_) reject_waiters(entry->group, error);
   entries_.clear();
 }
 

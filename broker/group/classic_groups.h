@@ -29,6 +29,9 @@ namespace pelton::broker::group {
 
 // Who sent a JoinGroup.
 struct JoinContext {
+  // From version 4, a new dynamic member first gets MEMBER_ID_REQUIRED with its id.
+  bool requires_member_id() const { return version >= 4; }
+
   int16_t version = 0;
   std::string_view client_id;
   std::string_view client_host;  // "/127.0.0.1"
@@ -67,23 +70,16 @@ class ClassicGroups final : public SessionOwner {
 
   ClassicGroup* find(std::string_view group_id) const;
   size_t size() const { return entries_.size(); }
-  // Visits up to `most` groups (at least one), those whose ids come after `after`, in their order;
-  // visit() may not change which groups there are. The last one's id; nullopt when there are no more.
-  template <class Visit>
-  std::optional<std::string> visit_after(const std::optional<std::string>& after, size_t most,
-                                         Visit&& visit) const {
-    auto at = after ? entries_.upper_bound(*after) : entries_.begin();
-    for (; most > 0 && at != entries_.end(); --most, ++at) {
-      visit(at->second->group);
-      if (most == 1) return at->first;
-    }
-    return std::nullopt;
-  }
+  // Returns the group with the smallest id above `after`, or the first group.
+  const ClassicGroup* next(std::optional<std::string_view> after) const;
 
   // --- replay ---
   // A new group, or the present one replaced, without members.
   ClassicGroup& put(std::string_view group_id, GroupState state = GroupState::kEmpty);
+  // Members that wait for a response get REBALANCE_IN_PROGRESS, so that they join the group that takes over the id.
   void erase(std::string_view group_id);
+  // Starts the sessions of a stable group that a downgrade has just created.
+  void resume(std::string_view group_id, bool rebalance);
 
   // Everything was replayed: sessions begin anew.
   void loaded();
@@ -121,6 +117,7 @@ class ClassicGroups final : public SessionOwner {
   // The same unless the group is another one by now.
   Entry* entry(std::string_view group_id, uint64_t incarnation) const;
   Entry& create(std::string_view group_id, GroupState state = GroupState::kEmpty);
+  void resume(Entry& entry, bool rebalance);
   int64_t now_ms() { return environment_.wall_ms(); }
   void start_timer(Timer& timer, int64_t delay_ms);
   void start_session(ClassicMember& member) { start_session(member, member.session_timeout_ms); }

@@ -16,17 +16,8 @@ using proto::JoinGroupResponse;
 
 namespace {
 
-constexpr int16_t kMemberIdRequiredFrom = 4;
 // More than any client has; votes and answers walk over all of a member's protocols.
 constexpr size_t kMostProtocols = 10'000;
-
-void answer_error(JoinWaiter& waiter, std::string_view member_id, ErrorCode error) {
-  JoinGroupResponse response;
-  response.member_id = member_id;
-  response.error_code = proto::wire(error);
-  response.protocol_name = std::nullopt;
-  waiter.answer(response);
-}
 
 // As much of the text as fits, without a part of a character.
 std::string_view utf8_prefix(std::string_view text, size_t most) {
@@ -53,19 +44,19 @@ void ClassicGroups::join(const JoinContext& context, const JoinGroupRequest& req
   Entry* found = entry(request.group_id);
   bool is_new_group = found == nullptr;
   if (is_new_group && !request.member_id.empty()) {
-    answer_error(waiter, request.member_id, ErrorCode::kUnknownMemberId);
+    waiter.reject(ErrorCode::kUnknownMemberId, request.member_id);
     return;
   }
   if (!memory_admits(found, request)) {
     // The one error that makes every client wait and try again here.
-    answer_error(waiter, request.member_id, ErrorCode::kCoordinatorLoadInProgress);
+    waiter.reject(ErrorCode::kCoordinatorLoadInProgress, request.member_id);
     return;
   }
   Entry& entry = is_new_group ? create(request.group_id) : *found;
   Join join{context, request, waiter};
   if (!accepts(entry.group, request.member_id)) {
     entry.group.remove(request.member_id);
-    answer_error(waiter, "", ErrorCode::kGroupMaxSizeReached);
+    waiter.reject(ErrorCode::kGroupMaxSizeReached);
   } else if (request.member_id.empty()) {
     join_new(entry, join);
   } else {
@@ -112,7 +103,7 @@ bool ClassicGroups::memory_admits(const Entry* entry, const JoinGroupRequest& re
 void ClassicGroups::join_new(Entry& entry, const Join& join) {
   const JoinGroupRequest& request = join.request;
   if (!entry.group.supports(request.protocol_type, request.protocols)) {
-    answer_error(join.waiter, "", ErrorCode::kInconsistentGroupProtocol);
+    join.waiter.reject(ErrorCode::kInconsistentGroupProtocol);
     return;
   }
   if (!request.group_instance_id) {
@@ -128,27 +119,27 @@ void ClassicGroups::join_new(Entry& entry, const Join& join) {
 }
 
 void ClassicGroups::join_new_dynamic(Entry& entry, const Join& join, std::string new_id) {
-  if (join.context.version < kMemberIdRequiredFrom) {
+  if (!join.context.requires_member_id()) {
     add_member(entry, join, std::move(new_id));
     return;
   }
   Session& session = entry.group.add_pending(new_id);
   session.start(environment_.timers(),
                 environment_.now_ns() + uint64_t(join.request.session_timeout_ms) * 1'000'000);
-  answer_error(join.waiter, new_id, ErrorCode::kMemberIdRequired);
+  join.waiter.reject(ErrorCode::kMemberIdRequired, new_id);
 }
 
 void ClassicGroups::join_existing(Entry& entry, const Join& join) {
   ClassicGroup& group = entry.group;
   const JoinGroupRequest& request = join.request;
   if (!group.supports(request.protocol_type, request.protocols)) {
-    answer_error(join.waiter, request.member_id, ErrorCode::kInconsistentGroupProtocol);
+    join.waiter.reject(ErrorCode::kInconsistentGroupProtocol, request.member_id);
     return;
   }
   if (group.is_pending(request.member_id)) {
     // Static members never get an id without joining.
     if (request.group_instance_id) {
-      answer_error(join.waiter, "", ErrorCode::kUnknownServerError);
+      join.waiter.reject(ErrorCode::kUnknownServerError);
       return;
     }
     add_member(entry, join, std::string(request.member_id));
@@ -156,7 +147,7 @@ void ClassicGroups::join_existing(Entry& entry, const Join& join) {
   }
   ErrorCode error = group.validate(request.member_id, request.group_instance_id);
   if (error != ErrorCode::kNone) {
-    answer_error(join.waiter, request.member_id, error);
+    join.waiter.reject(error, request.member_id);
     return;
   }
   rejoin(entry, *group.member(request.member_id), join);
@@ -186,7 +177,7 @@ void ClassicGroups::rejoin(Entry& entry, ClassicMember& member, const Join& join
       break;
     case GroupState::kEmpty:
     case GroupState::kDead:
-      answer_error(join.waiter, member.id(), ErrorCode::kUnknownMemberId);
+      join.waiter.reject(ErrorCode::kUnknownMemberId, member.id());
       return;
   }
   auto members = leader ? group.join_members() : decltype(group.join_members()){};

@@ -6,6 +6,20 @@
 
 namespace pelton::broker::group {
 
+void JoinWaiter::reject(proto::ErrorCode error, std::string_view member_id) {
+  proto::JoinGroupResponse response;
+  response.member_id = member_id;
+  response.error_code = proto::wire(error);
+  response.protocol_name = std::nullopt;
+  answer(response);
+}
+
+void SyncWaiter::reject(proto::ErrorCode error) {
+  proto::SyncGroupResponse response;
+  response.error_code = proto::wire(error);
+  answer(response);
+}
+
 size_t ClassicMember::bytes_of(
     std::span<const proto::JoinGroupRequest::JoinGroupRequestProtocol> offered) {
   size_t bytes = 0;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/coordinator/memory_gauge.h"
+#include "proto/messages/error_code.h"
 #include "proto/messages/join_group.h"
 #include "proto/messages/sync_group.h"
 #include "reactor/base/bytes.h"
@@ -25,6 +26,7 @@ namespace pelton::broker::group {
 class JoinWaiter {
  public:
   virtual void answer(const proto::JoinGroupResponse& response) = 0;
+  void reject(proto::ErrorCode error, std::string_view member_id = {});
 
  protected:
   ~JoinWaiter() = default;
@@ -32,6 +34,7 @@ class JoinWaiter {
 class SyncWaiter {
  public:
   virtual void answer(const proto::SyncGroupResponse& response) = 0;
+  void reject(proto::ErrorCode error);
 
  protected:
   ~SyncWaiter() = default;

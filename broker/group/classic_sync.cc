@@ -32,12 +32,6 @@ class ClassicGroups::AssignmentWrite final : public coordinator::Continuation {
 
 namespace {
 
-void answer_error(SyncWaiter& waiter, ErrorCode error) {
-  SyncGroupResponse response;
-  response.error_code = proto::wire(error);
-  waiter.answer(response);
-}
-
 bool inconsistent(const std::optional<std::string_view>& asked,
                   const std::optional<std::string>& present) {
   return asked && present && *asked != *present;
@@ -68,18 +62,18 @@ ErrorCode ClassicGroups::check_sync(const ClassicGroup& group,
 void ClassicGroups::sync(const SyncGroupRequest& request, SyncWaiter& waiter) {
   Entry* found = entry(request.group_id);
   if (found == nullptr || found->group.is(GroupState::kEmpty)) {
-    answer_error(waiter, ErrorCode::kUnknownMemberId);
+    waiter.reject(ErrorCode::kUnknownMemberId);
     return;
   }
   ClassicGroup& group = found->group;
   ErrorCode error = check_sync(group, request);
   if (error != ErrorCode::kNone) {
-    answer_error(waiter, error);
+    waiter.reject(error);
     return;
   }
   switch (group.state()) {
     case GroupState::kPreparingRebalance:
-      answer_error(waiter, ErrorCode::kRebalanceInProgress);
+      waiter.reject(ErrorCode::kRebalanceInProgress);
       return;
     case GroupState::kCompletingRebalance:
       sync_completing(*found, request, waiter);
@@ -92,7 +86,7 @@ void ClassicGroups::sync(const SyncGroupRequest& request, SyncWaiter& waiter) {
     }
     case GroupState::kEmpty:
     case GroupState::kDead:
-      answer_error(waiter, ErrorCode::kUnknownMemberId);
+      waiter.reject(ErrorCode::kUnknownMemberId);
       return;
   }
 }

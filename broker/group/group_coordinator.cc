@@ -11,12 +11,19 @@ GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Envir
       memory_(memory),
       directory_(directory),
       groups_(config, environment, writer, memory, *this),
-      offsets_(memory) {}
+      offsets_(memory),
+      migration_(config, environment, writer, memory, directory, groups_, consumer_groups_),
+      consumer_groups_(migration_, environment, writer, memory),
+      adapter_(environment, writer, consumer_groups_, migration_) {}
+
+void GroupCoordinator::topics_changed(const TopicChanges& changes) {
+  consumer_groups_.topics_changed(changes);
+  if (!changes.removed.empty()) topics_deleted();
+}
 
 void GroupCoordinator::loaded() {
-  // Nobody here ends a transaction that Apache Kafka left open: consumers that want stable offsets would wait for it.
-  offsets_.abort_transactions();
   groups_.loaded();
+  consumer_groups_.loaded();
   start_expiry_timer();
   // Topics may have been deleted before their groups' offsets were.
   topics_deleted();
@@ -26,6 +33,8 @@ void GroupCoordinator::unloaded(proto::ErrorCode error) {
   environment_.timers().cancel(expiry_timer_);
   environment_.timers().cancel(sweep_timer_);
   groups_.unloaded(error);
+  consumer_groups_.unloaded();
+  verifier_.unloaded(error);
 }
 
 }  // namespace pelton::broker::group

@@ -1,6 +1,6 @@
-// GroupCoordinator: the state machine of one partition of __consumer_offsets: classic groups and
-// committed offsets. Testable without network and log: plain structs in, records and answers out.
-// group_replay.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the parts.
+// The state machine of one partition of __consumer_offsets: classic groups, consumer groups and committed offsets. A
+// group id names at most one group. It can be tested without a network and a log.
+// group_routing.cc, group_replay.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the parts.
 //
 // Owner: the coordinator partition, on its shard.
 #pragma once
@@ -12,11 +12,17 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/consumer_group/consumer_groups.h"
 #include "broker/coordinator/state_machine.h"
+#include "broker/group/classic_adapter.h"
 #include "broker/group/classic_groups.h"
+#include "broker/group/group.h"
 #include "broker/group/group_config.h"
 #include "broker/coordinator/memory_gauge.h"
+#include "broker/group/group_migration.h"
 #include "broker/group/offset_store.h"
+#include "broker/group/topic_directory.h"
+#include "broker/group/offset_verifier.h"
 
 namespace pelton::broker::group {
 
@@ -39,6 +45,7 @@ struct OffsetCommit {
   std::optional<std::string_view> instance_id;
   int64_t retention_ms = -1;
   std::span<const OffsetCommitPartition> partitions;
+  std::optional<coordinator::Producer> producer;  // TxnOffsetCommit sets it, after OffsetVerifier::verify().
 };
 
 // One partition of an OffsetDelete.
@@ -46,16 +53,6 @@ struct OffsetDeletePartition {
   std::string_view topic;
   int32_t partition = 0;
   int16_t* error_code = nullptr;
-};
-
-// Which topics there are.
-class TopicDirectory {
- public:
-  // False: an offset that was committed for this topic is of no use any more. `id` may be zero.
-  virtual bool exists(std::string_view name, Uuid id) const = 0;
-
- protected:
-  ~TopicDirectory() = default;
 };
 
 class GroupCoordinator final : public coordinator::StateMachine, public GroupOwner {
@@ -66,11 +63,34 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
                    const TopicDirectory& directory);
 
   ClassicGroups& groups() { return groups_; }
+  consumer_group::ConsumerGroups& consumer_groups() { return consumer_groups_; }
+  std::optional<Group> find_group(std::string_view group_id) const;
+  // Visits up to `limit` groups whose ids come after `after`, in the order of their ids. visit() must not add or remove
+  // groups. Returns the id after which to continue, or no value at the end.
+  template <class Visit>
+  std::optional<std::string> visit_after(std::optional<std::string_view> after, size_t limit, Visit&& visit) const {
+    for (; limit > 0; --limit) {
+      std::optional<Group> group = next_group(after);
+      if (!group) return std::nullopt;
+      visit(*group);
+      after = group->id();
+    }
+    return std::optional<std::string>(after);
+  }
   const OffsetStore& offsets() const { return offsets_; }
+  OffsetVerifier& verifier() { return verifier_; }
 
   // An error of the whole commit is returned, `then` is not called. Otherwise each partition has
   // its error code, and `then` is told when what could be committed is.
   proto::ErrorCode commit_offsets(const OffsetCommit& commit, coordinator::Continuation& then);
+
+  // --- The classic protocol, for groups of either kind ---
+  void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
+  void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
+  proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
+  // Fills one response for each member. The caller waits for pending writes before it responds.
+  void leave(std::string_view group_id, std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
+             std::span<proto::LeaveGroupResponse::MemberResponse> responses);
 
   // --- deletion. With kNone tombstones are written; whoever answers waits for what is pending ---
   // kGroupIdNotFound, kNonEmptyGroup.
@@ -84,6 +104,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void expire_offsets() { start_sweep(Sweep::kExpiry); }
   // Topics are gone: so are, a little later, the offsets of their groups.
   void topics_deleted() { start_sweep(Sweep::kTopics); }
+  // Call it after each new catalog.
+  void topics_changed(const TopicChanges& changes);
   // Memory is short: groups without members and offsets go now.
   void relieve() { start_sweep(Sweep::kUnused); }
 
@@ -99,9 +121,12 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // --- GroupOwner ---
   void group_unused(const ClassicGroup& group) override;
 
+  std::optional<Group> next_group(std::optional<std::string_view> after) const;
+
   // group_replay.cc
   bool replay_offset(const coordinator::ReplayedRecord& record, int16_t type);
   bool replay_group(const coordinator::ReplayedRecord& record);
+  bool replay_consumer_group(const coordinator::ReplayedRecord& record, int16_t type);
 
   // group_offsets.cc
   proto::ErrorCode check_commit(const OffsetCommit& commit) const;
@@ -112,11 +137,11 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   enum Sweep : unsigned { kExpiry = 1, kTopics = 2, kUnused = 4 };
   void start_sweep(Sweep what);
   void sweep_slice();
-  void sweep_group(const ClassicGroup& group, int64_t now_ms);
+  void sweep_group(const Group& group, int64_t now_ms);
   // Whether no offset is left that keeps the group.
-  bool expire_group_offsets(const ClassicGroup& group, int64_t now_ms);
-  void forget_lost_topics(const ClassicGroup& group);
-  void forget_lost_topics(const ClassicGroup& group, const TopicOffsets& topics);
+  bool expire_group_offsets(const Group& group, int64_t now_ms);
+  void forget_lost_topics(const Group& group);
+  void forget_lost_topics(const Group& group, const TopicOffsets& topics);
   void expiry_due();
   void start_expiry_timer();
 
@@ -127,6 +152,10 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   const TopicDirectory& directory_;
   ClassicGroups groups_;
   OffsetStore offsets_;
+  GroupMigration migration_;
+  consumer_group::ConsumerGroups consumer_groups_;
+  ClassicAdapter adapter_;
+  OffsetVerifier verifier_{writer_};
   RecordBuffer records_;
   bool warned_of_other_protocols_ = false;
   Timer expiry_timer_ = Timer::bind<&GroupCoordinator::expiry_due>(this);

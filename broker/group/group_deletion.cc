@@ -17,9 +17,9 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
 }  // namespace
 
 ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
-  const ClassicGroup* group = groups_.find(group_id);
-  if (group == nullptr) return ErrorCode::kGroupIdNotFound;
-  if (!group->is(GroupState::kEmpty)) return ErrorCode::kNonEmptyGroup;
+  std::optional<Group> group = find_group(group_id);
+  if (!group) return ErrorCode::kGroupIdNotFound;
+  if (!group->empty()) return ErrorCode::kNonEmptyGroup;
   records_.clear();
   if (const TopicOffsets* topics = offsets_.find(group_id))
     add_tombstones(records_, group_id, *topics);
@@ -28,7 +28,7 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
     add_tombstones(records_, group_id, topics);
   });
   // The group last: what a crash leaves of it can be deleted again.
-  add_group_tombstone(records_, group_id);
+  group->add_tombstones(records_);
   bool written = writer_.write_each(records_);
   records_.clear();
   return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
@@ -36,11 +36,9 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
 
 ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,
                                            std::span<const OffsetDeletePartition> partitions) {
-  const ClassicGroup* group = groups_.find(group_id);
-  if (group == nullptr) return ErrorCode::kGroupIdNotFound;
-  // What members of other protocols are about is not known.
-  if (!group->is(GroupState::kEmpty) && !group->uses_consumer_protocol())
-    return ErrorCode::kNonEmptyGroup;
+  std::optional<Group> group = find_group(group_id);
+  if (!group) return ErrorCode::kGroupIdNotFound;
+  if (ErrorCode error = group->validate_offset_delete(); error != ErrorCode::kNone) return error;
   records_.clear();
   for (const OffsetDeletePartition& partition : partitions) {
     if (group->subscribed_to(partition.topic)) {

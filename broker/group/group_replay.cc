@@ -50,11 +50,11 @@ bool GroupCoordinator::replay(const coordinator::ReplayedRecord& record) {
     case proto::GroupMetadataKey::kRecordType:
       return replay_group(record);
     default:
-      // Groups of other protocols, written by a broker that knows them: passed over, as Kafka does.
+      if (consumer_group::is_consumer_group_record(type)) return replay_consumer_group(record, type);
       if (record.value && !std::exchange(warned_of_other_protocols_, true)) {
-        log_warn("A partition of __consumer_offsets has records of a group protocol other than classic (record type {} "
-                 "at offset {}). That group state is preserved but not used; committed offsets still apply, and "
-                 "consumers need group.protocol=classic",
+        log_warn("A partition of __consumer_offsets has records of a share group, a streams group or an unknown kind "
+                 "of group (record type {} at offset {}). That group state is preserved but not used; committed "
+                 "offsets still apply",
                  type, record.offset);
       }
       return true;
@@ -89,7 +89,7 @@ bool GroupCoordinator::replay_offset(const coordinator::ReplayedRecord& record, 
     offset.topic_id = value.topic_id;
   }
   // A commit without members makes a simple group: empty, without a protocol type.
-  if (groups_.find(key.group) == nullptr) groups_.put(key.group);
+  if (!find_group(key.group)) groups_.put(key.group);
   if (record.producer_id >= 0) {
     offsets_.put_pending(record.producer_id, key.group, key.topic, key.partition,
                          std::move(offset));
@@ -120,6 +120,7 @@ bool GroupCoordinator::replay_group(const coordinator::ReplayedRecord& record) {
   proto::GroupMetadataValue value;
   if (!read_value(value, *record.value, arena) || !names_members_once(value)) return false;
 
+  consumer_groups_.erase(key.group);
   ClassicGroup& group =
       groups_.put(key.group, value.members.empty() ? GroupState::kEmpty : GroupState::kStable);
   for (const auto& stored : value.members) {
@@ -152,8 +153,20 @@ bool GroupCoordinator::replay_group(const coordinator::ReplayedRecord& record) {
   return true;
 }
 
+bool GroupCoordinator::replay_consumer_group(const coordinator::ReplayedRecord& record, int16_t type) {
+  if (!consumer_groups_.replay(record, type)) return false;
+  // After compaction, a group's offsets can come before its records, and they have then created a classic group.
+  proto::Arena arena(arena_limit(record));
+  proto::WireReader in(record.key.subspan(sizeof(int16_t)), arena);
+  proto::GroupMetadataKey key;  // Every key starts with the group id, which is the only field of this one.
+  if (read(key, in, 0) && groups_.find(key.group) != nullptr && consumer_groups_.find(key.group) != nullptr)
+    groups_.erase(key.group);
+  return true;
+}
+
 void GroupCoordinator::replay_transaction_end(int64_t producer_id, bool committed) {
   offsets_.end_transaction(producer_id, committed);
+  verifier_.transaction_ended(producer_id);
 }
 
 }  // namespace pelton::broker::group

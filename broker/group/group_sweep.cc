@@ -30,8 +30,7 @@ void GroupCoordinator::sweep_slice() {
   }
   int64_t now = environment_.wall_ms();
   records_.clear();
-  auto last = groups_.visit_after(swept_to_, kGroupsPerSlice,
-                                  [&](const ClassicGroup& group) { sweep_group(group, now); });
+  auto last = visit_after(swept_to_, kGroupsPerSlice, [&](const Group& group) { sweep_group(group, now); });
   writer_.write_each(records_);
   records_.clear();
   if (!last) {
@@ -42,27 +41,21 @@ void GroupCoordinator::sweep_slice() {
   environment_.timers().start(sweep_timer_, environment_.now_ns());
 }
 
-void GroupCoordinator::sweep_group(const ClassicGroup& group, int64_t now_ms) {
+void GroupCoordinator::sweep_group(const Group& group, int64_t now_ms) {
   if ((sweeping_ & Sweep::kTopics) != 0) forget_lost_topics(group);
   if ((sweeping_ & (Sweep::kExpiry | Sweep::kUnused)) == 0) return;
   // An id that was given out and not used yet keeps its group, but when memory is short.
-  bool waits = group.pending_count() > 0 && (sweeping_ & Sweep::kUnused) == 0;
+  bool waits = group.expects_member() && (sweeping_ & Sweep::kUnused) == 0;
   bool nothing_left = expire_group_offsets(group, now_ms);
-  if (nothing_left && group.is(GroupState::kEmpty) && !waits) add_group_tombstone(records_, group.id());
+  if (nothing_left && group.empty() && !waits) group.add_tombstones(records_);
 }
 
-bool GroupCoordinator::expire_group_offsets(const ClassicGroup& group, int64_t now_ms) {
+bool GroupCoordinator::expire_group_offsets(const Group& group, int64_t now_ms) {
   const TopicOffsets* topics = offsets_.find(group.id());
   if (topics == nullptr) return !offsets_.has_pending(group.id());
 
-  // From when the retention counts. A simple group: the commit. A group without members: since it
-  // is empty. A consumer group with members: the commit, for topics it no longer subscribes to. Any
-  // other group keeps its offsets.
-  bool counts_from_state = group.protocol_type() && group.is(GroupState::kEmpty);
-  bool counts_from_commit =
-      !group.protocol_type() || (group.uses_consumer_protocol() && group.subscribed_topics() &&
-                                 group.is(GroupState::kStable));
-  if (!counts_from_state && !counts_from_commit) return false;
+  std::optional<OffsetRetention> retention = group.offset_retention();
+  if (!retention) return false;
 
   bool nothing_left = true;
   for (const auto& [topic, partitions] : *topics) {
@@ -71,8 +64,7 @@ bool GroupCoordinator::expire_group_offsets(const ClassicGroup& group, int64_t n
       continue;
     }
     for (const auto& [partition, offset] : partitions) {
-      int64_t since = counts_from_state ? group.state_timestamp().value_or(offset.commit_timestamp)
-                                        : offset.commit_timestamp;
+      int64_t since = retention->since_ms.value_or(offset.commit_timestamp);
       bool expired = offset.expire_timestamp ? now_ms >= *offset.expire_timestamp
                                              : now_ms - since >= config_.offsets_retention_ms;
       if (expired && !offsets_.has_pending(group.id(), topic, partition)) {
@@ -85,14 +77,14 @@ bool GroupCoordinator::expire_group_offsets(const ClassicGroup& group, int64_t n
   return nothing_left && !offsets_.has_pending(group.id());
 }
 
-void GroupCoordinator::forget_lost_topics(const ClassicGroup& group) {
+void GroupCoordinator::forget_lost_topics(const Group& group) {
   if (const TopicOffsets* topics = offsets_.find(group.id())) forget_lost_topics(group, *topics);
   offsets_.for_each_pending(group.id(), [&](const TopicOffsets& topics) {
     forget_lost_topics(group, topics);
   });
 }
 
-void GroupCoordinator::forget_lost_topics(const ClassicGroup& group, const TopicOffsets& topics) {
+void GroupCoordinator::forget_lost_topics(const Group& group, const TopicOffsets& topics) {
   for (const auto& [topic, partitions] : topics) {
     for (const auto& [partition, offset] : partitions) {
       if (!directory_.exists(topic, offset.topic_id))

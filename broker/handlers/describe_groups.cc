@@ -49,13 +49,14 @@ void describe_members(const group::ClassicGroup& group, proto::Arena& arena,
 }
 
 void describe(Request& request, const DescribeGroupsRequest& asked, const group::ClassicGroup* group,
-              DescribedGroup& answer) {
+              bool exists, DescribedGroup& answer) {
   proto::Arena& arena = request.arena();
   if (group == nullptr) {
     answer.group_state = group::to_string(group::GroupState::kDead);
     if (request.version() >= kGroupNotFoundFrom) {
       answer.error_code = proto::wire(ErrorCode::kGroupIdNotFound);
-      answer.error_message = arena.copy(fmt::format("Group {} not found.", answer.group_id));
+      answer.error_message =
+          arena.copy(fmt::format("Group {} {}.", answer.group_id, exists ? "is not a classic group" : "not found"));
       return;
     }
   } else {
@@ -109,7 +110,7 @@ class Describing final : public group::GroupWalk {
     if (group != nullptr && full_) {
       answer.error_code = proto::wire(ErrorCode::kInvalidRequest);
     } else {
-      describe(request(), asked, group, answer);
+      describe(request(), asked, group, found.coordinator->find_group(answer.group_id).has_value(), answer);
     }
     return Step::kDone;
   }

@@ -29,7 +29,7 @@ void beat(BrokerShard& here, Request& request) {
   if (found.error == ErrorCode::kCoordinatorLoadInProgress)
     return respond(request, ErrorCode::kNone);
   if (found.error != ErrorCode::kNone) return respond(request, found.error);
-  respond(request, found.coordinator->groups().heartbeat(asked));
+  respond(request, found.coordinator->heartbeat(asked));
 }
 
 }  // namespace

@@ -41,7 +41,7 @@ void join(BrokerShard& here, Request& request) {
   group::JoinContext context{.version = request.version(),
                              .client_id = request.client_id(),
                              .client_host = group::client_host(request)};
-  found.coordinator->groups().join(context, joining.asked, joining);
+  found.coordinator->join(context, joining.asked, joining);
 }
 
 }  // namespace

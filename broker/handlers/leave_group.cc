@@ -49,7 +49,7 @@ void leave(BrokerShard& here, Request& request) {
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   leaving.answers =
       request.arena().array<LeaveGroupResponse::MemberResponse>(leaving.asked.members.size());
-  found.coordinator->groups().leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
+  found.coordinator->leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
   found.writer->after_pending(leaving);
 }
 

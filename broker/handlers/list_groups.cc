@@ -3,7 +3,6 @@
 #include "proto/messages/list_groups.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,12 +21,6 @@ using proto::ErrorCode;
 using proto::ListGroupsRequest;
 using proto::ListGroupsResponse;
 
-constexpr std::string_view kClassicType = "classic";
-
-using group::GroupState;
-constexpr GroupState kStates[] = {GroupState::kEmpty, GroupState::kPreparingRebalance,
-                                  GroupState::kCompletingRebalance, GroupState::kStable,
-                                  GroupState::kDead};
 constexpr size_t kGroupsPerTurn = 2'000;
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) {
@@ -35,18 +28,29 @@ bool equal_ignoring_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
-// No filter lets everything through.
-bool passes(std::span<const std::string_view> filter, std::string_view value) {
-  return filter.empty() ||
-         std::ranges::any_of(filter, [&](auto one) { return equal_ignoring_case(one, value); });
+// Removes control characters and spaces from both ends, like String.trim() in Java.
+std::string_view trimmed(std::string_view text) {
+  while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
+  while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
+  return text;
+}
+
+// An empty filter lets everything through.
+bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
+  auto is_type = [&](std::string_view name) { return equal_ignoring_case(name, to_string(status.type)); };
+  auto is_state = [&](std::string_view name) { return equal_ignoring_case(trimmed(name), status.state); };
+  return (asked.types_filter.empty() || std::ranges::any_of(asked.types_filter, is_type)) &&
+         (asked.states_filter.empty() || std::ranges::any_of(asked.states_filter, is_state));
 }
 
 struct Listing {
   Listing(Request& request, const ListGroupsRequest& asked) : answer(request) {
-    for (GroupState state : kStates) wanted[static_cast<size_t>(state)] = passes(asked.states_filter, to_string(state));
+    for (group::GroupStatus status : group::all_group_statuses()) {
+      if (passes(asked, status)) wanted.push_back(status);
+    }
   }
   LargeAnswer answer;
-  bool wanted[std::size(kStates)];
+  std::vector<group::GroupStatus> wanted;
   bool sees_all = false;  // may describe the cluster, and with it every group
   std::vector<ListGroupsResponse::ListedGroup> groups;
   ErrorCode error = ErrorCode::kNone;
@@ -55,13 +59,14 @@ struct Listing {
   std::optional<std::string> after;  // in it, after this group
 };
 
-void list_one(Request& request, Listing& listing, const group::ClassicGroup& group) {
-  if (!listing.wanted[static_cast<size_t>(group.state())]) return;
+void list_one(Request& request, Listing& listing, const group::Group& group) {
+  group::GroupStatus status = group.status();
+  if (std::ranges::find(listing.wanted, status) == listing.wanted.end()) return;
   if (!listing.sees_all &&
       !authorize(request, Operation::kDescribe, ResourceType::kGroup, group.id()))
     return;
   proto::Arena& arena = request.arena();
-  std::string_view type = group.protocol_type() ? std::string_view(*group.protocol_type()) : "";
+  std::string_view type = group.protocol_type();
   if (!listing.answer.has_room(group.id().size() + type.size())) {
     listing.error = ErrorCode::kInvalidRequest;
     return;
@@ -69,8 +74,8 @@ void list_one(Request& request, Listing& listing, const group::ClassicGroup& gro
   listing.answer.grow(sizeof(ListGroupsResponse::ListedGroup) + group.id().size() + type.size());
   listing.groups.push_back({.group_id = arena.copy(std::string_view(group.id())),
                             .protocol_type = arena.copy(type),
-                            .group_state = to_string(group.state()),
-                            .group_type = kClassicType});
+                            .group_state = status.state,
+                            .group_type = to_string(status.type)});
 }
 
 void respond(Request& request, Listing& listing) {
@@ -90,8 +95,7 @@ bool list_some(BrokerShard& here, Request& request, Listing& listing) {
     if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;
     std::optional<std::string> last;
     if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
-      const group::ClassicGroups& groups = listed.coordinator->groups();
-      last = groups.visit_after(listing.after, left, [&](const group::ClassicGroup& group) {
+      last = listed.coordinator->visit_after(listing.after, left, [&](const group::Group& group) {
         --left;
         list_one(request, listing, group);
       });
@@ -129,7 +133,7 @@ void handle(BrokerShard& here, Request& request) {
   request.state = &listing;
   listing.sees_all =
       authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource);
-  if (!passes(asked->types_filter, kClassicType)) return respond(request, listing);
+  if (listing.wanted.empty()) return respond(request, listing);
   // On a direct listener every broker has its groups, and is asked.
   if (here.shard.id() == 0 || request.connection().direct()) return list_here(here, request);
   request.hop(0, &list_here);

@@ -39,7 +39,7 @@ void sync(BrokerShard& here, Request& request) {
   // Java consumers end when they hear here that it loads; told to rejoin they hear it from JoinGroup, and wait.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress) found.error = ErrorCode::kRebalanceInProgress;
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
-  found.coordinator->groups().sync(syncing.asked, syncing);
+  found.coordinator->sync(syncing.asked, syncing);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/group/group.h"
 #include "broker/metrics/metric_text.h"
 #include "broker/metrics/process_stats.h"
 #include "proto/messages/api.h"
@@ -252,6 +253,21 @@ void write_partitions(MetricText& out, Shards shards) {
   per_partition(out, shards, [](const PartitionSample& p) { return p.last_stable; });
 }
 
+void write_group_counts(MetricText& out, Shards shards) {
+  GroupCounts all;
+  for (group::GroupStatus status : group::all_group_statuses()) all[{to_string(status.type), status.state}] = {};
+  for (const ShardSample* shard : shards) {
+    for (const auto& [status, count] : shard->groups_by_status) {
+      all[status].groups += count.groups;
+      all[status].members += count.members;
+    }
+  }
+  out.gauge("kafka_groups_by_state", "Groups, by type (classic or consumer) and state.");
+  for (const auto& [status, count] : all) out.sample({{"type", status.first}, {"state", status.second}}, count.groups);
+  out.gauge("kafka_group_members", "Members of groups, by the type and the state of their group.");
+  for (const auto& [status, count] : all) out.sample({{"type", status.first}, {"state", status.second}}, count.members);
+}
+
 void write_groups(MetricText& out, Shards shards) {
   std::map<std::pair<std::string_view, int32_t>, int64_t> ends;
   for (const ShardSample* shard : shards)
@@ -289,6 +305,26 @@ void write_groups(MetricText& out, Shards shards) {
   out.gauge("pelton_metrics_left_out",
             "Partitions and committed offsets omitted from this scrape because of its size limits.");
   per_shard(out, shards, [](const ShardSample& s) { return s.left_out; });
+}
+
+void write_transactions(MetricText& out, Shards shards) {
+  out.gauge("kafka_transactional_ids", "Transactional ids coordinated by the shard.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transactions.ids; });
+  out.gauge("kafka_transactions_open", "Transactions that are ongoing or whose markers are being written.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transactions.open; });
+  out.counter("kafka_transactions_committed_total", "Transactions that were committed.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transactions.commits; });
+  out.counter("kafka_transactions_aborted_total", "Transactions that were aborted, including after a timeout.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transactions.aborts; });
+  out.counter("kafka_transactions_timed_out_total", "Transactions that exceeded their transaction.timeout.ms.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transactions.timeouts; });
+  out.gauge("pelton_transaction_memory_bytes", "Memory used by transactional ids and their transactions.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transaction_memory_used; });
+  out.gauge("pelton_transaction_memory_limit_bytes", "The shard's share of pelton.transactions.max.bytes.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transaction_memory_limit; });
+  out.counter("pelton_transaction_requests_rejected_total",
+              "Transaction requests rejected because the transaction memory limit was reached.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.transaction_requests_rejected; });
 }
 
 void write_shared(MetricText& out, Shards shards) {
@@ -349,7 +385,9 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts) {
   write_delayed(out, shards);
   write_storage(out, shards);
   write_partitions(out, shards);
+  write_group_counts(out, shards);
   write_groups(out, shards);
+  write_transactions(out, shards);
   return out.take();
 }
 

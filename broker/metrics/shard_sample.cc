@@ -5,6 +5,7 @@
 #include "broker/metadata/snapshot.h"
 #include "broker/net/connection_set.h"
 #include "broker/partition/partition_set.h"
+#include "broker/transaction/transaction_shard.h"
 
 namespace pelton::broker {
 namespace {
@@ -42,6 +43,13 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.group_memory_used = group_memory.used();
   sample_.group_memory_limit = group_memory.limit();
   sample_.group_requests_turned_away = group_memory.turned_away();
+  if (here.transactions != nullptr) {
+    const MemoryGauge& memory = here.transactions->memory();
+    sample_.transactions = here.transactions->counters();
+    sample_.transaction_memory_used = memory.used();
+    sample_.transaction_memory_limit = memory.limit();
+    sample_.transaction_requests_rejected = memory.turned_away();
+  }
   if (sample_.shard == kCatalogShard) take_process(here);
   sample_.delayed_fetches = here.delayed_fetches;
   sample_.delayed_produces = here.delayed_produces;
@@ -97,8 +105,12 @@ bool ShardSampler::take_partitions(BrokerShard& here) {
 bool ShardSampler::take_offsets(BrokerShard& here) {
   group::GroupShard::Listed listed = here.groups->list_from(coordinator_);
   if (listed.index < 0) return true;
-  auto take = [&](const group::ClassicGroup& each) {
+  auto take = [&](const group::Group& each) {
     ++sample_.groups;
+    group::GroupStatus status = each.status();
+    GroupCount& count = sample_.groups_by_status[{to_string(status.type), status.state}];
+    ++count.groups;
+    count.members += each.member_count();
     const group::TopicOffsets* topics = listed.coordinator->offsets().find(each.id());
     if (topics == nullptr) return;
     for (const auto& [topic, partitions] : *topics) {
@@ -114,7 +126,7 @@ bool ShardSampler::take_offsets(BrokerShard& here) {
   if (listed.index != coordinator_) after_group_.reset();
   coordinator_ = listed.index;
   if (listed.coordinator != nullptr)
-    after_group_ = listed.coordinator->groups().visit_after(after_group_, kGroupsPerSlice, take);
+    after_group_ = listed.coordinator->visit_after(after_group_, kGroupsPerSlice, take);
   if (listed.coordinator == nullptr || !after_group_) {
     after_group_.reset();
     ++coordinator_;

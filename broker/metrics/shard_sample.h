@@ -10,6 +10,8 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/common/request_metrics.h"
@@ -18,6 +20,7 @@
 #include "broker/net/connection_limits.h"
 #include "broker/net/tls_connections.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/transaction/transaction_coordinator.h"
 #include "reactor/base/uuid.h"
 #include "reactor/workers/helper_threads.h"
 
@@ -39,6 +42,13 @@ struct OffsetSample {
   int32_t partition = 0;
   int64_t offset = 0;
 };
+
+struct GroupCount {
+  uint64_t groups = 0;
+  uint64_t members = 0;
+};
+// The key is the type and the state of the groups. Both texts are static.
+using GroupCounts = std::map<std::pair<std::string_view, std::string_view>, GroupCount>;
 
 // Of the whole process. Not nested below: an optional of a nested class with default member values cannot be
 // filled before the outer class is complete (clang refuses it).
@@ -77,6 +87,10 @@ struct ShardSample {
   uint64_t group_memory_used = 0;
   uint64_t group_memory_limit = 0;
   uint64_t group_requests_turned_away = 0;
+  transaction::TransactionCounters transactions;
+  uint64_t transaction_memory_used = 0;
+  uint64_t transaction_memory_limit = 0;
+  uint64_t transaction_requests_rejected = 0;
   std::optional<ProcessSample> process;  // told by the catalog's shard
   uint64_t fetch_sessions = 0;
   uint64_t fetch_session_partitions = 0;
@@ -89,6 +103,7 @@ struct ShardSample {
   std::vector<PartitionSample> partitions;
   std::vector<OffsetSample> offsets;
   uint64_t groups = 0;
+  GroupCounts groups_by_status;
   uint64_t left_out = 0;  // partitions and offsets beyond the limits
 };
 

@@ -166,5 +166,23 @@ TEST(MetricsPageTest, LagIsFromTheCommittedOffsetToTheHighWatermarkOfAnyShard) {
   EXPECT_EQ(page.find("kafka_consumergroup_lag{group=\"g\",topic=\"t\",partition=\"4\"}"), std::string::npos);
 }
 
+TEST(MetricsPageTest, GroupsAreSummedByTypeAndStateAndTransactionsAreCountedByShard) {
+  ShardSample first, second;
+  second.shard = 1;
+  first.groups_by_status[{"consumer", "Stable"}] = {.groups = 1, .members = 2};
+  second.groups_by_status[{"consumer", "Stable"}] = {.groups = 3, .members = 7};
+  second.transactions = {.ids = 5, .open = 4, .commits = 3, .aborts = 2, .timeouts = 1};
+  const ShardSample* shards[] = {&first, &second};
+  std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1});
+  for (std::string_view line :
+       {R"(kafka_groups_by_state{type="consumer",state="Stable"} 4)",
+        R"(kafka_groups_by_state{type="classic",state="Stable"} 0)",
+        R"(kafka_group_members{type="consumer",state="Stable"} 9)", R"(kafka_transactional_ids{shard="1"} 5)",
+        R"(kafka_transactions_open{shard="1"} 4)", R"(kafka_transactions_committed_total{shard="1"} 3)",
+        R"(kafka_transactions_aborted_total{shard="1"} 2)", R"(kafka_transactions_timed_out_total{shard="1"} 1)"}) {
+    EXPECT_NE(page.find(std::string(line) + "\n"), std::string::npos) << line;
+  }
+}
+
 }  // namespace
 }  // namespace pelton::broker::metrics_test
