@@ -1,4 +1,4 @@
-"""Logs made by hand, batch by batch, for what no client can write (yet): open and ended transactions."""
+"""Logs made by hand, batch by batch, for exact offsets and producer ids: open and ended transactions."""
 
 import struct
 
@@ -6,6 +6,7 @@ from tests.support.kafka_codec import batch, record
 
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 ABORT, COMMIT = 0, 1
+_ONGOING = 1
 
 
 class Log:
@@ -47,3 +48,21 @@ class Log:
         key, value = struct.pack(">hh", 0, kind), struct.pack(">hi", 0, coordinator_epoch)
         self._add(1, [record(0, key, value)], producer_id=producer, producer_epoch=epoch,
                   attributes=TRANSACTIONAL | CONTROL)
+
+
+def transaction_state(now, ongoing, partitions=4):
+    """Returns logs of __transaction_state for Broker.plant(), because Pelton aborts transactions without a state.
+
+    `ongoing` maps a producer id to the topic in whose partition 0 the producer has an open transaction. Its
+    transactional id is "t-" followed by the producer id, and its epoch is 0."""
+    logs = {}
+    for producer, topic in ongoing.items():
+        name, java_hash = b"t-%d" % producer, 0
+        for byte in name:
+            java_hash = (31 * java_hash + byte) % 2**32
+        key = struct.pack(">hh", 0, len(name)) + name
+        value = struct.pack(">hqhibih", 0, producer, 0, 2**31 - 1, _ONGOING, 1, len(topic)) + topic.encode()
+        value += struct.pack(">iiqq", 1, 0, now, now)
+        partition = min(java_hash, 2**32 - java_hash) % partitions
+        logs.setdefault(("__transaction_state", partition), Log(now)).data(key=key, value=value)
+    return {partition: log.segments for partition, log in logs.items()}

@@ -3,17 +3,19 @@
 import collections
 import random
 import re
+import signal
 import struct
 import subprocess
 import time
 
 from tests.e2e import records
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import await_that, case, expect, expect_equal
 from tests.e2e.cases.tools import create, tool
-from tests.support import clients, java_clients, kafka_tools, processes
+from tests.support import clients, java_clients, kafka_tools, processes, transactional
+from tests.support.connection import Connection
 
-_STREAMS = ("WordCount.java", "streams_pom.xml", "4.4.0")
-_CONNECT = ("connect_pom.xml", "4.3.1")
+STREAMS = ("WordCount.java", "streams_pom.xml", "4.4.0")
+CONNECT = ("connect_pom.xml", "4.3.1")
 
 
 @case(long=True)
@@ -28,7 +30,7 @@ def streams(context):
     for attempt in range(2):
         # The folder is new: the second start restores the store from the changelog topic.
         with _running(context, "WordCount", java_clients.command(
-                *_STREAMS, broker.bootstrap, application, source, counts, context.folder("state"))):
+                *STREAMS, broker.bootstrap, application, source, counts, context.folder("state"), "at_least_once")):
             expected += words.write(300)
             total = sum(expected.values())
             counted = _counts(context, broker, counts, total, f"after start {attempt + 1}")
@@ -47,6 +49,54 @@ def streams(context):
     expect(not internal & listed, f"after the reset: {listed}")
     rows = tool(broker, "kafka-consumer-groups", "--describe", "--group", application)
     expect(all(line.split()[3] == "0" for line in rows.splitlines() if line.startswith(application)), rows)
+
+
+@case()
+def streams_exactly_once(context):
+    """The word count with exactly_once_v2. The application and the broker are killed while a transaction is open."""
+    broker = context.own({"transaction.abort.timed.out.transaction.cleanup.interval.ms": 200})
+    with Connection(broker.port) as connection:
+        connection.create_topic("lines", 2)
+        counts_id = connection.create_topic("counts", 2)
+    command = java_clients.command(
+        *STREAMS, broker.bootstrap, "wordcount", "lines", "counts", context.folder("state"), "exactly_once_v2"
+    )
+    words, expected = _Words(context, broker, "lines"), collections.Counter()
+
+    def is_open():
+        with Connection(broker.port) as connection:
+            return any(transactional.has_open_transaction(connection, counts_id, partition) for partition in (0, 1))
+
+    def committed():
+        """Returns the counts that were published for each word."""
+        published = collections.defaultdict(list)
+        with Connection(broker.port) as connection:
+            for partition in (0, 1):
+                connection.wait_for_leader(counts_id, partition)
+                for word, count in transactional.read_committed(connection, counts_id, partition):
+                    published[word.decode()].append(int.from_bytes(count, "big"))
+        return published
+
+    def wait_for_counts():
+        await_that(lambda: sum(map(len, committed().values())) >= expected.total(), "counts are missing", 120)
+
+    with _running(context, "WordCount", command) as application:
+        expected += words.write(50)
+        wait_for_counts()
+        for _ in range(100):
+            expected += words.write(20)
+            if application.freeze_if(is_open):
+                break
+        else:
+            raise AssertionError("the application was never stopped within a transaction")
+        application.kill9()
+    broker.kill9()
+    broker.start()
+    with _running(context, "WordCount", command):
+        expected += words.write(50)
+        wait_for_counts()
+    await_that(lambda: not is_open(), "a transaction is still open")
+    expect_equal(dict(committed()), {word: list(range(1, count + 1)) for word, count in expected.items()}, "counts")
 
 
 def _expect_purged(broker, topic):
@@ -95,6 +145,7 @@ class _running:
 
     def __init__(self, context, name, command):
         self._name, self._command = name, command
+        self._killed = False
         self._log = context.folder(name) / "log"
 
     def __enter__(self):
@@ -102,12 +153,27 @@ class _running:
             self._child = processes.spawn(self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                           stderr=log, text=True)
         expect_equal(processes.read_line(self._child, 90), "running\n", f"{self._name}: {self._tail()}")
+        return self
+
+    def freeze_if(self, holds, seconds=1):
+        """Leaves the program stopped by SIGSTOP if holds() becomes true in that time and is still true afterwards."""
+        if transactional.retry(holds, bool, seconds):
+            self._child.send_signal(signal.SIGSTOP)
+            time.sleep(0.1)  # A commit that was already sent can finish.
+            if holds():
+                return True
+            self._child.send_signal(signal.SIGCONT)
+        return False
+
+    def kill9(self):
+        self._killed = True
+        self._child.kill()
 
     def __exit__(self, failure, *_):
         if failure:
-            self._child.kill()
+            self.kill9()
         self._child.communicate(timeout=60)
-        if not failure:
+        if not self._killed:
             expect_equal(self._child.returncode, 0, f"{self._name}: {self._tail()}")
 
     def _tail(self):
@@ -163,7 +229,7 @@ def _connect_configs(broker, topic, folder, source, sink):
 
 def _connect_until(folder, configs, sink, count):
     """Runs a worker until the sink has that many lines, then ends it with SIGTERM."""
-    command = ["java", "-Xmx512m", *java_clients.FLAGS, "-cp", f"{java_clients.libraries(*_CONNECT)}/*",
+    command = ["java", "-Xmx512m", *java_clients.FLAGS, "-cp", f"{java_clients.libraries(*CONNECT)}/*",
                "org.apache.kafka.connect.cli.ConnectStandalone", *configs]
     with open(folder / "log", "a") as log:
         worker = processes.spawn(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

@@ -8,7 +8,7 @@ import struct
 import time
 
 from tests.e2e.case import await_log, case, expect, expect_equal
-from tests.support import kafka_codec, metrics, wire
+from tests.support import kafka_codec, metrics, transactional, wire
 from tests.support.connection import Connection
 
 _MIB = 1 << 20
@@ -176,7 +176,7 @@ def _commit(connection, group, offset):
 
 def _many_names(context, count, groups):
     broker = context.measured({"pelton.groups.max.bytes": 16 * _MIB, "log.flush.interval.messages": 10_000_000,
-                               "offsets.topic.num.partitions": 4})
+                               "offsets.topic.num.partitions": 4, "pelton.transactions.max.bytes": 4 * _MIB})
     with Connection(broker.port) as connection:
         connection.create_topic("t")
         for number in range(2_000):  # what serving needs is there from now on
@@ -215,19 +215,24 @@ def _many_names(context, count, groups):
 
 
 def _many_producers(broker, connection, count):
-    """Transactional ids, which are refused, and batches of producers whose ids nobody gave out."""
+    """Transactional ids, which are rejected once their memory is used up, and batches of unassigned producer ids."""
+    transactional.wait_for_transaction_coordinators(connection)
+    accepted = 0
     topic_id, now = connection.create_topic("producers"), int(time.time() * 1000)
     before = broker.rss_bytes()
     for first in range(0, count, 500):
         numbers = range(first, first + 500)
-        _pipeline(connection, [kafka_codec.encode_request("InitProducerId", 4, 1, {
+        responses = _pipeline(connection, [kafka_codec.encode_request("InitProducerId", 4, 1, {
             "TransactionalId": f"transaction-{number:012}", "TransactionTimeoutMs": 60000}) for number in numbers])
+        accepted += sum(kafka_codec.decode_response("InitProducerId", 4, response)[1]["ErrorCode"] == 0
+                        for response in responses)
         _pipeline(connection, [kafka_codec.encode_request("Produce", 13, 1, {"Acks": 1, "TopicData": [
             {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": kafka_codec.batch(
                 [(None, b"")], timestamp=now, producer_id=number, producer_epoch=0, sequence=0)}]}]})
             for number in numbers])
     expect_equal(connection.fetch(topic_id, 0, count, max_wait=0)["HighWatermark"], count, "records")
     grown = (broker.rss_bytes() - before) / _MIB
+    expect(0 < accepted < count, f"{accepted} of {count} transactional ids were accepted")
     expect(grown < 32, f"{count} producers and transactional ids took {grown:.0f} MiB")
 
 

@@ -220,8 +220,8 @@ def client_auth(context):
 
 @case(brokers=("pelton",))
 def super_users(context):
-    """Who may act as a broker: a client whose certificate super.users names; not one with another certificate, and
-    nobody without TLS, whatever super.users says."""
+    """Only a client whose certificate super.users names may fetch as a replica; a client without TLS never may.
+    Every client may write transaction markers, as in Apache Kafka without an authorizer."""
     authority = certificates.Authority(context.folder("certificates"))
     peer, other = (authority.issue(name, f"/O=Org/CN={name}") for name in ("peer", "other"))
     served = Served(context, authority.issue("broker").pem, {
@@ -229,8 +229,8 @@ def super_users(context):
         "super.users": "User:ANONYMOUS; User:CN=peer,O=Org"})
     with Connection(served.broker.port) as plain:
         topic_id = plain.create_topic("marked")
-        expect_equal(_as_broker(plain, topic_id), (31, 29), "without TLS")
-    for identity, wanted in ((peer, (0, 6)), (other, (31, 29))):
+        expect_equal(_as_broker(plain, topic_id), (0, 29), "without TLS")
+    for identity, wanted in ((peer, (0, 6)), (other, (0, 29))):
         settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         settings.check_hostname, settings.verify_mode = False, ssl.CERT_NONE
         settings.load_cert_chain(identity.pem)

@@ -115,11 +115,17 @@ class Consumer:
     def leave(self, label="leaves", **fields):
         return self.heartbeat(label, **{"MemberEpoch": -1} | fields)
 
-    def poll_until(self, is_final):
-        """Sends heartbeats that are not steps, and returns the last response."""
-        return transactional.retry(
-            lambda: self.adopt(self.connection.call("ConsumerGroupHeartbeat", 1, self.body())), is_final, seconds=15
-        )
+    def poll_until(self, is_final, acknowledge=False):
+        """Sends heartbeats that are not steps until is_final() accepts a response, and returns that response."""
+
+        def heartbeat():
+            body = self.body(TopicPartitions=self.assigned if acknowledge else None)
+            return self.adopt(self.connection.call("ConsumerGroupHeartbeat", 1, body))
+
+        response = transactional.retry(heartbeat, is_final, seconds=30)
+        if not is_final(response):
+            raise AssertionError(f"{self.group}: {self.name} still gets {response}")
+        return response
 
     def partition_count(self):
         return sum(len(topic["Partitions"]) for topic in self.assigned)

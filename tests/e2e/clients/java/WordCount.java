@@ -1,7 +1,7 @@
 // Kafka Streams of the end-to-end tests: counts the words of a topic. The words go through a repartition
 // topic, the counts live in a store with a changelog topic, each new count is written to the output topic.
 // Runs until standard input ends.
-//   WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_FOLDER
+//   WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_FOLDER PROCESSING_GUARANTEE
 
 import java.time.Duration;
 import java.util.Arrays;
@@ -62,7 +62,7 @@ public class WordCount {
         settings.put(StreamsConfig.STATE_DIR_CONFIG, args[4]);
         settings.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
-        settings.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.AT_LEAST_ONCE);
+        settings.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, args[5]);
         settings.put(StreamsConfig.NUM_STREAM_THREADS_CONFIG, 2);
         // Every count is seen, soon.
         settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);

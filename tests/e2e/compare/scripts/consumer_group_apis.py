@@ -43,7 +43,9 @@ def _offsets(s, member, topic_id):
     ):
         for version, topic in ((8, _TOPIC), (9, _TOPIC), (9, _OTHER), (10, topic_id)):
             suffix = " of the later topic" if topic == _OTHER else ""
-            _commit(s, label + suffix, member.group, version, topic, MemberId=member_id, GenerationIdOrMemberEpoch=epoch)
+            _commit(
+                s, label + suffix, member.group, version, topic, MemberId=member_id, GenerationIdOrMemberEpoch=epoch
+            )
         for version in (9, 10):
             group = {"GroupId": member.group, "MemberId": member_id or None, "MemberEpoch": epoch, "Topics": None}
             s.call(f"fetch {label}", "OffsetFetch", version, {"Groups": [group]})

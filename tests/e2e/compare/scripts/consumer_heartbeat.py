@@ -120,7 +120,7 @@ def _patterns(s):
     for pattern, count in (("beat-.", 6), ("(?i)BEAT-B|eat-a", 2), ("", 0)):
         body = member.body(SubscribedTopicRegex=pattern, TopicPartitions=member.assigned)
         member.adopt(member.connection.call("ConsumerGroupHeartbeat", 1, body))
-        member.poll_until(lambda _, count=count: member.partition_count() == count)
+        member.poll_until(lambda _, count=count: member.partition_count() == count, acknowledge=True)
         s.note(f"assignment of pattern {pattern}", member.assigned)
         described = s.main.call("ConsumerGroupDescribe", 1, {"GroupIds": [member.group]})["Groups"][0]
         s.note(f"described pattern {pattern}", [row["SubscribedTopicRegex"] for row in described["Members"]])

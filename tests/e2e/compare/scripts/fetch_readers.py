@@ -4,8 +4,9 @@ replica, which only a broker may be."""
 import time
 
 from tests.e2e.compare.session import fetch_body, produce_body, values_of
-from tests.support.hand_made import COMMIT, Log
+from tests.support.hand_made import COMMIT, Log, transaction_state
 from tests.support.kafka_codec import batch
+from tests.support.transactional import wait_for_transaction_coordinators
 
 
 def run(s):
@@ -16,7 +17,8 @@ def run(s):
     log.data(2)  # 5: stays open
     log.data(count=3)
     topic = s.topic("readers", 1)
-    s.plant({("readers", 0): log.segments})
+    wait_for_transaction_coordinators(s.main)
+    s.plant({("readers", 0): log.segments} | transaction_state(s.now, {2: "readers"}))
     for isolation in (0, 1):
         for offset in (0, 3, 4, 5, 6, 8, 9, 10):
             s.call(f"isolation {isolation} at {offset}", "Fetch", 17,

@@ -1,12 +1,12 @@
 """Transactions as the log knows them: hand-made segments with open, committed and aborted transactions, asked by
-Fetch, ListOffsets and DescribeProducers; transactional batches and markers without a coordinator."""
+Fetch, ListOffsets and DescribeProducers; further batches and markers for those transactions."""
 
 import random
-import time
 
 from tests.e2e.compare.session import fetch_body
-from tests.support.hand_made import ABORT, COMMIT, CONTROL, TRANSACTIONAL, Log
+from tests.support.hand_made import ABORT, COMMIT, CONTROL, TRANSACTIONAL, Log, transaction_state
 from tests.support.kafka_codec import batch
+from tests.support.transactional import wait_for_transaction_coordinators
 
 
 def _plain(now):
@@ -63,7 +63,10 @@ def _ended(now):
 def run(s):
     logs = {"txn-plain": _plain(s.now), "txn-spread": _spread(s.now), "txn-ended": _ended(s.now)}
     ids = {name: s.topic(name, configs={"index.interval.bytes": "300"}) for name in logs}
-    s.plant({(name, 0): log.segments for name, log in logs.items()})
+    state = transaction_state(s.now, {15: "txn-plain", 22: "txn-spread"})
+    wait_for_transaction_coordinators(s.main)
+    s.plant({(name, 0): log.segments for name, log in logs.items()} | state)
+    wait_for_transaction_coordinators(s.main)
     for name, log in logs.items():
         _fetch(s, name, ids[name], log)
         _list_offsets(s, name)
@@ -121,7 +124,7 @@ def _versions(s, topic_id):
 
 
 def _produce(s, topic_id):
-    """Without a coordinator that knows of the partition only an ongoing transaction may go on."""
+    """The coordinator knows only the transaction of producer 15."""
 
     def produce(label, version, transactional_id, records):
         topic = {"TopicId": topic_id} if version >= 13 else {"Name": "txn-plain"}
@@ -141,24 +144,10 @@ def _produce(s, topic_id):
     produce("ongoing, not transactional", 13, None, records(15, 0, 3, attributes=0))
     produce("no transactional id", 13, None, records(15, 0, 3))
     produce("a control batch", 13, "t-15", records(15, 0, 3, TRANSACTIONAL | CONTROL))
-    _wait_for_coordinator(s, topic_id, records(99, 0, 0))
     for version in (9, 11, 12, 13):
         produce(f"not begun v{version}", version, "t-99", records(99, 0, 0))
         produce(f"newer epoch v{version}", version, "t-15", records(15, 1, 0))
         produce(f"ended v{version}", version, "t-10", records(10, 0, 5))
-
-
-def _wait_for_coordinator(s, topic_id, records):
-    """Apache Kafka's comes to life when it is first asked for, and says "not enough replicas" until then."""
-    end = time.monotonic() + 30
-    while time.monotonic() < end:
-        s.main.call("FindCoordinator", 4, {"KeyType": 1, "CoordinatorKeys": ["t-99"]})
-        answer = s.main.call("Produce", 13, {
-            "TransactionalId": "t-99", "Acks": -1, "TimeoutMs": 10000, "TopicData": [
-                {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": records}]}]})
-        if answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"] != 19:
-            return
-        time.sleep(0.1)
 
 
 def _markers(s):

@@ -1,4 +1,4 @@
-"""UpdateFeatures: every level of metadata.version as a change that is only validated, and what is refused. The
+"""UpdateFeatures: every level of each feature as a change that is only validated, and what is refused. The
 level that a broker was formatted with stays."""
 
 VERSION = "metadata.version"
@@ -22,6 +22,10 @@ def run(s):
         _ask(s, f"v{version} empty name", version, [("", 1, UPGRADE)])
         _ask(s, f"v{version} good and bad", version, [(VERSION, 33, UPGRADE), ("no.such.feature", 1, UPGRADE)])
         _ask(s, f"v{version} as it is, not only validated", version, [(VERSION, 33, UPGRADE)], validate=False)
+    for feature in ("transaction.version", "group.version"):
+        for level in range(-1, 4):
+            for type in (UPGRADE, SAFE, UNSAFE):
+                _ask(s, f"{feature} level {level} type {type}", 2, [(feature, level, type)])
     s.call("v0 as it is", "UpdateFeatures", 0, _old([(VERSION, 33, False)]))
 
 

@@ -19,6 +19,9 @@ var codecs = map[string]sarama.CompressionCodec{
 }
 
 func main() {
+	if arguments, requested := jobs.RequestedLoop(); requested {
+		loop(arguments)
+	}
 	jobs.Serve(map[string]jobs.Operation{"create": create, "write": write, "read": read})
 }
 
