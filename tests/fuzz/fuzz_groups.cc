@@ -7,7 +7,9 @@
 
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_records.h"
+#include "broker/metadata/replay.h"
 #include "reactor/base/check.h"
+#include "storage/log/log.h"
 
 namespace pelton::broker::group {
 namespace {
@@ -20,6 +22,7 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
   uint64_t now_ns() override { return kNow; }
   int64_t wall_ms() override { return 1'800'000'000'000; }
   uint64_t random() override { return 1; }
+  bool offload(std::move_only_function<void()>, std::move_only_function<void()>) override { return false; }
 
   void write(const RecordBuffer&, coordinator::Replay, Continuation* then) override {
     if (then != nullptr) waiting.push_back(then);
@@ -27,8 +30,21 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
   bool fits(const RecordBuffer&) const override { return true; }
   void after_pending(Continuation& then) override { waiting.push_back(&then); }
   bool write_each(const RecordBuffer&) override { return true; }
+  void write_transactional(const RecordBuffer&, coordinator::Producer, Continuation& then) override {
+    waiting.push_back(&then);
+  }
+  void write_marker(const coordinator::Marker&, Continuation& then) override { waiting.push_back(&then); }
+  storage::TransactionStanding transaction_standing(coordinator::Producer) const override {
+    return storage::TransactionStanding::kUnknown;
+  }
+  int32_t partition_index() const override { return 0; }
+  int32_t leader_epoch() const override { return 0; }
 
   bool exists(std::string_view, Uuid) const override { return true; }
+  const std::shared_ptr<const CatalogSnapshot>& catalog() const override {
+    static const auto empty = CatalogReplay(1, BrokerConfig{}).snapshot();
+    return empty;
+  }
 
   static constexpr uint64_t kNow = 1'000'000'000;
   TimerWheel wheel{kNow};
@@ -72,9 +88,15 @@ void replay_all(GroupCoordinator& machine, const RecordBuffer& records) {
     CHECK(machine.replay({.offset = 0, .key = records.key(i), .value = records.value(i)}));
 }
 
+template <class Visit>
+void for_each_classic_group(GroupCoordinator& machine, const Visit& visit) {
+  for (auto* group = machine.groups().next({}); group != nullptr; group = machine.groups().next(group->id()))
+    visit(*group);
+}
+
 // Offsets make their group again, when a tombstone had taken it from them.
 void expect_same(GroupCoordinator& first, GroupCoordinator& second) {
-  first.groups().visit_after(std::nullopt, SIZE_MAX, [&](const ClassicGroup& group) {
+  for_each_classic_group(first, [&](const ClassicGroup& group) {
     const ClassicGroup* again = second.groups().find(group.id());
     CHECK(again != nullptr && again->generation() == group.generation() && again->state() == group.state());
     CHECK(again->members().size() == group.members().size() && again->leader() == group.leader());
@@ -94,8 +116,7 @@ void run(Bytes input) {
   for (int64_t producer : {1, 2}) first->replay_transaction_end(producer, producer == 1);
 
   RecordBuffer records;
-  first->groups().visit_after(std::nullopt, SIZE_MAX,
-                              [&](const ClassicGroup& group) { add_group_metadata(records, group); });
+  for_each_classic_group(*first, [&](const ClassicGroup& group) { add_group_metadata(records, group); });
   for (const auto& [group, topics] : first->offsets().all())
     for (const auto& [topic, partitions] : topics)
       for (const auto& [partition, committed] : partitions)

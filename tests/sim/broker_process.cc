@@ -6,6 +6,7 @@
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/check.h"
 #include "tests/sim/client/client_tls.h"
+#include "tests/sim/client/heartbeat_member.h"
 
 namespace pelton::sim {
 namespace {
@@ -18,7 +19,7 @@ constexpr uint64_t kLongestStall = 30 * kMilli;
 
 }  // namespace
 
-broker::BrokerConfig sim_config(World& world, int shards) {
+broker::BrokerConfig sim_config(World& world, int shards, int transaction_version) {
   broker::ConfigSources sources;
   sources.file_name = "simulation";
   sources.overrides = {
@@ -26,7 +27,15 @@ broker::BrokerConfig sim_config(World& world, int shards) {
       "listeners=PLAINTEXT://127.0.0.1:" + std::to_string(BrokerProcess::kPort),
       "log.dirs=/data",
       "pelton.shards=" + std::to_string(shards),
-      "offsets.topic.num.partitions=3",
+      "pelton.format.features=transaction.version=" + std::to_string(transaction_version),
+      "offsets.topic.num.partitions=" + std::to_string(kOffsetsPartitions),
+      "transaction.state.log.num.partitions=3",
+      "transaction.abort.timed.out.transaction.cleanup.interval.ms=700",
+      "group.consumer.min.heartbeat.interval.ms=300",
+      "group.consumer.heartbeat.interval.ms=300",
+      "group.consumer.min.session.timeout.ms=1000",
+      "group.consumer.session.timeout.ms=" + std::to_string(HeartbeatMember::kSessionTimeoutMs),
+      "group.consumer.assignment.interval.ms=" + std::to_string(world.between(0, 2) * 300),
       "group.initial.rebalance.delay.ms=100",
       "group.min.session.timeout.ms=500",
       "log.flush.offset.checkpoint.interval.ms=7000",
@@ -42,6 +51,7 @@ broker::BrokerConfig sim_config(World& world, int shards) {
   config->log_defaults.segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(16, 19));
   config->log_defaults.index_interval_bytes = static_cast<int32_t>(world.between(256, 4096));
   config->offsets_topic_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(11, 14));
+  config->transactions.log_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(12, 15));
   config->metadata_small_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(12, 15));
   // Most answers here are small, and `auto` would seldom ask the disk for them.
   if (world.between(0, 3) == 0) config->send_path = "copy";

@@ -75,6 +75,6 @@ class BrokerProcess {
 };
 
 // What a simulated broker is configured with: small segments, few offsets partitions, short intervals.
-broker::BrokerConfig sim_config(World& world, int shards);
+broker::BrokerConfig sim_config(World& world, int shards, int transaction_version = 2);
 
 }  // namespace pelton::sim

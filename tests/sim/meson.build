@@ -30,6 +30,14 @@ sim_sources = {
     'model.cc',
     'simulation.cc',
   ),
+  'coordinated' : files(
+    'client/committed_reader.cc',
+    'client/heartbeat_member.cc',
+    'client/transaction_requests.cc',
+    'client/transactional_producer.cc',
+    'ownership_model.cc',
+    'transaction_model.cc',
+  ),
 }
 sim_libs = []
 foreach name, sources : sim_sources

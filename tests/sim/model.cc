@@ -92,7 +92,17 @@ void Model::lose(Partition& partition, bool synced) {
   }
 }
 
+std::vector<PartitionId> Model::transactional_partitions() const {
+  std::vector<PartitionId> partitions;
+  for (size_t topic = 0; topic < topics_.size(); ++topic) {
+    if (!topics_[topic].transactional) continue;
+    for (int32_t index = 0; index < topics_[topic].partitions; ++index) partitions.push_back({topic, index});
+  }
+  return partitions;
+}
+
 void Model::crashed(CrashKind kind) {
+  if (kind == CrashKind::kPowerLoss) transactions_.power_lost();
   groups_.crashed();
   if (kind != CrashKind::kPowerLoss) return;
   ++power_losses_;

@@ -9,7 +9,6 @@
 // loss says nothing about what is there after it.
 #pragma once
 
-#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -18,25 +17,22 @@
 #include <vector>
 
 #include "tests/sim/group_model.h"
+#include "tests/sim/ownership_model.h"
+#include "tests/sim/record_id.h"
+#include "tests/sim/transaction_model.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/world.h"
 
 namespace pelton::sim {
 
-// A record as its producer numbers it: unique in the run.
-struct RecordId {
-  uint32_t producer = 0;
-  uint32_t partition = 0;
-  uint64_t number = 0;
-  friend auto operator<=>(const RecordId&, const RecordId&) = default;
-};
-std::string to_string(const RecordId& id);
+inline constexpr int32_t kOffsetsPartitions = 3;
 
 struct TopicSpec {
   std::string name;
   int32_t partitions = 1;
   bool synced = true;
   int32_t max_message_bytes = 1 << 20;
+  bool transactional = false;  // TransactionModel checks such topics. They come after all others.
 };
 
 class Model {
@@ -66,6 +62,9 @@ class Model {
   void crashed(CrashKind kind);
 
   GroupModel& groups() { return groups_; }
+  OwnershipModel& owners() { return owners_; }
+  TransactionModel& transactions() { return transactions_; }
+  std::vector<PartitionId> transactional_partitions() const;
 
   // The whole partition as read at the end.
   void compare(size_t topic, int32_t partition, const std::vector<RecordId>& log, int64_t high_watermark);
@@ -90,6 +89,7 @@ class Model {
   uint64_t records_seen() const { return records_seen_; }
   uint64_t commits_acked() const { return commits_acked_; }
   uint64_t assignments() const { return groups_.assignments(); }
+  uint64_t transactions_committed() const { return transactions_.committed(); }
   uint64_t refusals() const { return groups_.refusals(); }
 
  private:
@@ -124,6 +124,8 @@ class Model {
   std::vector<std::map<int32_t, Partition>> partitions_;
   std::map<std::string, Committed> committed_;
   GroupModel groups_{[this](const std::string& what) { breach(what); }};
+  OwnershipModel owners_{world_, [this](const std::string& what) { breach(what); }};
+  TransactionModel transactions_{[this](const std::string& what) { breach(what); }};
   std::set<RecordId> never_written_;
   bool broken_ = false;
   uint64_t power_losses_ = 0;

@@ -7,12 +7,15 @@
 
 #include "reactor/base/check.h"
 #include "tests/sim/client/admin.h"
+#include "tests/sim/client/committed_reader.h"
 #include "tests/sim/client/committer.h"
 #include "tests/sim/client/consumer.h"
+#include "tests/sim/client/heartbeat_member.h"
 #include "tests/sim/client/member.h"
 #include "tests/sim/client/plain_producer.h"
 #include "tests/sim/client/producer.h"
 #include "tests/sim/client/recreator.h"
+#include "tests/sim/client/transactional_producer.h"
 #include "tests/sim/client/verifier.h"
 
 namespace pelton::sim {
@@ -25,7 +28,9 @@ constexpr size_t kLibrary = 2;
 std::vector<TopicSpec> topics_of_run() {
   return {{.name = "synced", .partitions = 4, .synced = true},
           {.name = "page-cache", .partitions = 2, .synced = false},
-          {.name = "library", .partitions = 3, .max_message_bytes = 2 * LibraryProducer::kMaxRecordBytes}};
+          {.name = "library", .partitions = 3, .max_message_bytes = 2 * LibraryProducer::kMaxRecordBytes},
+          {.name = "transactional", .partitions = 3, .transactional = true},
+          {.name = "transactional-page-cache", .synced = false, .transactional = true}};
 }
 
 // Few and small buffers, or the usual ones.
@@ -49,7 +54,8 @@ Simulation::Simulation(const SimulationOptions& options)
       trouble_(world_, disk_),
       context_{world_, network_, model_, trouble_, BrokerProcess::kPort},
       shape_(drawn_shape(world_)),
-      broker_(world_, disk_, network_, sim_config(world_, options.shards), shape_),
+      transaction_version_(world_.chance(0.8) ? 2 : 1),
+      broker_(world_, disk_, network_, sim_config(world_, options.shards, transaction_version_), shape_),
       library_(context_, kLibrary, options.library_is_idempotent) {
   if (trouble_.possible()) model_.groups().writes_may_fail();
   add_clients();
@@ -62,8 +68,9 @@ void Simulation::violate(const std::string& what) {
 }
 
 template <class Kind, class... Args>
-void Simulation::add(Args&&... args) {
+Kind& Simulation::add(Args&&... args) {
   clients_.push_back(std::make_unique<Kind>(context_, std::forward<Args>(args)...));
+  return static_cast<Kind&>(*clients_.back());
 }
 
 void Simulation::add_clients() {
@@ -85,6 +92,12 @@ void Simulation::add_clients() {
   for (const char* name : {"pair-a", "pair-b"}) add<Member>(name, "pair", false);
   add<Recreator>("again-a");
   add<Recreator>("again-b");
+  auto& delayed = add<DelayedRequests>();
+  for (const char* name : {"transactional-a", "transactional-b", "transactional-c"})
+    add<TransactionalProducer>(name, delayed, transaction_version_ == 2);
+  add<CommittedReader>(false);
+  for (const char* name : {"heartbeat-a", "heartbeat-b", "heartbeat-c"}) add<HeartbeatMember>(name, false);
+  add<HeartbeatMember>("heartbeat-static", true);
 }
 
 // ---------------------------------------------------------------- the machine
@@ -243,21 +256,21 @@ void Simulation::end_broker() {
 }
 
 void Simulation::verify() {
-  add<Verifier>();
-  Client& verifier = *clients_.back();
-  verifier.start();
-  if (!run_until(300 * kSecond, [&] { return verifier.settled(); }) && !failed())
-    violate("the verifier does not come to an end");
-  verifier.stop();
+  for (Client* verifier : std::initializer_list<Client*>{&add<Verifier>(), &add<CommittedReader>(true)}) {
+    verifier->start();
+    if (!run_until(300 * kSecond, [&] { return verifier->settled(); }) && !failed())
+      violate(verifier->name() + " does not finish");
+    verifier->stop();
+  }
 }
 
 std::string Simulation::summary() const {
   return fmt::format(
       "{:.0f} s; {}; {} records acknowledged ({} to the library), {} seen, {} commits, {} assignments, {} refused, "
-      "{} hops, {} events, trace {:016x}",
+      "{} transactions, {} hops, {} events, trace {:016x}",
       static_cast<double>(world_.now_ns()) / 1e9, world_.tally().to_string(), model_.records_acked(),
       library_.acknowledged(), model_.records_seen(), model_.commits_acked(), model_.assignments(), model_.refusals(),
-      broker_.requests_hopped(), world_.trace_length(), world_.trace_hash());
+      model_.transactions_committed(), broker_.requests_hopped(), world_.trace_length(), world_.trace_hash());
 }
 
 }  // namespace pelton::sim

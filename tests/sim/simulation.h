@@ -41,7 +41,7 @@ class Simulation {
  private:
   void add_clients();
   template <class Kind, class... Args>
-  void add(Args&&... args);
+  Kind& add(Args&&... args);
 
   // --- phases ---
   void disturb_until(uint64_t end_ns);
@@ -70,6 +70,7 @@ class Simulation {
   DiskTrouble trouble_;
   Context context_;
   SimIo::Shape shape_;
+  const int transaction_version_;
   BrokerProcess broker_;
   std::vector<std::unique_ptr<Client>> clients_;
   LibraryProducer library_;

@@ -20,7 +20,7 @@ class Verifier : public Client {
     int32_t partition;
   };
 
-  bool read_all() const { return topic_ == model_.topics().size(); }
+  bool read_all() const { return topic_ == model_.topics().size() || model_.topics()[topic_].transactional; }
   void work() override { fetch(); }
   void fetch();
   void next_partition();

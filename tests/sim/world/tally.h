@@ -37,6 +37,13 @@ enum class Fault : size_t {
   kExpiredRecord,     // A record exceeds delivery.timeout.ms.
   kAbandonedRecord,   // A record fails because close() has timed out.
   kSplittingProducer, // A producer has split at least one batch that was too large.
+  kAbortedTransaction,
+  kProducerCrash,     // A transactional producer crashes and leaves a request in the network.
+  kProducerSlept,     // A transactional producer pauses for about its transaction timeout.
+  kDelayedWrite,      // Produce or TxnOffsetCommit arrives after the producer has given up on it.
+  kDelayedEndTxn,
+  kRepeatedEndTxn,
+  kMovedPartition,    // A partition of the KIP-848 group gets another owner.
   kCount
 };
 
@@ -47,6 +54,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "failed starts", "dead members", "sleeping members",        "topics made again",
     "segment merges", "refused connections", "black holes", "failed lookups",
     "connections without responses", "full buffers", "expired records", "abandoned records", "splitting producers",
+    "aborted transactions", "crashed producers", "sleeping producers", "delayed writes", "delayed EndTxn requests",
+    "repeated EndTxn requests", "moved partitions",
 };
 
 struct Tally {
