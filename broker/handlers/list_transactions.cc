@@ -5,6 +5,8 @@
 
 #include "proto/messages/list_transactions.h"
 
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <bitset>
 #include <cstddef>
@@ -15,8 +17,6 @@
 #include <string_view>
 #include <utility>
 #include <vector>
-
-#include <re2/re2.h>
 
 #include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"

@@ -39,8 +39,8 @@ void TransactionCoordinator::run(std::string_view id, PendingCall pending) {
   const TransactionMetadata* current = entry != nullptr ? &entry->metadata : nullptr;
   Transition transition;
   if (entry == nullptr || !(current->ending() || entry->batching)) {
-    transition = decide(current, pending.call,
-                        {environment_.wall_ms(), context_.feature_level(), pending.unused_producer_id});
+    transition =
+        decide(current, pending.call, {environment_.wall_ms(), context_.feature_level(), pending.unused_producer_id});
   } else {
     // Waiting does not help a fenced producer to add a partition.
     if (const auto* add = std::get_if<AddCall>(&pending.call))
@@ -65,8 +65,8 @@ void TransactionCoordinator::run(std::string_view id, PendingCall pending) {
 ErrorCode TransactionCoordinator::admit(std::string_view id, const Entry* entry, const TransactionMetadata& next) {
   if (entry != nullptr && !next.ongoing()) return ErrorCode::kNone;
   // New ids leave a quarter of the memory to the transactions of the existing ones.
-  size_t bytes = entry == nullptr ? memory_of(id, next) + memory_.limit() / 4
-                                  : memory_of(id, next) - entry->charge.bytes();
+  size_t bytes =
+      entry == nullptr ? memory_of(id, next) + memory_.limit() / 4 : memory_of(id, next) - entry->charge.bytes();
   if (!memory_.admits(bytes)) return ErrorCode::kCoordinatorLoadInProgress;
   static const std::string headroom(kPrepareHeadroomBytes, ' ');
   records_.clear();
@@ -79,9 +79,10 @@ void TransactionCoordinator::after_store(Entry& entry, const Call& call) {
   if (std::holds_alternative<TimeoutCall>(call)) {
     ++counters_.timeouts;
     if (uint64_t suppressed = 0; timeout_log_.allow(environment_.now_ns(), suppressed)) {
-      log_info("Aborting the transaction of transactional id {}, which exceeded its timeout of {} ms ({} similar "
-               "messages suppressed)",
-               entry.id, entry.metadata.timeout_ms, suppressed);
+      log_info(
+          "Aborting the transaction of transactional id {}, which exceeded its timeout of {} ms ({} similar "
+          "messages suppressed)",
+          entry.id, entry.metadata.timeout_ms, suppressed);
     }
   }
   if (entry.metadata.ending()) return send_markers_when_prepared(entry);

@@ -20,12 +20,17 @@ constexpr int64_t kTimerRetryMs = 1'000;
 
 TransactionStatus::Phase phase_of(TransactionState state) {
   switch (state) {
-    case TransactionState::kOngoing: return TransactionStatus::Phase::kOngoing;
+    case TransactionState::kOngoing:
+      return TransactionStatus::Phase::kOngoing;
     case TransactionState::kPrepareCommit:
-    case TransactionState::kPrepareAbort: return TransactionStatus::Phase::kEnding;
-    case TransactionState::kCompleteCommit: return TransactionStatus::Phase::kCommitted;
-    case TransactionState::kCompleteAbort: return TransactionStatus::Phase::kAborted;
-    default: return TransactionStatus::Phase::kIdle;
+    case TransactionState::kPrepareAbort:
+      return TransactionStatus::Phase::kEnding;
+    case TransactionState::kCompleteCommit:
+      return TransactionStatus::Phase::kCommitted;
+    case TransactionState::kCompleteAbort:
+      return TransactionStatus::Phase::kAborted;
+    default:
+      return TransactionStatus::Phase::kIdle;
   }
 }
 

@@ -6,6 +6,7 @@
 // runs exactly once, possibly inside the call.
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -15,8 +16,6 @@
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/config/coordinator_config.h"
 #include "broker/coordinator/memory_gauge.h"
@@ -108,7 +107,7 @@ class TransactionCoordinator final : public coordinator::StateMachine {
     TransactionMetadata metadata;
     uint64_t last_write = 0;                     // It is the value of writes_ after the entry's latest record.
     bool batching = false;                       // Calls are parked until the latest addition is committed.
-    uint32_t marker_attempts = 0;                // It counts the failed attempts for this transaction.
+    uint32_t marker_attempts = 0;                // It counts the first failed attempts of a transaction.
     std::vector<TransactionPartition> unmarked;  // These partitions still need the marker.
     std::vector<PendingCall> parked;
     MemoryCharge charge;

@@ -15,7 +15,7 @@ namespace {
 
 constexpr int64_t kFirstMarkerRetryMs = 10;
 constexpr int64_t kMaxMarkerRetryMs = 1'000;
-// A partition that is being created or loaded fails the first attempts, which is no reason for a warning.
+// A partition that is being created or loaded fails the first attempts. Only the attempt after those logs a warning.
 constexpr uint32_t kSilentMarkerAttempts = 7;
 
 // The partition can never take the marker: its format has no transactions, or it has a later epoch of the producer.
@@ -61,7 +61,7 @@ void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCod
     bool skip = rejects_marker_for_good(error);
     fenced = fenced || error == ErrorCode::kTransactionCoordinatorFenced;
     uint64_t suppressed = 0;
-    if ((skip || fenced || entry.marker_attempts >= kSilentMarkerAttempts) &&
+    if ((skip || fenced || entry.marker_attempts == kSilentMarkerAttempts) &&
         marker_log_.allow(environment_.now_ns(), suppressed)) {
       log_warn("Cannot write the marker of transactional id {} to {}-{}: {}; {} ({} similar messages suppressed)",
                entry.id, partition.topic, partition.index, proto::name(error),
@@ -80,7 +80,7 @@ void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCod
 
 void TransactionCoordinator::retry_markers(Entry& entry) {
   start_timer(entry.timer, std::min(kFirstMarkerRetryMs << entry.marker_attempts, kMaxMarkerRetryMs));
-  entry.marker_attempts = std::min(entry.marker_attempts + 1, kSilentMarkerAttempts);
+  entry.marker_attempts = std::min(entry.marker_attempts, kSilentMarkerAttempts) + 1;
 }
 
 // Parked calls run without waiting for the Complete record, so that their records share its sync.

@@ -97,10 +97,11 @@ std::unique_ptr<coordinator::StateMachine> TransactionShard::make(coordinator::R
 void TransactionShard::memory_is_short() {
   uint64_t suppressed = 0;
   if (!memory_log_.allow(environment().now_ns(), suppressed)) return;
-  log_warn("Transactional ids use {} bytes of memory on shard {} and the limit is {}: rejecting new ids from 3/4 of "
-           "the limit on, and new partitions of transactions at the limit; lower transactional.id.expiration.ms or "
-           "raise pelton.transactions.max.bytes, and restart the broker ({} similar messages suppressed)",
-           memory_.used(), here_.shard.id(), memory_.limit(), suppressed);
+  log_warn(
+      "Transactional ids use {} bytes of memory on shard {} and the limit is {}: rejecting new ids from 3/4 of "
+      "the limit on, and new partitions of transactions at the limit; lower transactional.id.expiration.ms or "
+      "raise pelton.transactions.max.bytes, and restart the broker ({} similar messages suppressed)",
+      memory_.used(), here_.shard.id(), memory_.limit(), suppressed);
 }
 
 const TransactionConfig& TransactionShard::config() const { return here_.config.transactions; }
