@@ -57,8 +57,8 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
     case KeyUse::kNewGroups:
       return "Ignored: the share and streams group protocols are not supported.";
-    case KeyUse::kTransactionRetries:
-      return "Ignored: a new transaction waits for the end of the previous one instead of polling.";
+    case KeyUse::kTransactionPolling:
+      return "Ignored: the transaction coordinator reacts to events and exact timers instead of polling.";
     case KeyUse::kTwoPhaseCommit: return "Ignored: two-phase commit is not supported.";
     case KeyUse::kMetrics: return "Ignored: Kafka's Java metrics are not supported.";
     case KeyUse::kQuotas: return "Ignored: quotas are not supported yet.";

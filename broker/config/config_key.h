@@ -22,7 +22,7 @@ enum class KeyUse : uint8_t {
   kSecurity,
   kRemote,
   kNewGroups,
-  kTransactionRetries,
+  kTransactionPolling,
   kTwoPhaseCommit,
   kMetrics,
   kQuotas,

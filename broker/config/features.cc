@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "broker/config/broker_config.h"
 #include "broker/config/config_value.h"
 
 namespace pelton::broker {
@@ -26,6 +27,11 @@ std::optional<FeatureLevels> parse_feature_levels(std::string_view text) {
     if (levels.at(i) < 0) levels.at(i) = kFeatures.at(i).max_level;
   }
   return levels;
+}
+
+bool serves_unstable_versions(const BrokerConfig& config) {
+  const std::string* text = text_of(config.layers, "unstable.api.versions.enable");
+  return text != nullptr && parse_value({.type = ConfigType::kBoolean}, *text).value_or(ConfigValue()).flag;
 }
 
 }  // namespace pelton::broker

@@ -8,6 +8,8 @@
 
 namespace pelton::broker {
 
+struct BrokerConfig;
+
 struct Feature {
   std::string_view name;
   int16_t max_level;         // It is also the default. The lowest level is 0.
@@ -25,5 +27,8 @@ inline constexpr std::string_view kFeatureLevelsForm =
 
 // Parses pelton.format.features. A feature that the text does not name has its highest level.
 std::optional<FeatureLevels> parse_feature_levels(std::string_view text);
+
+// Returns the value of unstable.api.versions.enable.
+bool serves_unstable_versions(const BrokerConfig& config);
 
 }  // namespace pelton::broker

@@ -72,7 +72,7 @@ constexpr BrokerKey kPeltonTable[] = {
          "copy through user space. off: always encrypt in user space. Per listener: "
          "listener.name.<listener>.pelton.tls.kernel.offload."),
     acts("pelton.transactions.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
-         "Memory limit for transactional ids and their partitions; -1 = a share of the machine's memory.",
+         "Memory limit for transactional ids and their partitions; -1 = 1/16 of the machine's memory.",
          part<&B::transactions, &TransactionConfig::max_bytes>),
 };
 

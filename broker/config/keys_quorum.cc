@@ -73,7 +73,8 @@ constexpr BrokerKey kQuorumTable[] = {
     internal(acts("server.max.startup.time.ms", at_least(kLong, 0), kForever, kMedium, kReadOnly,
                   "Time after which a broker that is still starting exits with code 1.",
                   number<&B::max_startup_time_ms>)),
-    internal(idle(kQuorum, "unstable.api.versions.enable", any(kBoolean), "false", kHigh, kReadOnly)),
+    internal(acts("unstable.api.versions.enable", any(kBoolean), "false", kHigh, kReadOnly,
+                  "Whether API versions that Apache Kafka has not finalized are served. It is meant for tests.")),
     internal(idle(kQuorum, "unstable.feature.versions.enable", any(kBoolean), "false", kHigh, kReadOnly)),
 };
 

@@ -26,14 +26,14 @@ constexpr int16_t kSoftwareFrom = 3;     // software name and version, features
 constexpr int16_t kLevelZeroFrom = 4;    // Older clients fail on a feature whose lowest level is 0.
 constexpr int16_t kClusterIdFrom = 5;    // the cluster and node the client means to reach: both or none
 
-Range range_of(const ApiHandler& handler) {
+Range range_of(const ApiHandler& handler, const BrokerConfig& config) {
   return {.api_key = static_cast<int16_t>(handler.key),
           .min_version = handler.advertised_min,
-          .max_version = handler.max_version};
+          .max_version = handler.highest_version(config)};
 }
 
-void refuse_version(Request& request) {
-  Range own = range_of(*find_handler(static_cast<int16_t>(proto::ApiKey::kApiVersions)));
+void refuse_version(const BrokerConfig& config, Request& request) {
+  Range own = range_of(*find_handler(static_cast<int16_t>(proto::ApiKey::kApiVersions)), config);
   ApiVersionsResponse response;
   response.error_code = static_cast<int16_t>(ErrorCode::kUnsupportedVersion);
   response.api_keys = {&own, 1};
@@ -91,7 +91,7 @@ struct Features {
 void handle(BrokerShard& here, Request& request) {
   if (request.version() < ApiVersionsRequest::kMinVersion ||
       request.version() > ApiVersionsRequest::kMaxVersion) {
-    return refuse_version(request);
+    return refuse_version(here.config, request);
   }
   const auto* asked = request.decode<ApiVersionsRequest>();
   if (asked == nullptr) return;
@@ -102,7 +102,8 @@ void handle(BrokerShard& here, Request& request) {
   Features features;
   if (error == ErrorCode::kNone) {
     for (const ApiHandler& handler : api_handlers()) {
-      if (!request.connection().controller || handler.on_controller) ranges.push_back(range_of(handler));
+      if (request.connection().controller && !handler.on_controller) continue;
+      ranges.push_back(range_of(handler, here.config));
     }
     response.api_keys = ranges;
     features.put_into(response, *here.catalog, request.version());

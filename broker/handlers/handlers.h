@@ -10,9 +10,13 @@ class Request;
 
 using Handler = void(BrokerShard& here, Request& request);
 
+namespace add_offsets_to_txn_api { Handler handle; }
+namespace add_partitions_to_txn_api { Handler handle; }
 namespace alter_configs_api { Handler handle; }
 namespace alter_partition_reassignments_api { Handler handle; }
 namespace api_versions_api { Handler handle; }
+namespace consumer_group_describe_api { Handler handle; }
+namespace consumer_group_heartbeat_api { Handler handle; }
 namespace create_partitions_api { Handler handle; }
 namespace create_topics_api { Handler handle; }
 namespace delete_groups_api { Handler handle; }
@@ -26,8 +30,10 @@ namespace describe_log_dirs_api { Handler handle; }
 namespace describe_producers_api { Handler handle; }
 namespace describe_quorum_api { Handler handle; }
 namespace describe_topic_partitions_api { Handler handle; }
+namespace describe_transactions_api { Handler handle; }
 namespace describe_user_scram_credentials_api { Handler handle; }
 namespace elect_leaders_api { Handler handle; }
+namespace end_txn_api { Handler handle; }
 namespace fetch_api { Handler handle; }
 namespace find_coordinator_api { Handler handle; }
 namespace heartbeat_api { Handler handle; }
@@ -39,6 +45,7 @@ namespace list_config_resources_api { Handler handle; }
 namespace list_groups_api { Handler handle; }
 namespace list_offsets_api { Handler handle; }
 namespace list_partition_reassignments_api { Handler handle; }
+namespace list_transactions_api { Handler handle; }
 namespace metadata_api { Handler handle; }
 namespace offset_commit_api { Handler handle; }
 namespace offset_delete_api { Handler handle; }
@@ -46,6 +53,7 @@ namespace offset_fetch_api { Handler handle; }
 namespace offset_for_leader_epoch_api { Handler handle; }
 namespace produce_api { Handler handle; }
 namespace sync_group_api { Handler handle; }
+namespace txn_offset_commit_api { Handler handle; }
 namespace update_features_api { Handler handle; }
 namespace write_txn_markers_api { Handler handle; }
 

@@ -57,6 +57,9 @@ void init_on_coordinator(BrokerShard& here, Request& request) {
 void init_transactional(BrokerShard& here, Request& request, InitProducerIdRequest& body) {
   if (!authorize(request, Operation::kWrite, ResourceType::kTransactionalId, *body.transactional_id))
     return respond(request, ErrorCode::kTransactionalIdAuthorizationFailed);
+  // Apache Kafka responds in the same way while two-phase commit is disabled.
+  if (body.enable2_pc) return respond(request, ErrorCode::kTransactionalIdAuthorizationFailed);
+  if (body.keep_prepared_txn) return respond(request, ErrorCode::kUnsupportedVersion);
   bool has_id = body.producer_id.value != transaction::kNoProducerId;
   if (has_id != (body.producer_epoch != transaction::kNoEpoch) || body.transactional_id->empty())
     return respond(request, ErrorCode::kInvalidRequest);

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "broker/auth/authorize.h"
+#include "broker/config/features.h"
 #include "proto/messages/api.h"
 
 namespace pelton::broker {
@@ -20,6 +21,11 @@ struct ApiHandler {
   ResourceType resource;
   void (*handle)(BrokerShard& here, Request& request);
   bool on_controller = false;  // The API is also served on controller listeners.
+  bool has_unstable_version = false;  // unstable.api.versions.enable adds one version above max_version.
+
+  [[nodiscard]] int16_t highest_version(const BrokerConfig& config) const {
+    return static_cast<int16_t>(max_version + (has_unstable_version && serves_unstable_versions(config) ? 1 : 0));
+  }
 };
 
 // Returns the row of an API, or null if the API is not served on that kind of listener.

@@ -79,7 +79,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   if (handler == nullptr) return end_at_bad_request("request for an API that this listener does not support");
   // An unknown version of ApiVersions is answered (in version 0): it is how clients find out.
   if (!api_versions && (head->api_version < handler->min_version ||
-                        head->api_version > handler->max_version))
+                        head->api_version > handler->highest_version(here_.config)))
     return end_at_bad_request("unsupported request version");
 
   Request& request = set_.take_request();
