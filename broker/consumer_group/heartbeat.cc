@@ -130,7 +130,9 @@ Status ConsumerGroups::join(const Request& request, std::string_view member_id, 
     // The replay of the member's records creates the group. This object only provides the initial state.
     Group initial(std::string(request.group_id), *this, memory_);
     Status status = apply_request(initial, member_id, nullptr, request, client, subscription_changed);
-    if (!status.ok() && was_classic) {
+    if (status.ok()) {
+      find(request.group_id)->transient.hash_is_stale = false;
+    } else if (was_classic) {
       // The offsets of the deleted classic group need a group, so that they can expire and be deleted.
       RecordBuffer records;
       add_group_epoch(records, request.group_id, Group::kInitialEpoch, 0);
