@@ -60,7 +60,8 @@ Error ConsumerCore::assign(const Partitions& partitions) {
   }
   Access access(*this);
   if (closed_) return client_closed();
-  if (group_.subscribed()) return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
+  if (group_.subscribed())
+    return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
   replace_assignment(partitions);
   return {};
 }

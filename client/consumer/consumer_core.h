@@ -111,7 +111,8 @@ class ConsumerCore {
   Decompressor decompressor_;
 
   // The assignment's mutex guards these.
-  std::optional<std::thread::id> rebalancer_;  // This thread is in a rebalance, and may use the listener without a mutex.
+  std::optional<std::thread::id>
+      rebalancer_;  // This thread is in a rebalance, and may use the listener without a mutex.
   RebalanceListener listener_;
   bool closed_ = false;
   bool wakeup_ = false;

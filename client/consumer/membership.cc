@@ -21,6 +21,10 @@ constexpr int32_t kMinHeartbeatIntervalMs = 10;
 constexpr size_t kMaxAssignedPartitions = 1'000'000;
 constexpr size_t kMaxAssignedNameBytes = 249;
 
+Error invalid_heartbeat_response() {
+  return {ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid"};
+}
+
 }  // namespace
 
 // Runs `work` with the assignment's mutex, sends the requests that are due and wakes the application.
@@ -78,10 +82,8 @@ void Membership::withdraw() {
 }
 
 Membership::Request Membership::base_request(int32_t epoch) const {
-  return {.group_id = config_.group_id,
-          .member_id = member_id_,
-          .member_epoch = epoch,
-          .instance_id = config_.instance_id};
+  return {
+      .group_id = config_.group_id, .member_id = member_id_, .member_epoch = epoch, .instance_id = config_.instance_id};
 }
 
 // Heartbeats
@@ -161,15 +163,14 @@ Error Membership::accept(const Reply& reply) {
     return broker_error(reply.error_code, "the heartbeat for group " + printable(config_.group_id) + " failed",
                         reply.error_message.value_or(""));
   }
-  const Error malformed(ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid");
   std::string_view member_id = reply.member_id.value_or("");
-  if (reply.member_epoch <= kJoinEpoch || member_id.size() > INT16_MAX) return malformed;
+  if (reply.member_epoch <= kJoinEpoch || member_id.size() > INT16_MAX) return invalid_heartbeat_response();
   if (reply.assignment != nullptr) {
     PartitionsById assigned;
     size_t count = 0;
     for (const auto& topic : reply.assignment->topic_partitions) {
       for (int32_t index : topic.partitions) {
-        if (index < 0 || ++count > kMaxAssignedPartitions) return malformed;
+        if (index < 0 || ++count > kMaxAssignedPartitions) return invalid_heartbeat_response();
         assigned[topic.topic_id].insert(index);
       }
     }
@@ -193,24 +194,25 @@ Error Membership::accept(const Reply& reply) {
 
 void Membership::on_heartbeat_failure(const Error& error) {
   const ClientConfig& client = config_.client;
-  next_heartbeat_ns_ =
-      loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_, loop().io().random());
+  next_heartbeat_ns_ = loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_,
+                                                    loop().io().random());
   failures_ = std::min(failures_ + 1, 64);
   // The response may have been lost, and only a complete request makes the coordinator repeat the assignment.
   group_.report_due = true;
   if (is_transient(error)) return client.log(LogLevel::kDebug, error.message());
 
-  bool fenced = error.code() == ErrorCode::kFencedMemberEpoch ||
-                error.code() == ErrorCode::kUnknownMemberId || error.code() == ErrorCode::kGroupIdNotFound;
+  bool fenced = error.code() == ErrorCode::kFencedMemberEpoch || error.code() == ErrorCode::kUnknownMemberId ||
+                error.code() == ErrorCode::kGroupIdNotFound;
   if (fenced && group_.joined) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
     return group_.end_term();
   }
   group_.error = error;
   if (error.code() == ErrorCode::kUnsupportedVersion) {
-    group_.error = {error.code(), "subscribing needs a broker with the consumer group protocol of KIP-848 (feature "
-                                  "group.version=1): " +
-                                      error.message()};
+    group_.error = {error.code(),
+                    "subscribing needs a broker with the consumer group protocol of KIP-848 (feature "
+                    "group.version=1): " +
+                        error.message()};
   }
   withdraw();
 }
@@ -350,8 +352,7 @@ void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& 
   lock.unlock();
   // The next heartbeat either brings the current epoch or ends the membership.
   call.retry_if([this, is_member = !identity.member_id.empty()](const Error& error) {
-    bool outdated =
-        error.code() == ErrorCode::kStaleMemberEpoch || error.code() == ErrorCode::kUnknownMemberId;
+    bool outdated = error.code() == ErrorCode::kStaleMemberEpoch || error.code() == ErrorCode::kUnknownMemberId;
     if (is_member && outdated) step([this] { hasten_heartbeat(); });
     return is_member && outdated;
   });

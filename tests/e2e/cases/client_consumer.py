@@ -5,7 +5,7 @@ import struct
 import time
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
-from tests.support import compression, hand_made
+from tests.support import compression, hand_made, transactional
 from tests.support.connection import Connection
 from tests.support.consumer_driver import Driver
 from tests.support.kafka_codec import batch, record
@@ -239,16 +239,16 @@ def transactions_gaps_and_restart(context):
     """The log has aborted and open transactions and the traces of compaction. A consumer survives the restart."""
     broker = context.own()
     topic, log = _Topic(context, 2, broker=broker), hand_made.Log(_now() - 60_000)
-    log.data(1, value=b"committed")
-    log.data(2, value=b"aborted", count=2, codec="zstd")
+    first, second = 1_000_001, 1_000_002  # The broker gives neither id to the producer of the open transaction.
+    log.data(first, value=b"committed")
+    log.data(second, value=b"aborted", count=2, codec="zstd")
     log.gap(5)
-    log.marker(2, hand_made.ABORT)
+    log.marker(second, hand_made.ABORT)
     log.emptied(3)
-    log.data(2, value=b"again")
-    log.marker(1, hand_made.COMMIT)
-    log.marker(2, hand_made.COMMIT)
+    log.data(second, value=b"again")
+    log.marker(first, hand_made.COMMIT)
+    log.marker(second, hand_made.COMMIT)
     stable = log.next
-    log.data(3, value=b"open")
     topic.fill(1, 1, 2)
     with Driver(context, broker.bootstrap) as driver:
         driver.open()
@@ -256,13 +256,19 @@ def transactions_gaps_and_restart(context):
         driver.read(2)
         broker.plant({(topic.name, 0): log.segments})
         with Connection(broker.port) as connection:
-            connection.wait_for_leader(topic.id, 1)
+            for partition in (0, 1):
+                connection.wait_for_leader(topic.id, partition)
+            # The open transaction has a coordinator, because Pelton aborts a transaction without one.
+            transactional.wait_for_transaction_coordinators(connection)
+            producer = transactional.Producer(transactional.checked_calls(connection), "open")
+            producer.init()
+            producer.produce(topic.name, 0, b"open")
         topic.fill(1, 1, 2)
         expect_equal(_offsets(driver.read(2)), [2, 3], "offsets after the restart")
 
         for level, end, values in (
             ("read_committed", stable, ["committed", "again"]),
-            ("read_uncommitted", log.next, ["committed", "aborted", "aborted", "again", "open"]),
+            ("read_uncommitted", stable + 1, ["committed", "aborted", "aborted", "again", "open"]),
         ):
             for fetch_bytes in (1, 1_000_000):
                 driver.open({"isolation.level": level, "max.partition.fetch.bytes": fetch_bytes})
@@ -335,9 +341,8 @@ def admin_classic_group(context):
         expect([group, "Stable", "classic"] in driver("admin.groups"), "the group is not listed")
 
 
-@case(brokers=("kafka",))
+@case()
 def admin_consumer_protocol_group(context):
-    """Pelton has no groups with the protocol of KIP-848."""
     topic, group = _Topic(context, 2), context.topic("group")
     with Driver(context, topic.broker.bootstrap) as driver, Connection(topic.broker.port) as connection:
         driver.open(client="admin")
