@@ -115,9 +115,9 @@ std::expected<int32_t, ErrorCode> ClassicAdapter::admit(consumer_group::Group& g
   if (!subscription) return std::unexpected(ErrorCode::kInconsistentGroupProtocol);
 
   Member* previous = request.group_instance_id ? group.find_static(*request.group_instance_id) : group.find(member_id);
-  bool resubscribes = previous == nullptr ? !subscription->topics.empty()
-                                          : previous->metadata.topic_names != subscription->topics ||
-                                                !previous->metadata.regex.empty();
+  bool resubscribes = previous == nullptr
+                          ? !subscription->topics.empty()
+                          : previous->metadata.topic_names != subscription->topics || !previous->metadata.regex.empty();
   // A static member that replaces the last member of the consumer protocol downgrades the group.
   bool downgrades = request.group_instance_id && previous != nullptr && !previous->is_classic() &&
                     group.classic_member_count() + 1 == group.members().size() &&
@@ -168,7 +168,8 @@ void ClassicAdapter::sync(consumer_group::Group& group, const proto::SyncGroupRe
   groups_.cancel_timeout(member, Timeout::kClassicSync);
   groups_.restart_session(member);
   // The member must not see an assignment that a crash can undo.
-  writer_.after_pending([&waiter, assignment = std::move(*bytes), type = std::optional<std::string>(request.protocol_type),
+  writer_.after_pending([&waiter, assignment = std::move(*bytes),
+                         type = std::optional<std::string>(request.protocol_type),
                          name = std::optional<std::string>(request.protocol_name)](ErrorCode error) {
     if (error != ErrorCode::kNone) return waiter.reject(error);
     proto::SyncGroupResponse response;

@@ -34,7 +34,8 @@ Bytes subscription_bytes(const ClassicGroup& group, const ClassicMember& member)
 
 consumer_group::MemberMetadata upgraded_metadata(const ClassicMember& member, EmbeddedSubscription subscription) {
   consumer_group::ClassicMetadata classic{.session_timeout_ms = member.session_timeout_ms};
-  for (const MemberProtocol& protocol : member.protocols) classic.protocols.push_back({protocol.name, protocol.metadata});
+  for (const MemberProtocol& protocol : member.protocols)
+    classic.protocols.push_back({protocol.name, protocol.metadata});
   return {.instance_id = member.instance_id,
           .rack_id = std::move(subscription.rack_id),
           .client_id = member.client_id,
@@ -81,7 +82,8 @@ consumer_group::Status GroupMigration::upgrade(std::string_view group_id) {
 
   writer_.write(records, coordinator::Replay::kYes, nullptr);
   consumer_group::Group* group = consumer_groups_.find(group_id);
-  if (group == nullptr) return {ErrorCode::kUnknownServerError, "The records of the upgrade do not fit into one batch."};
+  if (group == nullptr)
+    return {ErrorCode::kUnknownServerError, "The records of the upgrade do not fit into one batch."};
   for (const auto& [id, member] : group->members()) consumer_groups_.restart_session(*member);
   return {};
 }

@@ -14,6 +14,7 @@
 
 #include "broker/coordinator/coordinator_partition.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/metadata/replay.h"
 #include "proto/records/batch.h"
 #include "tests/unit/broker/coordinator/fakes.h"
 
@@ -92,6 +93,7 @@ class CoordinatorTest : public testing::Test,
     auto found = topics.find(name);
     return found != topics.end() && (id.is_zero() || id == found->second);
   }
+  const std::shared_ptr<const CatalogSnapshot>& catalog() const override { return snapshot; }
   // A broker starts on the disk as it is; what was not committed is lost.
   void start() {
     runtime.reset();
@@ -133,6 +135,7 @@ class CoordinatorTest : public testing::Test,
   coordinator::WriteOptions write_options;
   MemoryGauge memory{size_t{1} << 30};
   std::map<std::string, Uuid, std::less<>> topics{{"t", Uuid()}, {"u", Uuid()}};
+  std::shared_ptr<const CatalogSnapshot> snapshot = CatalogReplay(1, BrokerConfig{}).snapshot();
   ManualEnvironment environment;
   Disk disk;
   std::unique_ptr<CoordinatorPartition> runtime;

@@ -38,7 +38,7 @@ class GroupTest : public CoordinatorTest {
     request.protocol_type = args.type;
     request.protocols = protocols;
     Joined& joined = joins_.emplace_back();
-    groups().join({.version = args.version, .client_id = "client", .client_host = "/127.0.0.1"},
+    coordinator->join({.version = args.version, .client_id = "client", .client_host = "/127.0.0.1"},
                   request, joined);
     return joined;
   }
@@ -69,7 +69,7 @@ class GroupTest : public CoordinatorTest {
     request.group_instance_id = instance_id;
     request.assignments = list;
     Synced& synced = syncs_.emplace_back();
-    groups().sync(request, synced);
+    coordinator->sync(request, synced);
     return synced;
   }
   ErrorCode heartbeat(std::string_view member, int32_t generation,
@@ -79,14 +79,14 @@ class GroupTest : public CoordinatorTest {
     request.generation_id = generation;
     request.member_id = member;
     request.group_instance_id = instance_id;
-    return groups().heartbeat(request);
+    return coordinator->heartbeat(request);
   }
   ErrorCode leave(std::string_view member, std::optional<std::string_view> instance_id = {}) {
     std::vector<proto::LeaveGroupRequest::MemberIdentity> members(1);
     members[0].member_id = member;
     members[0].group_instance_id = instance_id;
     std::vector<proto::LeaveGroupResponse::MemberResponse> answers(1);
-    groups().leave("g", members, answers);
+    coordinator->leave("g", members, answers);
     return static_cast<ErrorCode>(answers[0].error_code);
   }
   // One member, joined, synced and stored: the group is stable in generation 1. Returns its id.

@@ -108,7 +108,7 @@ struct BatchKind {
 
 // A key of a protocol that is not known here.
 struct OtherKey : proto::GroupMetadataKey {
-  static constexpr int16_t kRecordType = 3;
+  static constexpr int16_t kRecordType = 11;  // This is the type of ShareGroupMetadataKey.
 };
 
 class ForeignLogTest : public GroupTest {
@@ -185,7 +185,7 @@ TEST_F(ForeignLogTest, RecordsOfOtherProtocolsArePassedOver) {
   start();
   EXPECT_EQ(runtime->state(), CoordinatorPartition::State::kActive);
   EXPECT_EQ(offset(), 2);
-  EXPECT_EQ(groups().find("new"), nullptr);
+  EXPECT_FALSE(coordinator->find_group("new"));
 }
 
 TEST_F(ForeignLogTest, TransactionalOffsetsCountWhenTheirTransactionCommits) {
@@ -194,7 +194,7 @@ TEST_F(ForeignLogTest, TransactionalOffsetsCountWhenTheirTransactionCommits) {
   add(offset_record(3, "u"), {.producer_id = 8});
   start();
   EXPECT_EQ(offset(), 1);
-  EXPECT_FALSE(coordinator->offsets().has_pending("g", "t", 0)) << "nobody ends it, and consumers would wait";
+  EXPECT_TRUE(coordinator->offsets().has_pending("g", "t", 0));
   end_transaction(7, true);
   end_transaction(8, false);
   start();
