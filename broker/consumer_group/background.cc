@@ -137,9 +137,10 @@ void ConsumerGroups::store_regexes(Group& group, const RegexResolution& resoluti
   }
   uint64_t suppressed = 0;
   if (!is_complete && regex_log_.allow(environment_.now_ns(), suppressed)) {
-    log_warn("The topics that match the regular expressions of consumer group {} are not up to date: they exceed a "
-             "size limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
-             group.id(), suppressed);
+    log_warn(
+        "The topics that match the regular expressions of consumer group {} are not up to date: they exceed a "
+        "size limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
+        group.id(), suppressed);
   }
 }
 

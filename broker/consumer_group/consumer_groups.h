@@ -137,8 +137,8 @@ class ConsumerGroups final : private GroupListener {
   Status leave(const Request& request);
   Status join(const Request& request, std::string_view member_id, const Client& client, bool& subscription_changed);
   Status refresh(const Request& request, const Client& client, bool& subscription_changed);
-  Status apply_request(Group& group, std::string_view member_id, Member* replaced,
-                       const Request& request, const Client& client, bool& subscription_changed);
+  Status apply_request(Group& group, std::string_view member_id, Member* replaced, const Request& request,
+                       const Client& client, bool& subscription_changed);
 
   // membership.cc
   int64_t hash_after(const Group& group, const TopicDelta& delta) const;

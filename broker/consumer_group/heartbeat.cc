@@ -1,10 +1,10 @@
 // ConsumerGroupHeartbeat: a member joins, leaves, or reports its state and receives its next assignment.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <expected>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "broker/consumer_group/consumer_groups.h"
 #include "broker/consumer_group/group_settings.h"
@@ -19,8 +19,9 @@ using HeartbeatRequest = proto::ConsumerGroupHeartbeatRequest;
 std::expected<Member*, Status> find_sender(const Group& group, const HeartbeatRequest& request) {
   if (!request.instance_id) {
     if (Member* member = group.find(request.member_id)) return member;
-    return std::unexpected(Status{ErrorCode::kUnknownMemberId, fmt::format("Member {:.256} is not a member of group {:.256}.",
-                                                                           request.member_id, request.group_id)});
+    return std::unexpected(
+        Status{ErrorCode::kUnknownMemberId,
+               fmt::format("Member {:.256} is not a member of group {:.256}.", request.member_id, request.group_id)});
   }
   Member* member = group.find_static(*request.instance_id);
   if (member == nullptr) {
@@ -28,9 +29,10 @@ std::expected<Member*, Status> find_sender(const Group& group, const HeartbeatRe
         Status{ErrorCode::kUnknownMemberId, fmt::format("Instance id {:.256} is unknown.", *request.instance_id)});
   }
   if (member->id == request.member_id) return member;
-  return std::unexpected(Status{ErrorCode::kFencedInstanceId,
-                                fmt::format("Static member {:.256} with instance id {:.256} was fenced by member {:.256}.",
-                                            request.member_id, *request.instance_id, member->id)});
+  return std::unexpected(
+      Status{ErrorCode::kFencedInstanceId,
+             fmt::format("Static member {:.256} with instance id {:.256} was fenced by member {:.256}.",
+                         request.member_id, *request.instance_id, member->id)});
 }
 
 // The previous epoch is accepted if the response with the new epoch was lost, which the reported partitions show.
@@ -58,7 +60,9 @@ Status check_regex(const Group* group, const HeartbeatRequest& request) {
 
 // A field that the request omits is unchanged. This check keeps a steady heartbeat from copying the metadata.
 bool may_change(const MemberMetadata& metadata, const HeartbeatRequest& request, const Client& client) {
-  auto differs = [](const std::optional<std::string_view>& sent, const auto& stored) { return sent && *sent != stored; };
+  auto differs = [](const std::optional<std::string_view>& sent, const auto& stored) {
+    return sent && *sent != stored;
+  };
   return request.subscribed_topic_names || differs(request.subscribed_topic_regex, metadata.regex) ||
          differs(request.instance_id, metadata.instance_id) || differs(request.rack_id, metadata.rack_id) ||
          differs(request.server_assignor, metadata.server_assignor) ||

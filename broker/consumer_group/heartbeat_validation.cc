@@ -1,8 +1,8 @@
 // The checks of a ConsumerGroupHeartbeat request that need no state, in the order in which Apache Kafka makes them.
-#include <algorithm>
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+
+#include <algorithm>
 
 #include "broker/consumer_group/consumer_groups.h"
 

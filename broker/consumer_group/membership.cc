@@ -1,11 +1,11 @@
 // The steps that change the members of a group and its epoch. A change of the subscriptions is written in one batch
 // with the epoch that it causes, so no crash leaves a member that the next target would not account for.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <limits>
 #include <unordered_map>
 #include <vector>
-
-#include <fmt/format.h>
 
 #include "broker/consumer_group/consumer_groups.h"
 #include "broker/consumer_group/metadata_hash.h"
@@ -114,7 +114,8 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
 
 Status ConsumerGroups::reconcile(Member& member, const ReportedPartitions& owned, bool subscription_changed) {
   if (member.current.state == MemberState::kUnknown && (!owned || !owned->empty()))
-    return {ErrorCode::kFencedMemberEpoch, "The member is in an unknown state. It must release its partitions and rejoin."};
+    return {ErrorCode::kFencedMemberEpoch,
+            "The member is in an unknown state. It must release its partitions and rejoin."};
   std::optional<CurrentAssignment> next = next_assignment(member, catalog(), owned, subscription_changed);
   if (!next) return {};
   RecordBuffer records;

@@ -1,15 +1,27 @@
 #include "broker/consumer_group/regex_resolution.h"
 
-#include <utility>
-
 #include <fmt/format.h>
 #include <re2/re2.h>
+
+#include <algorithm>
+#include <utility>
 
 namespace pelton::broker::consumer_group {
 namespace {
 
 constexpr int64_t kMaxProgramBytes = 512 * 1024;
 constexpr size_t kMaxResolvedBytes = 32 * 1024 * 1024;
+// RE2 expands Unicode classes and counted repetitions before it checks the size of the program, which takes long.
+constexpr size_t kMaxUnicodeClasses = 16;
+constexpr int kMaxCountedRepetitions = 64;
+
+size_t count_unicode_classes(std::string_view regex) {
+  size_t count = 0;
+  for (size_t i = 1; i < regex.size(); ++i) {
+    if (regex[i - 1] == '\\' && (regex[i] == 'p' || regex[i] == 'P')) ++count;
+  }
+  return count;
+}
 
 re2::RE2::Options regex_options() {
   re2::RE2::Options options;
@@ -23,6 +35,10 @@ re2::RE2::Options regex_options() {
 
 std::optional<std::string> regex_error(std::string_view regex) {
   if (regex.size() > kMaxRegexBytes) return fmt::format("it is longer than {} bytes", kMaxRegexBytes);
+  if (count_unicode_classes(regex) > kMaxUnicodeClasses)
+    return fmt::format("it has more than {} Unicode classes", kMaxUnicodeClasses);
+  if (std::ranges::count(regex, '{') > kMaxCountedRepetitions)
+    return fmt::format("it has more than {} opening braces", kMaxCountedRepetitions);
   re2::RE2 compiled(std::string(regex), regex_options());
   if (compiled.ok()) return std::nullopt;
   return compiled.error();

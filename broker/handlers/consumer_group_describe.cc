@@ -116,7 +116,8 @@ void describe_group(const consumer_group::Group& group, const CatalogSnapshot& c
       arena.copy(group.preferred_assignor().value_or(catalog.broker_config()->consumer_groups.assignors.front()));
   described.members = arena.array<Response::Member>(group.members().size());
   size_t index = 0;
-  for (const auto& [id, member] : group.members()) described.members[index++] = describe_member(*member, catalog, arena);
+  for (const auto& [id, member] : group.members())
+    described.members[index++] = describe_member(*member, catalog, arena);
 }
 
 bool may_describe_topics(const Request& request, const DescribedGroup& group) {

@@ -38,7 +38,14 @@ TEST_F(BackgroundTest, RegexMatchesWholeNamesAndFollowsTopics) {
 }
 
 TEST_F(BackgroundTest, RejectsInvalidAndOversizedExpressions) {
-  for (const std::string& regex : {std::string("["), std::string("\\pL{1000}"), std::string(kMaxRegexBytes + 1, 'a')})
+  auto repeated = [](std::string_view text, size_t count) {
+    std::string result;
+    while (count-- > 0) result += text;
+    return result;
+  };
+  EXPECT_EQ(regex_error(repeated("\\pN", 16) + repeated("a{2}", 64)), std::nullopt);
+  for (const std::string& regex : {repeated("[", 1), repeated("\\pL{1000}", 1), repeated("a", kMaxRegexBytes + 1),
+                                   repeated("\\pN", 17), repeated("a{2}", 65)})
     EXPECT_EQ(send({.member = "a", .regex = regex}).status.error, ErrorCode::kInvalidRegularExpression);
   EXPECT_TRUE(groups().all().empty());
 }

@@ -12,9 +12,8 @@ using RecordsTest = ConsumerGroupTest;
 TEST_F(RecordsTest, MetadataHashEqualsKafkas) {
   TopicInfo topic{.name = "foo", .id = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}}};
   const std::map<size_t, int64_t> by_partitions{
-      {1, -6095863947380164374},   {12, 8581793604276264298},  {20, -8921494287280413637},
-      {30, 8426138293151689573},   {50, 8672268080765685321},  {100, -1902397457017028624},
-      {248, 8934344697510131092},  {1000, 4000029661459351432}};
+      {1, -6095863947380164374}, {12, 8581793604276264298},   {20, -8921494287280413637}, {30, 8426138293151689573},
+      {50, 8672268080765685321}, {100, -1902397457017028624}, {248, 8934344697510131092}, {1000, 4000029661459351432}};
   for (const auto& [partitions, hash] : by_partitions) {
     topic.partitions.resize(partitions);
     EXPECT_EQ(topic_hash(topic, ""), hash) << partitions;
@@ -32,8 +31,9 @@ TEST_F(RecordsTest, MetadataHashEqualsKafkas) {
 }
 
 TEST_F(RecordsTest, ClassicMemberSurvivesARestartWithItsOwnSessionTimeout) {
-  MemberMetadata stored{"instance", "rack", "client", "/host", {"a", "b"}, "r.*", 7, "range",
-                        ClassicMetadata{6000, {{"range", {1, 2}}, {"range", {}}}}};
+  MemberMetadata stored{"instance", "rack",     "client",
+                        "/host",    {"a", "b"}, "r.*",
+                        7,          "range",    ClassicMetadata{6000, {{"range", {1, 2}}, {"range", {}}}}};
   RecordBuffer records;
   add_member_metadata(records, "g", "m", stored);
   runtime->write_each(records);
@@ -52,7 +52,8 @@ TEST_F(RecordsTest, ReadsTheRecordsOfKafka40) {
   proto::ConsumerGroupCurrentMemberAssignmentValue::TopicPartitions entry{topic, partitions, std::nullopt};
   RecordBuffer records;
   records.add(proto::ConsumerGroupCurrentMemberAssignmentKey{"g", "a"},
-              proto::ConsumerGroupCurrentMemberAssignmentValue{.member_epoch = 5, .assigned_partitions = {&entry, 1}}, 0);
+              proto::ConsumerGroupCurrentMemberAssignmentValue{.member_epoch = 5, .assigned_partitions = {&entry, 1}},
+              0);
   records.add(proto::ConsumerGroupPartitionMetadataKey{"g"}, proto::ConsumerGroupPartitionMetadataValue{}, 0);
   add_member_metadata(records, "g", "a", {.topic_names = {"t"}});
   add_group_epoch(records, "g", 5, 0);
