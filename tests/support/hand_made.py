@@ -50,18 +50,19 @@ class Log:
                   attributes=TRANSACTIONAL | CONTROL)
 
 
-def transaction_state(now, ongoing, partitions=4):
+def transaction_state(now, ongoing, epochs=None, partitions=4):
     """Returns logs of __transaction_state for Broker.plant(), because Pelton aborts transactions without a state.
 
     `ongoing` maps a producer id to the topic in whose partition 0 the producer has an open transaction. Its
-    transactional id is "t-" followed by the producer id, and its epoch is 0."""
+    transactional id is "t-" followed by the producer id. Its epoch is 0, unless `epochs` has the producer id."""
     logs = {}
     for producer, topic in ongoing.items():
         name, java_hash = b"t-%d" % producer, 0
         for byte in name:
             java_hash = (31 * java_hash + byte) % 2**32
         key = struct.pack(">hh", 0, len(name)) + name
-        value = struct.pack(">hqhibih", 0, producer, 0, 2**31 - 1, _ONGOING, 1, len(topic)) + topic.encode()
+        epoch = (epochs or {}).get(producer, 0)
+        value = struct.pack(">hqhibih", 0, producer, epoch, 2**31 - 1, _ONGOING, 1, len(topic)) + topic.encode()
         value += struct.pack(">iiqq", 1, 0, now, now)
         partition = min(java_hash, 2**32 - java_hash) % partitions
         logs.setdefault(("__transaction_state", partition), Log(now)).data(key=key, value=value)

@@ -173,29 +173,33 @@ def flink(context):
     broker = context.own()
     job = _Pipeline(context, broker, "flink")
 
-    def start(interval_ms):
+    def start(mode):
         checkpoints = sorted(job.folder.glob("*/chk-*/_metadata"), key=lambda path: path.stat().st_mtime_ns)
         restored = [path.parent for path in checkpoints[-1:]]
-        job.start(
-            java_clients.command(*_FLINK, broker.bootstrap, job.name, job.folder, interval_ms, *restored, heap="1g")
-        )
+        job.start(java_clients.command(*_FLINK, broker.bootstrap, job.name, job.folder, mode, *restored, heap="1g"))
 
     def wait_for_output():
         job.wait(lambda: sum(map(len, job.committed())) >= sum(map(len, job.written)), "commit all its input")
 
     try:
         job.write(100)
-        start(500)
+        start("normal")
         wait_for_output()
         job.kill9()
         job.write(100)
-        start(2**31 - 1)  # Without a further checkpoint, the transactions stay open.
-        job.wait(lambda: job.stored_count() >= 400, "write uncommitted records")
+        start("no-commits")
+        checkpoint = processes.read_line(job.child, _LIMIT_SECONDS).strip()
+        job.wait(lambda: any(job.folder.glob(f"*/chk-{checkpoint}/_metadata")), "complete the checkpoint")
         job.kill9()
-        expect(job.is_open(), "Flink left no open transaction")
+        expect(job.is_open(), "Flink left no transaction to resume")
         broker.kill9()
         broker.start()
-        start(500)
+        start("no-checkpoints")
+        job.wait(lambda: job.stored_count() >= 400, "write uncommitted records")
+        expect(sum(map(len, job.committed())) > 200, "the checkpoint's transactions were not committed")
+        job.kill9()
+        expect(job.is_open(), "Flink left no transaction to abort")
+        start("normal")
         wait_for_output()
         job.write(100)
         broker.kill9()

@@ -3,10 +3,14 @@ Fetch, ListOffsets and DescribeProducers; further batches and markers for those 
 
 import random
 
+from tests.e2e.compare.coordinators import Producer, note_log
 from tests.e2e.compare.session import fetch_body
 from tests.support.hand_made import ABORT, COMMIT, CONTROL, TRANSACTIONAL, Log, transaction_state
 from tests.support.kafka_codec import batch
 from tests.support.transactional import wait_for_transaction_coordinators
+
+# These producers have an ongoing transaction with the last epoch that a coordinator assigns.
+_LAST_EPOCHS = dict.fromkeys(range(900_001, 900_005), 32766)
 
 
 def _plain(now):
@@ -63,7 +67,9 @@ def _ended(now):
 def run(s):
     logs = {"txn-plain": _plain(s.now), "txn-spread": _spread(s.now), "txn-ended": _ended(s.now)}
     ids = {name: s.topic(name, configs={"index.interval.bytes": "300"}) for name in logs}
-    state = transaction_state(s.now, {15: "txn-plain", 22: "txn-spread"})
+    exhausted_id = s.topic("txn-exhausted")
+    ongoing = {15: "txn-plain", 22: "txn-spread"} | dict.fromkeys(_LAST_EPOCHS, "txn-exhausted")
+    state = transaction_state(s.now, ongoing, _LAST_EPOCHS)
     wait_for_transaction_coordinators(s.main)
     s.plant({(name, 0): log.segments for name, log in logs.items()} | state)
     wait_for_transaction_coordinators(s.main)
@@ -75,6 +81,7 @@ def run(s):
     _produce(s, ids["txn-plain"])
     _markers(s)
     _describe(s, "txn-plain", "at the end")
+    _exhaustion(s, exhausted_id)
 
 
 def _fetch(s, name, topic_id, log):
@@ -148,6 +155,33 @@ def _produce(s, topic_id):
         produce(f"not begun v{version}", version, "t-99", records(99, 0, 0))
         produce(f"newer epoch v{version}", version, "t-15", records(15, 1, 0))
         produce(f"ended v{version}", version, "t-10", records(10, 0, 5))
+
+
+def _exhaustion(s, topic_id):
+    """Each way of ending the transaction leads to a new producer id."""
+    producers = [Producer(s, f"t-{producer_id}") for producer_id in _LAST_EPOCHS]
+    for producer, (producer_id, epoch) in zip(producers, _LAST_EPOCHS.items()):
+        producer.id, producer.epoch = producer_id, epoch
+        producer.step("last epoch").produce("txn-exhausted", 0)
+    committing, aborting, old_protocol, fenced = producers
+    for producer, commit in ((committing, True), (aborting, False)):
+        before = producer.identity()
+        producer.step("end").end(commit)
+        producer.step("repeated end").end(commit, **before)
+        producer.step("opposite end").end(not commit, **before)
+    old_protocol.step("end").end(True, 4)
+    before = old_protocol.identity()
+    old_protocol.step("bump").init(**before)
+    old_protocol.step("repeated bump").init(**before)
+    before = fenced.identity()
+    fenced.step("successor during the transaction").init()
+    fenced.step("successor again").init()
+    fenced.step("fenced commit").end(True, **before)
+    for producer in producers:
+        producer.step("new producer id").produce("txn-exhausted", 0)
+        producer.step("commit with the new producer id").end(True)
+        producer.describe("at the end")
+    note_log(s, "exhausted", topic_id)
 
 
 def _markers(s):
