@@ -122,6 +122,12 @@ void ConsumerCore::drop_lost(Access& access) {
 // Returns the error of the automatic commit. The partitions are released anyway.
 Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
   CommitMap offsets = positions();
+  // Offsets are committed by name, so those of a deleted topic would apply to a new topic of that name.
+  for (const auto& [partition, topic_id] : group_.held) {
+    auto successor = group_.target.lower_bound({partition.topic, 0});
+    if (successor == group_.target.end() || successor->first.topic != partition.topic) continue;
+    if (successor->second != topic_id) offsets.erase(partition);
+  }
   uint64_t term = group_.term;
   Error error;
   bool lost = false;

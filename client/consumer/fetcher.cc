@@ -21,7 +21,7 @@ void Fetcher::on_topic(const TopicMetadata& topic) {
   if (topic.error.code() != ErrorCode::kUnknownTopicOrPartition) {
     missing_topics_.erase(topic.name);
   } else if (missing_topics_.insert(topic.name).second) {
-    config_.client.log(LogLevel::kWarn, topic.error.message() + "; the consumer waits until the topic exists");
+    config_.client.log(LogLevel::kWarn, topic.error.message() + "; its partitions deliver nothing while it is missing");
   }
   // A step may unwatch the topic, which destroys its metadata.
   step([this, name = topic.name] {

@@ -199,19 +199,26 @@ void Membership::on_heartbeat_failure(const Error& error) {
   failures_ = std::min(failures_ + 1, 64);
   // The response may have been lost, and only a complete request makes the coordinator repeat the assignment.
   group_.report_due = true;
-  if (is_transient(error)) return client.log(LogLevel::kDebug, error.message());
+  // A coordinator that is being created or loaded fails the first attempts.
+  constexpr int32_t kFailuresBeforeWarning = 5;
+  if (is_transient(error)) {
+    return client.log(failures_ == kFailuresBeforeWarning ? LogLevel::kWarn : LogLevel::kDebug,
+                      error.message() + "; the consumer keeps trying");
+  }
 
   bool fenced = error.code() == ErrorCode::kFencedMemberEpoch || error.code() == ErrorCode::kUnknownMemberId ||
                 error.code() == ErrorCode::kGroupIdNotFound;
   if (fenced && group_.joined) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
+    // The coordinator may still have the static member, and would then refuse its instance id.
+    if (config_.instance_id) group_.must_leave = true;
     return group_.end_term();
   }
   group_.error = error;
   if (error.code() == ErrorCode::kUnsupportedVersion) {
     group_.error = {error.code(),
                     "subscribing needs a broker with the consumer group protocol of KIP-848 (feature "
-                    "group.version=1): " +
+                    "group.version=1, and consumer in group.coordinator.rebalance.protocols): " +
                         error.message()};
   }
   withdraw();

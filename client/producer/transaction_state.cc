@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "client/producer/reporter.h"
@@ -25,8 +26,11 @@ Error abort_required(const Error& cause) {
 }
 
 bool same_offsets(const TransactionOffsets& a, const TransactionOffsets& b) {
-  auto same = [](const auto& x, const auto& y) { return x.first == y.first && x.second.offset == y.second.offset; };
-  return a.group.group_id == b.group.group_id && std::ranges::equal(a.offsets, b.offsets, same);
+  auto member = [](const GroupMetadata& of) { return std::tie(of.group_id, of.member_id, of.member_epoch); };
+  auto fields = [](const auto& entry) {
+    return std::tie(entry.first, entry.second.offset, entry.second.metadata, entry.second.leader_epoch);
+  };
+  return member(a.group) == member(b.group) && std::ranges::equal(a.offsets, b.offsets, {}, fields, fields);
 }
 
 }  // namespace
@@ -103,6 +107,7 @@ Error TransactionState::enter_send() {
   if (accepting_) return {};
   std::lock_guard lock(mutex_);
   if (accepting_) return {};
+  if (operation_ == Operation::kCommit && phase_ != Phase::kFatal) return state_error("The transaction is being committed");
   if (Error error = check_no_operation(); error && operation_ != Operation::kSendOffsets) return error;
   if (Error error = check_open()) return error;
   return phase_ == Phase::kFatal ? failure_ : abort_required(failure_);
