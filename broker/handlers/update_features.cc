@@ -11,6 +11,7 @@
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker::update_features_api {
 namespace {
@@ -54,6 +55,11 @@ class UpdateFeatures final : public RequestChange {
       error_ = ErrorCode::kInvalidUpdateVersion;
       return records.clear();
     }
+  }
+  void committed() override {
+    if (error_ != ErrorCode::kNone) return;
+    for (const auto& update : asked_.feature_updates)
+      log_info("The feature {} is now at level {}", update.feature, update.max_version_level);
   }
 
  private:

@@ -45,6 +45,12 @@ void TransactionCoordinator::run(std::string_view id, PendingCall pending) {
     // Waiting does not help a fenced producer to add a partition.
     if (const auto* add = std::get_if<AddCall>(&pending.call))
       transition.error = check_producer(current, add->producer);
+    // A late copy of the EndTxn would end the next transaction if it ran after that one's first addition.
+    auto is_addition = [](const PendingCall& parked) { return std::holds_alternative<AddCall>(parked.call); };
+    if (std::holds_alternative<EndCall>(pending.call) && current->ending() &&
+        std::ranges::any_of(entry->parked, is_addition)) {
+      transition.error = ErrorCode::kConcurrentTransactions;
+    }
     if (transition.error == ErrorCode::kNone) return park(*entry, std::move(pending));
   }
   if (transition.needs_producer_id) return run_with_producer_id(id, std::move(pending));

@@ -53,27 +53,23 @@ void TransactionCoordinator::send_markers(Entry& entry) {
 void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCode>& errors) {
   CHECK(errors.size() == entry.unmarked.size(), "the channel reports each marker");
   std::vector<TransactionPartition> remaining;
-  bool fenced = false;
   for (size_t i = 0; i < errors.size(); ++i) {
     ErrorCode error = errors[i];
     TransactionPartition& partition = entry.unmarked[i];
     if (error == ErrorCode::kNone || !context_.exists(partition)) continue;
     bool skip = rejects_marker_for_good(error);
-    fenced = fenced || error == ErrorCode::kTransactionCoordinatorFenced;
     uint64_t suppressed = 0;
-    if ((skip || fenced || entry.marker_attempts == kSilentMarkerAttempts) &&
+    if ((skip || entry.marker_attempts == kSilentMarkerAttempts) &&
         marker_log_.allow(environment_.now_ns(), suppressed)) {
       log_warn("Cannot write the marker of transactional id {} to {}-{}: {}; {} ({} similar messages suppressed)",
                entry.id, partition.topic, partition.index, proto::name(error),
                skip     ? "the transaction ends without it, so check the partition with kafka-transactions.sh"
-               : fenced ? "a coordinator with a later epoch has to finish the transaction"
                         : "the broker keeps trying",
                suppressed);
     }
     if (!skip) remaining.push_back(std::move(partition));
   }
   entry.unmarked = std::move(remaining);
-  if (fenced) return;
   if (entry.unmarked.empty()) return complete(entry);
   retry_markers(entry);
 }

@@ -66,6 +66,8 @@ Transition decide_call(const TransactionMetadata* current, const InitCall& call,
     // The client repeats its request and then gets an epoch above that of the abort.
     Transition transition = fence(*current, input);
     transition.error = ErrorCode::kConcurrentTransactions;
+    // A producer that aborts its own transaction in this way must not be fenced by it.
+    if (call.expected && transition.next) transition.next->last_epoch = current->producer.epoch;
     return transition;
   }
   bool new_id = current == nullptr || (!retry && is_exhausted(current->producer.epoch));

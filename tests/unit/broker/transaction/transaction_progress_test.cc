@@ -105,11 +105,26 @@ TEST_F(TransactionProgress, OnlyFailedMarkersOfExistingPartitionsAreRetried) {
   EXPECT_EQ(state().state, kCompleteCommit);
 }
 
-TEST_F(TransactionProgress, AFencedCoordinatorLeavesTheTransactionToItsSuccessor) {
-  prepare_commit();
-  remote.finish_markers({ErrorCode::kTransactionCoordinatorFenced});
+TEST_F(TransactionProgress, ALateEndTxnDoesNotEndTheNextTransaction) {
+  level = 1;
+  Producer producer = init();
+  ASSERT_EQ(run(AddCall{producer, 0, {{"t", 0}}}).error, ErrorCode::kNone);
+  begin(EndCall{producer, 0, true});
+  commit();
+  begin(AddCall{producer, 0, {{"t", 1}}});
+  auto late = begin(EndCall{producer, 0, true});
+  settle();
+  EXPECT_EQ(late->error, ErrorCode::kConcurrentTransactions);
+  EXPECT_EQ(state().state, kOngoing);
+}
+
+TEST_F(TransactionProgress, AFencedCoordinatorRetriesUntilItsSuccessorTakesOver) {
+  prepare_commit({{"t", 0}, {"t", 1}});
+  remote.finish_markers({ErrorCode::kTransactionCoordinatorFenced, ErrorCode::kKafkaStorageError});
   advance(kTimeoutMs);
-  EXPECT_TRUE(remote.markers.empty());
+  ASSERT_EQ(remote.markers.size(), 1u);
+  remote.finish_markers({ErrorCode::kTransactionCoordinatorFenced, ErrorCode::kNone});
+  EXPECT_EQ(state().state, kPrepareCommit);
   load();
   advance(2);
   ASSERT_EQ(remote.markers.size(), 1u);

@@ -45,6 +45,17 @@ TEST_F(TransactionRules, AFencedProducerCannotAbortItsSuccessorsTransaction) {
   EXPECT_EQ(state().state, kOngoing);
 }
 
+TEST_F(TransactionRules, AProducerThatAbortsWithInitIsNotFenced) {
+  for (int version : {1, 2}) {
+    level = static_cast<int16_t>(version);
+    Producer own = open();
+    EXPECT_EQ(run(InitCall{kTimeoutMs, own}).error, ErrorCode::kConcurrentTransactions);
+    auto retried = run(InitCall{kTimeoutMs, own});
+    EXPECT_EQ(retried.error, ErrorCode::kNone);
+    EXPECT_GT(retried.producer.epoch, own.epoch);
+  }
+}
+
 TEST_F(TransactionRules, InitReplacesAnExhaustedProducerId) {
   Producer last{5, kLastClientEpoch};
   restore({.producer = last});
