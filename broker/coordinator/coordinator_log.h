@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "broker/partition/partition.h"
 #include "proto/messages/error_code.h"
@@ -37,6 +38,7 @@ class CoordinatorLog {
   // The bytes stay in place until the waiter for their last offset has been called.
   virtual proto::ErrorCode append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) = 0;
   virtual storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const = 0;
+  virtual std::optional<storage::ActiveProducer> find_producer(int64_t producer_id) const = 0;
   virtual void wait_committed(CommitWaiter& waiter) = 0;
 };
 

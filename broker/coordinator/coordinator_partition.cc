@@ -122,12 +122,25 @@ void CoordinatorPartition::write_transactional(const RecordBuffer& records, Prod
     log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a coordinator", records.payload_bytes()));
     return reject(then, ErrorCode::kUnknownServerError);
   }
+  abort_earlier_transaction(producer);
   if (!append_alone(std::move(write), 0, then)) return;
   int64_t offset = log_->next_offset() - static_cast<int64_t>(records.count());
   for (size_t i = 0; i < records.count(); ++i, ++offset) {
-    ReplayedRecord record{.offset = offset, .producer_id = producer.id, .key = records.key(i), .value = records.value(i)};
+    ReplayedRecord record{
+        .offset = offset, .producer_id = producer.id, .key = records.key(i), .value = records.value(i)};
     CHECK(machine_->replay(record), "its own record can be replayed");
   }
+}
+
+// The transaction coordinator has moved on to a later epoch, so no marker will come for an open transaction of an
+// earlier one. Its records must not become part of the new transaction. If the marker fails, so does the next write.
+void CoordinatorPartition::abort_earlier_transaction(Producer producer) {
+  std::optional<storage::ActiveProducer> known = log_->find_producer(producer.id);
+  if (!known || known->transaction_first_offset < 0 || known->epoch >= producer.epoch) return;
+  Marker marker{.producer_id = producer.id,
+                .producer_epoch = known->epoch,
+                .coordinator_epoch = known->coordinator_epoch};
+  write_marker(marker, continue_with([](ErrorCode) {}));
 }
 
 void CoordinatorPartition::write_marker(const Marker& marker, Continuation& then) {

@@ -115,6 +115,7 @@ class CoordinatorPartition final : public RecordWriter {
                    Producer producer = {}) const;
   // Appends a batch of a transaction behind everything written so far. Returns whether the log accepted it.
   bool append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then);
+  void abort_earlier_transaction(Producer producer);
   void await_commit(std::unique_ptr<Write> write);
   // Reports the error at the end of the iteration.
   void reject(Continuation& then, proto::ErrorCode error);

@@ -7,6 +7,7 @@
 #include "broker/coordinator/partition_log.h"
 #include "broker/partition/partition_set.h"
 #include "broker/shard/broker_shard.h"
+#include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker::coordinator {
@@ -19,7 +20,8 @@ constexpr size_t kMaxLoadBytesPerIteration = size_t{1} << 20;
 constexpr uint64_t kFirstLoadRetryNs = 1'000'000'000;
 constexpr uint64_t kMaxLoadRetryNs = 60'000'000'000;
 
-CoordinatorShard::Found found_unless(CoordinatorPartition* runtime, ErrorCode (CoordinatorPartition::*error_of)() const) {
+CoordinatorShard::Found found_unless(CoordinatorPartition* runtime,
+                                     ErrorCode (CoordinatorPartition::*error_of)() const) {
   ErrorCode error = runtime == nullptr ? ErrorCode::kNotCoordinator : (runtime->*error_of)();
   if (error != ErrorCode::kNone) return {.error = error};
   return {.machine = &runtime->machine(), .writer = runtime};
@@ -28,10 +30,17 @@ CoordinatorShard::Found found_unless(CoordinatorPartition* runtime, ErrorCode (C
 }  // namespace
 
 CoordinatorShard::Hosted::Hosted(CoordinatorShard& shard, Partition& partition, int32_t leader_epoch)
-    : topic_id(partition.topic_id()),
+    : host(shard),
+      topic_id(partition.topic_id()),
       log_generation(partition.log_generation()),
       runtime(shard, shard.environment_, shard.factory_, std::make_unique<PartitionLog>(partition, leader_epoch),
               shard.options_.write) {}
+
+void CoordinatorShard::Hosted::load() {
+  if (host.stopped_ || runtime.state() != CoordinatorPartition::State::kNotLoaded) return;
+  if (std::ranges::find(host.to_load_, &runtime) == host.to_load_.end()) host.to_load_.push_back(&runtime);
+  host.load_more();
+}
 
 CoordinatorShard::CoordinatorShard(BrokerShard& here, const Options& options, StateMachineFactory& factory)
     : here_(here), options_(options), factory_(factory), environment_(here) {}
@@ -48,9 +57,7 @@ void CoordinatorShard::elected(int32_t index, int32_t leader_epoch) {
   const TopicInfo* topic = here_.catalog->find(options_.topic);
   Partition* partition = topic == nullptr ? nullptr : here_.partitions->find(topic->id, index);
   if (partition == nullptr || partition->log().offline()) return;
-  Hosted& hosted = coordinators_.try_emplace(index, *this, *partition, leader_epoch).first->second;
-  to_load_.push_back(&hosted.runtime);
-  load_more();
+  coordinators_.try_emplace(index, *this, *partition, leader_epoch).first->second.load();
 }
 
 void CoordinatorShard::resigned(int32_t index) {
@@ -135,9 +142,10 @@ void CoordinatorShard::flush_all() {
 }
 
 void CoordinatorShard::wants_reload(CoordinatorPartition& partition) {
-  if (stopped_) return;
-  if (std::ranges::find(to_load_, &partition) == to_load_.end()) to_load_.push_back(&partition);
-  load_more();
+  auto found = coordinators_.find(partition.partition_index());
+  if (stopped_ || found == coordinators_.end() || found->second.reload.active()) return;
+  if (options_.reload_delay_ms == 0) return found->second.load();
+  environment_.timers().start(found->second.reload, environment_.now_ns() + ns_of_ms(options_.reload_delay_ms));
 }
 
 // A load can fail because descriptors or memory are short, or because of a file that the operator then repairs.
@@ -190,9 +198,10 @@ void CoordinatorShard::report_load(const CoordinatorPartition& partition) {
       environment_.timers().start(retry_, environment_.now_ns() + retry_delay_ns_);
     }
     if (std::exchange(logged_failures_[index], partition.failure()) == partition.failure()) return;
-    log_error("Cannot load {}-{}, so its {} have no coordinator: {}. The broker keeps trying; deleting the topic "
-              "discards {}",
-              options_.topic, index, options_.keys, partition.failure(), options_.contents);
+    log_error(
+        "Cannot load {}-{}, so its {} have no coordinator: {}. The broker keeps trying; deleting the topic "
+        "discards {}",
+        options_.topic, index, options_.keys, partition.failure(), options_.contents);
     return;
   }
   logged_failures_.erase(index);

@@ -27,6 +27,9 @@ class CoordinatorShard final : public CoordinatorHost {
     std::string_view topic;
     WriteOptions write;
     size_t load_buffer_bytes = 0;
+    // The pause between a failed write and the next load. Without it, a state machine that writes as soon as it is
+    // loaded would keep the shard busy for as long as the disk is full.
+    int32_t reload_delay_ms = 500;
     // These three appear in log messages about loading.
     std::string_view keys;      // For example "groups".
     std::string_view state;     // For example "group state".
@@ -82,7 +85,10 @@ class CoordinatorShard final : public CoordinatorHost {
  private:
   struct Hosted {
     Hosted(CoordinatorShard& shard, Partition& partition, int32_t leader_epoch);
+    void load();
 
+    CoordinatorShard& host;
+    Timer reload = Timer::bind<&Hosted::load>(this);
     // These two identify the log that the state was read from.
     const Uuid topic_id;
     const uint32_t log_generation;

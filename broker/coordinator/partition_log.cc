@@ -35,6 +35,10 @@ storage::TransactionStanding PartitionLog::transaction_standing(int64_t producer
   return partition_.log().transaction_standing(producer_id, epoch);
 }
 
+std::optional<storage::ActiveProducer> PartitionLog::find_producer(int64_t producer_id) const {
+  return partition_.log().find_producer(producer_id);
+}
+
 void PartitionLog::wait_committed(CommitWaiter& waiter) { partition_.wait_committed(waiter); }
 
 }  // namespace pelton::broker::coordinator

@@ -18,6 +18,7 @@ class PartitionLog final : public CoordinatorLog {
   Status read(int64_t offset, BatchVisitor& visitor) override;
   proto::ErrorCode append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) override;
   storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const override;
+  std::optional<storage::ActiveProducer> find_producer(int64_t producer_id) const override;
   void wait_committed(CommitWaiter& waiter) override;
 
  private:

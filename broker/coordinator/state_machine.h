@@ -40,6 +40,8 @@ Continuation& continue_with(ErrorCallback callback);
 struct Producer {
   int64_t id = -1;
   int16_t epoch = -1;
+
+  friend bool operator==(const Producer&, const Producer&) = default;
 };
 
 enum class Replay : bool {

@@ -83,6 +83,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // An error of the whole commit is returned, `then` is not called. Otherwise each partition has
   // its error code, and `then` is told when what could be committed is.
   proto::ErrorCode commit_offsets(const OffsetCommit& commit, coordinator::Continuation& then);
+  // Writes the marker, which commits or discards the pending offsets of its producer.
+  void complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then);
 
   // --- The classic protocol, for groups of either kind ---
   void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);

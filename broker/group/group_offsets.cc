@@ -71,6 +71,11 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
   return ErrorCode::kNone;
 }
 
+void GroupCoordinator::complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then) {
+  verifier_.on_marker(marker);
+  writer_.write_marker(marker, then);
+}
+
 // Commits that replace what is there are welcome also when memory is short. One open transaction at a time may
 // replace each offset in this way.
 bool GroupCoordinator::memory_admits(const OffsetCommit& commit) {

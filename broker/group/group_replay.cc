@@ -166,7 +166,6 @@ bool GroupCoordinator::replay_consumer_group(const coordinator::ReplayedRecord& 
 
 void GroupCoordinator::replay_transaction_end(int64_t producer_id, bool committed) {
   offsets_.end_transaction(producer_id, committed);
-  verifier_.transaction_ended(producer_id);
 }
 
 }  // namespace pelton::broker::group

@@ -32,6 +32,8 @@ coordinator::CoordinatorShard::Options group_shard_options(const BrokerConfig& c
           .write = {.codec = static_cast<proto::Codec>(config.offsets_topic_compression_codec),
                     .timeout_ms = config.offsets_commit_timeout_ms},
           .load_buffer_bytes = static_cast<size_t>(config.offsets_load_buffer_size),
+          // Consumers can then fetch their offsets while a full disk rejects commits.
+          .reload_delay_ms = 0,
           .keys = "groups",
           .state = "group state",
           .contents = "the offsets of all groups"};
@@ -71,7 +73,8 @@ void GroupShard::complete_transaction(int32_t partition, const coordinator::Mark
   if (marker.producer_id < 0 || marker.producer_epoch < 0) return done(ErrorCode::kInvalidProducerEpoch);
   auto found = coordinators_.find_partition(partition);
   if (found.error != ErrorCode::kNone) return done(found.error);
-  found.writer->write_marker(marker, coordinator::continue_with(std::move(done)));
+  as_group_coordinator(found.machine)->complete_transaction(marker,
+                                                            coordinator::continue_with(std::move(done)));
 }
 
 void GroupShard::on_catalog_applied(BrokerShard& here) {

@@ -20,7 +20,7 @@ void OffsetVerifier::verify(coordinator::TransactionChannel& channel, std::strin
   if (mode == Mode::kSkip || standing == storage::TransactionStanding::kOngoing) return done(ErrorCode::kNone);
   if (in_flight_.size() >= kMaxInFlight) return done(ErrorCode::kCoordinatorLoadInProgress);
 
-  auto verification = std::make_shared<Verification>(Verification{.mode = mode, .done = std::move(done)});
+  auto verification = std::make_shared<Verification>(Verification{.epoch = producer.epoch, .done = std::move(done)});
   verification->position = in_flight_.emplace(producer.id, verification);
   coordinator::AddPartition call{
       .transactional_id = std::string(transactional_id),
@@ -38,16 +38,16 @@ void OffsetVerifier::verify(coordinator::TransactionChannel& channel, std::strin
 void OffsetVerifier::finish(Verification& verification, ErrorCode error) {
   in_flight_.erase(verification.position);
   if (error == ErrorCode::kProducerFenced) error = ErrorCode::kInvalidProducerEpoch;
-  // In transaction version 2, the marker may belong to the previous transaction. The marker of this transaction has
-  // a later epoch, so the log rejects offsets that follow it.
-  if (error == ErrorCode::kNone && verification.ended && verification.mode == Mode::kVerify) {
-    error = ErrorCode::kInvalidTxnState;
-  }
+  if (error == ErrorCode::kNone && verification.voided) error = ErrorCode::kInvalidTxnState;
   verification.done(error);
 }
 
-void OffsetVerifier::transaction_ended(int64_t producer_id) {
-  for (auto [at, end] = in_flight_.equal_range(producer_id); at != end; ++at) at->second->ended = true;
+void OffsetVerifier::on_marker(const coordinator::Marker& marker) {
+  // From transaction version 2 on, a marker has the epoch of the transaction after the one that it ends.
+  int ended_epoch = marker.producer_epoch - (marker.transaction_version >= 2 ? 1 : 0);
+  for (auto [at, end] = in_flight_.equal_range(marker.producer_id); at != end; ++at) {
+    if (ended_epoch >= at->second->epoch) at->second->voided = true;
+  }
 }
 
 void OffsetVerifier::unloaded(ErrorCode error) {

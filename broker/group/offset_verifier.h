@@ -30,8 +30,8 @@ class OffsetVerifier {
   // `done` runs once, possibly inside the call. With kNone, it must write the offsets before it returns.
   void verify(coordinator::TransactionChannel& channel, std::string_view transactional_id,
               coordinator::Producer producer, Mode mode, coordinator::ErrorCallback done);
-  // A marker of the producer was written. A verification in flight may describe the transaction that it has ended.
-  void transaction_ended(int64_t producer_id);
+  // Voids the verifications in flight that may describe the transaction that the marker ends.
+  void on_marker(const coordinator::Marker& marker);
   // Fails every verification in flight.
   void unloaded(proto::ErrorCode error);
 
@@ -40,8 +40,8 @@ class OffsetVerifier {
   using Verifications = std::multimap<int64_t, std::shared_ptr<Verification>>;
   struct Verification {
     Verifications::iterator position;
-    Mode mode = Mode::kVerify;
-    bool ended = false;
+    int16_t epoch = -1;
+    bool voided = false;
     coordinator::ErrorCallback done;
   };
 

@@ -4,6 +4,8 @@
 
 #include "proto/messages/offset_fetch.h"
 
+#include <algorithm>
+
 #include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
 #include "broker/group/group_shard.h"
@@ -191,8 +193,8 @@ size_t answer_bytes(std::span<const RequestTopic> topics) {
 }
 
 // The shape of the answer for topics that were asked for, with the errors that need no coordinator.
-void prepare_topic(BrokerShard& here, Request& request, const RequestTopic& asked,
-                   ResponseTopic& answer) {
+ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic& asked,
+                        ResponseTopic& answer) {
   answer.name = asked.name;
   answer.topic_id = asked.topic_id;
   answer.partitions = request.arena().array<ResponsePartition>(asked.partition_indexes.size());
@@ -200,11 +202,11 @@ void prepare_topic(BrokerShard& here, Request& request, const RequestTopic& aske
     answer.partitions[i].partition_index = asked.partition_indexes[i];
   if (request.version() >= kTopicIdsFrom) {
     const TopicInfo* topic = here.catalog->find(asked.topic_id);
-    if (topic == nullptr) return set_topic_error(answer, ErrorCode::kUnknownTopicId);
+    if (topic == nullptr) return ErrorCode::kUnknownTopicId;
     answer.name = request.arena().copy(std::string_view(topic->name));
   }
-  if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, answer.name))
-    set_topic_error(answer, ErrorCode::kTopicAuthorizationFailed);
+  bool allowed = authorize(request, Operation::kDescribe, ResourceType::kTopic, answer.name);
+  return allowed ? ErrorCode::kNone : ErrorCode::kTopicAuthorizationFailed;
 }
 
 Fetching::Step Fetching::visit(BrokerShard& here, Item& item) {
@@ -258,7 +260,16 @@ void Fetching::finish() {
 void prepare_topics(BrokerShard& here, Request& request, std::span<const RequestTopic> asked,
                     ResponseGroup& answer) {
   answer.topics = request.arena().array<ResponseTopic>(asked.size());
-  for (size_t i = 0; i < asked.size(); ++i) prepare_topic(here, request, asked[i], answer.topics[i]);
+  // As in Apache Kafka, the topics with an error come last. Both parts keep the order of the request.
+  auto accepted = answer.topics.begin();
+  auto rejected = answer.topics.end();
+  for (const RequestTopic& topic : asked) {
+    ResponseTopic prepared;
+    ErrorCode error = prepare_topic(here, request, topic, prepared);
+    if (error != ErrorCode::kNone) set_topic_error(prepared, error);
+    *(error == ErrorCode::kNone ? accepted++ : --rejected) = prepared;
+  }
+  std::reverse(rejected, answer.topics.end());
 }
 
 // Before version 8: one group, and topics of another type.

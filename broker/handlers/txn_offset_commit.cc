@@ -39,7 +39,9 @@ struct Committing final : OffsetCommitState<TxnOffsetCommitRequest, proto::TxnOf
                           coordinator::Continuation {
   using OffsetCommitState::OffsetCommitState;
   void done(ErrorCode error) override { respond(for_version(error, request().version())); }
-  coordinator::Producer producer() const { return {.id = decoded().producer_id.value, .epoch = decoded().producer_epoch}; }
+  coordinator::Producer producer() const {
+    return {.id = decoded().producer_id.value, .epoch = decoded().producer_epoch};
+  }
 };
 
 ErrorCode commit(BrokerShard& here, Committing& committing) {

@@ -61,6 +61,14 @@ class FakeLog final : public CoordinatorLog {
     bool ongoing = entry != nullptr && entry->epoch == producer_epoch && entry->transaction_first_offset >= 0;
     return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
   }
+  std::optional<storage::ActiveProducer> find_producer(int64_t producer_id) const override {
+    const storage::ProducerEntry* entry = producers_.find(producer_id);
+    if (entry == nullptr) return std::nullopt;
+    return storage::ActiveProducer{.producer_id = producer_id,
+                                   .epoch = entry->epoch,
+                                   .coordinator_epoch = entry->coordinator_epoch,
+                                   .transaction_first_offset = entry->transaction_first_offset};
+  }
   void wait_committed(CommitWaiter& waiter) override { waiters_.push_back(&waiter); }
 
   // Everything appended reaches the disk.
@@ -108,12 +116,8 @@ class ManualEnvironment final : public Environment {
  public:
   TimerWheel& timers() override { return wheel_; }
   uint64_t now_ns() override { return now_ns_; }
-  int64_t wall_ms() override {
-    return 1'700'000'000'000 + static_cast<int64_t>(now_ns_ / 1'000'000);
-  }
-  uint64_t random() override {
-    return random_ = random_ * 6364136223846793005ull + 1442695040888963407ull;
-  }
+  int64_t wall_ms() override { return 1'700'000'000'000 + static_cast<int64_t>(now_ns_ / 1'000'000); }
+  uint64_t random() override { return random_ = random_ * 6364136223846793005ull + 1442695040888963407ull; }
   bool offload(std::move_only_function<void()> work, std::move_only_function<void()> done) override {
     if (!refuse_jobs) jobs.emplace_back(std::move(work), std::move(done));
     return !refuse_jobs;

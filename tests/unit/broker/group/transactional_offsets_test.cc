@@ -41,7 +41,7 @@ class TransactionalOffsetsTest : public GroupTest {
   }
   ErrorCode write_marker(const Marker& marker) {
     Done done;
-    runtime->write_marker(marker, done);
+    coordinator->complete_transaction(marker, done);
     EXPECT_FALSE(done.result.has_value());
     commit();
     return done.result.value();
@@ -202,9 +202,28 @@ TEST_F(TransactionalOffsetsTest, AMarkerVoidsTheVerificationOfItsProducer) {
 TEST_F(TransactionalOffsetsTest, TheMarkerOfThePreviousTransactionDoesNotVoidAnImplicitAdd) {
   verify(kFirst, Mode::kAdd);
   EXPECT_FALSE(channel.calls.at(0).verify_only);
-  ASSERT_EQ(end(kFirst, true), ErrorCode::kNone);
+  ASSERT_EQ(write_marker({.producer_id = kFirst.id, .producer_epoch = kFirst.epoch, .transaction_version = 2}),
+            ErrorCode::kNone);
   channel.respond(ErrorCode::kNone);
   EXPECT_EQ(verified, ErrorCode::kNone);
+  // A marker of the older protocol ends the transaction of its own epoch.
+  verify(kFirst, Mode::kAdd);
+  ASSERT_EQ(end(kFirst, true), ErrorCode::kNone);
+  channel.respond(ErrorCode::kNone);
+  EXPECT_EQ(verified, ErrorCode::kInvalidTxnState);
+}
+
+TEST_F(TransactionalOffsetsTest, ALaterEpochDoesNotInheritAHangingTransaction) {
+  RecordBuffer hanging;
+  add_offset_commit(hanging, "g", "u", 0, {.offset = 5});
+  Done written;
+  runtime->write_transactional(hanging, {.id = kFirst.id, .epoch = 2}, written);
+  ASSERT_EQ(commit_offset(kFirst, 10), ErrorCode::kNone);
+  ASSERT_EQ(end(kFirst, true), ErrorCode::kNone);
+  for (int loads = 0; loads < 2; ++loads, start()) {
+    EXPECT_EQ(offset(), 10);
+    EXPECT_EQ(coordinator->offsets().find("g", "u", 0), nullptr);
+  }
 }
 
 TEST_F(TransactionalOffsetsTest, UnloadingFailsAVerificationOnce) {
