@@ -4,8 +4,7 @@
 
 namespace pelton::sim {
 
-void OwnershipModel::holds(const std::string& member, const std::set<PartitionId>& partitions,
-                           uint64_t lease_end_ns) {
+void OwnershipModel::holds(const std::string& member, const std::set<PartitionId>& partitions, uint64_t lease_end_ns) {
   members_.erase(member);
   if (lease_end_ns <= world_.now_ns()) return;
   for (const PartitionId& partition : partitions) {

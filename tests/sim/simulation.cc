@@ -148,6 +148,15 @@ bool Simulation::start_broker_in_danger() {
   return false;
 }
 
+// The two phases of a commit take milliseconds, so a crash at a random time seldom interrupts them.
+void Simulation::run_into_commit() {
+  uint64_t requests = model_.transactions().commit_requests();
+  uint64_t end = world_.now_ns() + kSecond;
+  while (!failed() && world_.now_ns() < end && model_.transactions().commit_requests() == requests) step();
+  end = world_.now_ns() + world_.latency(200 * kMicro, 30 * kMilli);
+  while (!failed() && world_.now_ns() < end) step();
+}
+
 void Simulation::crash_broker() {
   bool power = world_.chance(0.5);
   world_.count(power ? Fault::kPowerLoss : Fault::kKill);
@@ -187,6 +196,8 @@ void Simulation::disturb_until(uint64_t end_ns) {
     trouble_.look();
     disk_.faults.sync_lies = options_.sync_lies && !context_.topic_ids.empty();
     if (broker_.running() && world_.now_ns() >= next_crash) {
+      if (world_.chance(0.4)) run_into_commit();
+      if (failed()) return;
       crash_broker();
       next_start = world_.now_ns() + world_.between(10 * kMilli, 3 * kSecond);
     }

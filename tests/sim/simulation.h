@@ -57,6 +57,7 @@ class Simulation {
   void start_broker();
   // Starts it, with the power going away during that or the disk in trouble, as drawn. Whether it runs.
   bool start_broker_in_danger();
+  void run_into_commit();
   void crash_broker();
   void crash_disk(CrashKind kind);
   bool failed() const { return !violation_.empty(); }

@@ -32,7 +32,11 @@ class TransactionModel {
   void wrote(const RecordId& id, bool synced);
   void wrote_offset(uint32_t number, const std::string& group);
   // The producer requests a commit only after all its writes were acknowledged.
-  void commit_requested(uint32_t number) { transactions_.at(number).commit_requested = true; }
+  void commit_requested(uint32_t number) {
+    transactions_.at(number).commit_requested = true;
+    ++commit_requests_;
+  }
+  uint64_t commit_requests() const { return commit_requests_; }
   // `evidence` says how a client has learned the outcome.
   void ended(uint32_t number, bool committed, const char* evidence);
   // OffsetFetch with RequireStable has returned this offset while the group's producer had no open transaction.
@@ -61,6 +65,7 @@ class TransactionModel {
   Breach breach_;
   std::vector<Transaction> transactions_;  // The index is the number.
   uint64_t power_losses_ = 0;
+  uint64_t commit_requests_ = 0;
 };
 
 }  // namespace pelton::sim

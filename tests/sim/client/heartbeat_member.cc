@@ -220,19 +220,19 @@ void HeartbeatMember::commit() {
   request.topics = {&topic, 1};
   std::string key = offset_name(kConsumerGroup, std::string(topic.name), owned.index);
   model_.commit_tried(key, partition.committed_offset);
-  link_.call(request, kVersion,
-             [this, key, offset = partition.committed_offset,
-              owner = model_.owners().owner(owned)](proto::WireReader& in) {
-               proto::OffsetCommitResponse response;
-               if (!link_.decode(in, kVersion, response)) return;
-               if (response.topics.size() != 1 || response.topics[0].partitions.size() != 1) {
-                 return bug("the OffsetCommit response has other partitions");
-               }
-               if (!succeeded(response.topics[0].partitions[0].error_code, "OffsetCommit")) return;
-               model_.owners().commit_accepted(name(), owner);
-               model_.commit_acked(key, offset);
-               heartbeat();
-             });
+  link_.call(
+      request, kVersion,
+      [this, key, offset = partition.committed_offset, owner = model_.owners().owner(owned)](proto::WireReader& in) {
+        proto::OffsetCommitResponse response;
+        if (!link_.decode(in, kVersion, response)) return;
+        if (response.topics.size() != 1 || response.topics[0].partitions.size() != 1) {
+          return bug("the OffsetCommit response has other partitions");
+        }
+        if (!succeeded(response.topics[0].partitions[0].error_code, "OffsetCommit")) return;
+        model_.owners().commit_accepted(name(), owner);
+        model_.commit_acked(key, offset);
+        heartbeat();
+      });
 }
 
 }  // namespace pelton::sim

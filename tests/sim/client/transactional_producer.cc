@@ -29,6 +29,13 @@ void TransactionalProducer::work() {
   later(sleeps ? world_.between(2, 6) * kSecond : pause_ns, [this] { send(); });
 }
 
+// A producer that repeats its EndTxn would repair a decision that the broker has lost, and so hide the loss.
+void TransactionalProducer::lost() {
+  if (steps_.empty() || !steps_.front().commit || world_.chance(0.3)) return;
+  world_.count(Fault::kProducerCrash);
+  forget();
+}
+
 void TransactionalProducer::plan_start() {
   identity_ = {.id = name(), .version_2 = broker_has_version_2_ && world_.chance(0.6)};
   timeout_ms_ = static_cast<int32_t>(world_.between(1'000, 6'000));
@@ -61,9 +68,9 @@ void TransactionalProducer::plan_transaction() {
   for (uint64_t batches = world_.between(1, 4); batches > 0; --batches) {
     PartitionId partition = partitions[world_.below(partitions.size())];
     if (added.insert(partition).second && !identity_.version_2) {
-      steps_.push_back({.api = "AddPartitionsToTxn",
-                        .request = add_partition_request(identity_, model_.topics()[partition.topic].name,
-                                                         partition.index)});
+      steps_.push_back(
+          {.api = "AddPartitionsToTxn",
+           .request = add_partition_request(identity_, model_.topics()[partition.topic].name, partition.index)});
     }
     plan_batch(partition, records);
   }
@@ -198,10 +205,14 @@ bool TransactionalProducer::may_be_fatal(ErrorCode error) const {
   }
 }
 
-void TransactionalProducer::crash() {
+void TransactionalProducer::forget() {
   steps_.clear();
   first_attempt_ = true;
   identity_.producer_id = -1;
+}
+
+void TransactionalProducer::crash() {
+  forget();
   restart();
 }
 

@@ -33,6 +33,7 @@ class TransactionalProducer : public Client {
   };
 
   void work() override;
+  void lost() override;
   void plan_start();
   void plan_transaction();
   void plan_batch(PartitionId partition, uint64_t& records);
@@ -42,6 +43,7 @@ class TransactionalProducer : public Client {
   void on_response(const TransactionResponse& response);
   bool retriable(proto::ErrorCode error) const;
   bool may_be_fatal(proto::ErrorCode error) const;
+  void forget();
   void crash();
 
   DelayedRequests& delayed_;

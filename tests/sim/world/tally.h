@@ -38,7 +38,7 @@ enum class Fault : size_t {
   kAbandonedRecord,   // A record fails because close() has timed out.
   kSplittingProducer, // A producer has split at least one batch that was too large.
   kAbortedTransaction,
-  kProducerCrash,     // A transactional producer crashes and leaves a request in the network.
+  kProducerCrash,     // A transactional producer crashes with a request in flight.
   kProducerSlept,     // A transactional producer pauses for about its transaction timeout.
   kDelayedWrite,      // Produce or TxnOffsetCommit arrives after the producer has given up on it.
   kDelayedEndTxn,
