@@ -28,6 +28,7 @@ constexpr size_t kBytesPerMarker = 1024;
 
 struct MarkersState {
   Request& request;
+  bool allowed;
   WriteTxnMarkersResponse response;
   size_t pending = 1;  // It counts the channel's calls, and the handler itself while it starts them.
 
@@ -36,9 +37,12 @@ struct MarkersState {
   }
 };
 
-ErrorCode check_marker(const Request& request, const WriteTxnMarkersRequest::WritableTxnMarker& marker) {
-  bool allowed = authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource) ||
-                 authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+bool may_write_markers(const Request& request) {
+  return authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource) ||
+         authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+}
+
+ErrorCode check_marker(bool allowed, const WriteTxnMarkersRequest::WritableTxnMarker& marker) {
   if (!allowed) return ErrorCode::kClusterAuthorizationFailed;
   return marker.producer_id.value < 0 || marker.producer_epoch < 0 ? ErrorCode::kInvalidRequest : ErrorCode::kNone;
 }
@@ -53,7 +57,7 @@ ErrorCode translate_marker_error(ErrorCode error) {
 void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersRequest::WritableTxnMarker& marker,
                   MarkerResult& result) {
   proto::Arena& arena = state.request.arena();
-  ErrorCode rejection = check_marker(state.request, marker);
+  ErrorCode rejection = check_marker(state.allowed, marker);
   std::vector<coordinator::TransactionPartition> partitions;
   std::vector<PartitionResult*> rows;
   auto topics = arena.array<TopicResult>(marker.topics.size());
@@ -104,7 +108,7 @@ void handle(BrokerShard& here, Request& request) {
   if (!answer_has_room(request.arena(), count * kBytesPerMarker)) {
     return request.close_connection("too many partitions in one WriteTxnMarkers request");
   }
-  auto& state = request.make_state<MarkersState>(MarkersState{.request = request});
+  auto& state = request.make_state<MarkersState>(MarkersState{request, may_write_markers(request)});
   auto results = request.arena().array<MarkerResult>(asked->markers.size());
   state.response.markers = results;
   for (size_t i = 0; i < results.size(); ++i) start_marker(here, state, asked->markers[i], results[i]);

@@ -16,8 +16,8 @@ using proto::ErrorCode;
 
 constexpr int16_t kFirstVersionWithAbortable = 11;
 constexpr int16_t kFirstVersionWithImplicitAdd = 12;
-// The markers of the producer's previous transaction are usually written within a few milliseconds, and waiting for them
-// here is faster than a retry by the client.
+// The markers of the producer's previous transaction are usually written within a few milliseconds, and waiting for
+// them here is faster than a retry by the client.
 constexpr uint64_t kFirstAddRetryNs = 1'000'000;
 constexpr uint64_t kMaxAddRetryNs = 8'000'000;
 constexpr uint64_t kAddRetryPeriodNs = 100'000'000;

@@ -1,9 +1,9 @@
 // TransactionVerifier admits transactional batches to the partitions of one shard (KIP-890).
 //
 // A batch may continue a transaction that is open in its log. The first batch of a transaction waits for the
-// coordinator: with Produce version 12 and later the coordinator adds the partition, and with older versions it confirms
-// that the client has added it. Later batches of that producer for that partition wait behind the first. The waiting
-// batches belong to requests, so the request memory budget bounds them.
+// coordinator: with Produce version 12 and later the coordinator adds the partition, and with older versions it
+// confirms that the client has added it. Later batches of that producer for that partition wait behind the first. The
+// waiting batches belong to requests, so the request memory budget bounds them.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

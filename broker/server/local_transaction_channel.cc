@@ -202,6 +202,11 @@ void write_local_marker(BrokerShard& here, Uuid topic_id, int32_t index, const c
                         coordinator::ErrorCallback done, const std::optional<storage::ActiveProducer>& expected) {
   Partition* partition = here.partitions->find(topic_id, index);
   if (partition == nullptr) return done(ErrorCode::kNotLeaderOrFollower);
+  if (partition->id().topic == kTransactionsTopic && !partition->log().failed()) {
+    // The coordinator counts on being the only writer of this log, so a marker that would end nothing is omitted.
+    auto producer = partition->log().find_producer(marker.producer_id);
+    if (!producer || producer->transaction_first_offset < 0) return done(ErrorCode::kNone);
+  }
   if (partition->id().topic != kOffsetsTopic) {
     return here.produce->markers().write(*partition, marker, std::move(done), expected);
   }

@@ -4,6 +4,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <utility>
 
+#include "broker/metadata/well_known.h"
 #include "broker/partition/partition_set.h"
 #include "broker/produce/produce_shard.h"
 #include "broker/server/local_transaction_channel.h"
@@ -27,12 +28,12 @@ TransactionFate fate_of_transaction(const coordinator::TransactionPartition& par
   bool included = std::ranges::find(status->partitions, partition) != status->partitions.end();
   switch (status->phase) {
     case TransactionStatus::Phase::kOngoing:
-      // Before transaction version 2 this may be a later transaction with the same epoch, whose outcome the records then
-      // share. They were not aborted, because abort markers are synced before a later transaction can begin.
-      if (included && status->producer_epoch == producer_epoch) return TransactionFate::kOngoing;
+      // Before transaction version 2 this may be a later transaction with the same epoch, whose outcome the records
+      // then share. They were not aborted, because abort markers are synced before a later transaction can begin.
+      if (included && status->producer_epoch == producer_epoch) return TransactionFate::kCoordinated;
       break;
     case TransactionStatus::Phase::kEnding:
-      if (included && status->producer_epoch >= producer_epoch) return TransactionFate::kEnding;
+      if (included && status->producer_epoch >= producer_epoch) return TransactionFate::kCoordinated;
       break;
     case TransactionStatus::Phase::kCommitted:
       // Only from version 2 on does an epoch identify one transaction. Its end raises the epoch by 1.
@@ -52,7 +53,12 @@ TransactionRecovery::TransactionRecovery(BrokerShard& here) : here_(here) {
 }
 
 void TransactionRecovery::on_catalog_applied(BrokerShard& here) {
-  if (std::exchange(started_, true)) return;
+  const TopicInfo* topic = here.catalog->find(kTransactionsTopic);
+  Uuid previous = std::exchange(state_topic_, topic == nullptr ? Uuid{} : topic->id);
+  bool deleted = !previous.is_zero() && previous != state_topic_;
+  if (std::exchange(started_, true) && !deleted) return;
+  unresolved_.clear();
+  deferred_.clear();
   here.partitions->for_each([this](Partition& partition) { collect(partition); });
 }
 
@@ -96,8 +102,7 @@ void TransactionRecovery::begin_round() {
 
 void TransactionRecovery::on_status(ErrorCode error, const std::vector<TransactionStatus>& found) {
   if (error != ErrorCode::kNone || here_.stopping) {
-    unresolved_.insert(unresolved_.end(), round_.begin(), round_.end());
-    needs_retry_ = true;
+    deferred_.insert(deferred_.end(), round_.begin(), round_.end());
     return finish_one();
   }
   boost::unordered_flat_map<int64_t, const TransactionStatus*> by_producer;
@@ -111,12 +116,10 @@ void TransactionRecovery::resolve(const OpenTransaction& open, const Transaction
   if (partition == nullptr) return;
   coordinator::Marker marker = abort_marker_for(open.producer);
   switch (fate_of_transaction({partition->id().topic, open.index}, open.producer.epoch, status)) {
-    case TransactionFate::kOngoing:
-      return;
-    case TransactionFate::kEnding:
-      // The marker may have gone to a log that has been replaced since, so the transaction is checked until it has ended.
-      unresolved_.push_back(open);
-      needs_retry_ = true;
+    case TransactionFate::kCoordinated:
+      // The coordinator may be about to be deleted, or its marker may have gone to a log that has been replaced since.
+      // The transaction is therefore checked until it has ended.
+      deferred_.push_back(open);
       return;
     case TransactionFate::kCommit:
       marker.commit = true;
@@ -129,8 +132,7 @@ void TransactionRecovery::resolve(const OpenTransaction& open, const Transaction
   ++pending_;
   auto done = [this, open, commit = marker.commit](ErrorCode error) {
     if (error != ErrorCode::kNone) {
-      unresolved_.push_back(open);
-      needs_retry_ = true;
+      deferred_.push_back(open);
     } else if (Partition* written = here_.partitions->find(open.topic_id, open.index)) {
       here_.produce->log_hanging_transaction(*written, open.producer, commit);
     }
@@ -141,9 +143,14 @@ void TransactionRecovery::resolve(const OpenTransaction& open, const Transaction
 
 void TransactionRecovery::finish_one() {
   if (--pending_ > 0) return;
-  bool retry = std::exchange(needs_retry_, false);
-  retry_delay_ns_ = retry ? std::clamp(2 * retry_delay_ns_, kFirstRecoveryRetryNs, kMaxRecoveryRetryNs) : 0;
-  if (!unresolved_.empty()) schedule(retry_delay_ns_);
+  if (!unresolved_.empty()) return schedule(0);
+  unresolved_.swap(deferred_);
+  if (unresolved_.empty()) {
+    retry_delay_ns_ = 0;
+    return;
+  }
+  retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kFirstRecoveryRetryNs, kMaxRecoveryRetryNs);
+  schedule(retry_delay_ns_);
 }
 
 }  // namespace pelton::broker

@@ -1,7 +1,8 @@
 // TransactionRecovery ends the open transactions in one shard's logs for which no coordinator will write a marker.
 //
 // A power loss leaves such a transaction when it removes a commit marker that was not synced, and a directory of Apache
-// Kafka may contain one. Every transaction that is open when its log is loaded is compared with the coordinators' state.
+// Kafka may contain one. Every transaction that is open when its log is loaded is compared with the coordinators'
+// state.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +18,7 @@
 namespace pelton::broker {
 
 enum class TransactionFate : uint8_t {
-  kOngoing,  // Its coordinator will end it.
-  kEnding,   // Its coordinator is writing the marker.
+  kCoordinated,  // Its coordinator will end it.
   kCommit,
   kAbort,
 };
@@ -32,7 +32,7 @@ class TransactionRecovery final : public MetadataListener {
  public:
   explicit TransactionRecovery(BrokerShard& here);
 
-  // The first call collects the open transactions of all partitions.
+  // Collects the open transactions of all partitions, at startup and when __transaction_state has been deleted.
   void on_catalog_applied(BrokerShard& here) override;
 
  private:
@@ -51,10 +51,11 @@ class TransactionRecovery final : public MetadataListener {
 
   BrokerShard& here_;
   bool started_ = false;
+  Uuid state_topic_;  // It is zero while __transaction_state does not exist.
   std::deque<OpenTransaction> unresolved_;
+  std::deque<OpenTransaction> deferred_;  // These transactions are checked again after a delay.
   std::vector<OpenTransaction> round_;
   size_t pending_ = 0;  // It counts the query and the markers of the current round.
-  bool needs_retry_ = false;
   uint64_t retry_delay_ns_ = 0;
   Timer timer_ = Timer::bind<&TransactionRecovery::begin_round>(this);
 };

@@ -158,6 +158,7 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
   }
   std::optional<EndMarker> marker = end_marker(batch);
   if (!marker) return std::nullopt;
+  if (size() >= kMostProducers && find(batch.producer_id()) == nullptr) make_room();
   ProducerEntry& entry = producers_[batch.producer_id()];
   std::optional<CompletedTransaction> completed;
   if (auto open = open_.find(entry.transaction_first_offset); open != open_.end()) {

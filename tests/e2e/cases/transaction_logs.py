@@ -1,6 +1,9 @@
 """The logs of transactions: transactions that are open at startup, and compaction of both internal topics."""
 
+import concurrent.futures
+import contextlib
 import itertools
+import shutil
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
@@ -85,6 +88,70 @@ def lost_markers(context):
         live.produce("live", 0, b"later")
         live.end(True)
         await_equal(lambda: _values(connection, ids["live"]), [b"live", b"later"], "the live transaction")
+
+
+@case(brokers=("pelton",))
+def shutdown_during_transactions(context):
+    """SIGTERM with verifications and markers in flight ends cleanly, and every transaction stays atomic."""
+    broker, names, partitions = context.own(), [f"producer-{number}" for number in range(4)], range(4)
+    acknowledged = {name: [] for name in names}
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("busy", len(partitions))
+        transactional.wait_for_transaction_coordinators(connection)
+
+    def run(name):
+        with Connection(broker.port) as connection:
+            producer = Producer(checked_calls(connection), name)
+            producer.init()
+            # The shutdown ends the loop with an error response or a closed connection.
+            with contextlib.suppress(AssertionError, OSError, EOFError):
+                for number in range(100_000):
+                    commit = number % 3 != 0
+                    value = f"{'commit' if commit else 'abort'} {name} {number}".encode()
+                    for partition in partitions:
+                        producer.produce("busy", partition, value)
+                    producer.end(commit)
+                    acknowledged[name] += [value] if commit else []
+
+    with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+        runs = [pool.submit(run, name) for name in names]
+        try:
+            await_that(lambda: all(len(values) >= 5 for values in acknowledged.values()), "the producers are stuck")
+        finally:
+            broker.stop()
+        for each in runs:
+            each.result()
+    broker.start()
+    with Connection(broker.port) as connection:
+        for name in names:
+            Producer(checked_calls(connection), name).init()  # This ends the interrupted transaction.
+        seen = [sorted(value for _, value in transactional.read_committed(connection, topic_id, i)) for i in partitions]
+        expect(not any(transactional.has_open_transaction(connection, topic_id, i) for i in partitions), "one hangs")
+    expect_equal(seen, [seen[0]] * len(partitions), "the committed values of each partition")
+    expect_equal(set(itertools.chain(*acknowledged.values())) - set(seen[0]), set(), "the lost commits")
+    expect_equal([value for value in seen[0] if value.startswith(b"abort")], [], "the aborted values that were read")
+
+
+@case(brokers=("pelton",))
+def deleted_coordinator_log(context):
+    """An operator may delete __transaction_state while a partition of it is offline. No transaction stays open."""
+    broker = context.own({"transaction.state.log.num.partitions": 2})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("orphaned")
+        producer = _producer(connection, "orphan")
+        producer.produce("orphaned", 0)
+        # The partition goes offline when the broker next needs a file in its directory.
+        configs = [{"Name": "segment.ms", "ConfigOperation": 0, "Value": "1"}]
+        resources = [{"ResourceType": 2, "ResourceName": STATE, "Configs": configs}]
+        checked_calls(connection)("IncrementalAlterConfigs", 1, {"Resources": resources})
+        for folder in broker.partition_dirs(STATE):
+            shutil.rmtree(folder)
+        other = Producer(connection.call, "other")
+        await_that(lambda: other.init()["ErrorCode"] != 0, "the coordinator did not fail")
+        deletion = {"Topics": [{"Name": STATE}], "TimeoutMs": 30_000}
+        await_equal(lambda: transactional.error_codes(connection.call("DeleteTopics", 6, deletion)), set(), "deletion")
+        await_that(lambda: not transactional.has_open_transaction(connection, topic_id), "the transaction hangs")
+        expect_equal(_values(connection, topic_id), [], "the committed values")
 
 
 def _stored_records(connection, topic):

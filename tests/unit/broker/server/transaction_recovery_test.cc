@@ -17,10 +17,10 @@ TEST(TransactionFateTest, OnlyAnEpochOfVersion2ProvesACommit) {
     return fate_of_transaction({"t", 0}, 5, &status);
   };
   EXPECT_EQ(fate_of_transaction({"t", 0}, 5, nullptr), TransactionFate::kAbort);
-  EXPECT_EQ(fate(TransactionPhase::kOngoing, 5, 2), TransactionFate::kOngoing);
+  EXPECT_EQ(fate(TransactionPhase::kOngoing, 5, 2), TransactionFate::kCoordinated);
   EXPECT_EQ(fate(TransactionPhase::kOngoing, 6, 2), TransactionFate::kAbort);
   EXPECT_EQ(fate(TransactionPhase::kOngoing, 5, 0, 1), TransactionFate::kAbort);
-  EXPECT_EQ(fate(TransactionPhase::kEnding, 6, 2), TransactionFate::kEnding);
+  EXPECT_EQ(fate(TransactionPhase::kEnding, 6, 2), TransactionFate::kCoordinated);
   EXPECT_EQ(fate(TransactionPhase::kEnding, 6, 2, 1), TransactionFate::kAbort);
   EXPECT_EQ(fate(TransactionPhase::kCommitted, 6, 2), TransactionFate::kCommit);
   EXPECT_EQ(fate(TransactionPhase::kCommitted, 7, 2), TransactionFate::kAbort);

@@ -65,6 +65,14 @@ TEST_F(ProducerStateTest, OfTooManyThoseThatWroteLongestAgoAreForgotten) {
   EXPECT_EQ(state_.find(kFirst + 1), nullptr);
 }
 
+TEST_F(ProducerStateTest, MarkersCountTowardsTheLimit) {
+  for (size_t id = 0; id <= ProducerState::kMostProducers; ++id) {
+    std::vector<uint8_t> batch = test::make_marker(static_cast<int64_t>(id), 0, proto::ControlType::kAbort, 0);
+    state_.apply(proto::BatchView(batch), {});
+  }
+  EXPECT_EQ(state_.size(), ProducerState::kMostProducers - ProducerState::kForgottenAtOnce + 1);
+}
+
 TEST_F(ProducerStateTest, SequencesFollow) {
   EXPECT_EQ(append(0, 0, 3), ErrorCode::kNone);
   EXPECT_EQ(append(0, 3, 2), ErrorCode::kNone);
