@@ -1,6 +1,7 @@
 // The work of a group that may run on a worker thread: computing its target and resolving its regular expressions.
 // Heartbeats start both, and a group has at most one job of each kind in flight. If the worker pool is full, the next
 // heartbeat tries again.
+#include <algorithm>
 #include <utility>
 
 #include "broker/consumer_group/consumer_groups.h"
@@ -13,7 +14,7 @@ namespace pelton::broker::consumer_group {
 namespace {
 
 constexpr uint64_t kMinResolutionIntervalNs = ns_of_ms(1000);
-constexpr uint64_t kOversizedTargetRetryNs = ns_of_ms(10'000);
+constexpr uint64_t kOversizedRetryNs = ns_of_ms(10'000);
 
 // A timestamp in the future, after the clock was set back, does not delay the assignment.
 bool is_within_interval(int64_t timestamp_ms, int32_t interval_ms, int64_t now_ms) {
@@ -49,6 +50,12 @@ void ConsumerGroups::update_target(Group& group) {
   if (group.target_epoch() >= group.epoch() || group.transient.assigning) return;
   if (environment_.now_ns() < group.transient.assign_after_ns) return;
   GroupSettings settings = settings_of(catalog(), group.id());
+  // Members take the target's epoch, and clients treat an epoch below 1 as a request to join or leave. Such a target,
+  // which an upgrade at generation 0 or an interrupted deletion leaves behind, is replaced at once.
+  if (group.target_epoch() < Group::kInitialEpoch) {
+    settings.assignment_interval_ms = 0;
+    settings.offload_assignor = false;
+  }
   if (is_within_interval(group.target_timestamp_ms(), settings.assignment_interval_ms, environment_.wall_ms())) return;
 
   auto computation = std::make_shared<TargetComputation>(group, host_.catalog(), assignor_of(group, config()));
@@ -81,7 +88,7 @@ void ConsumerGroups::store_target(Group& group, const TargetComputation& computa
   if (!writer_.write_each(records)) {
     log_warn("The assignment of a member of consumer group {} exceeds max.message.bytes of __consumer_offsets",
              group.id());
-    group.transient.assign_after_ns = environment_.now_ns() + kOversizedTargetRetryNs;
+    group.transient.assign_after_ns = environment_.now_ns() + kOversizedRetryNs;
     return;
   }
   records.clear();
@@ -93,55 +100,64 @@ void ConsumerGroups::resolve_regexes(Group& group, const Client& client) {
   Group::Transient& state = group.transient;
   if (group.subscribed_regexes().empty() || state.resolving) return;
   uint64_t now_ns = environment_.now_ns();
-  if (state.resolved_ns != 0) {
-    uint64_t age_ns = now_ns - state.resolved_ns;
-    bool is_outdated = state.resolved_topics != topics_version_ ||
-                       group.subscribed_regexes().size() != group.resolved_regexes().size() ||
-                       age_ns > ns_of_ms(config().regex_refresh_interval_ms);
-    if (!is_outdated || age_ns < kMinResolutionIntervalNs) return;
-  }
+  bool is_outdated = state.resolved_topics != topics_version_ ||
+                     group.subscribed_regexes().size() != group.resolved_regexes().size() ||
+                     now_ns - state.resolved_ns > ns_of_ms(config().regex_refresh_interval_ms);
+  if (!is_outdated || now_ns < state.resolve_after_ns) return;
   TopicFilter filter = client.make_topic_filter ? client.make_topic_filter() : nullptr;
   auto job = std::make_shared<RegexResolution>(group, host_.catalog(), std::move(filter), environment_.wall_ms());
   if (!offload(group, std::move(job), &ConsumerGroups::store_regexes)) return;
   state.resolving = true;
   state.resolved_ns = now_ns;
+  state.resolve_after_ns = now_ns + kMinResolutionIntervalNs;
   state.resolved_topics = topics_version_;
 }
 
 void ConsumerGroups::store_regexes(Group& group, const RegexResolution& resolution) {
   group.transient.resolving = false;
+  std::span entries = resolution.entries();
+  bool is_complete = std::ranges::all_of(entries, [](const auto& entry) { return entry.resolved.has_value(); });
+  if (!write_regexes(group, entries)) {
+    // An expression with too many matches must not hold up the others.
+    for (size_t i = 0; i < entries.size(); ++i)
+      is_complete = write_regexes(group, entries.subspan(i, 1)) && is_complete;
+  }
+  if (is_complete) return;
+  group.transient.resolved_topics = 0;
+  group.transient.resolve_after_ns = environment_.now_ns() + kOversizedRetryNs;
+  uint64_t suppressed = 0;
+  if (regex_log_.allow(environment_.now_ns(), suppressed)) {
+    log_warn(
+        "The topics that match the regular expressions of consumer group {} are not up to date: they exceed a size "
+        "limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
+        group.id(), suppressed);
+  }
+}
+
+bool ConsumerGroups::write_regexes(Group& group, std::span<const RegexResolution::Entry> entries) {
   RecordBuffer records;
   TopicDelta delta;
   size_t growth = 0;
   bool changes_topics = false;
-  bool is_complete = true;
-  for (const auto& [regex, resolved] : resolution.entries()) {
-    if (!group.subscribed_regexes().contains(regex)) continue;
+  for (const auto& [regex, resolved] : entries) {
+    if (!resolved || !group.subscribed_regexes().contains(regex)) continue;
     auto old = group.resolved_regexes().find(regex);
     bool is_new = old == group.resolved_regexes().end();
-    if (!resolved) is_complete = false;
-    if (!resolved || (!is_new && old->second.topics == resolved->topics)) continue;
+    if (!is_new && old->second.topics == resolved->topics) continue;
     add_regex(records, group.id(), regex, *resolved);
+    if (!writer_.fits(records)) return false;
     count_topics(delta, resolved->topics, 1);
     if (!is_new) count_topics(delta, old->second.topics, -1);
     size_t old_bytes = is_new ? 0 : memory_bytes(old->second.topics);
     growth += std::max(memory_bytes(resolved->topics), old_bytes) - old_bytes;
     changes_topics = changes_topics || !is_new || !resolved->topics.empty();
   }
+  if (records.empty()) return true;
+  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return false;
   add_epoch_records(records, group, delta, changes_topics);
-  if (memory_.admits(growth + bytes_of_new_topics(group, delta)) && write(records)) {
-    group.transient.hash_is_stale = false;
-  } else {
-    group.transient.resolved_topics = 0;  // A later heartbeat tries again.
-    is_complete = false;
-  }
-  uint64_t suppressed = 0;
-  if (!is_complete && regex_log_.allow(environment_.now_ns(), suppressed)) {
-    log_warn(
-        "The topics that match the regular expressions of consumer group {} are not up to date: they exceed a "
-        "size limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
-        group.id(), suppressed);
-  }
+  if (!write(records)) return false;
+  group.transient.hash_is_stale = false;
+  return true;
 }
 
 }  // namespace pelton::broker::consumer_group

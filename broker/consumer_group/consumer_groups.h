@@ -150,6 +150,8 @@ class ConsumerGroups final : private GroupListener {
   void store_target(Group& group, const TargetComputation& computation);
   void resolve_regexes(Group& group, const Client& client);
   void store_regexes(Group& group, const RegexResolution& resolution);
+  // Writes the changed entries as one batch. Returns false, and changes nothing, if they are too large.
+  bool write_regexes(Group& group, std::span<const RegexResolution::Entry> entries);
   // Runs job->run() on a worker thread, and then `store` on the shard if the group still exists.
   template <class Job>
   bool offload(Group& group, std::shared_ptr<Job> job, void (ConsumerGroups::*store)(Group&, const Job&));

@@ -133,7 +133,8 @@ class Group {
     bool assigning = false;            // A worker thread is computing the target.
     bool resolving = false;            // A worker thread is resolving the regular expressions.
     uint64_t resolved_topics = 0;      // It identifies the set of topics that the last resolution saw.
-    uint64_t resolved_ns = 0;          // It is zero if no resolution has started since the load.
+    uint64_t resolved_ns = 0;          // It is the start of the last resolution.
+    uint64_t resolve_after_ns = 0;     // It is the earliest start of the next resolution.
     uint64_t assign_after_ns = 0;      // It delays the next attempt after a target was too large to be stored.
   };
   Transient transient;

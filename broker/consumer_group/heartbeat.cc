@@ -148,6 +148,9 @@ Status ConsumerGroups::join(const Request& request, std::string_view member_id, 
   if (Status status = check_size(*group, member_id, request.instance_id); !status.ok()) return status;
   Member* replaced = request.instance_id ? group->find_static(*request.instance_id) : nullptr;
   if (replaced != nullptr && !replaced->is_classic() && replaced->current.epoch != kStaticLeaveEpoch) {
+    // The owner of the instance id joins again after it was fenced or missed the response to its first request.
+    if (replaced->id == member_id)
+      return apply_request(*group, member_id, nullptr, request, client, subscription_changed);
     return {ErrorCode::kUnreleasedInstanceId,
             fmt::format("Instance id {:.256} is owned by member {:.256}.", *request.instance_id, replaced->id)};
   }

@@ -10,6 +10,8 @@ namespace pelton::broker::consumer_group {
 namespace {
 
 constexpr int16_t kClientGeneratedMemberIdFrom = 1;
+// It bounds the time that the shard takes to sort and copy a subscription.
+constexpr size_t kMaxSubscribedTopics = 100'000;
 
 // Java's String.trim() removes all characters up to the space.
 bool is_blank(std::optional<std::string_view> text) {
@@ -26,6 +28,8 @@ std::string_view malformed_field(const proto::ConsumerGroupHeartbeatRequest& req
   if (is_blank(request.rack_id)) return "RackId can't be empty.";
   if (epoch == kStaticLeaveEpoch && !request.instance_id) return "InstanceId can't be null.";
   if (epoch < kStaticLeaveEpoch) return "MemberEpoch is invalid.";
+  if (request.subscribed_topic_names && request.subscribed_topic_names->size() > kMaxSubscribedTopics)
+    return "SubscribedTopicNames has more than 100000 entries.";
   if (epoch != kJoinEpoch) return {};
   if (request.rebalance_timeout_ms == -1) return "RebalanceTimeoutMs must be provided in first request.";
   if (!request.topic_partitions || !request.topic_partitions->empty())

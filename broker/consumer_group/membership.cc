@@ -81,6 +81,7 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
   RecordBuffer records;
   if (replaced != nullptr) add_member_tombstones(records, group.id(), replaced->id);
   add_member_metadata(records, group.id(), id, metadata);
+  if (!writer_.fits(records)) return records_too_large();
   if (replaced != nullptr) {
     add_member_target(records, group.id(), id, group.target_of(replaced->id).get());
     CurrentAssignment current = replaced->current;
@@ -172,7 +173,8 @@ void ConsumerGroups::refresh_hash(Group& group) {
 void ConsumerGroups::add_epoch_records(RecordBuffer& records, const Group& group, const TopicDelta& delta,
                                        bool bump) const {
   int64_t hash = hash_after(group, delta);
-  if (bump || hash != group.metadata_hash()) add_group_epoch(records, group.id(), next_epoch(group), hash);
+  if (bump || hash != group.metadata_hash() || group.epoch() < Group::kInitialEpoch)
+    add_group_epoch(records, group.id(), next_epoch(group), hash);
   if (group.transient.has_legacy_metadata) add_legacy_metadata_tombstone(records, group.id());
 }
 

@@ -9,6 +9,7 @@
 #include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
 #include "broker/consumer_group/consumer_groups.h"
+#include "broker/coordinator/java_string.h"
 #include "broker/group/group_shard.h"
 #include "broker/group/group_walk.h"
 #include "broker/handlers/authorized_operations.h"
@@ -107,6 +108,16 @@ Response::Member describe_member(const consumer_group::Member& member, const Cat
   return described;
 }
 
+// The protocol specifies no order, but Apache Kafka's tests expect that of its hash table, which uses Fibonacci
+// hashing. Only members that share a bucket there can appear in another order.
+std::multimap<uint64_t, const consumer_group::Member*> in_kafka_order(const consumer_group::Group& group) {
+  constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
+  std::multimap<uint64_t, const consumer_group::Member*> members;
+  for (const auto& [id, member] : group.members())
+    members.emplace(static_cast<uint64_t>(int64_t{java_hash(id)}) * kGoldenRatio, member.get());
+  return members;
+}
+
 void describe_group(const consumer_group::Group& group, const CatalogSnapshot& catalog, proto::Arena& arena,
                     DescribedGroup& described) {
   described.group_state = name_of(group.state());
@@ -116,7 +127,7 @@ void describe_group(const consumer_group::Group& group, const CatalogSnapshot& c
       arena.copy(group.preferred_assignor().value_or(catalog.broker_config()->consumer_groups.assignors.front()));
   described.members = arena.array<Response::Member>(group.members().size());
   size_t index = 0;
-  for (const auto& [id, member] : group.members())
+  for (const auto& [rank, member] : in_kafka_order(group))
     described.members[index++] = describe_member(*member, catalog, arena);
 }
 

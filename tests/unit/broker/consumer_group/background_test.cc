@@ -75,6 +75,34 @@ TEST_F(BackgroundTest, ChangingToAnExpressionWithoutMatchesReassignsTheOldPartit
   EXPECT_EQ(resolve_for("b"), 4U);
 }
 
+TEST_F(BackgroundTest, ExpressionWithTooManyMatchesDoesNotHoldUpTheOthers) {
+  log->max_batch = 1000;
+  for (int i = 0; i < 10; ++i) grow_topic(std::string(200, 'x') + std::to_string(i), 1);
+  grow_topic("t", 2);
+  environment.refuse_jobs = true;
+  send({.member = "wide", .regex = "x.*"});
+  send({.member = "narrow", .regex = "t"});
+  environment.refuse_jobs = false;
+  EXPECT_EQ(resolve_for("narrow"), 2U);
+  log->max_batch = 10'000;
+  EXPECT_EQ(resolve_for("wide"), 0U);
+  pass_ms(10'000);
+  EXPECT_EQ(resolve_for("wide"), 10U);
+}
+
+TEST_F(BackgroundTest, MemberNeverGetsAnEpochBelowOne) {
+  grow_topic("t", 3000);
+  RecordBuffer records;
+  for (std::string_view id : {"g", "h"}) {
+    add_group_epoch(records, id, 0, 0);
+    add_target_epoch(records, id, 0, environment.wall_ms());
+  }
+  runtime->write_each(records);
+  set_group_config("consumer.assignment.interval.ms", "2000");
+  EXPECT_EQ(join("a").member_epoch, 1);
+  EXPECT_EQ(send({.member = "a", .topics = Names{}, .group = "h"}).member_epoch, 1);
+}
+
 TEST_F(BackgroundTest, LargeAssignmentRunsOnAWorkerAndSurvivesChangesInTheMeantime) {
   grow_topic("t", 3000);
   environment.refuse_jobs = true;

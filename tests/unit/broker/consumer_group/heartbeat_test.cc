@@ -36,6 +36,8 @@ TEST_F(HeartbeatTest, RejectsMalformedRequests) {
   EXPECT_EQ(error_after([](Request& r) { r.rebalance_timeout_ms = -1; }), ErrorCode::kInvalidRequest);
   EXPECT_EQ(error_after([](Request& r) { r.topic_partitions.reset(); }), ErrorCode::kInvalidRequest);
   EXPECT_EQ(error_after([](Request& r) { r.subscribed_topic_regex.reset(); }), ErrorCode::kInvalidRequest);
+  Names many(100'001, "t");
+  EXPECT_EQ(error_after([&](Request& r) { r.subscribed_topic_names = many; }), ErrorCode::kInvalidRequest);
   EXPECT_EQ(error_after([](Request& r) { r.server_assignor = "sticky"; }), ErrorCode::kUnsupportedAssignor);
 }
 
@@ -98,6 +100,7 @@ TEST_F(HeartbeatTest, StaticMemberReturnsWithoutARebalance) {
   auto assignment = send({.member = "a", .topics = Names{"t"}, .instance = "i"}).assignment.value();
   Heartbeat successor{.member = "b", .topics = Names{"t"}, .instance = "i"};
   EXPECT_EQ(send(successor).status.error, ErrorCode::kUnreleasedInstanceId);
+  EXPECT_EQ(send({.member = "a", .topics = Names{"t"}, .instance = "i"}).assignment, assignment);
   EXPECT_EQ(send({.member = "a", .epoch = kStaticLeaveEpoch, .instance = "i"}).member_epoch, kStaticLeaveEpoch);
 
   HeartbeatResult returned = send(successor);
