@@ -28,11 +28,12 @@ std::string_view explanation_of(Limit limit) {
       return "too many batches wait for decompression or compression; the client will retry, and fewer requests in "
              "flight avoid the error";
     case Limit::kCoordinatorQueue:
-      return "10000 requests already wait for its __consumer_offsets partition; the client will retry, check the "
-             "latency of the disk";
+      return "10000 requests already wait for its partition of the internal topic; the client will retry, check "
+             "the latency of the disk";
     case Limit::kCoordinatorBatch:
       return "the group metadata or offsets do not fit into one batch; raise max.message.bytes of __consumer_offsets, "
-             "set offsets.topic.compression.codec, or shorten a group id of several hundred bytes";
+             "set offsets.topic.compression.codec, or shorten a group id of several hundred bytes; for a transaction "
+             "with very many partitions, raise max.message.bytes of __transaction_state";
     case Limit::kGroupProtocols:
       return "the member lists more than 10000 protocols; configure fewer assignors";
     case Limit::kNamesInRequest:

@@ -1,5 +1,6 @@
 // Broker keys: consumer, share and streams groups.
 #include <cctype>
+#include <utility>
 
 #include "broker/config/group_keys.h"
 #include "broker/config/key_tables.h"

@@ -257,8 +257,8 @@ class Loader {
     if (auto assignors = values_.find("group.consumer.assignors"); assignors != values_.end()) {
       for (const std::string& name : assignors->second.list) {
         if (!built_in_assignor(name).empty()) continue;
-        notices_.push_back(fmt::format("{}: the assignor {} is ignored: only uniform and range are available, and both are "
-                                       "enabled if the list names neither",
+        notices_.push_back(fmt::format("{}: the assignor {} is ignored: only uniform and range are available, and "
+                                       "both are enabled if the list names neither",
                                        given(assignors->first)->place, name));
       }
     }

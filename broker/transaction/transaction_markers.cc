@@ -63,8 +63,8 @@ void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCod
         marker_log_.allow(environment_.now_ns(), suppressed)) {
       log_warn("Cannot write the marker of transactional id {} to {}-{}: {}; {} ({} similar messages suppressed)",
                entry.id, partition.topic, partition.index, proto::name(error),
-               skip     ? "the transaction ends without it, so check the partition with kafka-transactions.sh"
-                        : "the broker keeps trying",
+               skip ? "the transaction ends without it, so check the partition with kafka-transactions.sh"
+                    : "the broker keeps trying",
                suppressed);
     }
     if (!skip) remaining.push_back(std::move(partition));

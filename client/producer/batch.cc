@@ -81,7 +81,8 @@ float Batch::compression_ratio() const {
 }
 
 Bytes Batch::seal(ProducerIdentity identity, bool transactional) {
-  auto attributes = static_cast<int16_t>(static_cast<int>(codec_) | (transactional ? proto::kAttributeTransactional : 0));
+  auto attributes =
+      static_cast<int16_t>(static_cast<int>(codec_) | (transactional ? proto::kAttributeTransactional : 0));
   MutableBytes whole(bytes_.get(), size_);
   proto::write_batch_header(whole, {.attributes = attributes,
                                     .last_offset_delta = count() - 1,

@@ -23,7 +23,9 @@ using produce::WaitBudget;
 
 namespace {
 
-Error no_transactional_id() { return {ErrorCode::kTransactionState, "Transactions need the property transactional.id"}; }
+Error no_transactional_id() {
+  return {ErrorCode::kTransactionState, "Transactions need the property transactional.id"};
+}
 
 }  // namespace
 

@@ -109,8 +109,8 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
     batch->progress.leader = route.leader;
     batch->progress.leader_epoch = route.leader_epoch;
     uint64_t attempt_id = route.window.begin_attempt(*batch);
-    request.attempts.push_back({&route, attempt_id, topic.id, 
-        batch->seal(route.window.identity(), transactions_ != nullptr)});
+    request.attempts.push_back(
+        {&route, attempt_id, topic.id, batch->seal(route.window.identity(), transactions_ != nullptr)});
     bytes += batch->size();
     records += batch->count();
     record(Sensor::kBatchSize, static_cast<double>(batch->size()));

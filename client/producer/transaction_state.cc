@@ -59,8 +59,8 @@ Error TransactionState::check_start(Operation operation) const {
 }
 
 void TransactionState::publish() {
-  accepting_ = phase_ == Phase::kOpen && !failure_ &&
-               (operation_ == Operation::kNone || operation_ == Operation::kSendOffsets);
+  accepting_ =
+      phase_ == Phase::kOpen && !failure_ && (operation_ == Operation::kNone || operation_ == Operation::kSendOffsets);
   changed_.notify_all();
 }
 
@@ -107,7 +107,8 @@ Error TransactionState::enter_send() {
   if (accepting_) return {};
   std::lock_guard lock(mutex_);
   if (accepting_) return {};
-  if (operation_ == Operation::kCommit && phase_ != Phase::kFatal) return state_error("The transaction is being committed");
+  if (operation_ == Operation::kCommit && phase_ != Phase::kFatal)
+    return state_error("The transaction is being committed");
   if (Error error = check_no_operation(); error && operation_ != Operation::kSendOffsets) return error;
   if (Error error = check_open()) return error;
   return phase_ == Phase::kFatal ? failure_ : abort_required(failure_);

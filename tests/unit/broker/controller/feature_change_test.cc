@@ -80,7 +80,8 @@ TEST_F(FeatureChangeTest, InitialLevelsFollowTheConfigurationAndTheMetadataVersi
   MetadataRecords records;
   plan_initial_features(state, {}, 21, records);
   EXPECT_TRUE(records.empty()) << "Apache Kafka 3.9 must still open the directory";
-  plan_initial_features(state, {.format_features = "transaction.version=1, group.version=0"}, kMetadataVersion, records);
+  BrokerConfig config{.format_features = "transaction.version=1, group.version=0"};
+  plan_initial_features(state, config, kMetadataVersion, records);
   apply(records);
   EXPECT_EQ(state.features().at("transaction.version"), 1);
   EXPECT_FALSE(state.features().contains("group.version"));
