@@ -141,7 +141,7 @@ std::expected<int32_t, ErrorCode> ClassicAdapter::admit(consumer_group::Group& g
     if (!status.ok()) return std::unexpected(status.error);
   }
   int32_t generation = member.current.epoch;
-  // The classic group starts with the target assignment, so it has to rebalance unless every member has reached that.
+  // The classic group cannot continue a reconciliation, so it rebalances unless every member has reached its target.
   if (downgrades && migration_.convert_to_classic(group, {}, previous_group_epoch,
                                                   group.state() != consumer_group::GroupState::kStable)) {
     return generation;

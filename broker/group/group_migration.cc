@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
+#include <map>
 #include <optional>
 #include <string>
 #include <unordered_set>
@@ -56,6 +58,22 @@ bool shares_partitions(const std::vector<UpgradedMember>& members) {
   return std::ranges::adjacent_find(all) != all.end();
 }
 
+// A classic assignment has to say what the member holds, not its target, because a later upgrade takes it as owned.
+assignor::Assignment held_partitions(const consumer_group::CurrentAssignment& current) {
+  std::map<Uuid, std::vector<int32_t>> by_id;
+  for (const consumer_group::OwnedTopics* topics : {&current.assigned, &current.revoking}) {
+    for (const consumer_group::OwnedTopic& topic : *topics)
+      std::ranges::copy(topic.partitions, std::back_inserter(by_id[topic.topic_id]));
+  }
+  assignor::Assignment held;
+  held.reserve(by_id.size());
+  for (auto& [topic_id, partitions] : by_id) {
+    std::ranges::sort(partitions);
+    held.push_back({topic_id, std::move(partitions)});
+  }
+  return held;
+}
+
 template <class Protocol>
 std::vector<proto::JoinGroupRequest::JoinGroupRequestProtocol> as_offered(const std::vector<Protocol>& protocols) {
   std::vector<proto::JoinGroupRequest::JoinGroupRequestProtocol> offered;
@@ -78,6 +96,10 @@ consumer_group::Status GroupMigration::upgrade(std::string_view group_id) {
     return {ErrorCode::kGroupIdNotFound,
             fmt::format("Cannot upgrade classic group {} to consumer group because {}.", group_id, obstacle)};
   }
+  // A full group has room only for the replacement of a static member.
+  auto is_static = [](const auto& entry) { return entry.second->is_static(); };
+  if (std::cmp_equal(classic.members().size(), policy().max_size) && std::ranges::none_of(classic.members(), is_static))
+    return {ErrorCode::kGroupMaxSizeReached, "The group has reached group.consumer.max.size."};
   if (!memory_.admits(records.payload_bytes())) return {.error = ErrorCode::kCoordinatorLoadInProgress};
 
   writer_.write(records, coordinator::Replay::kYes, nullptr);
@@ -110,7 +132,7 @@ std::string_view GroupMigration::add_upgrade_records(const ClassicGroup& group, 
   if (shares_partitions(members)) return "its assignor has given a partition to more than one member";
 
   const std::string& id = group.id();
-  int32_t epoch = std::max(group.generation(), 0);
+  int32_t epoch = std::max(group.generation(), consumer_group::Group::kInitialEpoch);
   for (const UpgradedMember& member : members) add_member_metadata(records, id, member.id, member.metadata);
   consumer_group::add_group_epoch(records, id, epoch, consumer_groups_.metadata_hash(topics));
   for (const UpgradedMember& member : members)
@@ -136,7 +158,10 @@ bool GroupMigration::downgrade(consumer_group::Group& group, std::span<consumer_
 bool GroupMigration::convert_to_classic(consumer_group::Group& group, std::span<consumer_group::Member* const> leaving,
                                         int32_t generation, bool rebalance) {
   ClassicGroup draft(classic_groups_, memory_, group.id(), GroupState::kStable, environment_.wall_ms());
-  if (!copy_members(group, leaving, generation, draft)) return false;
+  // The rebalance exists only in memory until its assignment is stored. The record therefore gets a generation that no
+  // member has or reaches in that rebalance, so that the members also rejoin after a crash.
+  int32_t stored_generation = rebalance && generation < INT32_MAX - 2 ? generation + 2 : generation;
+  if (!copy_members(group, leaving, stored_generation, draft)) return false;
   RecordBuffer records;
   consumer_group::add_group_tombstones(records, group);
   add_group_metadata(records, draft);
@@ -144,6 +169,7 @@ bool GroupMigration::convert_to_classic(consumer_group::Group& group, std::span<
   ClassicGroup* classic = classic_groups_.find(draft.id());
   if (classic == nullptr) return false;
 
+  classic->restore(generation, draft.protocol_type(), draft.protocol_name(), draft.leader(), draft.state_timestamp());
   // The record holds only the selected protocol, but the next rebalance chooses among all protocols of the members.
   for (const auto& [id, member] : draft.members()) {
     classic->update(*classic->member(id), as_offered(member->protocols), member->rebalance_timeout_ms,
@@ -177,8 +203,7 @@ bool GroupMigration::copy_members(const consumer_group::Group& group, std::span<
   const std::string protocol = classic.select_protocol();
   classic.restore(generation, std::string(kConsumerProtocolType), protocol, classic.leader(), environment_.wall_ms());
   for (const auto& [id, member] : classic.members()) {
-    const assignor::SharedAssignment& target = group.target_of(id);
-    auto bytes = write_assignment(target ? *target : assignor::Assignment{}, member->metadata(protocol), *catalog());
+    auto bytes = write_assignment(held_partitions(group.find(id)->current), member->metadata(protocol), *catalog());
     if (!bytes) return false;
     member->set_assignment(std::move(*bytes));
   }

@@ -46,7 +46,7 @@ class GroupMigration final : public consumer_group::Host {
  private:
   // Returns the reason why the group cannot be upgraded, or an empty text after adding its records.
   std::string_view add_upgrade_records(const ClassicGroup& group, RecordBuffer& records) const;
-  // Fills the empty group `classic` with the members that stay, and with their target assignments.
+  // Fills the empty group `classic` with the members that stay, and with the partitions that they hold.
   bool copy_members(const consumer_group::Group& group, std::span<consumer_group::Member* const> leaving,
                     int32_t generation, ClassicGroup& classic);
 

@@ -33,7 +33,10 @@ void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRe
   groups_.join(context, request, waiter);
   // If the join was rejected, the offsets still need a group through which they are listed, deleted and expired.
   bool has_offsets = offsets_.find(group_id) != nullptr || offsets_.has_pending(group_id);
-  if (has_offsets && groups_.find(group_id) == nullptr) groups_.put(group_id);
+  if (!has_offsets || groups_.find(group_id) != nullptr) return;
+  RecordBuffer created;
+  add_new_group(created, groups_.put(group_id));
+  writer_.write(created, coordinator::Replay::kNo, nullptr);
 }
 
 void GroupCoordinator::sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter) {

@@ -64,7 +64,7 @@ TEST_F(MixedGroupTest, AnUpgradeHandsPartitionsOverOnlyAfterTheirRevocation) {
 TEST_F(MixedGroupTest, AnUpgradeRespondsToMembersThatWaitInTheFirstRebalance) {
   Joined& waiting = join_dynamic({.protocols = {{"range", subscription_to_t()}}});
   ASSERT_FALSE(waiting.answered);
-  ASSERT_TRUE(beat("b", 0).status.ok());
+  ASSERT_EQ(beat("b", 0).member_epoch, 2);
   EXPECT_EQ(waiting.error, ErrorCode::kRebalanceInProgress);
   EXPECT_EQ(partitions_of(synced(rejoin(waiting.member_id))).size(), 2u);
 }
@@ -142,6 +142,31 @@ TEST_F(MixedGroupTest, TheLastConsumerThatLeavesDowngradesTheGroup) {
   start();
   EXPECT_EQ(status(), "classic Stable 1");
   EXPECT_TRUE(coordinator->consumer_groups().all().empty());
+}
+
+TEST_F(MixedGroupTest, MembersRejoinAfterACrashInTheRebalanceOfADowngrade) {
+  std::string a = classic_group();
+  beat("b", 0);
+  ASSERT_EQ(partitions_of(synced(rejoin(a))).size(), 2u);
+  beat("b", -1);
+  start();
+  for (int32_t generation : {2, 3}) EXPECT_EQ(heartbeat(a, generation), ErrorCode::kIllegalGeneration);
+  EXPECT_EQ(rejoin(a).leader, a);
+  EXPECT_EQ(status(), "classic CompletingRebalance 1");
+}
+
+TEST_F(MixedGroupTest, AnUpgradeRightAfterADowngradeKnowsWhatEachMemberHolds) {
+  classic_group();
+  beat("b", 0);
+  beat("b", -1);
+  EXPECT_EQ(partitions_of(beat("c", 0)), Partitions{});
+}
+
+TEST_F(MixedGroupTest, AFullGroupIsNotUpgradedForAMemberThatCannotJoin) {
+  set_policy(true, true, 4, 1);
+  classic_group();
+  EXPECT_EQ(beat("b", 0).status.error, ErrorCode::kGroupMaxSizeReached);
+  EXPECT_EQ(status(), "classic Stable 1");
 }
 
 TEST_F(MixedGroupTest, AnExpiredSessionDowngradesTheGroup) {
@@ -321,6 +346,8 @@ TEST_F(MixedGroupTest, OffsetsKeepAGroupWhenTheJoinOfTheOtherProtocolIsRejected)
   beat("b", -1);
   ballast.set(memory.limit());
   EXPECT_EQ(join({}).error, ErrorCode::kCoordinatorLoadInProgress);
+  commit();
+  start();
   EXPECT_NE(status(), "none");
 }
 

@@ -38,11 +38,12 @@ class MigrationTest : public GroupTest {
  protected:
   MigrationTest() { set_policy(true, true); }
 
-  void set_policy(bool upgrade, bool downgrade, int32_t partitions = 4) {
+  void set_policy(bool upgrade, bool downgrade, int32_t partitions = 4, int32_t max_size = INT32_MAX) {
     BrokerConfig broker;
     broker.consumer_groups.upgrade = upgrade;
     broker.consumer_groups.downgrade = downgrade;
     broker.consumer_groups.assignment_interval_ms = 0;
+    broker.consumer_groups.max_size = max_size;
     broker.num_partitions = partitions;
     CatalogReplay replay(1, broker);
     MetadataRecords records;
