@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/auth/authorize.h"
+#include "broker/coordinator/java_string.h"
 #include "broker/group/group_shard.h"
 #include "broker/handlers/handlers.h"
 #include "broker/net/large_answers.h"
@@ -85,6 +87,12 @@ void respond(Request& request, Listing& listing) {
   request.respond(response);
 }
 
+// The protocol specifies no order, but tests written against Apache Kafka rely on the order of its hash table. That
+// table spreads String.hashCode() by Fibonacci hashing.
+uint64_t hash_order(std::string_view group_id) {
+  return static_cast<uint64_t>(int64_t{java_hash(group_id)}) * 0x9E37'79B9'7F4A'7C15;
+}
+
 // Whether every group of this shard is in the list.
 bool list_some(BrokerShard& here, Request& request, Listing& listing) {
   size_t left = kGroupsPerTurn;
@@ -95,10 +103,12 @@ bool list_some(BrokerShard& here, Request& request, Listing& listing) {
     if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;
     std::optional<std::string> last;
     if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
-      last = listed.coordinator->visit_after(listing.after, left, [&](const group::Group& group) {
-        --left;
-        list_one(request, listing, group);
-      });
+      std::vector<std::pair<uint64_t, group::Group>> slice;
+      last = listed.coordinator->visit_after(
+          listing.after, left, [&](const group::Group& group) { slice.emplace_back(hash_order(group.id()), group); });
+      left -= slice.size();
+      std::ranges::sort(slice, {}, [](const auto& entry) { return entry.first; });
+      for (const auto& [order, group] : slice) list_one(request, listing, group);
     }
     listing.partition = last ? listed.index : listed.index + 1;
     listing.after = std::move(last);
