@@ -5,10 +5,14 @@
 #include <utility>
 
 #include "broker/handlers/dispatch.h"
+#include "proto/messages/add_offsets_to_txn.h"
+#include "proto/messages/add_partitions_to_txn.h"
 #include "proto/messages/alter_configs.h"
 #include "proto/messages/alter_partition_reassignments.h"
 #include "proto/messages/api.h"
 #include "proto/messages/api_versions.h"
+#include "proto/messages/consumer_group_describe.h"
+#include "proto/messages/consumer_group_heartbeat.h"
 #include "proto/messages/create_partitions.h"
 #include "proto/messages/delete_groups.h"
 #include "proto/messages/delete_records.h"
@@ -21,8 +25,10 @@
 #include "proto/messages/describe_producers.h"
 #include "proto/messages/describe_quorum.h"
 #include "proto/messages/describe_topic_partitions.h"
+#include "proto/messages/describe_transactions.h"
 #include "proto/messages/describe_user_scram_credentials.h"
 #include "proto/messages/elect_leaders.h"
+#include "proto/messages/end_txn.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/heartbeat.h"
@@ -34,6 +40,7 @@
 #include "proto/messages/list_groups.h"
 #include "proto/messages/list_offsets.h"
 #include "proto/messages/list_partition_reassignments.h"
+#include "proto/messages/list_transactions.h"
 #include "proto/messages/metadata.h"
 #include "proto/messages/offset_commit.h"
 #include "proto/messages/offset_delete.h"
@@ -41,6 +48,7 @@
 #include "proto/messages/offset_for_leader_epoch.h"
 #include "proto/messages/produce.h"
 #include "proto/messages/sync_group.h"
+#include "proto/messages/txn_offset_commit.h"
 #include "proto/messages/update_features.h"
 #include "proto/messages/write_txn_markers.h"
 #include "tests/unit/broker/served_broker.h"
@@ -75,13 +83,13 @@ class AuthorizeTest : public ::testing::Test {
     id_ = broker_.partition("t").topic_id();
   }
 
-  // Sends the request in the latest version that is answered.
+  // Sends the request, by default in the latest version that is served.
   template <class Response, class Request>
-  void ask(const Request& request) {
+  void ask(const Request& request, int16_t version = -1) {
     const ApiHandler* row = find_handler(static_cast<int16_t>(Request::kApiKey));
     ASSERT_NE(row, nullptr);
     asked_for.clear();
-    broker_.call<Response>(request, row->max_version);
+    broker_.call<Response>(request, version < 0 ? row->max_version : version);
     std::string_view name = proto::find_api(static_cast<int16_t>(row->key))->name;
     if (row->operation == Operation::kNone) {
       EXPECT_TRUE(asked_for.empty()) << name;
@@ -93,6 +101,7 @@ class AuthorizeTest : public ::testing::Test {
 
   void ask_about_records();
   void ask_about_groups();
+  void ask_about_transactions();
   void ask_about_the_cluster();
   void change_topics();
 
@@ -151,6 +160,23 @@ void AuthorizeTest::ask_about_groups() {
   ask<proto::DescribeGroupsResponse>(proto::DescribeGroupsRequest{.groups = group_});
   ask<proto::ListGroupsResponse>(proto::ListGroupsRequest{});
   ask<proto::DeleteGroupsResponse>(proto::DeleteGroupsRequest{.groups_names = group_});
+  ask<proto::ConsumerGroupHeartbeatResponse>(proto::ConsumerGroupHeartbeatRequest{.group_id = "g"});
+  ask<proto::ConsumerGroupDescribeResponse>(proto::ConsumerGroupDescribeRequest{.group_ids = group_});
+}
+
+void AuthorizeTest::ask_about_transactions() {
+  // ListTransactions checks each id that it lists, so one has to exist.
+  broker_.call<proto::FindCoordinatorResponse>(proto::FindCoordinatorRequest{.key = "x", .key_type = 1}, 3);
+  proto::InitProducerIdRequest init{.transactional_id = "x", .transaction_timeout_ms = kTimeoutMs};
+  for (int attempt = 0; broker_.call<proto::InitProducerIdResponse>(init, 5).error_code != 0; ++attempt)
+    ASSERT_LT(attempt, 10'000);
+  ask<proto::ListTransactionsResponse>(proto::ListTransactionsRequest{});
+  ask<proto::DescribeTransactionsResponse>(proto::DescribeTransactionsRequest{.transactional_ids = group_});
+  ask<proto::AddOffsetsToTxnResponse>(proto::AddOffsetsToTxnRequest{.transactional_id = "y", .group_id = "g"});
+  ask<proto::TxnOffsetCommitResponse>(proto::TxnOffsetCommitRequest{.transactional_id = "y", .group_id = "g"});
+  ask<proto::EndTxnResponse>(proto::EndTxnRequest{.transactional_id = "y"});
+  // Later versions are for brokers, and need ClusterAction instead.
+  ask<proto::AddPartitionsToTxnResponse>(proto::AddPartitionsToTxnRequest{.v3_and_below_transactional_id = "y"}, 3);
 }
 
 void AuthorizeTest::ask_about_the_cluster() {
@@ -191,6 +217,7 @@ void AuthorizeTest::change_topics() {
 TEST_F(AuthorizeTest, HandlersAskForWhatTheirRowsSay) {
   ask_about_records();
   ask_about_groups();
+  ask_about_transactions();
   ask_about_the_cluster();
   change_topics();
   for (const ApiHandler& row : api_handlers())
