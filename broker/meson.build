@@ -1,11 +1,15 @@
 broker_folders = [
   'common',
   'config',
+  'acl',
   'metadata',
   'security',
   'shard',
   'request',
   'auth',
+  'sasl',
+  'oauth',
+  'quota',
   'partition',
   'net',
   'listener',
@@ -33,12 +37,12 @@ endforeach
 broker_lib = static_library(
   'broker',
   broker_sources,
-  dependencies : [storage_dep, dependency('re2')],
+  dependencies : [storage_dep, sasl_dep, dependency('re2')],
   # ccache has to see the headers inside the precompiled one, or it returns stale objects after one of them changes.
   cpp_args : compiler.get_supported_arguments('-fpch-deps'),
   cpp_pch : folder_units ? 'server/precompiled.h' : [],
 )
-broker_dep = declare_dependency(link_with : broker_lib, dependencies : storage_dep)
+broker_dep = declare_dependency(link_with : broker_lib, dependencies : [storage_dep, sasl_dep])
 
 # mimalloc takes the place of malloc by being linked first; sanitizers bring their own.
 broker_link_args = []

@@ -1,6 +1,6 @@
 client_uses = declare_dependency(
   include_directories : include_directories('include'),
-  dependencies : [reactor_dep, messages_dep, batch_dep],
+  dependencies : [reactor_dep, messages_dep, batch_dep, sasl_dep],
 )
 # Nothing can replace the library's internal functions at run time, so the compiler may inline them.
 inlining = '-fno-semantic-interposition'
@@ -32,7 +32,7 @@ client_library = shared_library(
   'pelton',
   link_whole : whole,
   dependencies : declare_dependency(
-    link_with : [base_lib, reactor_libs, wire_lib, messages_lib, compression_lib, records_lib],
+    link_with : [base_lib, reactor_libs, wire_lib, messages_lib, compression_lib, records_lib, sasl_lib],
     dependencies : threads_dep,
   ),
   # A name lookup may outlive its client, so the library's code must never be unloaded.

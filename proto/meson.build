@@ -34,3 +34,9 @@ subdir('records')
 unit = folder_units ? custom_target(input : sources, output : 'records.cc', kwargs : unit_of) : sources
 records_lib = static_library('records', unit, dependencies : [base_dep, dependency('libisal')])
 batch_dep = declare_dependency(link_with : [records_lib, compression_lib], dependencies : base_dep)
+
+# What the broker and the client share of SASL: JAAS text and SCRAM. Gives sasl_dep.
+subdir('sasl')
+unit = folder_units ? custom_target(input : sources, output : 'sasl.cc', kwargs : unit_of) : sources
+sasl_lib = static_library('sasl', unit, dependencies : [base_dep, dependency('libcrypto')])
+sasl_dep = declare_dependency(link_with : sasl_lib, dependencies : base_dep)

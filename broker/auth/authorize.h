@@ -1,32 +1,32 @@
-// The one authorization door: every handler asks here by itself. Its row in the dispatch table says for what, and
-// authorize_test holds the two together. Allow-all until an authorizer exists.
+// The only entry point for authorization. Every handler asks here, on whichever shard holds its request.
+// Without authorizer.class.name everything is allowed.
 #pragma once
 
-#include <cstdint>
+#include <functional>
 #include <string_view>
+
+#include "broker/acl/acl.h"
 
 namespace pelton::broker {
 
 class Request;
 
-// Kafka's AclOperation and ResourceType codes.
-enum class Operation : int8_t {
-  kNone = 0,  // no permission is needed (ApiVersions)
-  kAll = 2, kRead = 3, kWrite = 4, kCreate = 5, kDelete = 6, kAlter = 7, kDescribe = 8,
-  kClusterAction = 9, kDescribeConfigs = 10, kAlterConfigs = 11, kIdempotentWrite = 12,
-};
-enum class ResourceType : int8_t { kNone = 0, kTopic = 2, kGroup = 3, kCluster = 4, kTransactionalId = 5 };
+// Returns whether the request's principal may do `operation` on the named resource. A denial goes to the audit log.
+bool authorize(const Request& request, Operation operation, ResourceType type, std::string_view resource);
 
-// The cluster's own name as a resource.
-inline constexpr std::string_view kClusterResource = "kafka-cluster";
+// The same without an audit entry. It is for filtering a list, and for the first of two sufficient permissions.
+bool authorize_quietly(const Request& request, Operation operation, ResourceType type, std::string_view resource);
 
-// Whether the request's principal may do `operation` on the named resource.
-bool authorize(const Request& request, Operation operation, ResourceType type,
-               std::string_view resource);
+// Returns whether the principal may do `operation` on at least one resource of the type.
+bool authorize_any(const Request& request, Operation operation, ResourceType type);
 
-// Whether the request's principal may act as a broker of the cluster (ClusterAction): a replica's Fetch returns
-// records that are not committed. Who may is named in super.users and has shown its certificate; on other
-// connections nobody knows who speaks. On the connection's shard.
+// Returns a test of resource names under the present ACLs, which outlives the request and may run on any thread. The
+// function is empty if everything is allowed.
+std::function<bool(std::string_view resource)> permission_filter(const Request& request, Operation operation,
+                                                                 ResourceType type);
+
+// Returns whether the principal may fetch as a replica, which also shows records that are not committed. That needs
+// ClusterAction, or without an authorizer an authenticated principal in super.users.
 bool authorize_broker(const Request& request);
 
 }  // namespace pelton::broker

@@ -1,3 +1,4 @@
 sources = files(
+  'audit.cc',
   'authorize.cc',
 )

@@ -20,6 +20,9 @@ const char* name(CloseReason reason) {
     case CloseReason::kTlsFailed: return "tls_handshake";
     case CloseReason::kNewKeys: return "tls_new_keys";
     case CloseReason::kListenerClosed: return "listener_closed";
+    case CloseReason::kAuthentication: return "authentication";
+    case CloseReason::kSessionExpired: return "session_expired";
+    case CloseReason::kAddressRate: return "connection_rate_per_ip";
   }
   return "";
 }

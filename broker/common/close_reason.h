@@ -24,8 +24,11 @@ enum class CloseReason : uint8_t {
   kTlsFailed,        // the handshake failed
   kNewKeys,          // the client wants new TLS keys, and the kernel encrypts
   kListenerClosed,   // dynamic configuration took its listener away, or moved it
+  kAuthentication,   // SASL authentication failed, or did not finish in time.
+  kSessionExpired,   // The client did not authenticate again before its SASL session ended.
+  kAddressRate,      // The connection rate quota of the client's address was exceeded.
 };
-inline constexpr size_t kCloseReasons = 16;
+inline constexpr size_t kCloseReasons = 19;
 const char* name(CloseReason reason);
 
 using CloseCounts = std::array<uint64_t, kCloseReasons>;

@@ -21,7 +21,8 @@ namespace pelton::broker {
 struct ListenerConfig {
   std::string name;               // "PLAINTEXT"
   SocketAddress bind;             // host empty = every address; a name until the process has looked it up
-  bool tls = false;               // its protocol is SSL
+  bool tls = false;               // Its protocol is SSL or SASL_SSL.
+  bool sasl = false;              // Its protocol is SASL_PLAINTEXT or SASL_SSL.
   // Empty host, port 0: the one that the client dialled.
   std::string advertised_host;
   uint16_t advertised_port = 0;
@@ -50,7 +51,16 @@ struct BrokerConfig {
   std::optional<SocketAddress> metrics_listener;  // pelton.metrics.listener; none: off
   bool metrics_listener_given = false;            // a source sets it: its port must be had
   std::string log_level = "info";               // pelton.log.level
-  std::string super_users;                      // super.users: principals that may act as brokers
+
+  // security and quotas
+  bool authorizer = false;                      // authorizer.class.name
+  bool allow_everyone_if_no_acl = false;        // allow.everyone.if.no.acl.found
+  std::string super_users;                      // super.users
+  int32_t sasl_failure_delay_ms = 100;          // connection.failed.authentication.delay.ms
+  int32_t sasl_max_frame_bytes = 524'288;       // sasl.server.max.receive.size
+  int32_t sasl_timeout_ms = 10'000;             // pelton.sasl.timeout.ms
+  int32_t mutation_quota_windows = 11;          // controller.quota.window.num
+  int32_t mutation_quota_window_seconds = 1;    // controller.quota.window.size.seconds
 
   // topics
   int32_t num_partitions = 1;

@@ -10,8 +10,6 @@ namespace pelton::broker {
 struct TransactionConfig {
   int32_t max_timeout_ms = 900'000;                 // transaction.max.timeout.ms
   int32_t id_expiration_ms = 604'800'000;           // transactional.id.expiration.ms
-  int32_t abort_check_interval_ms = 10'000;         // transaction.abort.timed.out.transaction.cleanup.interval.ms
-  int32_t expiry_check_interval_ms = 3'600'000;     // transaction.remove.expired.transaction.cleanup.interval.ms
   int32_t log_partitions = 50;                      // transaction.state.log.num.partitions
   int32_t log_segment_bytes = 104'857'600;          // transaction.state.log.segment.bytes
   int32_t load_buffer_bytes = 5'242'880;            // transaction.state.log.load.buffer.size

@@ -12,7 +12,7 @@ namespace {
 std::string user(std::string_view name, int8_t mechanism) { return fmt::format("{}/{}", mechanism, name); }
 
 // The entity's parts in any order.
-std::string quota(const proto::ClientQuotaRecord& record) {
+std::string quota_key(const proto::ClientQuotaRecord& record) {
   std::vector<std::string> parts;
   for (const auto& part : record.entity) {
     std::string name = part.entity_name ? fmt::format("={}", *part.entity_name) : std::string();
@@ -33,7 +33,7 @@ void KeptRecords::apply(const proto::AccessControlEntryRecord& record, Bytes val
 }
 
 void KeptRecords::apply(const proto::ClientQuotaRecord& record, Bytes value) {
-  Key key{record.kRecordType, quota(record)};
+  Key key{record.kRecordType, quota_key(record)};
   if (record.remove) {
     records_.erase(key);
   } else {

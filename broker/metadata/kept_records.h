@@ -1,5 +1,5 @@
-// KeptRecords: what the metadata log says of quotas, users, tokens, access control and controllers. Nothing
-// here acts on it; it is kept as it came, so that a snapshot does not lose it.
+// KeptRecords: what the metadata log says of quotas, users, tokens, access control and controllers. It is
+// kept as it came, so that a snapshot file does not lose it. The stores of the catalog hold the decoded form.
 //
 // Owner: CatalogReplay.
 #pragma once

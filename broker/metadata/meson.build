@@ -1,4 +1,5 @@
 sources = files(
+  'client_quotas.cc',
   'kept_metadata.cc',
   'kept_records.cc',
   'metadata_files.cc',
@@ -8,6 +9,7 @@ sources = files(
   'quorum_state.cc',
   'replay.cc',
   'replay_records.cc',
+  'scram_users.cc',
   'snapshot.cc',
   'snapshot_file.cc',
   'topology.cc',

@@ -5,10 +5,13 @@
 
 #include <fmt/format.h>
 
+#include "broker/acl/acl_store.h"
 #include "broker/config/dynamic_config.h"
 #include "broker/config/topic_keys.h"
+#include "broker/metadata/client_quotas.h"
 #include "broker/metadata/placement.h"
 #include "broker/metadata/replay_records.h"
+#include "broker/metadata/scram_users.h"
 #include "broker/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/records/batch_builder.h"
@@ -43,6 +46,9 @@ CatalogReplay::CatalogReplay(int shards, const BrokerConfig& config)
       broker_config_(std::make_shared<BrokerConfig>(config)),
       arena_(proto::Arena::limit_for(0)) {
   CHECK(shards > 0);
+  acls_.change();
+  scram_users_.change();
+  client_quotas_.change();
 }
 
 CatalogReplay::~CatalogReplay() = default;
@@ -292,6 +298,9 @@ std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
     shown_configs_ = std::move(shown);
   }
   snapshot->configs_ = shown_configs_;
+  snapshot->acls_ = acls_.share();
+  snapshot->scram_users_ = scram_users_.share();
+  snapshot->client_quotas_ = client_quotas_.share();
   snapshot->config_totals_ = config_totals();
   snapshot->end_offset_ = end_offset_;
   last_snapshot_ = snapshot;

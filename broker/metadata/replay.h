@@ -49,6 +49,26 @@ struct BrokerRegistration {
   std::optional<std::vector<Uuid>> cordoned_log_dirs;
 };
 
+// A store that snapshots share. It is copied before its first change after a snapshot.
+template <class Store>
+class SharedStore {
+ public:
+  const Store& get() const { return *store_; }
+  Store& change() {
+    if (store_ == nullptr) store_ = std::make_shared<Store>();
+    if (std::exchange(shared_, false)) store_ = std::make_shared<Store>(*store_);
+    return *store_;
+  }
+  std::shared_ptr<const Store> share() {
+    shared_ = true;
+    return store_;
+  }
+
+ private:
+  std::shared_ptr<Store> store_;
+  bool shared_ = false;
+};
+
 class CatalogReplay {
  public:
   using Outcome = Result<void, std::string>;
@@ -91,6 +111,9 @@ class CatalogReplay {
   // `left_out`: gets a sentence for each that is passed over.
   std::shared_ptr<const BrokerConfig> broker_config(std::vector<std::string>* left_out = nullptr) const;
   const std::map<int32_t, BrokerRegistration>& brokers() const { return brokers_; }
+  const AclStore& acls() const { return acls_.get(); }
+  const ScramUsers& scram_users() const { return scram_users_.get(); }
+  const ClientQuotas& client_quotas() const { return client_quotas_.get(); }
   const KeptRecords& kept() const { return kept_; }
   int64_t next_producer_id() const { return next_producer_id_; }
   // The offset after the last record, and the highest leader epoch of a batch.
@@ -142,6 +165,9 @@ class CatalogReplay {
   std::map<std::string, int16_t, std::less<>> features_;
   std::map<int32_t, BrokerRegistration> brokers_;
   KeptRecords kept_;
+  SharedStore<AclStore> acls_;
+  SharedStore<ScramUsers> scram_users_;
+  SharedStore<ClientQuotas> client_quotas_;
   std::vector<uint8_t> kraft_version_;
   std::vector<uint8_t> voters_;
   int64_t next_producer_id_ = 0;

@@ -4,8 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "broker/acl/acl_store.h"
+#include "broker/metadata/client_quotas.h"
 #include "broker/metadata/partition_state.h"
 #include "broker/metadata/replay.h"
+#include "broker/metadata/scram_users.h"
 #include "broker/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/wire/wire.h"
@@ -193,10 +196,16 @@ struct RecordAppliers {
 
   static Outcome apply(CatalogReplay&, const proto::NoOpRecord&) { return {}; }
 
-  // Quotas, users, tokens, access control, controllers: nothing here acts on them.
+  // Quotas, users, tokens, access control and controllers keep their bytes for snapshot files.
   template <class T>
   static Outcome keep(CatalogReplay& replay, const T& record, Bytes whole) {
     replay.kept_.apply(record, whole);
+    auto update = [&record]<class Store>(SharedStore<Store>& store) {
+      if constexpr (requires(Store& changed) { changed.apply(record); }) store.change().apply(record);
+    };
+    update(replay.acls_);
+    update(replay.scram_users_);
+    update(replay.client_quotas_);
     return {};
   }
 

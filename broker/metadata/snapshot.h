@@ -18,6 +18,10 @@
 
 namespace pelton::broker {
 
+class AclStore;      // acl/acl_store.h
+class ClientQuotas;  // client_quotas.h
+class ScramUsers;    // scram_users.h
+
 // What only a cluster of several nodes says of a partition.
 struct PartitionExtra {
   std::vector<int32_t> removing_replicas;
@@ -81,6 +85,10 @@ class CatalogSnapshot {
   const std::shared_ptr<const BrokerConfig>& broker_config() const { return broker_config_; }
   // What resources other than topics set themselves; never null.
   const std::shared_ptr<const ResourceConfigs>& configs() const { return configs_; }
+  // These are never null. A store that has not changed since the previous snapshot keeps its address.
+  const std::shared_ptr<const AclStore>& acls() const { return acls_; }
+  const std::shared_ptr<const ScramUsers>& scram_users() const { return scram_users_; }
+  const std::shared_ptr<const ClientQuotas>& client_quotas() const { return client_quotas_; }
   // Of all resources, topics among them.
   ConfigTotals config_totals() const { return config_totals_; }
   // The offset after the last metadata record in it.
@@ -94,6 +102,9 @@ class CatalogSnapshot {
   std::map<std::string, int16_t, std::less<>> features_;
   std::shared_ptr<const BrokerConfig> broker_config_;
   std::shared_ptr<const ResourceConfigs> configs_;
+  std::shared_ptr<const AclStore> acls_;
+  std::shared_ptr<const ScramUsers> scram_users_;
+  std::shared_ptr<const ClientQuotas> client_quotas_;
   ConfigTotals config_totals_;
   int64_t end_offset_ = 0;
   // The snapshot before, by its address alone: whoever compares holds one that is older than this, so an equal

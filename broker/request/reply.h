@@ -42,6 +42,9 @@ class Reply {
     end(out);
   }
 
+  // Encodes only the size and the bytes.
+  void encode_raw(Bytes bytes);
+
   // File ranges of this reply, filled before encode.
   std::vector<ReplyRange>& ranges() { return ranges_; }
 

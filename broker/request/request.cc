@@ -55,6 +55,8 @@ void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes fram
   set_on_end_wait(nullptr, nullptr);
   shelve_ = nullptr;
   state = nullptr;
+  quota = nullptr;
+  throttle_ms_ = 0;
   size_t elements = max_elements(here_->catalog, frame.size());
   size_t decode_limit = std::min(proto::Arena::limit_for(frame.size()), kMostDecoded * elements / kMostElements);
   size_t left = memory_.left();

@@ -7,6 +7,7 @@
 // Invariant: answered exactly once: respond, respond_nothing or close_connection.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -39,6 +40,9 @@ namespace pelton::broker {
 
 struct BrokerShard;
 class RequestMemory;
+namespace quota {
+class ConnectionQuota;
+}
 
 inline constexpr ShardId kNoShard = UINT16_MAX;
 
@@ -83,6 +87,8 @@ class Request : public InFlight {
   const ConnectionInfo& connection() const { return *info_; }
   proto::Arena& arena() { return arena_; }
   ShardId home() const { return home_; }
+  // Returns the shard that holds the request now.
+  BrokerShard& here() const { return *here_; }
 
   // What decoding may take at most, in bytes: hundreds of thousands of topics or partitions. What handlers make of
   // them is several times as much.
@@ -139,13 +145,20 @@ class Request : public InFlight {
   // An answer in another version than asked (ApiVersions answers an unknown version in version 0).
   template <class T>
   void respond_as(const T& response, int16_t version) {
-    reply_.encode(response, static_cast<int16_t>(api_key_), version, correlation_id_);
+    T sent = response;  // A message holds only views, so the copy is cheap.
+    if constexpr (requires { sent.throttle_time_ms; }) sent.throttle_time_ms = throttle_ms_;
+    reply_.encode(sent, static_cast<int16_t>(api_key_), version, correlation_id_);
     visit_errors(response, [this](int16_t error) { count_error(error); });
-    if (logged_ && reply_.bytes().size() <= kMostLogged) response.dump(logged_->answered, version);
+    if (logged_ && reply_.bytes().size() <= kMostLogged) sent.dump(logged_->answered, version);
     finish();
   }
   // A body that was encoded before, in this version. It has no errors to count, and the request log does not show it.
   void respond_encoded(Bytes body);
+  // Raises the throttle time that the response reports. respond_encoded() cannot report one.
+  void throttle(int32_t ms) { throttle_ms_ = std::max(throttle_ms_, ms); }
+  int32_t throttle_ms() const { return throttle_ms_; }
+  // Responds without a header, as SaslHandshake version 0 requires for the tokens that follow it.
+  void respond_raw(Bytes token);
   // acks=0: no bytes for this one.
   void respond_nothing();
   // The client broke the protocol: answers before it still leave, then the connection ends. `why` is a
@@ -169,6 +182,8 @@ class Request : public InFlight {
 
   // What the handler keeps between hops and waits; points into the arena.
   void* state = nullptr;
+  // It is null if no quota applies. Only the home shard may use it.
+  quota::ConnectionQuota* quota = nullptr;
 
   Reply& reply() { return reply_; }
 
@@ -229,6 +244,7 @@ class Request : public InFlight {
   proto::ApiKey api_key_{};
   int16_t version_ = 0;
   int32_t correlation_id_ = 0;
+  int32_t throttle_ms_ = 0;
   std::string_view client_id_;
   MutableBytes body_;
   proto::Arena arena_;

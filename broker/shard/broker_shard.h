@@ -36,6 +36,8 @@ class LogStarts;           // log_starts.h
 namespace pelton::broker {
 
 // Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
+class AuditLog;          // auth/audit_log.h
+class Authorizer;        // auth/authorizer.h
 class CatalogWriter;     // controller/writer.h
 class DiskSpace;         // controller/disk_space.h
 class FetchSessions;     // fetch/fetch_session.h
@@ -51,6 +53,12 @@ class GroupShard;        // group/group_shard.h
 namespace coordinator {
 class TransactionChannel;  // coordinator/transaction_channel.h
 }
+namespace quota {
+class QuotaShard;  // quota/quota_shard.h
+}
+namespace sasl {
+class SaslShard;  // sasl/sasl_shard.h
+}
 namespace transaction {
 class TransactionShard;  // transaction/transaction_shard.h
 }
@@ -63,6 +71,12 @@ struct ShardCounters {
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t bytes_from_files = 0;
+  uint64_t logins = 0;                // SASL authentications that succeeded, the first of each connection.
+  uint64_t reauthentications = 0;
+  uint64_t failed_logins = 0;
+  uint64_t denials = 0;               // Authorizations that failed, apart from those that filter a list.
+  uint64_t throttled_requests = 0;
+  uint64_t throttle_ms = 0;           // The sum of their throttle times.
   TlsCounters tls;
   CloseCounts connections_closed{};           // those that never became one too
 };
@@ -84,6 +98,10 @@ struct BrokerShard {
   group::GroupShard* groups = nullptr;
   transaction::TransactionShard* transactions = nullptr;
   coordinator::TransactionChannel* transaction_channel = nullptr;
+  Authorizer* authorizer = nullptr;  // It is null without authorizer.class.name.
+  AuditLog* audit = nullptr;
+  sasl::SaslShard* sasl = nullptr;
+  quota::QuotaShard* quotas = nullptr;
   TlsContexts tls_contexts;
   ConnectionSet* connections = nullptr;
   CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only

@@ -1,0 +1,5 @@
+#include "broker/handlers/handlers.h"
+#include "broker/request/request.h"
+namespace pelton::broker::delete_acls_api {
+void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+}

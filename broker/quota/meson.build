@@ -1,0 +1,1 @@
+sources = files('connection_quota.cc')
