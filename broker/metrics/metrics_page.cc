@@ -137,6 +137,24 @@ void write_certificates(MetricText& out, Shards shards) {
   per_listener([](const auto& each) { return each.failures; });
 }
 
+void write_security(MetricText& out, Shards shards) {
+  auto sum = [&](uint64_t ShardCounters::*counter) {
+    uint64_t count = 0;
+    for (const ShardSample* shard : shards) count += shard->counters.*counter;
+    return count;
+  };
+  out.counter("pelton_sasl_authentications_total", "SASL authentications, by result.");
+  out.sample({{"result", "success"}}, sum(&ShardCounters::logins));
+  out.sample({{"result", "reauthentication"}}, sum(&ShardCounters::reauthentications));
+  out.sample({{"result", "failure"}}, sum(&ShardCounters::failed_logins));
+  out.counter("pelton_authorization_denials_total", "Operations that the authorizer denied.");
+  out.sample({}, sum(&ShardCounters::denials));
+  out.counter("pelton_throttled_requests_total", "Requests that exceeded a quota.");
+  out.sample({}, sum(&ShardCounters::throttled_requests));
+  out.counter("pelton_throttle_milliseconds_total", "The sum of the throttle times of those requests.");
+  out.sample({}, sum(&ShardCounters::throttle_ms));
+}
+
 void write_network(MetricText& out, Shards shards) {
   out.gauge("kafka_connections", "Open client connections.");
   per_shard(out, shards, [](const ShardSample& s) { return s.open_connections; });
@@ -144,6 +162,7 @@ void write_network(MetricText& out, Shards shards) {
   per_shard(out, shards, [](const ShardSample& s) { return s.counters.connections_accepted; });
   write_listeners(out, shards);
   write_tls(out, shards);
+  write_security(out, shards);
   write_certificates(out, shards);
   out.counter("pelton_connections_closed_total", "Connections closed or refused, by reason.");
   for (const ShardSample* shard : shards)
