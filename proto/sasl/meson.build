@@ -1,1 +1,1 @@
-sources = files('base64.cc')
+sources = files('base64.cc', 'jaas.cc', 'scram.cc', 'scram_crypto.cc')
