@@ -1,13 +1,17 @@
 #include "broker/controller/config_request.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "broker/auth/audit.h"
 #include "broker/auth/authorize.h"
 #include "broker/config/keys.h"
 #include "broker/config/loggers.h"
@@ -37,14 +41,19 @@ ConfigFault check_allowed(const Request& request, const ConfigChange& change) {
       return {ErrorCode::kGroupAuthorizationFailed, "not authorized to alter the group's configuration"};
     case kBroker:
     case kBrokerLogger:
-    case kClientMetrics:
-      if (authorize(request, Operation::kAlterConfigs, ResourceType::kCluster, kClusterResource)) return {};
+    case kClientMetrics: {
+      // On a controller listener, Apache Kafka reserves the loggers for brokers.
+      bool brokers_only =
+          request.connection().controller && static_cast<ConfigResourceType>(change.type) == kBrokerLogger;
+      Operation operation = brokers_only ? Operation::kClusterAction : Operation::kAlterConfigs;
+      if (authorize(request, operation, ResourceType::kCluster, kClusterResource)) return {};
       return {ErrorCode::kClusterAuthorizationFailed, "not authorized to alter the cluster's configuration"};
+    }
   }
   return {ErrorCode::kInvalidRequest, fmt::format("resources of type {} have no configuration", change.type)};
 }
 
-ConfigFault change_loggers(BrokerShard& here, const ConfigChange& change, bool validate_only) {
+ConfigFault change_loggers(BrokerShard& here, const Request& request, const ConfigChange& change, bool validate_only) {
   if (change.replaces)
     return {ErrorCode::kInvalidRequest, "logger levels can only be changed with IncrementalAlterConfigs"};
   ConfigFault named = check_broker_name(change.name, here.config.node_id, false);
@@ -54,8 +63,11 @@ ConfigFault change_loggers(BrokerShard& here, const ConfigChange& change, bool v
     if (fault.error != ErrorCode::kNone) return fault;
   }
   if (validate_only) return {};
-  for (const ConfigAlteration& alteration : change.alterations)
+  for (const ConfigAlteration& alteration : change.alterations) {
+    // The entry comes first, because the change may silence the audit log.
+    audit_change(request, fmt::format("changed the level of logger {}", alteration.name));
     change_logger(alteration.name, alteration.operation, alteration.value, here.notices.log_level);
+  }
   return {};
 }
 
@@ -71,11 +83,11 @@ bool preprocess(BrokerShard& here, const Request& request, ConfigRequest& asked)
       outcome = {ErrorCode::kInvalidRequest, "the resource is listed twice"};
       continue;
     }
-    outcome = check_allowed(request, change);
-    if (outcome.error == ErrorCode::kNone) outcome = check_alterations(change);
+    outcome = check_alterations(change);
+    if (outcome.error == ErrorCode::kNone) outcome = check_allowed(request, change);
     if (outcome.error != ErrorCode::kNone) continue;
     if (static_cast<ConfigResourceType>(change.type) == kBrokerLogger) {
-      outcome = change_loggers(here, change, asked.validate_only);
+      outcome = change_loggers(here, request, change, asked.validate_only);
     } else {
       left = true;
     }
@@ -126,6 +138,31 @@ bool affects_retention(const ConfigChange& change) {
          });
 }
 
+bool is_security_key(std::string_view name) {
+  static constexpr auto kWords = std::to_array<std::string_view>(
+      {"ssl.", "tls", "sasl.", "listener", "security.", "principal.", "authoriz", "super.users", "connection"});
+  return std::ranges::any_of(kWords, [&](std::string_view word) { return name.contains(word); });
+}
+
+// Adds an audit entry for each security-related key that a valid change sets or deletes. Values may be secrets.
+void add_audit_entries(const CatalogReplay& state, const ConfigChange& change, std::vector<std::string>& entries) {
+  if (static_cast<ConfigResourceType>(change.type) != kBroker) return;
+  const ConfigTexts& before = state.config(kBroker, std::string(change.name));
+  ConfigTexts after = before;
+  if (alter_texts(change, after).error != ErrorCode::kNone) return;
+  std::string broker = change.name.empty() ? "all brokers" : fmt::format("broker {}", change.name);
+  auto add = [&](std::string_view verb, std::string_view key) {
+    if (is_security_key(key)) entries.push_back(fmt::format("{} the configuration key {} of {}", verb, key, broker));
+  };
+  // Setting the same path again reloads a key store, so an unchanged value counts too.
+  for (const ConfigAlteration& alteration : change.alterations) {
+    if (after.contains(std::string(alteration.name))) add("set", alteration.name);
+  }
+  for (const auto& [key, value] : before) {
+    if (!after.contains(key)) add("deleted", key);
+  }
+}
+
 class AlterConfigs final : public RequestChange {
  public:
   AlterConfigs(BrokerShard& here, Request& request)
@@ -149,8 +186,14 @@ class AlterConfigs final : public RequestChange {
       }
       asked_.outcomes[i] = plan_config_change(state, change, planned, records);
       bool changes = asked_.outcomes[i].error == ErrorCode::kNone && !asked_.validate_only;
-      if (changes) tell_idle(here_.notices.idle_keys, change);
+      if (!changes) continue;
+      tell_idle(here_.notices.idle_keys, change);
+      add_audit_entries(state, change, audit_entries_);
     }
+  }
+
+  void committed() override {
+    for (const std::string& entry : audit_entries_) audit_change(request_, entry);
   }
 
  private:
@@ -164,6 +207,7 @@ class AlterConfigs final : public RequestChange {
   void respond() override { asked_.respond(request_, asked_); }
 
   ConfigRequest& asked_;
+  std::vector<std::string> audit_entries_;
 };
 
 void change_catalog(BrokerShard& here, Request& request) {

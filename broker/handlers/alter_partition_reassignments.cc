@@ -49,10 +49,12 @@ void handle(BrokerShard& here, Request& request) {
   AlterPartitionReassignmentsResponse response;
   response.allow_replication_factor_change = asked->topics.empty() || asked->allow_replication_factor_change;
   response.error_message = std::nullopt;
-  if (!authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
-    response.error_code = static_cast<int16_t>(ErrorCode::kClusterAuthorizationFailed);
-    response.error_message = "not authorized to reassign partitions";
-    return request.respond(response);
+  const Outcome denied{ErrorCode::kClusterAuthorizationFailed, "not authorized to reassign partitions"};
+  bool allowed = authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+  if (!allowed) {
+    response.allow_replication_factor_change = true;
+    response.error_code = proto::wire(denied.error);
+    response.error_message = denied.why;
   }
   auto topics = request.arena().array<TopicAnswer>(asked->topics.size());
   for (size_t i = 0; i < topics.size(); ++i) {
@@ -60,7 +62,7 @@ void handle(BrokerShard& here, Request& request) {
     const TopicInfo* topic = here.catalog->find(std::string_view(named.name));
     auto partitions = request.arena().array<PartitionAnswer>(named.partitions.size());
     for (size_t j = 0; j < partitions.size(); ++j) {
-      Outcome outcome = reassign(here, request, topic, named.partitions[j]);
+      Outcome outcome = allowed ? reassign(here, request, topic, named.partitions[j]) : denied;
       partitions[j].partition_index = named.partitions[j].partition_index;
       partitions[j].error_code = static_cast<int16_t>(outcome.error);
       partitions[j].error_message = std::nullopt;

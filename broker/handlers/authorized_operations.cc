@@ -24,9 +24,14 @@ std::initializer_list<Operation> operations_of(ResourceType type) {
 int32_t authorized_operations(const Request& request, ResourceType type, std::string_view name) {
   int32_t bits = 0;
   for (Operation operation : operations_of(type)) {
-    if (authorize(request, operation, type, name)) bits |= 1 << static_cast<int>(operation);
+    if (authorize_quietly(request, operation, type, name)) bits |= 1 << static_cast<int>(operation);
   }
   return bits;
+}
+
+int32_t authorized_cluster_operations(const Request& request) {
+  if (!authorize(request, kDescribe, ResourceType::kCluster, kClusterResource)) return 0;
+  return authorized_operations(request, ResourceType::kCluster, kClusterResource);
 }
 
 }  // namespace pelton::broker

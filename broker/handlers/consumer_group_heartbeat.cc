@@ -60,8 +60,10 @@ void run_on_coordinator(BrokerShard& here, Request& request) {
   auto& pending = *static_cast<PendingHeartbeat*>(request.state);
   auto found = here.groups->find(pending.body.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
-  // Every principal may describe every topic, so the client needs no Client::make_topic_filter.
-  consumer_group::Client client{.id = request.client_id(), .host = pending.client_host};
+  consumer_group::Client client{
+      .id = request.client_id(), .host = pending.client_host, .make_topic_filter = [&request] {
+        return permission_filter(request, Operation::kDescribe, ResourceType::kTopic);
+      }};
   pending.result = found.coordinator->consumer_groups().heartbeat(pending.body, client);
   const consumer_group::Status& status = pending.result.status;
   if (!status.ok()) return respond_error(request, status.error, status.message);

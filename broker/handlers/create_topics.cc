@@ -86,12 +86,11 @@ class Answering {
       return result;
     }
     result.topic_id = outcome.id;
-    result.num_partitions = outcome.partitions;
-    result.replication_factor = outcome.replication_factor;
-    if (authorize(request_, Operation::kDescribeConfigs, ResourceType::kTopic, name)) {
+    if (authorize_quietly(request_, Operation::kDescribeConfigs, ResourceType::kTopic, name)) {
+      result.num_partitions = outcome.partitions;
+      result.replication_factor = outcome.replication_factor;
       result.configs = describe(here, outcome);
     } else {
-      result.configs = std::nullopt;
       result.topic_config_error_code = static_cast<int16_t>(ErrorCode::kTopicAuthorizationFailed);
     }
     return result;
@@ -130,7 +129,7 @@ class CreateTopics final : public TopicsChange<Asked> {
 
  private:
   TopicOutcome plan_one(const CatalogReplay& catalog, const Asked& topic, MetadataRecords& records) override {
-    bool allowed = authorize(request_, Operation::kCreate, ResourceType::kCluster, kClusterResource) ||
+    bool allowed = authorize_quietly(request_, Operation::kCreate, ResourceType::kCluster, kClusterResource) ||
                    authorize(request_, Operation::kCreate, ResourceType::kTopic, topic.name);
     if (!allowed) {
       return refuse_topic(ErrorCode::kTopicAuthorizationFailed, "not authorized to create the topic");

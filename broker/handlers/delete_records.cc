@@ -12,6 +12,7 @@
 #include "broker/controller/writer.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
+#include "broker/handlers/topic_permission.h"
 #include "broker/partition/checkpoints.h"
 #include "broker/partition/partition_set.h"
 #include "broker/request/fan_out.h"
@@ -125,8 +126,8 @@ void raised(BrokerShard&, Request& request) {
   request.hop(kCatalogShard, &make_durable);
 }
 
-void locate(BrokerShard& here, Request& request, RecordsSlot& slot) {
-  if (!authorize(request, Operation::kDelete, ResourceType::kTopic, slot.topic)) {
+void locate(BrokerShard& here, TopicPermission& permission, RecordsSlot& slot) {
+  if (!permission.allows(slot.topic)) {
     slot.error = ErrorCode::kTopicAuthorizationFailed;
     return;
   }
@@ -170,7 +171,8 @@ void handle(BrokerShard& here, Request& request) {
     }
   }
   state.slots = state.slots.first(used);
-  for (RecordsSlot& slot : state.slots) locate(here, request, slot);
+  TopicPermission permission(request, Operation::kDelete);
+  for (RecordsSlot& slot : state.slots) locate(here, permission, slot);
   request.make_state<FanOut<RecordsSlot>>(here, request, &raise_slot, &raised).start(state.slots);
 }
 

@@ -102,11 +102,13 @@ class DeleteTopics final : public CatalogChange {
     if (!by_id && !asked.name)
       return add(asked, ErrorCode::kInvalidRequest, "neither a topic name nor a topic id is specified");
     const TopicInfo* topic = by_id ? catalog.find(asked.topic_id) : catalog.find(*asked.name);
-    if (topic == nullptr) {
-      return add(asked, by_id ? ErrorCode::kUnknownTopicId : ErrorCode::kUnknownTopicOrPartition, "");
-    }
-    if (!authorize(request_, Operation::kDelete, ResourceType::kTopic, topic->name)) {
-      return add(asked, ErrorCode::kTopicAuthorizationFailed, "");
+    if (by_id && topic == nullptr) return add(asked, ErrorCode::kUnknownTopicId, "");
+    if (!by_id && !may(Operation::kDescribe, *asked.name)) return add(asked, ErrorCode::kTopicAuthorizationFailed, "");
+    if (topic == nullptr) return add(asked, ErrorCode::kUnknownTopicOrPartition, "");
+    if (!may(Operation::kDelete, topic->name)) {
+      Asked shown = asked;
+      if (by_id && may(Operation::kDescribe, topic->name)) shown.name = topic->name;
+      return add(shown, ErrorCode::kTopicAuthorizationFailed, "");
     }
     if (deleted.contains(topic->id)) {
       return add(asked, ErrorCode::kInvalidRequest, "the topic is listed more than once");
@@ -114,6 +116,12 @@ class DeleteTopics final : public CatalogChange {
     TopicOutcome outcome = plan_delete_topic(*topic, records, topic->internal && is_unusable(*topic));
     if (outcome.error == ErrorCode::kNone) deleted.insert(topic->id);
     outcomes_.push_back({topic->name, true, topic->id, outcome.error, outcome.message});
+  }
+
+  // Delete on the cluster covers every topic.
+  bool may(Operation operation, std::string_view topic) const {
+    return authorize_quietly(request_, Operation::kDelete, ResourceType::kCluster, kClusterResource) ||
+           authorize(request_, operation, ResourceType::kTopic, topic);
   }
 
   bool is_unusable(const TopicInfo& topic) const {

@@ -39,6 +39,12 @@ void refuse(Request& request, const DescribeClusterRequest& asked) {
 void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DescribeClusterRequest>();
   if (asked == nullptr) return;
+  // Apache Kafka reserves the endpoints of a controller listener for administrators.
+  if (request.connection().controller &&
+      !authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
+    return request.respond(DescribeClusterResponse{.error_code = proto::wire(ErrorCode::kClusterAuthorizationFailed),
+                                                   .error_message = "not authorized to describe the controllers"});
+  }
   int8_t here_are = request.connection().controller ? kControllers : kBrokers;
   if (asked->endpoint_type != here_are) return refuse(request, *asked);
 
@@ -55,8 +61,7 @@ void handle(BrokerShard& here, Request& request) {
   response.controller_id = view.controller();
   response.brokers = nodes;
   if (asked->include_cluster_authorized_operations) {
-    response.cluster_authorized_operations =
-        authorized_operations(request, ResourceType::kCluster, kClusterResource);
+    response.cluster_authorized_operations = authorized_cluster_operations(request);
   }
   request.respond(response);
 }

@@ -9,8 +9,8 @@
 #include "broker/common/answer_limit.h"
 #include "broker/common/limit_log.h"
 #include "broker/controller/topic_changes.h"
-#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
+#include "broker/handlers/topic_permission.h"
 #include "broker/net/large_answers.h"
 #include "broker/partition/partition_set.h"
 #include "broker/request/fan_out.h"
@@ -132,11 +132,11 @@ void refuse(ProducersSlot& slot, ErrorCode error, std::string_view message = {})
   slot.message = message;
 }
 
-void locate(BrokerShard& here, Request& request, std::string_view topic, ProducersSlot& slot) {
+void locate(BrokerShard& here, TopicPermission& permission, std::string_view topic, ProducersSlot& slot) {
   if (!check_topic_name(topic).empty()) {
     return refuse(slot, ErrorCode::kInvalidTopicException, "the topic name is invalid");
   }
-  if (!authorize(request, Operation::kRead, ResourceType::kTopic, topic)) {
+  if (!permission.allows(topic)) {
     return refuse(slot, ErrorCode::kTopicAuthorizationFailed, "not authorized to read the topic");
   }
   const TopicInfo* info = here.catalog->find(topic);
@@ -164,13 +164,14 @@ void handle(BrokerShard& here, Request& request) {
   auto slots = request.make_states<ProducersSlot>(count);
   auto& state = request.make_state<ProducersState>(request, asked, slots);
   request.state = &state;
+  TopicPermission permission(request, Operation::kRead);
   size_t next = 0;
   for (const auto& topic : asked->topics) {
     for (int32_t index : topic.partition_indexes) {
       ProducersSlot& slot = slots[next++];
       slot.index = index;
       slot.room = &state.room;
-      locate(here, request, topic.name, slot);
+      locate(here, permission, topic.name, slot);
     }
   }
   look_up_all(here, request);

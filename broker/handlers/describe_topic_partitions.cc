@@ -35,7 +35,13 @@ class Page {
                                    asked.response_partition_limit))) {}
 
   void respond() {
+    // As in Apache Kafka, the forbidden topics of the request follow every page and never become its cursor.
+    std::vector<std::string_view> allowed, forbidden;
     for (std::string_view name : names()) {
+      bool visible = asked_.topics.empty() || authorize(request_, Operation::kDescribe, ResourceType::kTopic, name);
+      (visible ? allowed : forbidden).push_back(name);
+    }
+    for (std::string_view name : allowed) {
       if (left_ == 0) {
         set_next(name, 0);
         break;
@@ -43,6 +49,8 @@ class Page {
       add(name);
       if (next_ != nullptr) break;
     }
+    for (std::string_view name : forbidden)
+      topics_.push_back({.error_code = proto::wire(ErrorCode::kTopicAuthorizationFailed), .name = name});
     DescribeTopicPartitionsResponse response;
     response.topics = topics_;
     response.next_cursor = next_;
@@ -56,7 +64,7 @@ class Page {
     for (const auto& topic : asked_.topics) names.insert(topic.name);
     if (asked_.topics.empty()) {
       for (const auto& [name, topic] : catalog_.topics()) {
-        if (authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) names.insert(name);
+        if (authorize_quietly(request_, Operation::kDescribe, ResourceType::kTopic, name)) names.insert(name);
       }
     }
     if (asked_.cursor != nullptr) {
@@ -66,9 +74,6 @@ class Page {
   }
 
   void add(std::string_view name) {
-    if (!authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) {
-      return add_error(name, ErrorCode::kTopicAuthorizationFailed);
-    }
     const TopicInfo* topic = catalog_.find(name);
     if (topic == nullptr) {
       // A cursor may name a topic that is gone.
@@ -117,7 +122,6 @@ class Page {
     topics_.push_back({.error_code = static_cast<int16_t>(error),
                        .name = name,
                        .is_internal = is_internal_topic(name)});
-    if (error == ErrorCode::kTopicAuthorizationFailed) return;
     topics_.back().topic_authorized_operations =
         authorized_operations(request_, ResourceType::kTopic, name);
   }

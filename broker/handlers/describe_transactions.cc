@@ -57,7 +57,7 @@ void describe(Request& request, const TransactionMetadata& metadata, Description
   std::span<TopicData> topics = arena.array<TopicData>(count);
   count = 0;
   transaction::for_each_topic(metadata.partitions, [&](std::string_view topic, auto partitions) {
-    if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic)) return;
+    if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, topic)) return;
     TopicData& data = topics[count++] = {arena.copy(topic), arena.array<int32_t>(partitions.size())};
     for (size_t i = 0; i < partitions.size(); ++i) data.partitions[i] = partitions[i].index;
   });

@@ -1,7 +1,6 @@
 // Dispatch: the table of what this broker can do, one row an API. A newcomer's index of handlers/.
 //
-// Rows hold the versions that are advertised, the handler, and the operation and resource that it asks authorize() for
-// by itself; authorize_test holds the two together.
+// Rows hold the versions that are advertised and the handler. Each handler does its own authorization.
 // A handler runs on the connection's shard first; it may answer at once, hop, or keep the request.
 #pragma once
 

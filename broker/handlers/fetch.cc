@@ -9,9 +9,9 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
+#include "broker/auth/authorize.h"
 #include "broker/fetch/delayed_fetch.h"
 #include "broker/fetch/fetch_session.h"
-#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
 #include "broker/metadata/topology.h"
 #include "broker/net/connection.h"
@@ -35,6 +35,8 @@ struct FetchState {
   int32_t replica = -1;                   // the broker that asks
   ReadsTo reads_to = ReadsTo::kHighWatermark;
   bool by_id = false;
+  bool may_replicate = false;  // The client is a replica and is authorized as one.
+  int64_t authorized_at = 0;   // The end offset of the catalog under which the slots were authorized.
   // While another shard is looked for that has the session.
   ShardId home = kNoShard;
   std::shared_ptr<FetchSession> taken;
@@ -61,13 +63,15 @@ bool same_topic(const FetchState& fetch, const FetchSlot& a, const FetchSlot& b)
 
 using FoundTopic = Result<const TopicInfo*, ErrorCode>;
 
+// The permission is checked first, so that the error does not reveal whether a forbidden topic exists.
 FoundTopic find_topic(BrokerShard& here, Request& request, const FetchState& fetch, const FetchSlot& slot) {
+  if (fetch.replica >= 0 && !fetch.may_replicate) return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
   const TopicInfo* info = fetch.by_id ? here.catalog->find(slot.topic_id) : here.catalog->find(slot.topic);
-  if (info == nullptr)
-    return std::unexpected(fetch.by_id ? ErrorCode::kUnknownTopicId : ErrorCode::kUnknownTopicOrPartition);
-  bool allowed = fetch.replica >= 0 ? authorize_broker(request)
-                                    : authorize(request, Operation::kRead, ResourceType::kTopic, info->name);
-  if (!allowed) return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  if (fetch.by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
+  std::string_view name = fetch.by_id ? info->name : slot.topic;
+  if (fetch.replica < 0 && !authorize(request, Operation::kRead, ResourceType::kTopic, name))
+    return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  if (info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicOrPartition);
   return info;
 }
 
@@ -86,6 +90,30 @@ void locate_all(BrokerShard& here, Request& request, const FetchState& fetch, st
   for (size_t i = 0; i < slots.size(); ++i) {
     if (i == 0 || !same_topic(fetch, slots[i - 1], slots[i])) topic = find_topic(here, request, fetch, slots[i]);
     locate(fetch, topic, slots[i]);
+  }
+}
+
+// Removes everything that was read from a slot.
+void withhold(FetchSlot& slot, ErrorCode error) {
+  refuse(slot, error);
+  slot.high_watermark = slot.last_stable_offset = slot.log_start_offset = -1;
+  slot.diverging = {};
+  slot.tells_leader = false;
+  slot.send_bytes = 0;
+}
+
+// A permission may have been revoked while the fetch waited. The records of a topic that was deleted meanwhile are
+// withheld too, because a topic id without a name cannot be authorized.
+void authorize_again(BrokerShard& here, Request& request, FetchState& fetch, std::span<FetchSlot> slots) {
+  fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
+  FoundTopic topic;
+  const FetchSlot* checked = nullptr;
+  for (FetchSlot& slot : slots) {
+    if (slot.shard == kNoShard) continue;
+    if (checked == nullptr || !same_topic(fetch, *checked, slot)) topic = find_topic(here, request, fetch, slot);
+    checked = &slot;
+    if (!topic && (topic.error() == ErrorCode::kTopicAuthorizationFailed || slot.error == ErrorCode::kNone))
+      withhold(slot, topic.error());
   }
 }
 
@@ -140,12 +168,12 @@ std::optional<SessionNeeds> session_needs(const FetchRequest& asked) {
 }
 
 // Without one, when there is no room for it, the fetch goes on all the same.
-void begin_session(BrokerShard& here, const Request& request, FetchState& fetch) {
+void begin_session(BrokerShard& here, FetchState& fetch) {
   auto needs = session_needs(*fetch.asked);
   if (!needs || needs->partitions == 0) return;
   uint64_t now = here.shard.loop().now_ns();
-  bool privileged = fetch.replica >= 0 && authorize_broker(request);
-  fetch.session = here.sessions->create(here.shard.io().random(), now, needs->partitions, needs->bytes, privileged);
+  fetch.session =
+      here.sessions->create(here.shard.io().random(), now, needs->partitions, needs->bytes, fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
   update_session(*fetch.session, *fetch.asked);
@@ -157,7 +185,7 @@ bool enter_session(BrokerShard& here, Request& request, FetchState& fetch) {
   const FetchRequest& asked = *fetch.asked;
   if (ends_session(asked)) {
     if (asked.session_id != kNoSession) here.sessions->close(asked.session_id);
-    if (asked.session_epoch != kFinalEpoch) begin_session(here, request, fetch);
+    if (asked.session_epoch != kFinalEpoch) begin_session(here, fetch);
     return true;
   }
   ErrorCode error = ErrorCode::kNone;
@@ -367,6 +395,8 @@ std::span<FetchResponse::NodeEndpoint> endpoints(BrokerShard& here, Request& req
 
 void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
   auto& fetch = *static_cast<FetchState*>(request.state);
+  if (here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at)
+    authorize_again(here, request, fetch, op.slots());
   auto told = request.arena().array<const FetchSlot*>(op.slots().size());
   size_t count = 0;
   for (const FetchSlot& slot : op.slots())
@@ -397,6 +427,8 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
   fetch.replica = std::max(asked.replica_id.value, asked.replica_state.replica_id.value);
   if (asked.isolation_level == kReadCommitted) fetch.reads_to = ReadsTo::kLastStable;
   if (fetch.replica >= 0) fetch.reads_to = ReadsTo::kLogEnd;
+  fetch.may_replicate = fetch.replica >= 0 && authorize_broker(request);
+  fetch.authorized_at = here.catalog->end_offset();
   fetch.home = here.shard.id();
   return fetch;
 }

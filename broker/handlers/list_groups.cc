@@ -65,7 +65,7 @@ void list_one(Request& request, Listing& listing, const group::Group& group) {
   group::GroupStatus status = group.status();
   if (std::ranges::find(listing.wanted, status) == listing.wanted.end()) return;
   if (!listing.sees_all &&
-      !authorize(request, Operation::kDescribe, ResourceType::kGroup, group.id()))
+      !authorize_quietly(request, Operation::kDescribe, ResourceType::kGroup, group.id()))
     return;
   proto::Arena& arena = request.arena();
   std::string_view type = group.protocol_type();
@@ -142,7 +142,7 @@ void handle(BrokerShard& here, Request& request) {
   auto& listing = request.make_state<Listing>(request, *asked);
   request.state = &listing;
   listing.sees_all =
-      authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource);
+      authorize_quietly(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource);
   if (listing.wanted.empty()) return respond(request, listing);
   // On a direct listener every broker has its groups, and is asked.
   if (here.shard.id() == 0 || request.connection().direct()) return list_here(here, request);

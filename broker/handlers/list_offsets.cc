@@ -9,6 +9,7 @@
 #include "broker/fetch/timestamp_lookup.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
+#include "broker/handlers/topic_permission.h"
 #include "broker/partition/partition_set.h"
 #include "broker/request/fan_out.h"
 #include "broker/request/request.h"
@@ -144,8 +145,8 @@ void respond(BrokerShard&, Request& request) {
 }
 
 void locate(BrokerShard& here, Request& request, const ListOffsetsRequest::ListOffsetsTopic& topic,
-            OffsetSlot& slot) {
-  if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.name)) {
+            TopicPermission& permission, OffsetSlot& slot) {
+  if (!permission.allows(topic.name)) {
     slot.error = ErrorCode::kTopicAuthorizationFailed;
     return;
   }
@@ -169,6 +170,7 @@ void refuse_repeated(const ListOffsetsRequest& asked, std::span<OffsetSlot> slot
   size_t next = 0;
   for (const auto& topic : asked.topics) {
     for (OffsetSlot& slot : slots.subspan(next, topic.partitions.size())) {
+      if (slot.error == ErrorCode::kTopicAuthorizationFailed) continue;
       auto [first, added] = seen.try_emplace({topic.name, slot.index}, &slot);
       if (added) continue;
       slot.repeated = true;
@@ -190,6 +192,7 @@ void handle(BrokerShard& here, Request& request) {
   for (const auto& topic : asked->topics) count += topic.partitions.size();
   auto slots = request.make_states<OffsetSlot>(count);
   request.state = &request.make_state<OffsetsState>(OffsetsState{asked, slots});
+  TopicPermission permission(request, Operation::kDescribe);
   size_t next = 0;
   for (const auto& topic : asked->topics) {
     for (const auto& partition : topic.partitions) {
@@ -199,7 +202,7 @@ void handle(BrokerShard& here, Request& request) {
       slot.current_leader_epoch = partition.current_leader_epoch;
       slot.read_committed = asked->isolation_level == 1;
       slot.turn = turn_of(request.connection());
-      locate(here, request, topic, slot);
+      locate(here, request, topic, permission, slot);
     }
   }
   if (count > 1) refuse_repeated(*asked, slots);

@@ -107,7 +107,7 @@ void append_slice(BrokerShard&, Request& request) {
   if (!listing.size.has_room(bytes)) return respond(request, ErrorCode::kInvalidRequest);
   listing.size.grow(bytes);
   for (const Candidate& candidate : std::exchange(listing.slice->candidates, {})) {
-    if (!authorize(request, Operation::kDescribe, ResourceType::kTransactionalId, candidate.id)) continue;
+    if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTransactionalId, candidate.id)) continue;
     listing.listed.push_back({request.arena().copy(std::string_view(candidate.id)),
                               proto::ProducerId(candidate.producer_id), to_string(candidate.state)});
   }

@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 #include <set>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/controller/internal_topics.h"
@@ -34,7 +34,8 @@ constexpr int16_t kTopicIdsFrom = 12;  // as what is asked for; answers carry th
 struct State {
   const MetadataRequest* asked = nullptr;
   // Why a topic could not be created; kNone is never in it.
-  std::map<std::string, ErrorCode, std::less<>> refused;
+  std::map<std::string_view, ErrorCode> refused;
+  std::set<std::string_view> creatable;  // The missing topics that the client may create.
 };
 
 bool asks_for_all(const MetadataRequest& asked, int16_t version) {
@@ -56,13 +57,9 @@ class AutoCreate final : public CatalogChange {
       : here_(here), request_(request), state_(state), next_(next) {}
 
   void plan(const CatalogReplay& catalog, MetadataRecords& records) override {
-    for (const Asked& topic : *state_.asked->topics) {
-      if (!topic.name || catalog.find(*topic.name) != nullptr) continue;
-      if (planned_.size() == kMaxCreated) break;
-      if (!planned_.insert(std::string(*topic.name)).second) continue;
-      if (ErrorCode error = plan_one(catalog, *topic.name, records); error != ErrorCode::kNone) {
-        state_.refused[std::string(*topic.name)] = error;
-      }
+    for (std::string_view name : state_.creatable) {
+      if (catalog.find(name) != nullptr) continue;
+      if (ErrorCode error = plan_one(catalog, name, records); error != ErrorCode::kNone) state_.refused[name] = error;
     }
   }
   void done(ErrorCode) override { request_.hop(request_.home(), next_); }
@@ -85,7 +82,6 @@ class AutoCreate final : public CatalogChange {
   Request& request_;
   State& state_;
   Request::Continue next_;
-  std::set<std::string> planned_;
 };
 
 class Answer {
@@ -112,8 +108,7 @@ class Answer {
     fill_topics();
     response.topics = topics_;
     if (state_.asked->include_cluster_authorized_operations) {
-      response.cluster_authorized_operations =
-          authorized_operations(request_, ResourceType::kCluster, kClusterResource);
+      response.cluster_authorized_operations = authorized_cluster_operations(request_);
     }
     return response;
   }
@@ -122,7 +117,7 @@ class Answer {
   void fill_topics() {
     if (asks_for_all(*state_.asked, request_.version())) {
       for (const auto& [name, topic] : catalog_.topics()) {
-        if (authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) add(*topic);
+        if (authorize_quietly(request_, Operation::kDescribe, ResourceType::kTopic, name)) add(*topic);
       }
       return;
     }
@@ -143,25 +138,25 @@ class Answer {
         authorize(request_, Operation::kDescribe, ResourceType::kTopic, topic->name)) {
       return add(*topic);
     }
-    topics_.push_back({.error_code = static_cast<int16_t>(ErrorCode::kUnknownTopicId),
-                       .name = std::nullopt,
-                       .topic_id = id});
+    ErrorCode error = topic == nullptr ? ErrorCode::kUnknownTopicId : ErrorCode::kTopicAuthorizationFailed;
+    topics_.push_back({.error_code = proto::wire(error), .name = std::nullopt, .topic_id = id});
   }
 
   void add_by_name(std::string_view name) {
-    ErrorCode error = ErrorCode::kUnknownTopicOrPartition;
     if (!authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) {
-      error = ErrorCode::kTopicAuthorizationFailed;
-    } else if (const TopicInfo* topic = catalog_.find(name)) {
-      return add(*topic);
-    } else if (auto refused = state_.refused.find(name); refused != state_.refused.end()) {
+      topics_.push_back({.error_code = proto::wire(ErrorCode::kTopicAuthorizationFailed), .name = name});
+      return;
+    }
+    if (const TopicInfo* topic = catalog_.find(name)) return add(*topic);
+    ErrorCode error = ErrorCode::kUnknownTopicOrPartition;
+    if (auto refused = state_.refused.find(name); refused != state_.refused.end()) {
       error = refused->second;
     } else if (!check_topic_name(name).empty()) {
       error = ErrorCode::kInvalidTopicException;
     }
-    topics_.push_back({.error_code = static_cast<int16_t>(error),
-                       .name = name,
-                       .is_internal = is_internal_topic(name)});
+    topics_.push_back({.error_code = proto::wire(error), .name = name, .is_internal = is_internal_topic(name)});
+    if (state_.asked->include_topic_authorized_operations && error != ErrorCode::kTopicAuthorizationFailed)
+      topics_.back().topic_authorized_operations = authorized_operations(request_, ResourceType::kTopic, name);
   }
 
   void add(const TopicInfo& topic) {
@@ -195,12 +190,14 @@ class Answer {
   std::vector<Topic> topics_;
 };
 
-// Whether the answer has all topics, and nothing that is this client's own.
+// Returns whether the response has all topics and nothing that is specific to this client. Only such a response is
+// cached, and the permissions are checked for every request, so the cache never holds or serves a user's own view.
 bool is_common(const BrokerShard& here, const Request& request, const MetadataRequest& asked) {
-  if (!asks_for_all(asked, request.version()) || request.logged() != nullptr) return false;
+  if (!asks_for_all(asked, request.version()) || request.logged() != nullptr || request.throttle_ms() > 0) return false;
   if (asked.include_cluster_authorized_operations || asked.include_topic_authorized_operations) return false;
+  if (here.authorizer == nullptr) return true;
   return std::ranges::all_of(here.catalog->topics(), [&](const auto& named) {
-    return authorize(request, Operation::kDescribe, ResourceType::kTopic, named.first);
+    return authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, named.first);
   });
 }
 
@@ -232,14 +229,22 @@ void create_missing(BrokerShard& here, Request& request) {
   if (auto left = here.catalog_writer->submit(std::move(change))) request.hop(request.home(), answer);
 }
 
-bool wants_creation(const BrokerShard& here, const Request& request, const MetadataRequest& asked) {
-  if (!here.config.auto_create_topics || !asked.allow_auto_topic_creation) return false;
-  if (asks_for_all(asked, request.version()) || asks_by_id(asked, request.version())) return false;
-  return std::ranges::any_of(*asked.topics, [&](const Asked& topic) {
-    return topic.name && topic.topic_id.is_zero() && here.catalog->find(*topic.name) == nullptr &&
-           check_topic_name(*topic.name).empty() &&
-           authorize(request, Operation::kCreate, ResourceType::kTopic, *topic.name);
-  });
+// Finds the missing topics to create. A topic that the client may not describe is never created.
+void authorize_creation(const BrokerShard& here, const Request& request, State& state) {
+  const MetadataRequest& asked = *state.asked;
+  if (!here.config.auto_create_topics || !asked.allow_auto_topic_creation) return;
+  if (asks_for_all(asked, request.version()) || asks_by_id(asked, request.version())) return;
+  for (const Asked& topic : *asked.topics) {
+    std::string_view name = *topic.name;
+    if (here.catalog->find(name) != nullptr || state.refused.contains(name)) continue;
+    if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, name)) continue;
+    if (!authorize_quietly(request, Operation::kCreate, ResourceType::kCluster, kClusterResource) &&
+        !authorize(request, Operation::kCreate, ResourceType::kTopic, name)) {
+      state.refused[name] = ErrorCode::kTopicAuthorizationFailed;
+    } else if (state.creatable.size() < kMaxCreated && check_topic_name(name).empty()) {
+      state.creatable.insert(name);
+    }
+  }
 }
 
 // Names are nullable from 10 on, but may be left out only where topics can be asked for by id.
@@ -273,7 +278,8 @@ void handle(BrokerShard& here, Request& request) {
   State& state = request.make_state<State>();
   state.asked = asked;
   request.state = &state;
-  if (wants_creation(here, request, *asked)) return request.hop(kCatalogShard, create_missing);
+  authorize_creation(here, request, state);
+  if (!state.creatable.empty()) return request.hop(kCatalogShard, create_missing);
   answer(here, request);
 }
 

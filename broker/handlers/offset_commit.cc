@@ -43,10 +43,10 @@ void commit(BrokerShard& here, Request& request) {
 void handle(BrokerShard& here, Request& request) {
   auto* decoded = request.decode<OffsetCommitRequest>();
   if (decoded == nullptr) return;
-  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom);
+  bool allowed = authorize(request, Operation::kRead, ResourceType::kGroup, decoded->group_id);
+  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom,
+                                                    allowed ? ErrorCode::kNone : ErrorCode::kGroupAuthorizationFailed);
   request.state = &committing;
-  if (!authorize(request, Operation::kRead, ResourceType::kGroup, decoded->group_id))
-    return committing.reject(ErrorCode::kGroupAuthorizationFailed);
   if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
   if (!group::go_to_coordinator(here, request, decoded->group_id, &commit))
     committing.done(ErrorCode::kNotCoordinator);

@@ -16,9 +16,11 @@ namespace pelton::broker {
 template <class Decoded, class Response>
 class OffsetCommitState {
  public:
-  // Builds the response's topics, with the errors that need no coordinator.
-  OffsetCommitState(const BrokerShard& here, Request& request, const Decoded& decoded, bool uses_topic_ids)
-      : request_(request), decoded_(decoded), uses_topic_ids_(uses_topic_ids) {
+  // Builds the response's topics, with the errors that need no coordinator. A `denial` other than kNone becomes the
+  // error of every partition, and no topic is checked.
+  OffsetCommitState(const BrokerShard& here, Request& request, const Decoded& decoded, bool uses_topic_ids,
+                    proto::ErrorCode denial)
+      : request_(request), decoded_(decoded), uses_topic_ids_(uses_topic_ids), denial_(denial) {
     size_t partitions = 0;
     for (const auto& topic : decoded.topics) partitions += topic.partitions.size();
     topics_ = request.arena().array<ResponseTopic>(decoded.topics.size());
@@ -46,14 +48,6 @@ class OffsetCommitState {
     request_.respond(response);
   }
 
-  // Responds with `error` for every partition.
-  void reject(proto::ErrorCode error) {
-    for (ResponseTopic& topic : topics_) {
-      for (auto& partition : topic.partitions) partition.error_code = proto::wire(error);
-    }
-    respond(error);
-  }
-
  private:
   using RequestTopic = decltype(Decoded::topics)::value_type;
   using ResponseTopic = decltype(Response::topics)::value_type;
@@ -69,7 +63,9 @@ class OffsetCommitState {
     // The snapshot may be gone when the name is used.
     if (uses_topic_ids_ && topic != nullptr) name = request_.arena().copy(std::string_view(topic->name));
     ErrorCode topic_error = ErrorCode::kNone;
-    if (uses_topic_ids_ && topic == nullptr) {
+    if (denial_ != ErrorCode::kNone) {
+      topic_error = denial_;
+    } else if (uses_topic_ids_ && topic == nullptr) {
       topic_error = ErrorCode::kUnknownTopicId;
     } else if (!authorize(request_, Operation::kRead, ResourceType::kTopic, name)) {
       topic_error = ErrorCode::kTopicAuthorizationFailed;
@@ -96,6 +92,7 @@ class OffsetCommitState {
   Request& request_;
   const Decoded& decoded_;
   const bool uses_topic_ids_;
+  const proto::ErrorCode denial_;
   std::span<ResponseTopic> topics_;
   std::span<group::OffsetCommitPartition> accepted_;
   size_t accepted_count_ = 0;

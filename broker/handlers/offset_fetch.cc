@@ -161,7 +161,7 @@ Fetching::Step Fetching::fetch_all(BrokerShard& here, const group::OffsetStore& 
   auto all = arena.array<ResponseTopic>(topics->size());
   size_t used = 0;
   for (const auto& [name, partitions] : *topics) {
-    if (!authorize(request(), Operation::kDescribe, ResourceType::kTopic, name)) continue;
+    if (!authorize_quietly(request(), Operation::kDescribe, ResourceType::kTopic, name)) continue;
     const TopicInfo* present = here.catalog->find(name);
     ResponseTopic& topic = all[used];
     if (request().version() >= kTopicIdsFrom) {
@@ -193,13 +193,14 @@ size_t answer_bytes(std::span<const RequestTopic> topics) {
 }
 
 // The shape of the answer for topics that were asked for, with the errors that need no coordinator.
-ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic& asked,
+ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic& asked, bool group_allowed,
                         ResponseTopic& answer) {
   answer.name = asked.name;
   answer.topic_id = asked.topic_id;
   answer.partitions = request.arena().array<ResponsePartition>(asked.partition_indexes.size());
   for (size_t i = 0; i < answer.partitions.size(); ++i)
     answer.partitions[i].partition_index = asked.partition_indexes[i];
+  if (!group_allowed) return ErrorCode::kGroupAuthorizationFailed;
   if (request.version() >= kTopicIdsFrom) {
     const TopicInfo* topic = here.catalog->find(asked.topic_id);
     if (topic == nullptr) return ErrorCode::kUnknownTopicId;
@@ -257,7 +258,7 @@ void Fetching::finish() {
   request().respond(response);
 }
 
-void prepare_topics(BrokerShard& here, Request& request, std::span<const RequestTopic> asked,
+void prepare_topics(BrokerShard& here, Request& request, std::span<const RequestTopic> asked, bool group_allowed,
                     ResponseGroup& answer) {
   answer.topics = request.arena().array<ResponseTopic>(asked.size());
   // As in Apache Kafka, the topics with an error come last. Both parts keep the order of the request.
@@ -265,7 +266,7 @@ void prepare_topics(BrokerShard& here, Request& request, std::span<const Request
   auto rejected = answer.topics.end();
   for (const RequestTopic& topic : asked) {
     ResponseTopic prepared;
-    ErrorCode error = prepare_topic(here, request, topic, prepared);
+    ErrorCode error = prepare_topic(here, request, topic, group_allowed, prepared);
     if (error != ErrorCode::kNone) set_topic_error(prepared, error);
     *(error == ErrorCode::kNone ? accepted++ : --rejected) = prepared;
   }
@@ -305,8 +306,9 @@ void handle(BrokerShard& here, Request& request) {
     ResponseGroup& answer = fetching.answers[i];
     answer.group_id = group.group_id;
     bool has_room = !group.topics || answer_has_room(request.arena(), answer_bytes(*group.topics));
-    if (has_room && group.topics) prepare_topics(here, request, *group.topics, answer);
-    if (!authorize(request, Operation::kDescribe, ResourceType::kGroup, group.group_id)) {
+    bool allowed = authorize(request, Operation::kDescribe, ResourceType::kGroup, group.group_id);
+    if (has_room && group.topics) prepare_topics(here, request, *group.topics, allowed, answer);
+    if (!allowed) {
       fetching.set_error(answer, ErrorCode::kGroupAuthorizationFailed);
     } else if (!has_room) {
       fetching.set_error(answer, ErrorCode::kInvalidRequest);

@@ -3,8 +3,8 @@
 #include "proto/messages/offset_for_leader_epoch.h"
 
 #include "broker/common/leader_epoch.h"
-#include "broker/handlers/dispatch.h"
 #include "broker/handlers/handlers.h"
+#include "broker/handlers/topic_permission.h"
 #include "broker/partition/partition_set.h"
 #include "broker/request/fan_out.h"
 #include "broker/request/request.h"
@@ -67,11 +67,7 @@ void respond(BrokerShard&, Request& request) {
   request.respond(response);
 }
 
-void locate(BrokerShard& here, Request& request, std::string_view topic, EpochSlot& slot) {
-  if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic)) {
-    slot.error = ErrorCode::kTopicAuthorizationFailed;
-    return;
-  }
+void locate(BrokerShard& here, std::string_view topic, EpochSlot& slot) {
   const PartitionInfo* info = here.catalog->find_partition(topic, slot.index);
   if (info == nullptr) {
     slot.error = ErrorCode::kUnknownTopicOrPartition;
@@ -90,6 +86,8 @@ void handle(BrokerShard& here, Request& request) {
   for (const auto& topic : asked->topics) count += topic.partitions.size();
   auto slots = request.make_states<EpochSlot>(count);
   request.state = &request.make_state<EpochState>(EpochState{asked, slots});
+  bool is_broker = authorize_quietly(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
+  TopicPermission permission(request, Operation::kDescribe);
   size_t next = 0;
   for (const auto& topic : asked->topics) {
     for (const auto& partition : topic.partitions) {
@@ -97,7 +95,11 @@ void handle(BrokerShard& here, Request& request) {
       slot.index = partition.partition;
       slot.current_leader_epoch = partition.current_leader_epoch;
       slot.leader_epoch = partition.leader_epoch;
-      locate(here, request, topic.topic, slot);
+      if (is_broker || permission.allows(topic.topic)) {
+        locate(here, topic.topic, slot);
+      } else {
+        slot.error = ErrorCode::kTopicAuthorizationFailed;
+      }
     }
   }
   request.make_state<FanOut<EpochSlot>>(here, request, &look_up, &respond).start(slots);

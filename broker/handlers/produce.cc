@@ -1,7 +1,7 @@
 // Produce: looks at each partition's batch on the connection's shard (large compressed ones on a helper
 // thread), appends on the owner's, answers when the batches are written (acks=1) or committed (acks=all).
 
-#include "broker/handlers/dispatch.h"
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
 #include "broker/produce/batch_check.h"
 #include "broker/produce/produce_answer.h"
@@ -23,15 +23,22 @@ constexpr int16_t kFirstVersionWithTopicIds = 13;
 // May write to internal topics: Apache Kafka's own tools use it.
 constexpr std::string_view kAdminClientId = "__admin_client";
 
-void locate(BrokerShard& here, Request& request, const ProduceRequest::TopicProduceData& topic,
-            ProduceSlot& slot) {
+using FoundTopic = Result<const TopicInfo*, ErrorCode>;
+
+// The permission is checked first, so that the error does not reveal whether a forbidden topic exists.
+FoundTopic find_topic(const BrokerShard& here, const Request& request, const ProduceRequest::TopicProduceData& topic) {
   bool by_id = request.version() >= kFirstVersionWithTopicIds;
-  const TopicInfo* info =
-      by_id ? here.catalog->find(topic.topic_id) : here.catalog->find(topic.name);
-  if (info == nullptr)
-    return slot.refuse(by_id ? ErrorCode::kUnknownTopicId : ErrorCode::kUnknownTopicOrPartition);
-  if (!authorize(request, Operation::kWrite, ResourceType::kTopic, info->name))
-    return slot.refuse(ErrorCode::kTopicAuthorizationFailed);
+  const TopicInfo* info = by_id ? here.catalog->find(topic.topic_id) : here.catalog->find(topic.name);
+  if (by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
+  if (!authorize(request, Operation::kWrite, ResourceType::kTopic, by_id ? info->name : topic.name))
+    return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  if (info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicOrPartition);
+  return info;
+}
+
+void locate(const Request& request, const FoundTopic& topic, ProduceSlot& slot) {
+  if (!topic) return slot.refuse(topic.error());
+  const TopicInfo* info = *topic;
   if (info->internal && request.client_id() != kAdminClientId)
     return slot.refuse(ErrorCode::kInvalidTopicException, "the topic is internal to the broker");
   const PartitionInfo* partition = info->partition(slot.index);
@@ -42,17 +49,19 @@ void locate(BrokerShard& here, Request& request, const ProduceRequest::TopicProd
 }
 
 // Finds the partitions and cuts out the batches.
-void locate_all(ProduceState& state) {
+void locate_all(ProduceState& state, bool transaction_allowed) {
   size_t next = 0;
   Bytes body = state.request.body();
   for (const auto& topic : state.asked.topic_data) {
+    FoundTopic found = transaction_allowed ? find_topic(state.home, state.request, topic)
+                                           : std::unexpected(ErrorCode::kTransactionalIdAuthorizationFailed);
     for (const auto& partition : topic.partition_data) {
       ProduceSlot& slot = state.slots[next++];
       slot.index = partition.index;
       slot.acks = state.asked.acks;
       slot.version = state.request.version();
       slot.timeout_ms = state.asked.timeout_ms;
-      locate(state.home, state.request, topic, slot);
+      locate(state.request, found, slot);
       if (slot.shard == kNoShard) continue;
       Bytes records = partition.records.bytes;
       size_t at = records.empty() ? 0 : static_cast<size_t>(records.data() - body.data());
@@ -75,7 +84,8 @@ bool has_transactional(const ProduceRequest& asked) {
   return false;
 }
 
-// Transactional batches need a transactional id that the client may write.
+// Transactional batches need a transactional id that the client may write. The batch header decides, because a client
+// can omit the id from the request.
 bool may_write_transactional(const ProduceState& state) {
   if (!has_transactional(state.asked)) return true;
   const auto& id = state.asked.transactional_id;
@@ -102,18 +112,12 @@ bool has_several_producers(const ProduceState& state) {
 
 // What concerns every batch, or the whole request.
 void check_request(ProduceState& state) {
-  ErrorCode whole = ErrorCode::kNone;
-  std::string_view why;
-  if (!may_write_transactional(state)) {
-    whole = ErrorCode::kTransactionalIdAuthorizationFailed;
-  } else if (has_several_producers(state)) {
-    whole = ErrorCode::kInvalidProducerIdMapping;
-    why = "all transactional batches in a request must have the same producer";
-  }
+  bool several_producers = has_several_producers(state);
   bool acks_known = state.asked.acks >= -1 && state.asked.acks <= 1;
   for (ProduceSlot& slot : state.slots) {
-    if (whole != ErrorCode::kNone) {
-      slot.refuse(whole, why);
+    if (several_producers) {
+      slot.refuse(ErrorCode::kInvalidProducerIdMapping,
+                  "all transactional batches in a request must have the same producer");
     } else if (slot.superseded) {
       slot.shard = kNoShard;
     } else if (!acks_known && slot.shard != kNoShard) {
@@ -154,7 +158,7 @@ void handle(BrokerShard& here, Request& request) {
   request.state = &state;
   state.start = &append_all;
   state.connection = request.connection().id;
-  locate_all(state);
+  locate_all(state, may_write_transactional(state));
   mark_superseded(state);
   check_request(state);
   for (ProduceSlot& slot : slots)

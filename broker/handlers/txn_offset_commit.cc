@@ -72,19 +72,22 @@ void verify(BrokerShard& here, Request& request) {
                                        });
 }
 
+ErrorCode check_permissions(const Request& request, const TxnOffsetCommitRequest& decoded) {
+  if (!authorize(request, Operation::kWrite, ResourceType::kTransactionalId, decoded.transactional_id)) {
+    return ErrorCode::kTransactionalIdAuthorizationFailed;
+  }
+  bool allowed = authorize(request, Operation::kRead, ResourceType::kGroup, decoded.group_id);
+  return allowed ? ErrorCode::kNone : ErrorCode::kGroupAuthorizationFailed;
+}
+
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
   auto* decoded = request.decode<TxnOffsetCommitRequest>();
   if (decoded == nullptr) return;
-  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom);
+  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom,
+                                                    check_permissions(request, *decoded));
   request.state = &committing;
-  if (!authorize(request, Operation::kWrite, ResourceType::kTransactionalId, decoded->transactional_id)) {
-    return committing.reject(ErrorCode::kTransactionalIdAuthorizationFailed);
-  }
-  if (!authorize(request, Operation::kRead, ResourceType::kGroup, decoded->group_id)) {
-    return committing.reject(ErrorCode::kGroupAuthorizationFailed);
-  }
   if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
   if (decoded->group_id.empty()) return committing.done(ErrorCode::kInvalidGroupId);
   if (!group::go_to_coordinator(here, request, decoded->group_id, &verify)) committing.done(ErrorCode::kNotCoordinator);

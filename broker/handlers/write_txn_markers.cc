@@ -38,8 +38,8 @@ struct MarkersState {
 };
 
 bool may_write_markers(const Request& request) {
-  return authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource) ||
-         authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+  return authorize_quietly(request, Operation::kAlter, ResourceType::kCluster, kClusterResource) ||
+         authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
 }
 
 ErrorCode check_marker(bool allowed, const WriteTxnMarkersRequest::WritableTxnMarker& marker) {

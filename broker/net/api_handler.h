@@ -3,7 +3,6 @@
 
 #include <cstdint>
 
-#include "broker/auth/authorize.h"
 #include "broker/config/features.h"
 #include "proto/messages/api.h"
 
@@ -17,8 +16,6 @@ struct ApiHandler {
   int16_t min_version;  // The lowest version that is served.
   int16_t max_version;
   int16_t advertised_min;  // Produce advertises 0, because old librdkafka versions probe for it (KAFKA-18659).
-  Operation operation;
-  ResourceType resource;
   void (*handle)(BrokerShard& here, Request& request);
   bool on_controller = false;  // The API is also served on controller listeners.
   bool has_unstable_version = false;  // unstable.api.versions.enable adds one version above max_version.
