@@ -85,6 +85,16 @@ foreach name, client : client_programs
   )
 endforeach
 alias_target('load_programs', load_programs)
+if not sanitized
+  test(
+    'raw programs',
+    python,
+    args : files('../../tests/unit/bench/programs_test.py'),
+    env : {'PELTON_BUILD_DIR' : meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE' : '1'},
+    depends : load_programs,
+    timeout : 300,
+  )
+endif
 
 test(
   'latency histogram',

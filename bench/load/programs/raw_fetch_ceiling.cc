@@ -4,7 +4,8 @@
 //
 // usage: raw_fetch_ceiling --source segment [--tls-server pem [--kernel-tls 0]]
 // With --tls-server (key and certificate) over TLS 1.3: sendfile where the kernel encrypts, otherwise SSL_write from
-// the mapped file. Prints {"port": n}, serves one connection to its end, and prints what the answers took.
+// the mapped file. Prints {"port": n} and serves every connection on its own thread, because a client may look the topic
+// up on a second connection. When the first connection that fetched closes, it prints the responses' cost and exits.
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/mman.h>
@@ -16,7 +17,10 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <cstdlib>
+#include <functional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "bench/load/client/options.h"
@@ -237,18 +241,27 @@ Cost serve_fetches(Client& client, const Segment& log, const proto::RequestHead&
   return cost;
 }
 
-// One connection, from its first questions to its end.
-Cost serve(Client& client, const Segment& log) {
+[[noreturn]] void report_and_exit(const Cost& cost, bool in_kernel) {
+  fmt::print(R"({{"cpu_s_per_gb": {:.4f}, "calls_per_answer": {:.1f}, "kernel_tls": {}}})"
+             "\n",
+             cost.cpu_seconds / (static_cast<double>(cost.bytes) / 1e9),
+             static_cast<double>(cost.calls) / static_cast<double>(cost.answers), in_kernel ? 1 : 0);
+  std::fflush(stdout);
+  std::_Exit(0);  // Other threads are still running, so static destructors must not.
+}
+
+void serve(Fd socket, const Segment& log, SSL_CTX* tls) {
+  Client client(std::move(socket), log, tls);
   while (true) {
     Bytes frame = client.receive();
+    if (frame.empty()) return;
     errno = 0;
-    if (frame.empty()) fail("a client that never fetched");
     auto head = proto::read_request_head(frame);
     if (!head) fail("no request");
     switch (static_cast<proto::ApiKey>(head->api_key)) {
       case proto::ApiKey::kApiVersions: client.send(versions(*head), false); break;
       case proto::ApiKey::kMetadata: client.send(metadata(*head), false); break;
-      case proto::ApiKey::kFetch: return serve_fetches(client, log, *head);
+      case proto::ApiKey::kFetch: report_and_exit(serve_fetches(client, log, *head), client.in_kernel());
       default: fail("a request that has no place here");
     }
   }
@@ -272,10 +285,5 @@ int main(int argc, char** argv) {
   Fd listener = listen_loopback(port);
   fmt::print("{{\"port\": {}}}\n", port);
   std::fflush(stdout);
-  Client client(accept_one(listener), log, tls.get());
-  Cost cost = serve(client, log);
-  fmt::print(R"({{"cpu_s_per_gb": {:.4f}, "calls_per_answer": {:.1f}, "kernel_tls": {}}})"
-             "\n",
-             cost.cpu_seconds / (static_cast<double>(cost.bytes) / 1e9),
-             static_cast<double>(cost.calls) / static_cast<double>(cost.answers), client.in_kernel() ? 1 : 0);
+  while (true) std::thread(serve, accept_one(listener), std::cref(log), tls.get()).detach();
 }
