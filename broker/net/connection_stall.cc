@@ -23,7 +23,7 @@ void Connection::on_wait_for_buffer() {
 }
 
 std::optional<uint64_t> Connection::buffer_wait_start_ns() const {
-  if (closed_ || !buffer_wait_ || !waits_for_buffer()) return std::nullopt;
+  if (closed() || !buffer_wait_ || !waits_for_buffer()) return std::nullopt;
   return buffer_wait_->time_ns;
 }
 
@@ -36,19 +36,14 @@ void Connection::report_buffer_progress() {
   }
 }
 
-size_t Connection::held_response_bytes() {
-  size_t bytes = unsent_bytes_;
-  for (Request& request : sending_) bytes += request.arena().reserved();
-  return bytes;
-}
-
 size_t Connection::held_frame_bytes() const { return reader_.pooled_bytes() + (requests() > 0 ? pooled_frames_ : 0); }
 
 std::optional<ShedRank> Connection::sample_stall() {
-  if (closed_) return std::nullopt;
+  if (closed()) return std::nullopt;
+  const bool established = deadlines_.has_request();
   // The kernel takes more bytes only when much of the send buffer is free, so its queue shows progress sooner.
-  const int64_t undelivered = sending_count_ > 0 ? unacknowledged_bytes(socket_) : 0;
-  const bool awaits_request = (!has_request_ || reader_.mid_frame()) && !reader_.paused() && !waits_for_buffer();
+  const int64_t undelivered = responses_.sending() > 0 ? unacknowledged_bytes(socket_) : 0;
+  const bool awaits_request = (!established || reader_.mid_frame()) && !reader_.paused() && !waits_for_buffer();
   if (undelivered == 0 && !awaits_request) {
     progress_.reset();
     return std::nullopt;
@@ -56,16 +51,16 @@ std::optional<ShedRank> Connection::sample_stall() {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   const int64_t bytes = static_cast<int64_t>(reader_.bytes_received() + sent_bytes()) - undelivered;
   if (!progress_) {
-    // Every receive updates last_active_ns_, but a partial send does not. Time that the request spent waiting for a
+    // Every receive counts as activity, but a partial send does not. Time that the request spent waiting for a
     // buffer is not the client's fault.
-    progress_ = {.bytes = bytes, .time_ns = undelivered == 0 && !buffer_wait_ ? last_active_ns_ : now_ns};
+    progress_ = {.bytes = bytes, .time_ns = undelivered == 0 && !buffer_wait_ ? last_active_ns() : now_ns};
   } else if (bytes - progress_->bytes >= kStallProgressBytes) {
     progress_ = {.bytes = bytes, .time_ns = now_ns};
   }
-  const bool transferring = has_request_ || bytes >= kStallProgressBytes;
+  const bool transferring = established || bytes >= kStallProgressBytes;
   const uint64_t patience_ns = transferring ? kTransferPatienceNs : kFirstRequestPatienceNs;
   if (now_ns - progress_->time_ns < patience_ns) return std::nullopt;
-  return ShedRank{.established = has_request_, .since_ns = progress_->time_ns};
+  return ShedRank{.established = established, .since_ns = progress_->time_ns};
 }
 
 }  // namespace pelton::broker

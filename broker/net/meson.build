@@ -3,6 +3,7 @@ sources = files(
   'admission.cc',
   'arrival.cc',
   'connection.cc',
+  'connection_deadlines.cc',
   'connection_end.cc',
   'connection_limits.cc',
   'connection_rate.cc',
@@ -14,6 +15,8 @@ sources = files(
   'large_answers.cc',
   'memory_shedding.cc',
   'receive_pool.cc',
+  'response_queue.cc',
+  'shard_affinity.cc',
   'shedding.cc',
   'tls_connections.cc',
 )
