@@ -1,1 +1,11 @@
-sources = files('jwt.cc')
+sources = files(
+  'http_get.cc',
+  'initial_response.cc',
+  'json.cc',
+  'jwt.cc',
+  'key_set.cc',
+  'key_source.cc',
+  'oauthbearer.cc',
+  'settings.cc',
+  'signature.cc',
+)

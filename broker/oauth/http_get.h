@@ -1,0 +1,27 @@
+// Downloads one small document over HTTP or HTTPS. It blocks, so it must not run on a shard or on the worker pool.
+//
+// libcurl depends on about 30 other libraries, so it is loaded with dlopen at the first use and not linked.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <stop_token>
+#include <string>
+
+#include "reactor/base/result.h"
+
+namespace pelton::broker::oauth {
+
+struct HttpRequest {
+  std::string url;          // It starts with "https://" or "http://". Redirects must keep that scheme.
+  std::string trusted_pem;  // These certificates replace the system's trust anchors, unless the text is empty.
+  size_t max_bytes = 0;
+  std::chrono::milliseconds timeout{0};  // It covers the whole download.
+};
+
+Result<void, std::string> load_libcurl();
+
+// Returns the body of a response with status 200. A stop request ends the call at once.
+Result<std::string, std::string> http_get(const HttpRequest& request, const std::stop_token& stop);
+
+}  // namespace pelton::broker::oauth
