@@ -34,7 +34,8 @@ Error only_result_error(const Results& results, std::string_view api, const std:
 
 Expected<Admin> Admin::create(const Properties& properties, AdminOptions options) {
   detail::PropertyReader reader(properties);
-  detail::ClientConfig config = detail::read_client_config(reader, "adminclient", std::move(options.log));
+  detail::ClientConfig config =
+      detail::read_client_config(reader, "adminclient", std::move(options.log), std::move(options.token_callback));
   config.allow_auto_create_topics = false;
   int64_t timeout_ms = reader.number("default.api.timeout.ms", 60'000);
   reader.ignore({"retries"});

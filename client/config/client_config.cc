@@ -46,14 +46,11 @@ std::vector<Endpoint> read_bootstrap_servers(PropertyReader& reader) {
   return servers;
 }
 
-void read_security(PropertyReader& reader, ClientConfig& config) {
+void read_security(PropertyReader& reader, ClientConfig& config, TokenCallback token_callback) {
   size_t protocol = reader.choice("security.protocol", {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, 0);
-  if (protocol >= 2) reader.fail("This client does not support SASL: set security.protocol to PLAINTEXT or SSL");
-  config.tls = read_tls_config(reader, protocol == 1);
+  config.sasl = read_sasl_config(reader, protocol >= 2, std::move(token_callback));
+  config.tls = read_tls_config(reader, protocol == 1 || protocol == 3);
   config.verify_host_name = reader.choice("ssl.endpoint.identification.algorithm", {"https", "", "none"}, 0) == 0;
-  // The Java clients also ignore these unless the protocol is a SASL one.
-  reader.ignore({"sasl.mechanism", "sasl.jaas.config", "sasl.kerberos.service.name",
-                 "sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class"});
 }
 
 void read_connection_settings(PropertyReader& reader, std::string_view kind, ClientConfig& config) {
@@ -92,7 +89,8 @@ void ClientConfig::log(LogLevel level, std::string_view message) const {
   if (log_sink) log_sink(level, message);
 }
 
-ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, LogSink log) {
+ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, LogSink log,
+                                TokenCallback token_callback) {
   static std::atomic<uint64_t> unnamed_clients{0};
   ClientConfig config;
   config.log_sink = std::move(log);
@@ -103,7 +101,7 @@ ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, L
   config.client_rack = reader.text("client.rack");
   size_t backend = reader.choice("pelton.io.backend", {"auto", "epoll", "io_uring"}, 0);
   if (backend != 0) config.io_backend = backend == 1 ? "epoll" : "io_uring";
-  read_security(reader, config);
+  read_security(reader, config, std::move(token_callback));
   read_connection_settings(reader, kind, config);
   reader.ignore({"client.dns.lookup", "enable.metrics.push", "metric.reporters", "metrics.num.samples",
                  "metrics.recording.level", "metrics.sample.window.ms", "auto.include.jmx.reporter",

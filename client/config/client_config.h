@@ -3,11 +3,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "client/config/property_reader.h"
+#include "client/config/sasl_config.h"
 #include "pelton/properties.h"
 
 namespace pelton {
@@ -30,7 +32,8 @@ struct ClientConfig {
   std::string io_backend = "auto";  // pelton.io.backend
 
   // These settings govern each connection.
-  std::shared_ptr<const TlsContext> tls;     // It is null for security.protocol=PLAINTEXT.
+  std::shared_ptr<const TlsContext> tls;     // It is null for PLAINTEXT and SASL_PLAINTEXT.
+  std::optional<SaslConfig> sasl;            // It is empty for PLAINTEXT and SSL.
   bool verify_host_name = true;              // ssl.endpoint.identification.algorithm
   int32_t max_in_flight = 5;                 // The producer sets it from its own property.
   int32_t max_response_bytes = 104'857'600;  // pelton.max.response.bytes; the consumer raises it to fit its fetches.
@@ -56,7 +59,8 @@ struct ClientConfig {
 };
 
 // `kind` is "producer", "consumer" or "adminclient", and gives the default client.id, such as "producer-1".
-ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, LogSink log);
+ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, LogSink log,
+                                TokenCallback token_callback = {});
 
 // Returns an exponential backoff with 20% of jitter. `attempts` is 0 before the first retry.
 uint64_t backoff_ns(int64_t initial_ms, int64_t max_ms, int32_t attempts, uint64_t random);

@@ -1,1 +1,1 @@
-sources = files('client_config.cc', 'errors.cc', 'properties.cc', 'property_reader.cc', 'tls_config.cc')
+sources = files('client_config.cc', 'errors.cc', 'properties.cc', 'property_reader.cc', 'sasl_config.cc', 'tls_config.cc')

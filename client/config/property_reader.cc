@@ -59,6 +59,10 @@ std::string PropertyReader::text(std::string_view name, std::string_view fallbac
   return std::string(find(name).value_or(fallback));
 }
 
+std::string PropertyReader::untrimmed_text(std::string_view name) {
+  return find(name) ? properties_.entries().find(name)->second : "";
+}
+
 std::vector<std::string> PropertyReader::list(std::string_view name, std::string_view fallback) {
   std::vector<std::string> items;
   for (std::string_view rest = find(name).value_or(fallback); !rest.empty();) {
@@ -84,6 +88,12 @@ size_t PropertyReader::choice(std::string_view name, std::initializer_list<std::
 
 void PropertyReader::ignore(std::initializer_list<std::string_view> names) {
   for (std::string_view name : names) known_.emplace(name);
+}
+
+void PropertyReader::ignore_prefix(std::string_view prefix) {
+  for (const auto& [name, value] : properties_.entries()) {
+    if (name.starts_with(prefix)) known_.emplace(name);
+  }
 }
 
 void PropertyReader::refuse(std::string_view name, std::string_view instead) {

@@ -26,11 +26,13 @@ class PropertyReader {
   int64_t number(std::string_view name, int64_t fallback, int64_t min = 0, int64_t max = INT32_MAX);
   bool flag(std::string_view name, bool fallback);
   std::string text(std::string_view name, std::string_view fallback = {});
+  std::string untrimmed_text(std::string_view name);
   std::vector<std::string> list(std::string_view name, std::string_view fallback = {});
   // Returns the index of the value in `choices`, ignoring case.
   size_t choice(std::string_view name, std::initializer_list<std::string_view> choices, size_t fallback);
   // Accepts properties of the Java clients that have no effect here.
   void ignore(std::initializer_list<std::string_view> names);
+  void ignore_prefix(std::string_view prefix);
   // Fails if the property is set. `instead` says what the user can do.
   void refuse(std::string_view name, std::string_view instead);
   void fail(std::string message);

@@ -8,7 +8,7 @@
 namespace pelton::client {
 
 Expected<Consumer> Consumer::create(const Properties& properties, ConsumerOptions options) {
-  auto config = detail::read_consumer_config(properties, std::move(options.log));
+  auto config = detail::read_consumer_config(properties, std::move(options.log), std::move(options.token_callback));
   if (!config) return config.error();
   auto runtime = detail::Runtime::create(config->client, true);
   if (!runtime) return runtime.error();

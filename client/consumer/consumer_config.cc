@@ -80,10 +80,11 @@ Error read_membership(PropertyReader& all, ConsumerConfig& config) {
 
 }  // namespace
 
-Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log) {
+Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log,
+                                              TokenCallback token_callback) {
   PropertyReader reader(properties);
   ConsumerConfig config;
-  config.client = read_client_config(reader, "consumer", std::move(log));
+  config.client = read_client_config(reader, "consumer", std::move(log), std::move(token_callback));
   config.client.allow_auto_create_topics = reader.flag("allow.auto.create.topics", true);
   read_consumer_number(reader, "default.api.timeout.ms", config.api_timeout_ms);
 

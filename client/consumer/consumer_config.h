@@ -41,6 +41,7 @@ struct ConsumerConfig {
   size_t max_decompressed_bytes = 134'217'728;
 };
 
-Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log);
+Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log,
+                                              TokenCallback token_callback = {});
 
 }  // namespace pelton::client::detail

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/config/errors.h"
+#include "client/net/sasl_authenticator.h"
 #include "client/net/topic_update.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/metadata.h"
@@ -42,7 +43,10 @@ struct Cluster::State {
     Link(State& its_cluster, int32_t its_broker, Endpoint endpoint)
         : cluster(its_cluster),
           broker(its_broker),
-          connection(cluster.loop, cluster.config, std::move(endpoint), *this, &cluster.counters) {}
+          connection(cluster.loop, cluster.config, std::move(endpoint), *this, &cluster.counters) {
+      if (!cluster.config.sasl) return;
+      connection.set_authenticator(&authenticator.emplace(*cluster.config.sasl, cluster.credentials));
+    }
     void on_can_send(Connection& /*connection*/) override { cluster.on_can_send(*this); }
     void on_disconnected(Connection& /*connection*/, const Error& error) override {
       cluster.on_disconnected(*this, error);
@@ -50,6 +54,7 @@ struct Cluster::State {
 
     State& cluster;
     int32_t broker;
+    std::optional<SaslAuthenticator> authenticator;
     Connection connection;
   };
 
@@ -156,6 +161,7 @@ struct Cluster::State {
     Broker* broker = broker_of(link);
     if (broker == nullptr && &link != &shared) return;
     bool is_data = broker != nullptr && broker->data.get() == &link;
+    const bool login_failed = link.connection.login_failed();
     if (is_data && broker->data_wanted) link.connection.connect();
     if (!error) return;
     if (error.message() != last_error.message()) config.log(LogLevel::kWarn, error.message());
@@ -164,6 +170,12 @@ struct Cluster::State {
     if (broker != nullptr) request_refresh();
     if (broker != nullptr && !is_data) fail_waiters(link.broker, error);
 
+    // All brokers have the same users, so the other addresses are not tried first.
+    if (login_failed) {
+      broker == nullptr ? report_fatal(error) : listener.on_fatal_error(error);
+      if (broker == nullptr || is_data) listener.on_login_failed(link.broker, error);
+      return;
+    }
     if (broker != nullptr) {
       if (error.code() == ErrorCode::kAuthentication && !reaches_a_broker()) listener.on_fatal_error(error);
       return;
@@ -195,10 +207,10 @@ struct Cluster::State {
     Connection& connection = shared.connection;
     if (connection.can_send()) return &connection;
     if (connection.active()) return nullptr;
-    // The backoff applies between rounds over all addresses, not between the addresses of one round.
+    // The backoff applies between rounds over all addresses, and after a failed login.
     if (untried.empty()) {
       start_round();
-    } else {
+    } else if (!connection.login_failed()) {
       connection.skip_backoff();
     }
     if (untried.empty()) return nullptr;
@@ -462,6 +474,7 @@ struct Cluster::State {
     }
     shared.connection.close();
     for (const auto& link : retired) link->connection.close();
+    credentials.tokens.stop();
     for (Waiter& waiter : std::exchange(waiters, {})) waiter.use(closed_error());
   }
 
@@ -471,6 +484,7 @@ struct Cluster::State {
   const ClientConfig& config;
   ClusterListener& listener;
   NetworkCounters counters;
+  SaslCredentials credentials{loop, config};
   bool closed = false;
 
   std::map<int32_t, Broker> brokers;

@@ -40,6 +40,9 @@ class ClusterListener {
   // Reports an error that retrying is unlikely to cure, such as a failed TLS handshake, so that waiting callers can
   // fail early. The cluster keeps trying anyway.
   virtual void on_fatal_error(const Error& error) = 0;
+  // Follows on_fatal_error() if the SASL login of a broker's data connection has failed, or with kAnyBroker that of the
+  // connection for metadata.
+  virtual void on_login_failed(int32_t /*broker*/, const Error& /*error*/) {}
 };
 
 class Cluster {

@@ -31,6 +31,11 @@ struct Connection::State {
   // A response during the setup is small, so a peer that is not a broker is recognized from its first four bytes.
   static constexpr uint32_t kMaxSetupResponseBytes = 512 * 1024;
   static constexpr uint64_t kNever = UINT64_MAX;
+  // Apache Kafka refuses a re-authentication within 1 s of the previous one. It accepts one after the session's end.
+  static constexpr int64_t kMinReauthenticationIntervalMs = 1010;
+  // A failed login backs off even if reconnect.backoff.ms is 0.
+  static constexpr int64_t kMinLoginBackoffMs = 100;
+  static constexpr int64_t kMaxLoginBackoffMs = 1000;
 
   State(Connection& connection, Loop& its_loop, const ClientConfig& its_config, Endpoint address,
         ConnectionListener& its_listener, NetworkCounters* shared_counters)
@@ -44,10 +49,11 @@ struct Connection::State {
   [[nodiscard]] bool is_open() const { return phase > Phase::kDialing && phase < Phase::kClosing; }
   [[nodiscard]] size_t in_flight() const { return awaiting.size() + unwritten.size(); }
   [[nodiscard]] bool can_send() const {
-    return phase == Phase::kReady && !writing && !throttle_timer.active() &&
+    return phase == Phase::kReady && !writing && !throttle_timer.active() && loop.now_ns() < reauthenticate_ns &&
            std::cmp_less(in_flight(), config.max_in_flight);
   }
   void notify_if_can_send() {
+    if (loop.now_ns() >= reauthenticate_ns) return reauthenticate_when_drained();
     if (can_send()) listener.on_can_send(owner);
   }
 
@@ -58,7 +64,7 @@ struct Connection::State {
     if (loop.io().now_ns() < next_attempt_ns) return loop.timers().start(backoff_timer, next_attempt_ns);
     loop.timers().cancel(backoff_timer);
     wanted = false;
-    established = false;
+    established = login_failed = has_served = false;
     phase = Phase::kDialing;
     peer = endpoint.to_string();
     DialOptions options;
@@ -118,11 +124,43 @@ struct Connection::State {
 
   void become_ready() {
     phase = Phase::kReady;
-    established = true;
+    config.log(LogLevel::kDebug, (std::exchange(established, true) ? "Re-authenticated to " : "Connected to ") + peer);
     failures = 0;
-    config.log(LogLevel::kDebug, "Connected to " + peer);
     check_deadlines_at(next_deadline_ns());
     loop.at_turn_end(flusher);  // It notifies the listener.
+  }
+
+  // Authentication
+
+  void finish_authentication(Error error, int64_t session_lifetime_ms) {
+    if (phase != Phase::kAuthenticating) return;
+    if (error) {
+      login_failed = error.code() == ErrorCode::kAuthentication;
+      return disconnect(std::move(error));
+    }
+    // A re-authentication does not count as use, so an idle connection is still closed.
+    if (established) last_used_ns = last_used_before_login_ns;
+    earliest_reauthentication_ns = established ? loop.now_ns() + ns_of_ms(kMinReauthenticationIntervalMs) : 0;
+    reauthenticate_ns = kNever;
+    if (session_lifetime_ms > 0) {
+      // The rest of the session is for the requests in flight. The jitter spreads the logins of many connections.
+      reauthenticate_ns = loop.now_ns() + ns_of_ms(session_lifetime_ms) / 100 * (80 + loop.io().random() % 6);
+      loop.timers().start(session_timer, reauthenticate_ns);
+    }
+    become_ready();
+  }
+
+  // can_send() is false from reauthenticate_ns on, and every event that could make it true leads here.
+  void reauthenticate_when_drained() {
+    if (is_busy() || throttle_timer.active()) return;
+    if (loop.now_ns() < earliest_reauthentication_ns) {
+      return loop.timers().start(session_timer, earliest_reauthentication_ns);
+    }
+    phase = Phase::kAuthenticating;
+    last_used_before_login_ns = last_used_ns;
+    setup_deadline_ns = loop.now_ns() + ns_of_ms(config.request_timeout_ms);
+    check_deadlines_at(setup_deadline_ns);
+    authenticator->authenticate(owner);
   }
 
   // Sending
@@ -224,6 +262,7 @@ struct Connection::State {
       return reject(fmt::format("correlation id {} instead of {}", correlation_id, oldest.correlation_id));
     }
     ++counters.responses;
+    has_served |= phase == Phase::kReady;
     complete(awaiting.pop(), no_error, in.rest());
   }
 
@@ -244,6 +283,11 @@ struct Connection::State {
     }
     std::string cause = result == 0 ? "the peer closed it" : pelton::to_string(SysError{-result});
     if (is_new) cause += " before the first response; check that security.protocol matches the listener";
+    if (phase == Phase::kAuthenticating) cause += " during the SASL login";
+    // A SASL listener responds to ApiVersions, and closes the connection at any other request without a login.
+    if (phase == Phase::kReady && authenticator == nullptr && !has_served && !awaiting.empty()) {
+      cause += " after the first request; if the listener uses SASL, set security.protocol to SASL_SSL or SASL_PLAINTEXT";
+    }
     lose(cause);
   }
 
@@ -255,7 +299,10 @@ struct Connection::State {
           fmt::format("a response of {} bytes, and pelton.max.response.bytes is {}", size, config.max_response_bytes));
     }
     bool is_tls = (start[0] == 0x15 || start[0] == 0x16) && start[1] == 0x03;  // An alert or a handshake record.
-    if (is_tls) return reject("a TLS record: set security.protocol=SSL, or use a plaintext listener");
+    if (is_tls) {
+      return reject(fmt::format("a TLS record: set security.protocol={}, or use a plaintext listener",
+                                config.sasl ? "SASL_SSL" : "SSL"));
+    }
     reject(as_text(start).starts_with("HTTP") ? "an HTTP response: the port is not a Kafka listener"
                                               : "bytes that are not the Kafka protocol: check the host and port");
   }
@@ -306,13 +353,18 @@ struct Connection::State {
     reason = std::move(error);
     must_notify = true;
     if (reason && reason.code() != ErrorCode::kClosed) {
-      next_attempt_ns = loop.io().now_ns() + backoff_ns(config.reconnect_backoff_ms, config.reconnect_backoff_max_ms,
-                                                        failures, loop.io().random());
+      uint64_t random = loop.io().random();
+      uint64_t wait_ns = backoff_ns(config.reconnect_backoff_ms, config.reconnect_backoff_max_ms, failures, random);
+      if (login_failed) wait_ns = std::max(wait_ns, backoff_ns(kMinLoginBackoffMs, kMaxLoginBackoffMs, failures, random));
+      next_attempt_ns = loop.io().now_ns() + wait_ns;
       failures = std::min(failures + 1, 64);
     }
     loop.timers().cancel(deadline_timer);
     loop.timers().cancel(throttle_timer);
+    loop.timers().cancel(session_timer);
+    reauthenticate_ns = kNever;
     if (before == Phase::kDialing) dialer.cancel();
+    if (before == Phase::kAuthenticating) authenticator->cancel();
     if (stream) {
       if (!reason || reason.code() == ErrorCode::kClosed) stream->finish();
       loop.io().shutdown(socket);
@@ -368,6 +420,8 @@ struct Connection::State {
   Phase phase = Phase::kDown;
   bool wanted = false;  // connect() has been called, and its attempt has not started.
   bool established = false;
+  bool has_served = false;  // A response has arrived after the setup.
+  bool login_failed = false;
   bool must_notify = false;
   int32_t failures = 0;
   const Error no_error;
@@ -376,6 +430,9 @@ struct Connection::State {
   uint64_t setup_deadline_ns = 0;
   uint64_t last_deadline_ns = 0;
   uint64_t last_used_ns = 0;
+  uint64_t last_used_before_login_ns = 0;
+  uint64_t reauthenticate_ns = kNever;
+  uint64_t earliest_reauthentication_ns = 0;
   BrokerVersions versions;
 
   BufferPool send_pool{loop, size_t{4} << 20, size_t{512} << 10};  // Only TLS uses it.
@@ -404,6 +461,7 @@ struct Connection::State {
   Timer backoff_timer = Timer::bind<&State::dial_when_due>(this);
   Timer deadline_timer = Timer::bind<&State::on_deadline>(this);
   Timer throttle_timer = Timer::bind<&State::notify_if_can_send>(this);
+  Timer session_timer = Timer::bind<&State::notify_if_can_send>(this);
   Timer settle_timer = Timer::bind<&State::settle_soon>(this);
 };
 
@@ -441,11 +499,11 @@ void Connection::set_endpoint(Endpoint endpoint) { state_->endpoint = std::move(
 void Connection::skip_backoff() { state_->next_attempt_ns = 0; }
 void Connection::set_authenticator(Authenticator* authenticator) { state_->authenticator = authenticator; }
 
-void Connection::finish_authentication(Error error) {
-  if (state_->phase != State::Phase::kAuthenticating) return;
-  if (error) return state_->disconnect(std::move(error));
-  state_->become_ready();
+void Connection::finish_authentication(Error error, int64_t session_lifetime_ms) {
+  state_->finish_authentication(std::move(error), session_lifetime_ms);
 }
+
+bool Connection::login_failed() const { return state_->login_failed; }
 
 int16_t Connection::transaction_version() const { return state_->versions.transaction_version(); }
 

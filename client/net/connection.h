@@ -52,12 +52,15 @@ class ConnectionListener {
   virtual void on_disconnected(Connection& connection, const Error& error) = 0;
 };
 
-// The hook for SASL. It runs on every new connection, between version negotiation and readiness.
+// The hook for SASL. It runs on every new connection, between version negotiation and readiness, and again before the
+// session ends (KIP-368). No other request is in flight meanwhile.
 class Authenticator {
  public:
   virtual ~Authenticator() = default;
   // Exchanges requests with send(), although can_send() is false, and then calls finish_authentication().
   virtual void authenticate(Connection& connection) = 0;
+  // Reports that the connection was dropped before finish_authentication(), so send() must not be called any more.
+  virtual void cancel() {}
 };
 
 class Connection {
@@ -93,10 +96,13 @@ class Connection {
   // `authenticator` must outlive the connection.
   void set_authenticator(Authenticator* authenticator);
   // Makes the connection ready, or drops it if there is an error. It does nothing if the connection has been lost.
-  void finish_authentication(Error error);
+  // `session_lifetime_ms` is not positive if the session does not end.
+  void finish_authentication(Error error, int64_t session_lifetime_ms = 0);
+  // Returns whether the authenticator ended the most recent attempt with kAuthentication.
+  [[nodiscard]] bool login_failed() const;
 
   // Returns whether the connection is established, is below its limit of requests in flight, and is not waiting for a
-  // full socket.
+  // full socket, the end of a throttle time or a re-authentication.
   [[nodiscard]] bool can_send() const;
 
   // Returns the highest stable version up to `max` that both sides have, or kUnsupportedVersion.

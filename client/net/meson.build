@@ -1,4 +1,12 @@
-sources = files('api_versions.cc', 'buffers.cc', 'cluster.cc', 'connection.cc', 'topic_update.cc')
+sources = files(
+  'api_versions.cc',
+  'buffers.cc',
+  'cluster.cc',
+  'connection.cc',
+  'sasl_authenticator.cc',
+  'token_source.cc',
+  'topic_update.cc',
+)
 # ApiVersions requests report the library's version.
 client_uses = declare_dependency(
   dependencies : client_uses,

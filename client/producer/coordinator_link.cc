@@ -6,6 +6,7 @@
 #include "client/producer/wait_budget.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/find_coordinator.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::client::detail::produce {
 
@@ -34,8 +35,10 @@ Error CoordinatorLink::look_up(Connection& connection) {
   constexpr int16_t kLastVersionWithOneKey = 3;
   proto::FindCoordinatorRequest request{.key = target_->key, .key_type = static_cast<int8_t>(target_->type)};
   auto read = [this](const proto::FindCoordinatorResponse& reply) -> Error {
-    if (reply.error_code != 0)
-      return broker_error(reply.error_code, "FindCoordinator", reply.error_message.value_or(""));
+    if (reply.error_code != 0) {
+      return broker_error(reply.error_code, "FindCoordinator for " + printable(target_->key),
+                          reply.error_message.value_or(""));
+    }
     if (reply.node_id.value < 0) return {ErrorCode::kMalformedResponse, "FindCoordinator returned no broker"};
     cluster_.add_broker(reply.node_id.value, reply.host, reply.port);
     target_->broker = reply.node_id.value;

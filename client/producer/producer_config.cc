@@ -77,10 +77,11 @@ void read_delivery_timeout(PropertyReader& reader, ProducerConfig& config) {
 
 }  // namespace
 
-Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log) {
+Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log,
+                                              TokenCallback token_callback) {
   PropertyReader reader(properties);
   ProducerConfig config;
-  config.client = read_client_config(reader, "producer", std::move(log));
+  config.client = read_client_config(reader, "producer", std::move(log), std::move(token_callback));
   // Kafka allows any long here. Longer times than 24 days are shortened, so that deadlines cannot overflow.
   auto duration = [&](std::string_view name, int64_t fallback, int64_t min = 0) {
     return std::min<int64_t>(reader.number(name, fallback, min, INT64_MAX), INT32_MAX);

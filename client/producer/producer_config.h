@@ -43,6 +43,7 @@ struct ProducerConfig {
   size_t metrics_samples = 2;
 };
 
-Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log);
+Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log,
+                                              TokenCallback token_callback = {});
 
 }  // namespace pelton::client::detail::produce

@@ -68,6 +68,7 @@ struct ProducerCore::Parts final : ClusterListener {
     topics.fail_waiters(error);
     if (intake.has_parked_records()) signal.raise();
   }
+  void on_login_failed(int32_t broker, const Error& error) override { sender.on_login_failed(broker, error); }
 
   void on_signal() {
     if (finished) return;
@@ -140,7 +141,8 @@ struct ProducerCore::Parts final : ClusterListener {
 
 Expected<std::shared_ptr<ProducerCore>> ProducerCore::create(const Properties& properties, ProducerOptions options,
                                                              Io* io) {
-  Expected<produce::ProducerConfig> config = produce::read_producer_config(properties, options.log);
+  Expected<produce::ProducerConfig> config =
+      produce::read_producer_config(properties, options.log, std::move(options.token_callback));
   if (!config) return config.error();
   for (const auto& interceptor : options.interceptors) {
     if (!interceptor) return Error(ErrorCode::kInvalidArgument, "ProducerOptions::interceptors holds a null pointer");

@@ -79,6 +79,12 @@ void Sender::check_cluster_id() {
 
 void Sender::on_can_send(int32_t broker) { wake(broker_queue(broker)); }
 
+void Sender::on_login_failed(int32_t broker, const Error& error) {
+  for (Route& route : routes_) {
+    if (route.busy && route.leader == broker) fail_batches(route, error, false);
+  }
+}
+
 void Sender::abort() {
   aborted_ = true;
   for (Route& route : routes_) fail_batches(route, aborted_error(), true);

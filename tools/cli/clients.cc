@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
+#include <fstream>
 #include <future>
 #include <memory>
 #include <mutex>
@@ -80,6 +82,19 @@ client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) 
   return properties;
 }
 
+// Returns the first line of the file, which may be a pipe.
+Expected<std::string> read_password(const std::string& path) {
+  std::array<char, 4096> line{};
+  std::ifstream file(path);
+  file.getline(line.data(), line.size());
+  std::string password = line.data();
+  if (password.ends_with('\r')) password.pop_back();
+  if (file && !password.empty()) return password;
+  return Error(ErrorCode::kInvalidArgument,
+               fmt::format("--sasl-password-file: {} must be readable, with a first line of 1 to {} bytes", path,
+                           line.size() - 1));
+}
+
 // Prints the library's warnings, such as a lost connection, but at most one in 5 s.
 client::LogSink warning_printer() {
   struct State {
@@ -104,6 +119,13 @@ Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(argu
       properties_.insert(file->entries().begin(), file->entries().end());
     } else {
       arguments.fail(file.error().message());
+    }
+  }
+  if (arguments.has("--sasl-password-file")) {
+    if (Expected<std::string> password = read_password(arguments.text("--sasl-password-file"))) {
+      set("sasl.password", *password);
+    } else {
+      arguments.fail(password.error().message());
     }
   }
   set_from_option("bootstrap.servers", "--bootstrap-server");
@@ -162,6 +184,7 @@ Error Clients::check_reachable() {
   auto topic = probe->describe_topic(arguments_.text("--topic", "__consumer_offsets"));
   reachable_ = topic.error().code() >= ErrorCode::kUnknownServerError;
   if (reachable_) return {};
+  if (topic.error().code() == ErrorCode::kAuthentication) return topic.error();
   return {topic.error().code(),
           fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), topic.error().message())};
 }

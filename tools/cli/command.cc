@@ -12,6 +12,7 @@ constexpr Option kSharedOptions[] = {
     {"--bootstrap-server", "HOST:PORT", "The brokers to connect to, separated by commas (default: 127.0.0.1:9092)."},
     {"--command-config", "FILE", "Read client properties from this file."},
     {"--command-property", "NAME=VALUE", "Set a client property. It overrides the file.", true},
+    {"--sasl-password-file", "FILE", "Read sasl.password from the first line of this file."},
     {"--help", "", "Print this help."},
 };
 
@@ -23,6 +24,12 @@ const Option* find_option(const Command& command, std::string_view name) {
     if (option.name == name) return &option;
   }
   return nullptr;
+}
+
+// A misplaced NAME=VALUE may hold a password, so a message shows only the name.
+std::string without_value(std::string_view word) {
+  size_t separator = word.find_first_of("=: ");
+  return separator == std::string_view::npos ? std::string(word) : fmt::format("{}...", word.substr(0, separator + 1));
 }
 
 std::string option_lines(std::span<const Option> options) {
@@ -61,7 +68,7 @@ Arguments::Arguments(const Command& command, std::span<const std::string_view> w
     size_t equals = word.find('=');
     const Option* option = find_option(command, named ? word.substr(0, equals) : command.positional);
     if (option == nullptr || (!named && has(option->name))) {
-      fail(fmt::format("{} '{}'", named ? "unknown option" : "unexpected argument", word));
+      fail(fmt::format("{} '{}'", named ? "unknown option" : "unexpected argument", without_value(word)));
     } else if (!named) {
       add(*option, word);
     } else if (option->placeholder.empty()) {
@@ -112,7 +119,7 @@ Arguments::Pairs Arguments::pairs(std::string_view name) {
   for (std::string_view pair : values_.at(name)) {
     size_t equals = pair.find('=');
     if (equals == 0 || equals == std::string_view::npos) {
-      fail(fmt::format("{} needs the form NAME=VALUE, not '{}'", name, pair));
+      fail(fmt::format("{} needs the form NAME=VALUE, not '{}'", name, without_value(pair)));
     } else {
       pairs[std::string(pair.substr(0, equals))] = pair.substr(equals + 1);
     }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "pelton/error.h"
+#include "pelton/oauth.h"
 #include "pelton/properties.h"
 #include "pelton/types.h"
 
@@ -50,6 +51,7 @@ struct GroupDescription {
 
 struct AdminOptions {
   LogSink log{};
+  TokenCallback token_callback{};  // Only sasl.mechanism=OAUTHBEARER uses it.
 };
 
 namespace detail {

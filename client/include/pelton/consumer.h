@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "pelton/error.h"
+#include "pelton/oauth.h"
 #include "pelton/properties.h"
 #include "pelton/types.h"
 
@@ -71,6 +72,7 @@ struct OffsetAndTimestamp {
 
 struct ConsumerOptions {
   LogSink log{};  // It must not call the consumer.
+  TokenCallback token_callback{};  // Only sasl.mechanism=OAUTHBEARER uses it.
 };
 
 // At most one of the two members is set.

@@ -26,6 +26,7 @@ enum class ErrorCode : int32_t {
   kUnknownMemberId = 25,
   kTopicAuthorizationFailed = 29,
   kGroupAuthorizationFailed = 30,
+  kClusterAuthorizationFailed = 31,
   kUnsupportedVersion = 35,
   kTopicAlreadyExists = 36,
   kOutOfOrderSequenceNumber = 45,
@@ -56,7 +57,7 @@ enum class ErrorCode : int32_t {
   kSerialization = -105,      // A serializer rejected a key or value.
   kClosed = -106,             // The client has been closed.
   kNetwork = -107,            // A connection could not be established, or was lost.
-  kAuthentication = -108,     // The TLS handshake or the authentication failed.
+  kAuthentication = -108,     // The TLS handshake or the SASL login failed.
   kMalformedResponse = -109,  // A response violates the protocol or exceeds a limit.
   kWouldBlock = -110,         // The result is not ready, and this call is not allowed to wait for it.
   kNoOffset = -111,           // A partition has no position, and auto.offset.reset is none.

@@ -13,6 +13,7 @@
 
 #include "pelton/delivery.h"
 #include "pelton/error.h"
+#include "pelton/oauth.h"
 #include "pelton/properties.h"
 #include "pelton/types.h"
 
@@ -50,6 +51,7 @@ struct ProducerOptions {
   Partitioner partitioner{};
   std::vector<std::shared_ptr<ProducerInterceptor>> interceptors{};
   LogSink log{};
+  TokenCallback token_callback{};  // Only sasl.mechanism=OAUTHBEARER uses it.
 };
 
 namespace detail {

@@ -1,0 +1,215 @@
+#include "client/config/sasl_config.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <initializer_list>
+#include <utility>
+
+#include "proto/sasl/jaas.h"
+#include "reactor/base/printable.h"
+#include "reactor/tls/store_file.h"
+
+namespace pelton::client::detail {
+namespace {
+
+constexpr std::string_view kMechanismNames[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"};
+constexpr std::string_view kMechanismHint = "set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER";
+constexpr std::string_view kKafkaSecurityPackage = "org.apache.kafka.common.security.";
+constexpr std::string_view kTokenUrl = "sasl.oauthbearer.token.endpoint.url";
+constexpr std::string_view kTokenHint =
+    "set sasl.oauthbearer.token.endpoint.url=file:/path/of/token, or token_callback in the client's options";
+
+// Returns the path of "file:/path" or "file:///path", without its percent-encoding.
+std::optional<std::string> path_of_file_url(std::string_view url) {
+  if (!url.starts_with("file:")) return std::nullopt;
+  url.remove_prefix(url.starts_with("file:///") ? 7 : 5);
+  if (url.empty() || url.starts_with("//")) return std::nullopt;
+  std::string path;
+  for (size_t i = 0; i < url.size(); ++i) {
+    uint8_t byte = 0;
+    bool is_escape = url[i] == '%' && i + 2 < url.size() &&
+                     std::from_chars(url.data() + i + 1, url.data() + i + 3, byte, 16).ptr == url.data() + i + 3;
+    path += is_escape ? static_cast<char>(byte) : url[i];
+    if (is_escape) i += 2;
+  }
+  return path;
+}
+
+Expected<OAuthToken> read_token_file(const std::string& path) {
+  StoreFile file = read_store_file(path);
+  if (!file.error.empty()) {
+    return Error(ErrorCode::kSystem, fmt::format("cannot read the token file {}: {}", printable(path), file.error));
+  }
+  constexpr std::string_view kBlanks = " \t\r\n";
+  file.bytes.erase(file.bytes.find_last_not_of(kBlanks) + 1);
+  file.bytes.erase(0, file.bytes.find_first_not_of(kBlanks));
+  return OAuthToken{std::move(file.bytes)};
+}
+
+class SaslConfigLoader {
+ public:
+  explicit SaslConfigLoader(PropertyReader& reader) : reader_(reader) {}
+
+  SaslConfig load(TokenCallback token_callback) {
+    take_mechanism();
+    accept_classes("sasl.login.class", {});
+    accept_classes("sasl.client.callback.handler.class", {});
+    accept_classes("sasl.login.callback.handler.class", {"oauthbearer.OAuthBearerLoginCallbackHandler",
+                                                         "oauthbearer.secured.OAuthBearerLoginCallbackHandler"});
+    accept_classes("sasl.oauthbearer.jwt.retriever.class",
+                   {"oauthbearer.DefaultJwtRetriever", "oauthbearer.FileJwtRetriever"});
+    take_jaas_entry();
+    if (config_.mechanism == SaslMechanism::kOAuthBearer) {
+      take_token_source(std::move(token_callback));
+      take_extensions();
+    } else {
+      take_password();
+    }
+    return std::move(config_);
+  }
+
+ private:
+  void take_mechanism() {
+    // The plural is librdkafka's name.
+    bool is_plural = !reader_.is_set("sasl.mechanism") && reader_.is_set("sasl.mechanisms");
+    std::string_view name = is_plural ? "sasl.mechanisms" : "sasl.mechanism";
+    std::string value = reader_.text(name);
+    if (value.empty()) {
+      reader_.fail(fmt::format("sasl.mechanism is required, because Java's default, GSSAPI, is not supported: {}",
+                               kMechanismHint));
+    } else if (value == "GSSAPI") {
+      reader_.fail(fmt::format("GSSAPI (Kerberos) is not supported: {}", kMechanismHint));
+    }
+    config_.mechanism = static_cast<SaslMechanism>(
+        reader_.choice(name, {kMechanismNames[0], kMechanismNames[1], kMechanismNames[2], kMechanismNames[3]}, 0));
+  }
+
+  // The library behaves like the listed classes of Apache Kafka, and cannot load any other.
+  void accept_classes(std::string_view name, std::initializer_list<std::string_view> classes) {
+    std::string value = reader_.text(name);
+    auto is_value = [&](std::string_view known) { return value == fmt::format("{}{}", kKafkaSecurityPackage, known); };
+    if (value.empty() || std::ranges::any_of(classes, is_value)) return;
+    reader_.refuse(name, "this client cannot load Java classes; use sasl.jaas.config, a token file or token_callback");
+  }
+
+  void take_jaas_entry() {
+    std::string text = reader_.text("sasl.jaas.config");
+    if (text.empty()) return;
+    auto entries = proto::sasl::parse_jaas_entries(text);
+    if (!entries) return reader_.fail("Invalid value for sasl.jaas.config: " + entries.error());
+    if (entries->size() != 1) return reader_.fail("sasl.jaas.config must contain exactly one login module");
+    jaas_ = std::move(entries->front());
+    auto is_module = [&](std::string_view name) {
+      return jaas_->login_module == fmt::format("{}{}", kKafkaSecurityPackage, name);
+    };
+    // As in Java, either of the two modules can supply the user name and the password.
+    bool is_oauth = config_.mechanism == SaslMechanism::kOAuthBearer;
+    constexpr std::string_view kOAuth = "oauthbearer.OAuthBearerLoginModule";
+    constexpr std::string_view kPlain = "plain.PlainLoginModule";
+    constexpr std::string_view kScram = "scram.ScramLoginModule";
+    if (is_oauth ? is_module(kOAuth) : is_module(kPlain) || is_module(kScram)) return;
+    std::string_view with_password = config_.mechanism == SaslMechanism::kPlain ? kPlain : kScram;
+    reader_.fail(fmt::format("sasl.jaas.config must name {}{} for {}; this client cannot load other Java classes",
+                             kKafkaSecurityPackage, is_oauth ? kOAuth : with_password,
+                             mechanism_name(config_.mechanism)));
+  }
+
+  std::string jaas_option(std::string_view name) {
+    auto found = jaas_->options.find(name);
+    return found == jaas_->options.end() ? "" : found->second;
+  }
+
+  void take_password() {
+    config_.username = reader_.text("sasl.username");
+    config_.password = reader_.untrimmed_text("sasl.password");
+    if (jaas_) {
+      if (!config_.username.empty() || !config_.password.empty()) {
+        return reader_.fail("sasl.jaas.config cannot be combined with sasl.username or sasl.password; remove one");
+      }
+      if (jaas_option("tokenauth") == "true") {
+        return reader_.fail("Delegation tokens are not supported: remove tokenauth from sasl.jaas.config");
+      }
+      config_.username = jaas_option("username");
+      config_.password = jaas_option("password");
+    }
+    if (config_.username.empty() || config_.password.empty()) {
+      return reader_.fail(fmt::format(
+          "{} needs a {}: set sasl.username and sasl.password, or the options username and password in "
+          "sasl.jaas.config",
+          mechanism_name(config_.mechanism), config_.username.empty() ? "user name" : "password"));
+    }
+    if (config_.username.contains('\0') || config_.password.contains('\0')) {
+      reader_.fail("A SASL user name or password must not contain a NUL character");
+    }
+  }
+
+  void take_token_source(TokenCallback callback) {
+    for (std::string_view name : {"sasl.username", "sasl.password"}) {
+      if (reader_.is_set(name)) reader_.fail(fmt::format("OAUTHBEARER uses a token, so remove {}", name));
+    }
+    // The callback takes precedence, so that a program can use the file of a Java client that has an HTTP endpoint.
+    config_.token_callback = std::move(callback);
+    if (config_.token_callback) return;
+    std::string url = reader_.text(kTokenUrl);
+    if (url.empty()) return reader_.fail(fmt::format("OAUTHBEARER needs a token: {}", kTokenHint));
+    std::optional<std::string> path = path_of_file_url(url);
+    if (!path) {
+      return reader_.fail(
+          fmt::format("This client does not request tokens over HTTP, and reads only local files: {}", kTokenHint));
+    }
+    config_.token_callback = [file = std::move(*path)] { return read_token_file(file); };
+  }
+
+  void take_extensions() {
+    constexpr std::string_view kPrefix = "extension_";
+    if (!jaas_) return;
+    for (const auto& [option, value] : jaas_->options) {
+      if (!option.starts_with(kPrefix)) continue;
+      std::string name = option.substr(kPrefix.size());
+      if (!is_valid_extension(name, value)) {
+        reader_.fail(fmt::format("The option {} of sasl.jaas.config is not a valid SASL extension", printable(option)));
+      }
+      config_.extensions[name] = value;
+    }
+  }
+
+  PropertyReader& reader_;
+  std::optional<proto::sasl::JaasEntry> jaas_;
+  SaslConfig config_;
+};
+
+}  // namespace
+
+std::string_view mechanism_name(SaslMechanism mechanism) { return kMechanismNames[static_cast<size_t>(mechanism)]; }
+
+bool is_valid_extension(std::string_view name, std::string_view value) {
+  auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
+  auto is_text = [](char c) { return (c >= ' ' && c <= '~') || c == '\t' || c == '\r' || c == '\n'; };
+  return !name.empty() && name != "auth" && std::ranges::all_of(name, is_letter) && !value.empty() &&
+         std::ranges::all_of(value, is_text);
+}
+
+std::optional<SaslConfig> read_sasl_config(PropertyReader& reader, bool enabled, TokenCallback token_callback) {
+  // As in Java, these have no effect unless the protocol and the mechanism use them.
+  reader.ignore({"sasl.mechanism", "sasl.mechanisms", "sasl.jaas.config", "sasl.client.callback.handler.class",
+                 "sasl.login.callback.handler.class", "sasl.login.class", "sasl.oauthbearer.jwt.retriever.class",
+                 kTokenUrl, "sasl.username", "sasl.password"});
+  // These configure Kerberos, HTTP token endpoints, and Java's own refresh and inspection of tokens.
+  for (std::string_view prefix :
+       {"sasl.kerberos.", "sasl.login.refresh.", "sasl.login.retry.", "sasl.login.connect.", "sasl.login.read.",
+        "sasl.oauthbearer.assertion.", "sasl.oauthbearer.client.credentials.", "sasl.oauthbearer.scope",
+        "sasl.oauthbearer.sub.", "sasl.oauthbearer.header.", "sasl.oauthbearer.jwks.", "sasl.oauthbearer.expected.",
+        "sasl.oauthbearer.clock.", "sasl.oauthbearer.jwt.validator."}) {
+    reader.ignore_prefix(prefix);
+  }
+  if (enabled) return SaslConfigLoader(reader).load(std::move(token_callback));
+  for (std::string_view name : {"sasl.username", "sasl.password"}) {
+    if (!reader.is_set(name)) continue;
+    reader.fail(fmt::format("{} has no effect: set security.protocol to SASL_SSL or SASL_PLAINTEXT", name));
+  }
+  return std::nullopt;
+}
+
+}  // namespace pelton::client::detail
