@@ -61,7 +61,7 @@ std::string_view idle_documentation(KeyUse use) {
       return "Ignored: the transaction coordinator reacts to events and exact timers instead of polling.";
     case KeyUse::kTwoPhaseCommit: return "Ignored: two-phase commit is not supported.";
     case KeyUse::kMetrics: return "Ignored: Kafka's Java metrics are not supported.";
-    case KeyUse::kQuotas: return "Ignored: quotas are not supported yet.";
+    case KeyUse::kQuotas: return "Ignored: a Java quota callback cannot be loaded.";
     case KeyUse::kPlugins: return "Ignored: Java classes cannot be loaded.";
     case KeyUse::kPurgatory: return "Ignored: a completed request leaves its wait lists at once.";
     case KeyUse::kOwnClients: return "Ignored: the broker opens no connections to other nodes.";

@@ -22,7 +22,8 @@ constexpr BrokerKey kServerTable[] = {
          "Number of windows over which a rate is measured.",
          limit<&ConnectionLimitsConfig::window_num>),
     acts("quota.window.size.seconds", at_least(kInt, 1), "1", kLow, kReadOnly,
-         "Length of each window over which a rate is measured.",
+         "Length of each window over which a rate is measured. A client may be this far ahead of its byte rate and "
+         "request quotas before it is throttled.",
          limit<&ConnectionLimitsConfig::window_seconds>),
     idle(kMetrics, "telemetry.max.bytes", at_least(kInt, 1), "1048576", kLow, kReadOnly),
 };

@@ -22,6 +22,7 @@
 #include "broker/config/stored_data.h"
 #include "broker/config/topic_keys.h"
 #include "broker/config/ssl_texts.h"
+#include "broker/config/super_users.h"
 
 namespace pelton::broker {
 namespace {
@@ -34,10 +35,15 @@ bool is_unsafe_to_miss(std::string_view key) {
          key == "metadata.log.dir" || key == "listeners";
 }
 
+// A JAAS value that lacks a line continuation turns into keys such as password and user_alice.
+bool resembles_secret(std::string_view name) {
+  return name.contains("jaas") || name.contains("password") || name.contains("secret") || name.starts_with("user");
+}
+
 // Keys that restrict clients in Apache Kafka through a Java class, and what happens without that class.
 constexpr std::pair<std::string_view, std::string_view> kIgnoredGuards[] = {
     {"alter.config.policy.class.name", "the policy is not enforced, and every valid configuration change is accepted"},
-    {"client.quota.callback.class", "no quota is enforced"},
+    {"client.quota.callback.class", "only the quotas that are set with kafka-configs.sh are enforced"},
     {"create.topic.policy.class.name", "the policy is not enforced, and every valid topic can be created"},
     {"principal.builder.class", "principals come from ssl.principal.mapping.rules alone"},
     {"ssl.engine.factory.class", "TLS uses only the other ssl.* keys, without the checks of that class"},
@@ -101,7 +107,8 @@ class Loader {
     warn_of_lost_effect(*key, setting);
     if (key->name == setting.key) {
       values_.emplace(key->name, std::move(*value));
-    } else if (key->acts() && !is_listener_limit_key(key->name) && !is_listener_ssl_key(key->name)) {
+    } else if (key->acts() && !is_listener_limit_key(key->name) && !is_listener_ssl_key(key->name) &&
+               !is_mechanism_key(key->name)) {
       notices_.push_back(fmt::format("{}: {}: {} cannot be set per listener; the key is ignored",
                                      setting.place, setting.key, key->name));
     }
@@ -139,7 +146,8 @@ class Loader {
       return;
     }
     if (!near.empty()) {
-      std::string_view shown = find_broker_key(near)->sensitive() ? kHidden : setting.value;
+      bool secret = find_broker_key(near)->sensitive() || resembles_secret(spelling);
+      std::string_view shown = secret ? kHidden : setting.value;
       errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, setting.key,
                                     shown, near));
       return;
@@ -237,8 +245,9 @@ class Loader {
     if (config_.listeners.empty()) return;
     for (const auto& [name, setting] : merged_.settings) {
       std::string_view base = without_listener(name);
-      if (base == name || (!is_listener_limit_key(base) && !is_listener_ssl_key(base))) continue;
-      auto owns = [&](const ListenerConfig& listener) { return listener_key(listener.name, base) == setting.key; };
+      bool is_read = is_listener_limit_key(base) || is_listener_ssl_key(base) || is_mechanism_key(base);
+      if (base == name || !is_read) continue;
+      auto owns = [&](const ListenerConfig& each) { return setting.key.starts_with(listener_key(each.name, "")); };
       if (std::ranges::any_of(config_.listeners, owns) || std::ranges::any_of(config_.controller_listeners, owns)) {
         continue;
       }
@@ -249,9 +258,15 @@ class Loader {
 
   void check_unsupported() {
     if (const Setting* authorizer = given("authorizer.class.name")) {
-      if (!authorizer->value.empty()) {
-        fail(*authorizer,
-             "authorizers are not supported yet, and starting without one would give every client full access");
+      constexpr std::string_view kStandard = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+      if (config_.authorizer && values_.find("authorizer.class.name")->second.text != kStandard) {
+        fail(*authorizer, fmt::format("Pelton cannot load Java classes; the only authorizer is {}", kStandard));
+      }
+    }
+    if (const Setting* users = given("super.users"); users != nullptr && config_.authorizer) {
+      auto has_type = [](const std::string& principal) { return principal.contains(':'); };
+      if (!std::ranges::all_of(parse_super_users(config_.super_users), has_type)) {
+        fail(*users, "each principal must have the form type:name, such as User:admin");
       }
     }
     if (auto assignors = values_.find("group.consumer.assignors"); assignors != values_.end()) {

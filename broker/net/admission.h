@@ -37,6 +37,7 @@ struct Admission : ListHook<OwnedTag>, ListHook<WaitTag> {
   std::string listener;
   std::string address;    // of the client, plain
   bool counted_in_time = false;  // its listener's rate has counted it; for ConnectionLimits
+  uint64_t close_at_ns = 0;      // It is set while ConnectionLimits delays the rejection of the socket.
   State state = State::kAsks;
   CloseReason reason = CloseReason::kMaxConnections;  // when it is refused
 

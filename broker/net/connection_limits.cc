@@ -5,6 +5,7 @@
 
 #include "broker/net/connection_set.h"
 #include "broker/net/socket_queues.h"
+#include "broker/quota/quota_shard.h"
 #include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
@@ -17,6 +18,8 @@ constexpr uint64_t kFruitlessReliefIntervalNs = 250'000'000;
 constexpr size_t kMaxWaitersChecked = 16;
 // This many controller connections use descriptors that the broker sets aside, so clients cannot lock them out.
 constexpr size_t kControllerReserve = 8;
+// Beyond this many delayed rejections, a socket that exceeds its address's rate is closed at once.
+constexpr size_t kMaxThrottledSockets = 64;
 
 ConnectionRate rate_of(const BrokerConfig& config) {
   return {config.connection_limits.window_num, config.connection_limits.window_seconds};
@@ -116,7 +119,7 @@ bool ConnectionLimits::has_place(const Listener& listener) const {
 }
 
 size_t ConnectionLimits::sockets() const {
-  size_t count = 0;
+  size_t count = throttled_count_;
   for (const auto& listener : listeners_) count += listener->count + listener->waiting_count;
   return count;
 }
@@ -160,6 +163,34 @@ void ConnectionLimits::log_wait(Listener& listener) {
   log_warn("New connections on {} have to wait: {} ({} similar messages suppressed)", listener.name, why, suppressed);
 }
 
+// The delay slows down a client that reconnects as soon as it is rejected. It uses only descriptors that are spare.
+bool ConnectionLimits::reject_for_address_rate(Admission& admission) {
+  uint64_t now_ns = here_.shard.loop().now_ns();
+  uint64_t delay_ns = address_quotas_.admit(here_.quotas->buckets(), here_.quotas->windows(),
+                                            *here_.catalog->client_quotas(), admission.address, now_ns);
+  if (delay_ns == 0) return false;
+  if (throttled_count_ >= kMaxThrottledSockets || sockets() >= descriptors_.available() / 2) {
+    refuse(admission, CloseReason::kAddressRate);
+    return true;
+  }
+  admission.close_at_ns = now_ns + delay_ns;
+  throttled_.push_back(admission);
+  if (++throttled_count_ == 1) here_.shard.loop().timers().start(throttle_timer_, admission.close_at_ns);
+  return true;
+}
+
+void ConnectionLimits::close_throttled() {
+  Loop& loop = here_.shard.loop();
+  loop.timers().cancel(throttle_timer_);
+  while (!throttled_.empty()) {
+    Admission& next = throttled_.front();
+    if (!stopped_ && next.close_at_ns > loop.now_ns()) return loop.timers().start(throttle_timer_, next.close_at_ns);
+    throttled_.pop_front();
+    --throttled_count_;
+    refuse(next, CloseReason::kAddressRate);
+  }
+}
+
 void ConnectionLimits::ask(Admission& admission) {
   Listener* known = find(admission.listener);
   if (known == nullptr || known->closed) return refuse(admission, CloseReason::kListenerClosed);
@@ -167,6 +198,7 @@ void ConnectionLimits::ask(Admission& admission) {
   // Not only at the end: who waits would keep others of his address waiting for nothing.
   if (stopped_ || address_full(admission.address))
     return refuse(admission, stopped_ ? CloseReason::kStopping : CloseReason::kMaxPerAddress);
+  if (reject_for_address_rate(admission)) return;
   if (queue_is_full(listener) && !drop_silent_waiter(listener)) return refuse(admission, CloseReason::kMaxConnections);
   admission.counted_in_time = false;
   listener.waiting.push_back(admission);
@@ -269,6 +301,7 @@ void ConnectionLimits::refuse_waiting(Listener& listener, CloseReason reason) {
 
 void ConnectionLimits::stop() {
   stopped_ = true;
+  close_throttled();
   here_.shard.loop().timers().cancel(relief_);
   for (auto& listener : listeners_) refuse_waiting(*listener, CloseReason::kStopping);
 }

@@ -8,6 +8,7 @@
 // the broker's own limits, so that an operator still gets in.
 // How many wait is bounded; others are closed. Listeners take turns with places that become free.
 // While a client waits for a place, stalled connections are closed to make one (stall.h).
+// A connection that exceeds the connection_creation_rate quota of its address is closed after a delay.
 //
 // Owner shard: the catalog's; asked by messages (Admission). Lifetime: from start-up until the loops have ended.
 #pragma once
@@ -23,6 +24,7 @@
 #include "broker/net/connection_rate.h"
 #include "broker/net/descriptor_loan.h"
 #include "broker/net/shedding.h"
+#include "broker/quota/address_quotas.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/metadata_listener.h"
 #include "reactor/base/log.h"
@@ -90,6 +92,8 @@ class ConnectionLimits final : public MetadataListener {
   void forget_closed();
   void refuse_waiting(Listener& listener, CloseReason reason);
   bool address_full(const std::string& address) const;
+  bool reject_for_address_rate(Admission& admission);
+  void close_throttled();
   size_t shared_descriptors_in_use() const;
   bool has_place(const Listener& listener) const;
   uint64_t count_in_time(Listener& listener);
@@ -115,6 +119,10 @@ class ConnectionLimits final : public MetadataListener {
   std::vector<std::unique_ptr<Listener>> listeners_;
   size_t next_listener_ = 0;  // to be offered a free place
   std::unordered_map<std::string, int32_t> by_address_;
+  quota::AddressQuotas address_quotas_;
+  IntrusiveList<Admission, WaitTag> throttled_;  // These sockets are closed in order, each after its close_at_ns.
+  size_t throttled_count_ = 0;
+  Timer throttle_timer_ = Timer::bind<&ConnectionLimits::close_throttled>(this);
   Shedding shedding_;
   bool sheds_controllers_ = false;  // the round under way
   size_t to_shed_ = 0;              // by it

@@ -1,6 +1,98 @@
 #include "broker/quota/connection_quota.h"
-namespace pelton::broker::quota {  // PLACEHOLDER
-void ConnectionQuota::before_handler(BrokerShard&, Request&) {}
-void ConnectionQuota::after_handler(BrokerShard&, uint64_t) {}
-void ConnectionQuota::on_response(BrokerShard&, const Request&) {}
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/auth/authorize.h"
+#include "broker/quota/client_meter.h"
+#include "broker/quota/quota_shard.h"
+#include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
+
+namespace pelton::broker::quota {
+namespace {
+
+uint64_t loop_time(BrokerShard& here) { return here.shard.loop().now_ns(); }
+
+bool is_exempt(const Request& request) {
+  using enum proto::ApiKey;
+  proto::ApiKey api = request.api_key();
+  return api == kSaslHandshake || api == kSaslAuthenticate || (api == kWriteTxnMarkers && authorize_broker(request));
 }
+
+}  // namespace
+
+ConnectionQuota::ConnectionQuota() = default;
+ConnectionQuota::~ConnectionQuota() = default;
+
+void ConnectionQuota::attach(BrokerShard& here, Request& request) {
+  bool applies = here.catalog->client_quotas()->limits_clients() && meter_for(here, request).has_quota();
+  request.quota = applies ? this : nullptr;
+}
+
+// Requests in flight may have different client ids, so each call selects the quotas of its own request.
+ClientMeter& ConnectionQuota::meter_for(BrokerShard& here, const Request& request) {
+  if (meter_ == nullptr) {
+    meter_ = std::make_unique<ClientMeter>(here.quotas->buckets(), here.quotas->windows(),
+                                           user_of(request.connection()));
+  }
+  refresh(here);
+  meter_->select(*here.catalog->client_quotas(), request.client_id());
+  return *meter_;
+}
+
+void ConnectionQuota::refresh(BrokerShard& here) {
+  if (meter_ != nullptr && meter_->refresh(*here.catalog->client_quotas())) muted_until_ns_ = 0;
+}
+
+void ConnectionQuota::before_handler(BrokerShard& here, Request& request) {
+  attach(here, request);
+  counts_time_ = request.quota != nullptr && !is_exempt(request);
+  // Whether Produce and Fetch are exempt depends on their bodies, so their handlers ask for the throttle time.
+  bool asks_later = request.api_key() == proto::ApiKey::kProduce || request.api_key() == proto::ApiKey::kFetch;
+  if (counts_time_ && !asks_later) throttle(here, request, meter_->request_delay_ns(loop_time(here)));
+}
+
+void ConnectionQuota::after_handler(BrokerShard& here, uint64_t took_ns) {
+  if (std::exchange(counts_time_, false)) meter_->charge_time(loop_time(here), took_ns);
+}
+
+void ConnectionQuota::on_response(BrokerShard& here, const Request& request) {
+  auto delay_ms = static_cast<uint64_t>(request.throttle_ms());
+  if (delay_ms == 0) return;
+  ++here.counters.throttled_requests;
+  here.counters.throttle_ms += delay_ms;
+  muted_until_ns_ = std::max(muted_until_ns_, loop_time(here) + delay_ms * kNsPerMs);
+}
+
+// The muting starts before the response is ready, because the client may already have sent its next requests.
+void ConnectionQuota::throttle(BrokerShard& here, Request& request, uint64_t delay_ns) {
+  if (delay_ns == 0) return;
+  request.throttle(to_throttle_ms(delay_ns));
+  muted_until_ns_ = std::max(muted_until_ns_, loop_time(here) + delay_ns);
+}
+
+uint64_t ConnectionQuota::produce_wait_ns(BrokerShard& here, const Request& request) {
+  return meter_for(here, request).produce_wait_ns(loop_time(here));
+}
+
+void ConnectionQuota::charge_produce(BrokerShard& here, Request& request, int16_t acks) {
+  ClientMeter& meter = meter_for(here, request);
+  throttle(here, request, meter.charge_produce(loop_time(here), request.client_id().size() + request.body().size()));
+  // As in Apache Kafka, request_percentage does not apply to acks=0.
+  if (acks == 0) return exempt();
+  throttle(here, request, meter.request_delay_ns(loop_time(here)));
+}
+
+int32_t ConnectionQuota::limit_fetch(BrokerShard& here, const Request& request, int32_t max_bytes) {
+  return meter_for(here, request).limit_fetch(loop_time(here), max_bytes);
+}
+
+bool ConnectionQuota::admit_fetch(BrokerShard& here, Request& request, uint64_t bytes) {
+  ClientMeter& meter = meter_for(here, request);
+  ClientMeter::FetchDecision decision = meter.admit_fetch(loop_time(here), bytes);
+  throttle(here, request, std::max(decision.delay_ns, meter.request_delay_ns(loop_time(here))));
+  return decision.admitted;
+}
+
+}  // namespace pelton::broker::quota

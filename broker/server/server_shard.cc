@@ -2,12 +2,15 @@
 
 #include <algorithm>
 
+#include "broker/auth/audit_log.h"
+#include "broker/auth/authorizer.h"
 #include "broker/fetch/fetch_session.h"
 #include "broker/group/group_shard.h"
 #include "broker/handlers/dispatch.h"
 #include "broker/net/connection_set.h"
 #include "broker/partition/partition_set.h"
 #include "broker/produce/produce_shard.h"
+#include "broker/quota/quota_shard.h"
 #include "broker/server/local_transaction_channel.h"
 #include "broker/server/transaction_recovery.h"
 #include "broker/transaction/transaction_shard.h"
@@ -30,8 +33,14 @@ std::unique_ptr<FetchSessions> make_fetch_sessions(const BrokerConfig& config, s
 ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
                          const std::vector<std::unique_ptr<BrokerShard>>& peers)
     : BrokerShard(its_shard, its_config, its_log_dirs, peers) {
+  audit_ = std::make_unique<AuditLog>(shard.loop());
+  audit = audit_.get();
+  if (config.authorizer) authorizer_ = std::make_unique<Authorizer>(config);
+  authorizer = authorizer_.get();
   channel_ = std::make_unique<LocalTransactionChannel>(*this);
   transaction_channel = channel_.get();
+  quotas_ = std::make_unique<quota::QuotaShard>(*this);
+  quotas = quotas_.get();
   partitions_ = std::make_unique<PartitionSet>(*this);
   partitions = partitions_.get();
   sessions_ = make_fetch_sessions(config, shard.count());

@@ -21,7 +21,10 @@ class ServerShard final : public BrokerShard {
 
  private:
   // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
+  std::unique_ptr<AuditLog> audit_;
+  std::unique_ptr<Authorizer> authorizer_;
   std::unique_ptr<LocalTransactionChannel> channel_;
+  std::unique_ptr<quota::QuotaShard> quotas_;
   std::unique_ptr<PartitionSet> partitions_;
   std::unique_ptr<FetchSessions> sessions_;
   std::unique_ptr<ProduceShard> produce_;
