@@ -1,1 +1,6 @@
-sources = files('acl_store.cc')
+sources = files(
+  'acl_binding.cc',
+  'acl_scan.cc',
+  'acl_store.cc',
+  'host_key.cc',
+)

@@ -8,6 +8,7 @@
 
 namespace pelton::broker {
 
+struct AclBinding;
 struct BrokerShard;
 class Request;
 
@@ -17,5 +18,8 @@ void audit_failed_login(BrokerShard& here, const ConnectionInfo& connection, std
 
 // Records a change that is committed, such as "deleted the SCRAM-SHA-256 credential of user alice".
 void audit_change(const Request& request, std::string_view change);
+
+// Records a committed change of an ACL. `verb` is "created" or "deleted".
+void audit_acl_change(const Request& request, std::string_view verb, const AclBinding& acl);
 
 }  // namespace pelton::broker

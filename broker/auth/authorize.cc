@@ -1,32 +1,64 @@
 #include "broker/auth/authorize.h"
 
 #include <algorithm>
-#include <ranges>
+#include <string>
 
+#include "broker/auth/audit_log.h"
+#include "broker/auth/authorizer.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
 namespace pelton::broker {
 namespace {
 
-// "User:CN=one,O=Org;User:CN=two": names have commas.
-bool is_named(std::string_view users, std::string_view principal) {
-  return std::ranges::any_of(std::views::split(users, ';'), [&](const auto& part) {
-    std::string_view name(part.begin(), part.end());
-    name.remove_prefix(std::min(name.find_first_not_of(' '), name.size()));
-    return name.substr(0, name.find_last_not_of(' ') + 1) == principal;
-  });
+// Returns the authorizer, or null if the request may do everything.
+const Authorizer* restricting_authorizer(const Request& request) {
+  const Authorizer* authorizer = request.here().authorizer;
+  return authorizer == nullptr || authorizer->is_super_user(request.connection()) ? nullptr : authorizer;
 }
 
 }  // namespace
 
-// No authorizer is configured: Apache Kafka without authorizer.class.name allows everything too.
-bool authorize(const Request&, Operation, ResourceType, std::string_view) { return true; }
+bool authorize(const Request& request, Operation operation, ResourceType type, std::string_view resource) {
+  BrokerShard& here = request.here();
+  if (here.authorizer == nullptr || authorize_quietly(request, operation, type, resource)) return true;
+  ++here.counters.denials;
+  here.audit->record_denial(request, operation, type, resource);
+  return false;
+}
+
+bool authorize_quietly(const Request& request, Operation operation, ResourceType type, std::string_view resource) {
+  const Authorizer* authorizer = restricting_authorizer(request);
+  return authorizer == nullptr ||
+         request.here().catalog->acls()->allows(authorizer->client(request.connection()), operation, type, resource);
+}
+
+bool authorize_any(const Request& request, Operation operation, ResourceType type) {
+  const Authorizer* authorizer = restricting_authorizer(request);
+  return authorizer == nullptr ||
+         request.here().catalog->acls()->allows_any(authorizer->client(request.connection()), operation, type);
+}
+
+std::function<bool(std::string_view)> permission_filter(const Request& request, Operation operation,
+                                                        ResourceType type) {
+  const Authorizer* authorizer = restricting_authorizer(request);
+  if (authorizer == nullptr) return {};
+  AclClient client = authorizer->client(request.connection());
+  return [acls = request.here().catalog->acls(), principal = std::string(client.principal),
+          address = std::string(client.address), without_acls = client.allowed_without_acls, operation,
+          type](std::string_view resource) {
+    return acls->allows({principal, address, without_acls}, operation, type, resource);
+  };
+}
 
 bool authorize_broker(const Request& request) {
+  const BrokerShard& here = request.here();
+  if (here.authorizer != nullptr) {
+    return authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
+  }
   const ConnectionInfo& from = request.connection();
-  bool known = from.tls != nullptr && from.principal != ConnectionInfo{}.principal;
-  return known && is_named(request.origin().broker_shard().config.super_users, from.principal);
+  bool authenticated = (from.tls != nullptr || from.sasl) && from.principal != ConnectionInfo{}.principal;
+  return authenticated && std::ranges::binary_search(parse_super_users(here.config.super_users), from.principal);
 }
 
 }  // namespace pelton::broker

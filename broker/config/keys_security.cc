@@ -1,4 +1,7 @@
 // Broker keys: TLS and access control. What ssl.* says is read for each listener by broker/config/ssl_texts.h.
+#include <algorithm>
+#include <cctype>
+
 #include "broker/config/key_tables.h"
 
 namespace pelton::broker {
@@ -10,9 +13,23 @@ void inter_broker_protocol(BrokerConfig& config, const ConfigValue& value) {
   if (!config.layers.from_files.contains("inter.broker.listener.name")) config.inter_broker_listener = value.text;
 }
 
+// Loading the configuration refuses every class but the standard authorizer.
+void authorizer_class(BrokerConfig& config, const ConfigValue& value) { config.authorizer = !value.text.empty(); }
+
+// As in Apache Kafka, every value but "true" means false.
+void allow_everyone_if_no_acl(BrokerConfig& config, const ConfigValue& value) {
+  auto lower = [](unsigned char c) { return std::tolower(c); };
+  config.allow_everyone_if_no_acl = std::ranges::equal(value.text, std::string_view("true"), {}, lower);
+}
+
 constexpr BrokerKey kSecurityTable[] = {
-    internal(idle(kSecurity, "allow.everyone.if.no.acl.found", any(kString), kNull, kLow, kReadOnly)),
-    idle(kSecurity, "authorizer.class.name", any(kString), "", kLow, kReadOnly),
+    internal(acts("allow.everyone.if.no.acl.found", any(kString), kNull, kLow, kReadOnly,
+                  "If true, the authorizer lets every client use a resource that no ACL applies to.",
+                  allow_everyone_if_no_acl)),
+    acts("authorizer.class.name", any(kString), "", kLow, kReadOnly,
+         "org.apache.kafka.metadata.authorizer.StandardAuthorizer enforces ACLs; empty = every client may do "
+         "everything.",
+         authorizer_class),
     acts("security.inter.broker.protocol", one_of(kString, "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"), "PLAINTEXT",
          kMedium, kReadOnly, "Name of the inter-broker listener, if inter.broker.listener.name is not set.",
          inter_broker_protocol),
@@ -62,7 +79,8 @@ constexpr BrokerKey kSecurityTable[] = {
     acts("ssl.truststore.type", any(kString), "JKS", kMedium, kPerBroker,
          "PEM, PKCS12 or JKS. The format is detected from the file's contents; a file that really is JKS is rejected."),
     internal(acts("super.users", any(kString), kNull, kLow, kReadOnly,
-                  "Principals of TLS clients that may act as brokers, separated by semicolons: User:CN=...",
+                  "Principals that no ACL restricts, separated by semicolons: User:admin;User:CN=... Without an "
+                  "authorizer, only they may fetch as replicas.",
                   text<&BrokerConfig::super_users>)),
 };
 

@@ -1,6 +1,7 @@
 #include "broker/config/loggers.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 #include "broker/common/request_logging.h"
 #include "broker/config/config_resource.h"
 #include "reactor/base/log.h"
+#include "reactor/base/priority_log.h"
 
 namespace pelton::broker {
 namespace {
@@ -20,6 +22,8 @@ constexpr std::string_view kRequests = "kafka.request.logger";
 constexpr std::pair<std::string_view, LogLevel> kLevels[] = {
     {"TRACE", LogLevel::kTrace}, {"DEBUG", LogLevel::kDebug}, {"INFO", LogLevel::kInfo},
     {"WARN", LogLevel::kWarn},   {"ERROR", LogLevel::kError}, {"FATAL", LogLevel::kError}};
+
+std::atomic<LogLevel> audit_level{LogLevel::kInfo};
 
 auto find_level(std::string_view name) {
   return std::ranges::find(kLevels, name, [](const auto& level) { return level.first; });
@@ -40,10 +44,20 @@ ConfigFault check_level(std::string_view logger, std::string_view level) {
           fmt::format("{}={}: must be one of TRACE, DEBUG, INFO, WARN, ERROR, FATAL", logger, level)};
 }
 
+// The change is recorded at every level, so that a gap in the audit log has an explanation.
+void set_audit_level(std::string_view name) {
+  LogLevel level = find_level(name)->second;
+  if (audit_level.exchange(level, std::memory_order_relaxed) == level) return;
+  log_priority_line(LogLevel::kWarn, fmt::format("{}: the level is now {}", kAuditLogger, name));
+}
+
 }  // namespace
 
+bool audit_enabled(LogLevel level) { return level >= audit_level.load(std::memory_order_relaxed); }
+
 DescribedConfigs describe_loggers() {
-  return {describe_logger(kRequests, logs_requests() ? LogLevel::kDebug : LogLevel::kWarn),
+  return {describe_logger(kAuditLogger, audit_level.load(std::memory_order_relaxed)),
+          describe_logger(kRequests, logs_requests() ? LogLevel::kDebug : LogLevel::kWarn),
           describe_logger(kRoot, log_level())};
 }
 
@@ -56,12 +70,12 @@ ConfigFault check_logger_change(std::string_view logger, int8_t operation,
       return {ErrorCode::kInvalidRequest,
               fmt::format("{}: a logger level supports only the SET and DELETE operations", logger)};
   }
-  if (logger != kRoot && logger != kRequests) {
+  if (logger != kRoot && logger != kRequests && logger != kAuditLogger) {
     return {ErrorCode::kInvalidConfig,
-            fmt::format("unknown logger {}; the loggers are {} and {}", logger, kRoot, kRequests)};
+            fmt::format("unknown logger {}; the loggers are {}, {} and {}", logger, kRoot, kRequests, kAuditLogger)};
   }
   if (static_cast<AlterOperation>(operation) == AlterOperation::kDelete) {
-    if (logger == kRequests) return {};
+    if (logger != kRoot) return {};
     return {ErrorCode::kInvalidRequest, "the level of the root logger cannot be deleted"};
   }
   return check_level(logger, level.value_or(""));
@@ -69,9 +83,12 @@ ConfigFault check_logger_change(std::string_view logger, int8_t operation,
 
 void change_logger(std::string_view logger, int8_t operation, std::optional<std::string_view> level,
                    RepeatedNotice& told) {
-  if (static_cast<AlterOperation>(operation) == AlterOperation::kDelete) return set_logs_requests(false);
+  if (static_cast<AlterOperation>(operation) == AlterOperation::kDelete) {
+    return logger == kAuditLogger ? set_audit_level("INFO") : set_logs_requests(false);
+  }
   auto found = find_level(level.value_or(""));
   if (found == std::end(kLevels)) return;
+  if (logger == kAuditLogger) return set_audit_level(found->first);
   if (logger == kRequests) return set_logs_requests(found->second <= LogLevel::kDebug);
   if (found->second == log_level()) return;
   // Said while the one of the two levels holds that shows more.

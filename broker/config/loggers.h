@@ -1,5 +1,5 @@
-// The process's loggers as resources of type BROKER_LOGGER: "root", and "kafka.request.logger" (request_log.h). Their
-// levels are changed at once and not persisted, as in Apache Kafka.
+// The process's loggers as resources of type BROKER_LOGGER: "root", "kafka.request.logger" (request_log.h) and
+// "kafka.authorizer.logger" (audit.h). Their levels are changed at once and not persisted, as in Apache Kafka.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,11 @@
 #include "broker/config/describe.h"
 
 namespace pelton::broker {
+
+inline constexpr std::string_view kAuditLogger = "kafka.authorizer.logger";
+
+// Returns whether the audit log has lines of this level. Any thread may call it.
+bool audit_enabled(LogLevel level);
 
 DescribedConfigs describe_loggers();
 

@@ -1,4 +1,5 @@
 sources = files(
+  'acl_search.cc',
   'add_offsets_to_txn.cc',
   'add_partitions_to_txn.cc',
   'alter_client_quotas.cc',

@@ -161,14 +161,13 @@ std::vector<std::string> unenforced_record_warnings(const CatalogReplay& state) 
     warnings.push_back(
         fmt::format("The metadata log holds {} ({}), which are preserved but not enforced: {}", what, count, effect));
   };
-  add(proto::AccessControlEntryRecord::kRecordType, "ACLs",
-      "Pelton has no authorizer, so every client that can connect may do everything. Restrict access with a firewall "
-      "or with TLS client certificates");
-  add(proto::UserScramCredentialRecord::kRecordType, "SCRAM credentials",
-      "Pelton does not support SASL. Authenticate clients with TLS certificates instead");
+  if (!state.broker_config()->authorizer) {
+    add(proto::AccessControlEntryRecord::kRecordType, "ACLs",
+        "every client that can connect may do everything. To enforce them, set "
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+  }
   add(proto::DelegationTokenRecord::kRecordType, "delegation tokens",
-      "Pelton does not support SASL. Authenticate clients with TLS certificates instead");
-  add(proto::ClientQuotaRecord::kRecordType, "client quotas", "no client is throttled by them");
+      "clients cannot log in with them. Give those clients SCRAM credentials instead");
   return warnings;
 }
 

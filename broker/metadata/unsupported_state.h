@@ -25,7 +25,7 @@ struct UnsupportedState {
 std::vector<UnsupportedState> find_unsupported_state(const CatalogReplay& state, int32_t node_id,
                                                      const QuorumState& quorum, Bytes leader_change);
 
-// Returns a warning for each kind of security or quota record that is stored but has no effect.
+// Returns a warning for each kind of security record that is stored but has no effect.
 std::vector<std::string> unenforced_record_warnings(const CatalogReplay& state);
 
 }  // namespace pelton::broker

@@ -4,17 +4,59 @@
 #include <chrono>
 #include <cstdio>
 #include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
 
 #include <spdlog/async.h>
 #include <spdlog/async_logger.h>
 #include <spdlog/sinks/stdout_sinks.h>
 
 #include "reactor/base/printable.h"
+#include "reactor/base/priority_log.h"
 
 namespace pelton {
 namespace {
 
 constexpr size_t kQueuedLines = 512;
+
+// The queue of log_priority_line(). Its mutex is never held during a write.
+class PriorityLines {
+ public:
+  struct Line {
+    spdlog::log_clock::time_point time;
+    spdlog::level::level_enum level;
+    std::string text;
+  };
+  struct Batch {
+    std::vector<Line> lines;
+    size_t bytes = 0;
+    size_t dropped = 0;
+  };
+
+  // Returns whether the queue was empty, in which case the caller must wake the writing thread.
+  bool push(Line line) {
+    std::scoped_lock lock(mutex_);
+    bool was_empty = queued_.lines.empty();
+    if (queued_.bytes >= kMaxBytes) {
+      ++queued_.dropped;
+    } else {
+      queued_.bytes += sizeof(Line) + line.text.size();
+      queued_.lines.push_back(std::move(line));
+    }
+    return was_empty;
+  }
+  Batch take() {
+    std::scoped_lock lock(mutex_);
+    return std::exchange(queued_, {});
+  }
+
+ private:
+  static constexpr size_t kMaxBytes = size_t{16} << 20;
+
+  std::mutex mutex_;
+  Batch queued_;
+};
 
 // Writes lines to stderr on the pool's thread, and in between how many the queue has lost.
 class StderrSink final : public spdlog::sinks::stderr_sink_mt {
@@ -25,8 +67,15 @@ class StderrSink final : public spdlog::sinks::stderr_sink_mt {
 
   void log(const spdlog::details::log_msg& line) override {
     tell_at_times();
-    Sink::log(line);
+    // An empty line only wakes this thread. If the queue drops it, the line that replaces it has the same effect.
+    if (line.payload.size() > 0) Sink::log(line);
+    write_priority_lines();
   }
+  void flush() override {
+    write_priority_lines();
+    Sink::flush();
+  }
+  PriorityLines& priority_lines() { return priority_lines_; }
   // `lost`: since the start. On the pool's thread, or after its end.
   void tell(size_t lost) {
     if (lost == told_) return;
@@ -36,6 +85,16 @@ class StderrSink final : public spdlog::sinks::stderr_sink_mt {
   }
 
  private:
+  void write_priority_lines() {
+    PriorityLines::Batch batch = priority_lines_.take();
+    for (const auto& line : batch.lines) {
+      Sink::log(spdlog::details::log_msg(line.time, {}, "pelton", line.level, line.text));
+    }
+    if (batch.dropped == 0) return;
+    std::string text = fmt::format("{} audit messages were dropped because their queue was full", batch.dropped);
+    Sink::log(spdlog::details::log_msg("pelton", spdlog::level::warn, text));
+  }
+
   // Once a second while the queue stays full, and when it is empty again.
   void tell_at_times() {
     size_t lost = pool_.overrun_counter();
@@ -47,6 +106,7 @@ class StderrSink final : public spdlog::sinks::stderr_sink_mt {
   }
 
   spdlog::details::thread_pool& pool_;  // runs it, and outlives it
+  PriorityLines priority_lines_;
   size_t told_ = 0;
   std::chrono::steady_clock::time_point next_;
 };
@@ -109,6 +169,14 @@ void log_line(LogLevel level, std::string_view text) {
     logger->lines->log(level_of(level), line);
   } else {
     std::fprintf(stderr, "%.*s\n", static_cast<int>(line.size()), line.data());
+  }
+}
+
+void log_priority_line(LogLevel level, std::string_view text) {
+  Logger* logger = current.load(std::memory_order_acquire);
+  if (logger == nullptr) return log_line(level, text);
+  if (logger->sink->priority_lines().push({spdlog::log_clock::now(), level_of(level), printable(text)})) {
+    logger->lines->log(level_of(level), std::string_view(""));
   }
 }
 
