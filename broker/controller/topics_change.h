@@ -11,6 +11,7 @@
 
 #include "broker/controller/request_change.h"
 #include "broker/controller/topic_changes.h"
+#include "broker/quota/mutation_quota.h"
 
 namespace pelton::broker {
 
@@ -39,7 +40,7 @@ class TopicsChange : public RequestChange {
       TopicOutcome& outcome = outcomes_[topic.name];
       outcome = twice.contains(topic.name)
                     ? refuse_topic(ErrorCode::kInvalidRequest, "the topic is listed twice")
-                    : plan_one(catalog, topic, records);
+                    : plan_within_quota(catalog, topic, records);
       added += outcome.added_partitions;
     }
     if (added <= kMaxPartitionsPerRequest) return;
@@ -65,6 +66,16 @@ class TopicsChange : public RequestChange {
   Outcomes take_outcomes() { return std::move(outcomes_); }
 
  private:
+  // Other errors take precedence over THROTTLING_QUOTA_EXCEEDED, so a throttled topic is planned too.
+  TopicOutcome plan_within_quota(const CatalogReplay& catalog, const Asked& topic, MetadataRecords& records) {
+    using proto::ErrorCode;
+    MetadataRecords discarded;
+    TopicOutcome outcome = plan_one(catalog, topic, quota::rejects_mutations(here_, request_) ? discarded : records);
+    if (outcome.error != ErrorCode::kNone || quota::admit_mutations(here_, request_, outcome.added_partitions))
+      return outcome;
+    return refuse_topic(ErrorCode::kThrottlingQuotaExceeded, "the controller_mutation_rate quota is exceeded");
+  }
+
   std::span<const Asked> asked_;
   std::map<std::string_view, TopicOutcome> outcomes_;
 };

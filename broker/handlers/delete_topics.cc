@@ -15,6 +15,7 @@
 #include "broker/controller/writer.h"
 #include "broker/handlers/handlers.h"
 #include "broker/partition/partition_set.h"
+#include "broker/quota/mutation_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -112,6 +113,10 @@ class DeleteTopics final : public CatalogChange {
     }
     if (deleted.contains(topic->id)) {
       return add(asked, ErrorCode::kInvalidRequest, "the topic is listed more than once");
+    }
+    if (!quota::admit_mutations(here_, request_, std::ssize(topic->partitions))) {
+      return add({.name = topic->name, .topic_id = topic->id}, ErrorCode::kThrottlingQuotaExceeded,
+                 "the controller_mutation_rate quota is exceeded");
     }
     TopicOutcome outcome = plan_delete_topic(*topic, records, topic->internal && is_unusable(*topic));
     if (outcome.error == ErrorCode::kNone) deleted.insert(topic->id);

@@ -15,6 +15,7 @@
 #include "broker/handlers/handlers.h"
 #include "broker/metadata/topology.h"
 #include "broker/net/connection.h"
+#include "broker/quota/connection_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -393,10 +394,31 @@ std::span<FetchResponse::NodeEndpoint> endpoints(BrokerShard& here, Request& req
   return nodes;
 }
 
+// Charges the records to the client's quota, and returns whether they may be sent. Replicas have no quota.
+bool admit(BrokerShard& here, Request& request, const FetchState& fetch, const DelayedFetch& op) {
+  if (fetch.may_replicate) {
+    request.quota->exempt();
+    return true;
+  }
+  uint64_t bytes = 0;
+  for (const FetchSlot& slot : op.slots()) bytes += slot.send_bytes;
+  return request.quota->admit_fetch(here, request, bytes);
+}
+
+// As in Apache Kafka, the response has no partitions, and a throttled full fetch creates no session.
+void respond_throttled(BrokerShard& here, Request& request, const FetchState& fetch) {
+  if (fetch.session != nullptr && !fetch.incremental) here.sessions->close(fetch.session->id);
+  FetchResponse response;
+  response.session_id = fetch.incremental ? fetch.session->id : kNoSession;
+  request.uses_session(response.session_id);
+  request.respond(response);
+}
+
 void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
   auto& fetch = *static_cast<FetchState*>(request.state);
   if (here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at)
     authorize_again(here, request, fetch, op.slots());
+  if (request.quota != nullptr && !admit(here, request, fetch, op)) return respond_throttled(here, request, fetch);
   auto told = request.arena().array<const FetchSlot*>(op.slots().size());
   size_t count = 0;
   for (const FetchSlot& slot : op.slots())
@@ -448,6 +470,8 @@ void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
     limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
   if (fetch.incremental && std::ranges::any_of(slots, was_lost)) limits.max_wait_ms = 0;
   limits.max_bytes = std::min(asked->max_bytes, here.config.fetch_max_bytes);
+  if (request.quota != nullptr && !fetch.may_replicate)
+    limits.max_bytes = request.quota->limit_fetch(here, request, limits.max_bytes);
   limits.min_bytes = std::min(asked->min_bytes, limits.max_bytes);
   limits.reads_to = fetch.reads_to;
   limits.behind_others = !Connection::of(request).is_next(request);

@@ -16,6 +16,7 @@
 #include "broker/handlers/authorized_operations.h"
 #include "broker/handlers/handlers.h"
 #include "broker/metadata/topology.h"
+#include "broker/quota/mutation_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -73,9 +74,11 @@ class AutoCreate final : public CatalogChange {
     } else if (is_internal_topic(name) || name == kMetadataTopic) {
       return ErrorCode::kUnknownTopicOrPartition;  // only the broker itself makes it
     }
-    return plan_create_topic(catalog, here_.config, replica_home(here_), topic,
-                             random_uuid(here_.shard.io()), records)
-        .error;
+    TopicOutcome outcome =
+        plan_create_topic(catalog, here_.config, replica_home(here_), topic, random_uuid(here_.shard.io()), records);
+    // Metadata has no error for an exceeded quota, so this call only charges and throttles.
+    if (outcome.error == ErrorCode::kNone) (void)quota::admit_mutations(here_, request_, outcome.added_partitions);
+    return outcome.error;
   }
 
   BrokerShard& here_;

@@ -3,12 +3,14 @@
 
 #include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
+#include "broker/net/postponed_produce.h"
 #include "broker/produce/batch_check.h"
 #include "broker/produce/produce_answer.h"
 #include "broker/produce/produce_append.h"
 #include "broker/produce/produce_job.h"
 #include "broker/produce/produce_shard.h"
 #include "broker/produce/produce_state.h"
+#include "broker/quota/connection_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -146,11 +148,10 @@ void append_all(ProduceOrder::Place& place) {
       .start(state.slots);
 }
 
-}  // namespace
-
-void handle(BrokerShard& here, Request& request) {
+void produce(BrokerShard& here, Request& request) {
   auto* asked = request.decode<ProduceRequest>();
   if (asked == nullptr) return;
+  if (request.quota != nullptr) request.quota->charge_produce(here, request, asked->acks);
   size_t count = 0;
   for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
   auto slots = request.make_states<ProduceSlot>(count);
@@ -167,6 +168,12 @@ void handle(BrokerShard& here, Request& request) {
   if (state.pending_jobs == 0 && order.free(state.connection)) return append_all(state);
   order.enter(state);
   if (state.pending_jobs == 0) order.ready(state);
+}
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  if (request.quota == nullptr || !postpone_produce(here, request, &produce)) produce(here, request);
 }
 
 }  // namespace pelton::broker::produce_api
