@@ -53,7 +53,7 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kQuorum: return "Ignored: a single node has no quorum.";
     case KeyUse::kThreads: return "Ignored: Pelton uses one thread per shard instead of Kafka's thread pools.";
     case KeyUse::kReplication: return "Ignored: a single node does not replicate.";
-    case KeyUse::kSecurity: return "Ignored: SASL and ACLs are not supported yet.";
+    case KeyUse::kSecurity: return "Ignored: Kerberos and delegation tokens are not supported.";
     case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
     case KeyUse::kNewGroups:
       return "Ignored: the share and streams group protocols are not supported.";

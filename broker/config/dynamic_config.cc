@@ -43,6 +43,10 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
   if (key->mode == UpdateMode::kReadOnly && base == name) {
     return fail(fmt::format("{} cannot be changed while the broker is running", name));
   }
+  // A client that may change the configuration must not choose the files, URLs or classes that verify logins.
+  if (base.starts_with("sasl.oauthbearer.") || (base.starts_with("sasl.") && key->rule.type == ConfigType::kClass)) {
+    return fail(fmt::format("{} cannot be set dynamically; set it in the file and restart the broker", name));
+  }
   if (is_listener_security_key(name)) {
     return fail(fmt::format("{} can only be changed per listener: use listener.name.<listener>.{}", name,
                             name));

@@ -101,7 +101,7 @@ Result<std::vector<ListenerConfig>, std::string> listeners_with(const BrokerConf
 Outcome check_protocols_stay(const std::vector<ListenerConfig>& now, const std::vector<ListenerConfig>& next) {
   for (const ListenerConfig& listener : next) {
     auto same = std::ranges::find(now, listener.name, &ListenerConfig::name);
-    if (same == now.end() || same->tls == listener.tls) continue;
+    if (same == now.end() || (same->tls == listener.tls && same->sasl == listener.sasl)) continue;
     return fail(fmt::format("{}: the protocol of {} cannot be changed while it is in listeners; remove the listener "
                             "first",
                             kProtocolMapKey, listener.name));

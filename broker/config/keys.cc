@@ -41,7 +41,15 @@ std::string_view without_listener(std::string_view name) {
   constexpr std::string_view kPrefix = "listener.name.";
   if (!name.starts_with(kPrefix)) return name;
   size_t dot = name.find('.', kPrefix.size());
-  return dot == std::string_view::npos || dot == kPrefix.size() ? name : name.substr(dot + 1);
+  if (dot == std::string_view::npos || dot == kPrefix.size()) return name;
+  std::string_view key = name.substr(dot + 1);
+  std::string_view without_mechanism = key.substr(key.find('.') + 1);
+  return is_mechanism_key(without_mechanism) ? without_mechanism : key;
+}
+
+bool is_mechanism_key(std::string_view key) {
+  if (key == "connections.max.reauth.ms") return true;
+  return key.starts_with("sasl.") && key != "sasl.server.max.receive.size" && find_broker_key(key) != nullptr;
 }
 
 std::string listener_key(std::string_view listener, std::string_view key) {

@@ -24,8 +24,11 @@ struct BrokerKey : ConfigKey {
 std::span<const BrokerKey* const> broker_keys();
 const BrokerKey* find_broker_key(std::string_view name);
 
-// "listener.name.<listener>.<key>" without its prefix; any other name as it is.
+// Returns the key of "listener.name.<listener>.<key>" or "listener.name.<listener>.<mechanism>.<key>", and any other
+// name as it is.
 std::string_view without_listener(std::string_view name);
+// Returns whether a listener, and a SASL mechanism of a listener, can have its own value of this key.
+bool is_mechanism_key(std::string_view key);
 // The key of that listener's own: "listener.name.<listener in lower case>.<key>".
 std::string listener_key(std::string_view listener, std::string_view key);
 // TLS keys, which Apache Kafka changes at run time for one listener only.

@@ -14,6 +14,7 @@ sources = files(
   'features.cc',
   'file_text.cc',
   'group_keys.cc',
+  'initial_scram_users.cc',
   'keys.cc',
   'keys_groups.cc',
   'keys_log.cc',

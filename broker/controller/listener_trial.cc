@@ -15,6 +15,7 @@
 #include "broker/controller/config_request.h"
 #include "broker/listener/listening.h"
 #include "broker/listener/tls_watch.h"
+#include "broker/sasl/sasl_shard.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -29,6 +30,13 @@ bool concerns(std::string_view name, std::string_view listener) {
   return is_listener_ssl_key(key) && (key == name || name == listener_key(listener, key));
 }
 
+bool touches_sasl(const ConfigChange& change) {
+  return change.replaces || std::ranges::any_of(change.alterations, [](const ConfigAlteration& alteration) {
+           std::string_view key = without_listener(alteration.name);
+           return is_mechanism_key(key) || key == "principal.builder.class";
+         });
+}
+
 // Of one listener.
 struct Trial {
   size_t change;                      // its index
@@ -37,9 +45,15 @@ struct Trial {
   bool becomes_free = false;          // a listener that goes has it
   std::optional<SslTexts> texts;      // have to be sound
   std::optional<ListenerTls> now;     // and to be allowed after this
+  std::optional<ConfigLayers> sasl_layers;  // The listener's SASL settings must be valid under this configuration.
+  std::shared_ptr<const sasl::SaslSetup> sasl_setup;
   std::string fault;
 
   std::string run() const {
+    if (sasl_layers) {
+      auto built = sasl_setup->build(*sasl_layers, listener);
+      if (!built) return built.error();
+    }
     Status free = port ? posix::check_free(*port) : Status();
     if (!free && !(becomes_free && free.error().code == EADDRINUSE))
       return fmt::format("cannot listen on {} (listener {}): {}", port->to_string(), listener, to_string(free.error()));
@@ -92,7 +106,11 @@ class ListenerTrial {
         trial.becomes_free = is_new && here_.listening->holds(listener.bind);
         if (listener.tls && (is_new || touches_tls(change, listener.name))) trial.texts.emplace(layers, listener.name);
         if (const ListenerTls* now = here_.tls_watch->find(listener.name)) trial.now = *now;
-        if (trial.port || trial.texts) trials_.push_back(std::move(trial));
+        if (listener.sasl && (is_new || touches_sasl(change))) {
+          trial.sasl_layers = layers;
+          trial.sasl_setup = here_.sasl->setup();
+        }
+        if (trial.port || trial.texts || trial.sasl_layers) trials_.push_back(std::move(trial));
       }
     }
   }

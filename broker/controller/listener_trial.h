@@ -1,6 +1,6 @@
-// ListenerTrial: before a change of this broker's dynamic configuration touches the TLS of a listener, or opens one, a
-// helper thread loads what it names and tries its port. A change that could not be used is refused instead of being
-// kept and complained about.
+// ListenerTrial: before a change of this broker's dynamic configuration touches the TLS or SASL of a listener, or opens
+// one, a helper thread loads what it names and tries its port. A change that could not be used is refused instead of
+// being kept and complained about.
 //
 // Owner: itself; lives on the catalog's shard from try_listener_changes() until the request goes on.
 #pragma once

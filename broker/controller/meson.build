@@ -14,6 +14,7 @@ sources = files(
   'registration.cc',
   'removed_topics.cc',
   'request_change.cc',
+  'scram_records.cc',
   'snapshot_records.cc',
   'takeover.cc',
   'topic_changes.cc',

@@ -13,6 +13,7 @@
 #include "broker/controller/metadata_repair.h"
 #include "broker/controller/metadata_snapshots.h"
 #include "broker/controller/registration.h"
+#include "broker/controller/scram_records.h"
 #include "broker/shard/disk_failure_listener.h"
 #include "proto/messages/metadata_records.h"
 #include "reactor/base/log.h"
@@ -150,6 +151,9 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
     if (records.empty()) break;
     append(records.batch(here_.shard.io().wall_ms(), log_->leader_epoch()));
   }
+  // The state now includes the bootstrap records, whose users take precedence.
+  plan_initial_users(*replay_, here_.config, records);
+  if (!refused_ && !records.empty()) append(records.batch(here_.shard.io().wall_ms(), log_->leader_epoch()));
   failed_ = refused_;
   if (!in_flight_.empty()) commit();
 }

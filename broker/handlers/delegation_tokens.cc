@@ -1,14 +1,77 @@
+// The four delegation token APIs. They respond as Apache Kafka does without delegation.token.secret.key.
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
-namespace pelton::broker::create_delegation_token_api {
-void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+#include "proto/messages/create_delegation_token.h"
+#include "proto/messages/describe_delegation_token.h"
+#include "proto/messages/expire_delegation_token.h"
+#include "proto/messages/renew_delegation_token.h"
+
+namespace pelton::broker {
+namespace {
+
+bool may_request_tokens(const ConnectionInfo& connection) {
+  return connection.sasl || (connection.tls != nullptr && connection.principal != "User:ANONYMOUS");
 }
-namespace pelton::broker::describe_delegation_token_api {
-void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+
+proto::ErrorCode token_refusal(const Request& request) {
+  return may_request_tokens(request.connection()) ? proto::ErrorCode::kDelegationTokenAuthDisabled
+                                                  : proto::ErrorCode::kDelegationTokenRequestNotAllowed;
 }
-namespace pelton::broker::expire_delegation_token_api {
-void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+
+template <class TokenRequest, class TokenResponse>
+void refuse_token_change(Request& request) {
+  if (request.decode<TokenRequest>() == nullptr) return;
+  request.respond(TokenResponse{.error_code = proto::wire(token_refusal(request)),
+                                .expiry_timestamp_ms = may_request_tokens(request.connection()) ? 0 : -1});
 }
-namespace pelton::broker::renew_delegation_token_api {
-void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+
+}  // namespace
+
+void create_delegation_token_api::handle(BrokerShard&, Request& request) {
+  const auto* decoded = request.decode<proto::CreateDelegationTokenRequest>();
+  if (decoded == nullptr) return;
+  std::string_view requester = request.connection().principal;
+  size_t colon = requester.find(':');
+  proto::CreateDelegationTokenResponse response{
+      .issue_timestamp_ms = -1, .expiry_timestamp_ms = -1, .max_timestamp_ms = -1};
+  response.principal_type = response.token_requester_principal_type = requester.substr(0, colon);
+  response.principal_name = response.token_requester_principal_name = requester.substr(colon + 1);
+  if (!decoded->owner_principal_name.value_or("").empty()) {
+    response.principal_type = decoded->owner_principal_type.value_or("");
+    response.principal_name = *decoded->owner_principal_name;
+  }
+  std::string owner = fmt::format("{}:{}", response.principal_type, response.principal_name);
+  proto::ErrorCode error = token_refusal(request);
+  if (error == proto::ErrorCode::kDelegationTokenAuthDisabled) {
+    if (owner != requester && !authorize(request, Operation::kCreateTokens, ResourceType::kUser, owner)) {
+      error = proto::ErrorCode::kDelegationTokenAuthorizationFailed;
+    } else if (std::ranges::any_of(decoded->renewers, [](const auto& each) { return each.principal_type != "User"; })) {
+      error = proto::ErrorCode::kInvalidPrincipalType;
+    }
+  }
+  response.error_code = proto::wire(error);
+  request.respond(response);
 }
+
+void renew_delegation_token_api::handle(BrokerShard&, Request& request) {
+  refuse_token_change<proto::RenewDelegationTokenRequest, proto::RenewDelegationTokenResponse>(request);
+}
+
+void expire_delegation_token_api::handle(BrokerShard&, Request& request) {
+  refuse_token_change<proto::ExpireDelegationTokenRequest, proto::ExpireDelegationTokenResponse>(request);
+}
+
+void describe_delegation_token_api::handle(BrokerShard&, Request& request) {
+  if (request.decode<proto::DescribeDelegationTokenRequest>() == nullptr) return;
+  request.respond(proto::DescribeDelegationTokenResponse{.error_code = proto::wire(token_refusal(request))});
+}
+
+}  // namespace pelton::broker

@@ -1,14 +1,20 @@
-// DescribeUserScramCredentials: there are none, so nobody is found who is asked for.
+// DescribeUserScramCredentials reports the mechanisms and iterations of users, and never a salt or a key.
 
 #include "proto/messages/describe_user_scram_credentials.h"
 
 #include <algorithm>
+#include <iterator>
+#include <memory>
+#include <ranges>
 #include <vector>
 
 #include "broker/auth/authorize.h"
 #include "broker/common/limit_log.h"
 #include "broker/handlers/handlers.h"
+#include "broker/metadata/scram_users.h"
+#include "broker/net/large_answers.h"
 #include "broker/request/request.h"
+#include "broker/shard/broker_shard.h"
 
 namespace pelton::broker::describe_user_scram_credentials_api {
 namespace {
@@ -16,49 +22,66 @@ namespace {
 using proto::DescribeUserScramCredentialsRequest;
 using proto::DescribeUserScramCredentialsResponse;
 using proto::ErrorCode;
+using proto::sasl::ScramHash;
 using Result = DescribeUserScramCredentialsResponse::DescribeUserScramCredentialsResult;
 
-// Far more than anybody asks for; all are answered in one turn.
+// The users that a request names are described in one event loop iteration.
 constexpr size_t kMaxUsers = 10'000;
 
-// Each user once; who is named twice is an error.
-std::span<Result> results_of(proto::Arena& arena, std::vector<std::string_view>& names) {
-  std::ranges::sort(names);
-  auto results = arena.array<Result>(names.size());
+Result describe_user(proto::Arena& arena, const ScramUsers& users, std::string_view name) {
+  auto infos = arena.array<DescribeUserScramCredentialsResponse::CredentialInfo>(2);
+  size_t count = 0;
+  for (ScramHash hash : {ScramHash::kSha256, ScramHash::kSha512}) {
+    if (const auto* found = users.find(hash, name)) infos[count++] = {static_cast<int8_t>(hash), found->iterations};
+  }
+  if (count > 0) return {.user = name, .credential_infos = infos.first(count)};
+  return {.user = name,
+          .error_code = proto::wire(ErrorCode::kResourceNotFound),
+          .error_message = "the user has no SCRAM credentials"};
+}
+
+// `names` is sorted. A user that is listed twice gets one result, which is an error.
+void respond_with_users(Request& request, const ScramUsers& users, const std::vector<std::string_view>& names) {
+  auto results = request.arena().array<Result>(names.size());
   size_t count = 0;
   for (std::string_view name : names) {
     if (count > 0 && results[count - 1].user == name) {
-      results[count - 1].error_code = proto::wire(ErrorCode::kDuplicateResource);
-      results[count - 1].error_message = "the user is listed twice";
-      continue;
+      results[count - 1] = {name, proto::wire(ErrorCode::kDuplicateResource), "the user is listed twice"};
+    } else {
+      results[count++] = describe_user(request.arena(), users, name);
     }
-    results[count++] = {.user = name,
-                        .error_code = proto::wire(ErrorCode::kResourceNotFound),
-                        .error_message = "the user has no SCRAM credentials"};
   }
-  return results.first(count);
+  request.respond(DescribeUserScramCredentialsResponse{.error_message = std::nullopt, .results = results.first(count)});
+}
+
+void describe_all(BrokerShard& here, Request& request) {
+  const ScramUsers& users = *here.catalog->scram_users();
+  std::vector<std::string_view> names;
+  std::ranges::set_union(std::views::keys(users.of(ScramHash::kSha256)), std::views::keys(users.of(ScramHash::kSha512)),
+                         std::back_inserter(names));
+  respond_with_users(request, users, names);
+}
+
+void refuse(Request& request, ErrorCode error, std::string_view message) {
+  request.respond(DescribeUserScramCredentialsResponse{.error_code = proto::wire(error), .error_message = message});
 }
 
 }  // namespace
 
-void handle(BrokerShard&, Request& request) {
-  const auto* asked = request.decode<DescribeUserScramCredentialsRequest>();
-  if (asked == nullptr) return;
-  DescribeUserScramCredentialsResponse response;
-  response.error_message = std::nullopt;
-  if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource)) {
-    response.error_code = proto::wire(ErrorCode::kClusterAuthorizationFailed);
-    response.error_message = "not authorized to describe users";
-  } else if (asked->users && asked->users->size() > kMaxUsers) {
+void handle(BrokerShard& here, Request& request) {
+  const auto* decoded = request.decode<DescribeUserScramCredentialsRequest>();
+  if (decoded == nullptr) return;
+  if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource))
+    return refuse(request, ErrorCode::kClusterAuthorizationFailed, "not authorized to describe users");
+  if (!decoded->users || decoded->users->empty()) return request.make_state<LargeAnswer>(request).begin(&describe_all);
+  if (decoded->users->size() > kMaxUsers) {
     log_limit(Limit::kNamesInRequest, "DescribeUserScramCredentials");
-    response.error_code = proto::wire(ErrorCode::kInvalidRequest);
-    response.error_message = "more than 10,000 users were requested";
-  } else if (asked->users) {
-    std::vector<std::string_view> names;
-    for (const auto& user : *asked->users) names.push_back(user.name);
-    response.results = results_of(request.arena(), names);
+    return refuse(request, ErrorCode::kInvalidRequest, "more than 10,000 users were requested");
   }
-  request.respond(response);
+  std::vector<std::string_view> names;
+  for (const auto& user : *decoded->users) names.push_back(user.name);
+  std::ranges::sort(names);
+  respond_with_users(request, *here.catalog->scram_users(), names);
 }
 
 }  // namespace pelton::broker::describe_user_scram_credentials_api

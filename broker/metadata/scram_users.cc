@@ -1,5 +1,24 @@
 #include "broker/metadata/scram_users.h"
+
+#include "proto/messages/metadata_records.h"
+
 namespace pelton::broker {
-void ScramUsers::apply(const proto::UserScramCredentialRecord&) {}  // PLACEHOLDER
-void ScramUsers::apply(const proto::RemoveUserScramCredentialRecord&) {}  // PLACEHOLDER
+
+void ScramUsers::apply(const proto::UserScramCredentialRecord& record) {
+  auto hash = proto::sasl::scram_hash_numbered(record.mechanism);
+  if (!hash) return;
+  writable(*hash)[std::string(record.name)] = std::make_shared<const proto::sasl::ScramCredential>(
+      std::string(as_text(record.salt)), std::string(as_text(record.stored_key)),
+      std::string(as_text(record.server_key)), record.iterations);
 }
+
+void ScramUsers::apply(const proto::RemoveUserScramCredentialRecord& record) {
+  if (auto hash = proto::sasl::scram_hash_numbered(record.mechanism)) writable(*hash).erase(std::string(record.name));
+}
+
+const proto::sasl::ScramCredential* ScramUsers::find(proto::sasl::ScramHash hash, std::string_view user) const {
+  auto found = of(hash).find(user);
+  return found == of(hash).end() ? nullptr : found->second.get();
+}
+
+}  // namespace pelton::broker

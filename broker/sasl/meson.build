@@ -1,1 +1,8 @@
-sources = files('sasl_listeners.cc')
+sources = files(
+  'jaas_file.cc',
+  'mechanism_settings.cc',
+  'plain.cc',
+  'sasl_setup.cc',
+  'sasl_shard.cc',
+  'scram.cc',
+)

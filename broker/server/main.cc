@@ -21,6 +21,8 @@
 #include "broker/config/direct_listeners.h"
 #include "broker/config/load_config.h"
 #include "broker/listener/tls_watch.h"
+#include "broker/oauth/oauthbearer.h"
+#include "broker/sasl/sasl_shard.h"
 #include "broker/server/server.h"
 #include "broker/service/command_line.h"
 #include "broker/service/io_backend.h"
@@ -130,6 +132,12 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     fmt::print(stderr, "pelton: {}\n", printable(tls.error()));
     return kExitConfig;
   }
+  const char* java_options = std::getenv("KAFKA_OPTS");
+  auto sasl_setup = sasl::SaslSetup::load(config, java_options != nullptr ? java_options : "", &oauth::make_oauthbearer);
+  if (!sasl_setup) {
+    fmt::print(stderr, "pelton: {}\n", printable(sasl_setup.error()));
+    return kExitConfig;
+  }
   auto fail = [](const std::string& why) {
     log_error("{}", why);
     log_stop();
@@ -143,6 +151,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   auto server = Server::open(config, io_pointers, {.give_up = &ask_to_stop});
   if (!server) return fail(server.error());
   (*server)->use_tls(std::move(*tls));
+  for (Shard* shard : (*server)->shards()) (*server)->shard(shard->id()).sasl->use(*sasl_setup);
   // Accepts are pending from here on, which the shards alone could take back: no destructors.
   auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };
   if (auto listening = (*server)->listen(); !listening) give_up(listening.error());

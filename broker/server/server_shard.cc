@@ -11,6 +11,7 @@
 #include "broker/partition/partition_set.h"
 #include "broker/produce/produce_shard.h"
 #include "broker/quota/quota_shard.h"
+#include "broker/sasl/sasl_shard.h"
 #include "broker/server/local_transaction_channel.h"
 #include "broker/server/transaction_recovery.h"
 #include "broker/transaction/transaction_shard.h"
@@ -37,6 +38,9 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
   audit = audit_.get();
   if (config.authorizer) authorizer_ = std::make_unique<Authorizer>(config);
   authorizer = authorizer_.get();
+  sasl_ = std::make_unique<sasl::SaslShard>(*this);
+  sasl = sasl_.get();
+  metadata_listeners.push_back(sasl);
   channel_ = std::make_unique<LocalTransactionChannel>(*this);
   transaction_channel = channel_.get();
   quotas_ = std::make_unique<quota::QuotaShard>(*this);

@@ -23,6 +23,7 @@ class ServerShard final : public BrokerShard {
   // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
   std::unique_ptr<AuditLog> audit_;
   std::unique_ptr<Authorizer> authorizer_;
+  std::unique_ptr<sasl::SaslShard> sasl_;
   std::unique_ptr<LocalTransactionChannel> channel_;
   std::unique_ptr<quota::QuotaShard> quotas_;
   std::unique_ptr<PartitionSet> partitions_;

@@ -94,7 +94,7 @@ ScramClient::ScramClient(ScramHash hash, std::string_view user, std::string pass
 
 std::string ScramClient::first_message() const { return "n,," + first_bare_; }
 
-Result<std::string, std::string> ScramClient::final_message(std::string_view server_first) {
+Result<std::string, std::string> ScramClient::final_message(std::string_view server_first, SaltedPassword* cache) {
   ScramFields fields(server_first);
   auto nonce = fields.take("r=");
   auto salt = decode_base64(fields.take("s=").value_or(""));
@@ -109,7 +109,9 @@ Result<std::string, std::string> ScramClient::final_message(std::string_view ser
     return std::unexpected(fmt::format("the server requests {} iterations, outside the range of {} to {}", iterations,
                                        kMinScramIterations, kMaxScramIterations));
 
-  std::string salted = salt_password(hash_, password_, *salt, iterations);
+  bool cached = cache != nullptr && cache->salt == *salt && cache->iterations == iterations;
+  std::string salted = cached ? cache->value : salt_password(hash_, password_, *salt, iterations);
+  if (cache != nullptr) *cache = {*salt, iterations, salted};
   ScramCredential credential = make_credential(hash_, salted, *salt, iterations);
   std::string without_proof = fmt::format("c=biws,r={}", *nonce);
   std::string transcript = fmt::format("{},{},{}", first_bare_, server_first, without_proof);
@@ -170,7 +172,8 @@ Result<std::string, std::string> ScramServer::final_message(std::string_view cli
   // Some clients omit the authorization id here, which Kafka accepts.
   if (binding != first_.header && binding != first_.header.substr(0, 1) + ",,")
     return std::unexpected("the channel binding differs from the first message");
-  if (nonce != nonce_) return std::unexpected("the nonce differs from the server's");
+  // librdkafka before 2.6.1 repeats its own nonce before the full one. The proof covers the full nonce in both forms.
+  if (nonce != nonce_ && nonce != first_.nonce + nonce_) return std::unexpected("the nonce differs from the server's");
 
   std::string transcript = fmt::format("{},{},{}", first_.bare, first_message_, without_proof);
   std::string key = exclusive_or(std::move(*proof), hmac(hash_, credential_.stored_key, transcript));

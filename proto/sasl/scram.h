@@ -16,14 +16,22 @@ namespace pelton::proto::sasl {
 // Returns 192 random bits as text that is valid in a nonce.
 std::string random_nonce();
 
+// The last result of PBKDF2 for one password and hash. It saves the work of later logins.
+struct SaltedPassword {
+  std::string salt;
+  int32_t iterations = 0;
+  std::string value;
+};
+
 // The client's side of one authentication.
 class ScramClient {
  public:
   ScramClient(ScramHash hash, std::string_view user, std::string password, std::string nonce);
 
   [[nodiscard]] std::string first_message() const;
-  // Returns the client-final message. It runs PBKDF2, and rejects iteration counts outside Kafka's range.
-  Result<std::string, std::string> final_message(std::string_view server_first);
+  // Returns the client-final message. It rejects iteration counts outside Kafka's range, and runs PBKDF2 unless
+  // `cache` has the result.
+  Result<std::string, std::string> final_message(std::string_view server_first, SaltedPassword* cache = nullptr);
   // Succeeds only if the server has proved that it has the user's credential.
   [[nodiscard]] Result<void, std::string> verify(std::string_view server_final) const;
 

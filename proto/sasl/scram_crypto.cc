@@ -6,7 +6,9 @@
 #include <openssl/params.h>
 #include <openssl/rand.h>
 
+#include <algorithm>
 #include <memory>
+#include <vector>
 
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
@@ -113,6 +115,22 @@ std::string random_bytes(size_t count) {
   int done = RAND_bytes(output_of(bytes), static_cast<int>(count));
   CHECK(done == 1, "OpenSSL has no random numbers");
   return bytes;
+}
+
+std::string java_style_salt(std::string_view entropy) {
+  std::vector<uint8_t> number(entropy.begin(), entropy.begin() + 17);
+  number.front() &= 3;
+  std::string digits;
+  do {
+    unsigned remainder = 0;
+    for (uint8_t& byte : number) {
+      unsigned dividend = remainder * 256 + byte;
+      byte = static_cast<uint8_t>(dividend / 36);
+      remainder = dividend % 36;
+    }
+    digits.insert(digits.begin(), "0123456789abcdefghijklmnopqrstuvwxyz"[remainder]);
+  } while (std::ranges::max(number) != 0);
+  return digits;
 }
 
 std::string client_key(ScramHash hash, std::string_view salted_password) {

@@ -31,6 +31,8 @@ std::string salt_password(ScramHash hash, std::string_view password, std::string
 // The running time depends only on the lengths.
 bool secrets_equal(std::string_view a, std::string_view b);
 std::string random_bytes(size_t count);
+// Returns a salt in the form that Kafka's tools use: 130 bits as a number in base 36. `entropy` has at least 17 bytes.
+std::string java_style_salt(std::string_view entropy);
 
 // What a server stores for one user and mechanism. It does not suffice to log in.
 struct ScramCredential {
