@@ -64,6 +64,9 @@ constexpr BrokerKey kPeltonTable[] = {
          "Time a client has to finish sending a request, or the next 1 MiB of it, before its connection is closed; 0 = "
          "no limit.",
          number<&B::request_receive_timeout_ms>),
+    acts("pelton.sasl.timeout.ms", at_least(kInt, 0), "10000", kLow, kReadOnly,
+         "Time a connection on a SASL listener has to log in before it is closed; 0 = no limit.",
+         number<&B::sasl_timeout_ms>),
     acts("pelton.shards", between(kInt, 0, 1024), "0", kLow, kReadOnly,
          "Number of shards (event loop threads); 0 = one per core.",
          number<&B::shards>),

@@ -69,18 +69,6 @@ bool is_loopback(std::string_view host) {
   return host == "localhost" || host == "::1" || host.starts_with("127.");
 }
 
-// Whether the listener speaks TLS.
-Result<bool, std::string> read_protocol(const std::string& name, const std::map<std::string, std::string>& protocols) {
-  auto found = protocols.find(name);
-  if (found == protocols.end()) {
-    return fail(fmt::format("listeners: {} has no entry in listener.security.protocol.map", name));
-  }
-  if (found->second == "PLAINTEXT") return false;
-  if (found->second == "SSL") return true;
-  return fail(fmt::format("listeners: {} uses {}, which is not supported yet; use PLAINTEXT or SSL", name,
-                          found->second));
-}
-
 Result<void, std::string> check_distinct(const std::vector<Endpoint>& endpoints,
                                          std::string_view key, bool addresses) {
   for (size_t i = 0; i < endpoints.size(); ++i) {
@@ -214,10 +202,15 @@ Result<Listeners, std::string> make_listeners(const ConfigTexts& files, const Co
     bool controller = std::ranges::count(controllers, endpoint.name) > 0;
     // As Apache Kafka: a controller's listener is PLAINTEXT where nobody says anything of protocols.
     if (controller && !has_protocols) protocols->try_emplace(endpoint.name, "PLAINTEXT");
-    auto tls = read_protocol(endpoint.name, *protocols);
-    if (!tls) return fail(tls.error());
+    auto protocol = protocols->find(endpoint.name);
+    if (protocol == protocols->end()) {
+      return fail(fmt::format("listeners: {} has no entry in listener.security.protocol.map", endpoint.name));
+    }
     auto& group = controller ? listeners.of_controllers : listeners.of_clients;
-    group.push_back({.name = endpoint.name, .bind = {bind_host(endpoint.host), endpoint.port}, .tls = *tls});
+    group.push_back({.name = endpoint.name,
+                     .bind = {bind_host(endpoint.host), endpoint.port},
+                     .tls = protocol->second.ends_with("SSL"),
+                     .sasl = protocol->second.starts_with("SASL_")});
   }
   if (listeners.of_clients.empty()) return fail("listeners: no client listener is configured");
   if (auto done = advertise(listeners, *advertised); !done) return fail(done.error());

@@ -10,7 +10,12 @@ namespace {
 
 using Address = BrokerRegistration::Endpoint;
 
-constexpr int16_t kPlaintext = 0, kSsl = 1;  // Apache Kafka's ids of security protocols
+// Returns Apache Kafka's id of the listener's security protocol.
+int16_t security_protocol_id(const ListenerConfig& listener) {
+  constexpr int16_t kPlaintext = 0, kSsl = 1, kSaslPlaintext = 2, kSaslSsl = 3;
+  if (listener.sasl) return listener.tls ? kSaslSsl : kSaslPlaintext;
+  return listener.tls ? kSsl : kPlaintext;
+}
 
 // Where a listener without an advertised address can be reached is known to its clients only; the
 // record wants a host, so it gets the one that is bound.
@@ -20,7 +25,7 @@ std::vector<Address> addresses(const BrokerConfig& config) {
     bool advertised = !listener.advertised_host.empty();
     const std::string& host = advertised ? listener.advertised_host : listener.bind.host;
     all.push_back({listener.name, host.empty() ? "localhost" : host,
-                   advertised ? listener.advertised_port : listener.bind.port, listener.tls ? kSsl : kPlaintext});
+                   advertised ? listener.advertised_port : listener.bind.port, security_protocol_id(listener)});
   }
   return all;
 }

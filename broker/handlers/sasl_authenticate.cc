@@ -1,5 +1,16 @@
+// SaslAuthenticate outside a login. During a login or re-authentication, net/authenticator.h handles the request.
+#include "proto/messages/sasl_authenticate.h"
+
 #include "broker/handlers/handlers.h"
 #include "broker/request/request.h"
+
 namespace pelton::broker::sasl_authenticate_api {
-void handle(BrokerShard&, Request& request) { request.close_connection("PLACEHOLDER"); }
+
+void handle(BrokerShard&, Request& request) {
+  if (request.decode<proto::SaslAuthenticateRequest>() == nullptr) return;
+  request.respond(proto::SaslAuthenticateResponse{
+      .error_code = static_cast<int16_t>(proto::ErrorCode::kIllegalSaslState),
+      .error_message = "SaslAuthenticate request received after successful authentication"});
 }
+
+}  // namespace pelton::broker::sasl_authenticate_api

@@ -41,6 +41,7 @@ void Arrival::start(HandshakeLine& line) {
   started_ns_ = here_.shard.loop().now_ns();
   limit_time(here_.config.connection_setup_timeout_ms, CloseReason::kSetupTimeout);
   limit_time(here_.config.connections_max_idle_ms, CloseReason::kIdle);
+  if (info_.sasl) limit_time(here_.config.sasl_timeout_ms, CloseReason::kAuthentication);
   stream_->handshake(line, handshake_);
 }
 
@@ -93,7 +94,8 @@ void Arrival::fail(TlsFailure failure, const std::string& why) {
 // False: the listener's rules have no name for the client.
 bool Arrival::name_principal() {
   const X509* certificate = SSL_get0_peer_certificate(stream_->session().ssl());
-  if (certificate == nullptr) return true;
+  // On a SASL listener the principal comes from the login, even if the client has a certificate.
+  if (certificate == nullptr || info_.sasl) return true;
   std::string subject = subject_name(certificate);
   auto name = principals_->name_of(subject);
   if (name)

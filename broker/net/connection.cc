@@ -19,7 +19,7 @@ constexpr uint64_t kLongNs = 500'000;
 }  // namespace
 
 Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
-                       ConnectionInfo info, Admission& admission, bool is_new)
+                       ConnectionInfo info, Admission& admission, const std::optional<SaslSession>& migrated)
     : set_(set),
       here_(here),
       info_(std::move(info)),
@@ -30,7 +30,7 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
               static_cast<uint32_t>(here.config.socket_request_max_bytes)),
       sender_(stream_->sender()),
       responses_(set, here, sender_),
-      deadlines_(*this, here, reader_, responses_, !is_new),
+      deadlines_(*this, here, reader_, responses_, migrated.has_value()),
       affinity_(here),
       flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
       next_turn_(Completion::bind<&Connection::on_may_read>(this)),
@@ -39,7 +39,11 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       memory_waiter_(Completion::bind<&Connection::on_may_read>(this)),
       turn_time_(kMostOfTurnNs),
       usual_ns_(kLongNs),  // Its requests count as long until they prove to be short.
-      end_(Completion::bind<&Connection::on_end>(this)) {}
+      end_(Completion::bind<&Connection::on_end>(this)) {
+  if (!info_.sasl) return;
+  authenticator_ = std::make_unique<Authenticator>(*this, here, info_, migrated.value_or(SaslSession{}));
+  limit_for_login();
+}
 
 void Connection::start(Bytes begun) {
   deadlines_.start();
@@ -51,8 +55,17 @@ void Connection::start(Bytes begun) {
 
 void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   count_frame(hold, frame.size());
+  if (authenticator_ && authenticator_->expects_raw_token()) {
+    return start_login_request(hold, frame,
+                               {.api_key = static_cast<int16_t>(proto::ApiKey::kSaslAuthenticate), .body = frame});
+  }
   auto head = proto::read_request_head(frame);
   if (!head) return end_at_bad_request("invalid request header: not a Kafka client?");
+  if (authenticator_) {
+    const Authenticator::Verdict verdict = authenticator_->admit(proto::ApiKey{head->api_key});
+    if (verdict == Authenticator::Verdict::kLogin) return start_login_request(hold, frame, *head);
+    if (verdict == Authenticator::Verdict::kRefused) return reader_.pause();
+  }
   const ApiHandler* handler = find_handler(*head);
   if (handler == nullptr) return;
 
@@ -68,8 +81,21 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   if (here_.requests_in_flight > here_.config.shelve_fetches_above) request.shelve();
 }
 
+// Quotas do not apply to a login, because the user is not known yet.
+void Connection::start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head) {
+  const ApiHandler* handler = find_handler(head);
+  if (handler == nullptr) return;
+  Request& request = begin_request(hold, frame, head);
+  login_request_ = &request;
+  reader_.pause();  // flush() resumes reading, with the limits of the authenticator's next state.
+  authenticator_->handle(request, *handler);
+  request.times().returned = here_.shard.io().now_ns();
+  count_in_turn(request.times().returned - request.times().begun);
+  request.charge();
+}
+
 void Connection::count_frame(const FrameHold& hold, size_t frame_bytes) {
-  if (!deadlines_.has_request()) ListHook<NewConnectionTag>::unlink();
+  if (!deadlines_.has_request() && !authenticator_) ListHook<NewConnectionTag>::unlink();
   deadlines_.on_frame();
   progress_.reset();
   report_buffer_progress();
@@ -132,7 +158,7 @@ Request& Connection::take_up_again(InFlight& place, MutableBytes frame, const pr
   Request& request = set_.take_request();
   request.begin(*this, {}, frame, head);
   responses_.restore(place, request);
-  quota_.before_handler(here_, request);
+  quota_.attach(here_, request);
   return request;
 }
 
@@ -143,8 +169,13 @@ void Connection::on_part_of_frame() {
 
 void Connection::on_answered(Request& request) {
   responses_.on_answered(request);
-  quota_.on_response(here_, request);
-  if (is_muted()) mute();
+  if (login_request_ == &request) {
+    login_request_ = nullptr;
+    if (!awaits_login()) ListHook<NewConnectionTag>::unlink();
+  } else {
+    quota_.on_response(here_, request);
+    if (is_muted()) mute();
+  }
   if (waits_for_ == &request) {
     waits_for_ = nullptr;
     here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
@@ -192,6 +223,7 @@ void Connection::update_reading() {
   if (ends()) return;
   bool full = move_timer_.active() || mute_timer_.active() || waits_for_ != nullptr || had_its_turn_ ||
               next_turn_.pending() || responses_.is_full();
+  if (authenticator_ && limit_for_login()) full = true;
   // Who has nothing under way is always served: what it waits for would not free the memory.
   if (set_.memory().is_short() && requests() > 0) {
     full = true;
@@ -205,6 +237,19 @@ void Connection::update_reading() {
   reader_.resume();
 }
 
+// Sets the frame limits for the authenticator's state, and returns whether reading has to pause.
+bool Connection::limit_for_login() {
+  if (!authenticator_->in_progress()) {
+    reader_.expect(FrameKind::kRequest, static_cast<uint32_t>(here_.config.socket_request_max_bytes));
+    return false;
+  }
+  // A negative sasl.server.max.receive.size means no limit of its own, as in Apache Kafka.
+  reader_.expect(authenticator_->expects_raw_token() ? FrameKind::kRawToken : FrameKind::kLoginRequest,
+                 std::min(static_cast<uint32_t>(here_.config.sasl_max_frame_bytes),
+                          static_cast<uint32_t>(here_.config.socket_request_max_bytes)));
+  return authenticator_->is_busy() || (awaits_login() && requests() > 0);
+}
+
 // ---------------------------------------------------------------- quotas
 
 bool Connection::is_muted() const { return quota_.muted_until_ns() > here_.shard.loop().now_ns(); }
@@ -213,10 +258,14 @@ bool Connection::is_muted() const { return quota_.muted_until_ns() > here_.shard
 void Connection::mute() {
   if (ends()) return;
   reader_.pause();
-  here_.shard.loop().timers().start(mute_timer_, quota_.muted_until_ns());
+  Loop& loop = here_.shard.loop();
+  // The timer fires early during a long mute, because the quota may have been raised.
+  loop.timers().start(mute_timer_,
+                      std::min(quota_.muted_until_ns(), loop.now_ns() + quota::ConnectionQuota::kRefreshIntervalNs));
 }
 
 void Connection::on_mute_timer() {
+  quota_.refresh(here_);
   if (is_muted()) return mute();
   deadlines_.on_unmuted();
   here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading, or completes a migration.

@@ -1,5 +1,5 @@
 // Connection: one client's socket. It starts a request for each frame, decides when reading pauses, and ends or
-// migrates the socket. Its parts are ResponseQueue, ConnectionDeadlines and ShardAffinity.
+// migrates the socket. Its parts are ResponseQueue, ConnectionDeadlines, ShardAffinity and Authenticator.
 //
 // It belongs to the shard that adopted the socket. ConnectionSet creates it, and it destroys itself when the socket is
 // closed and none of its requests, receives or sends is in progress. The descriptor does not wait for requests.
@@ -17,6 +17,8 @@
 #include <memory>
 #include <optional>
 
+#include "broker/net/api_handler.h"
+#include "broker/net/authenticator.h"
 #include "broker/net/connection_deadlines.h"
 #include "broker/net/farewell.h"
 #include "broker/net/frame_reader.h"
@@ -34,7 +36,6 @@ namespace pelton::broker {
 
 class ConnectionSet;
 struct Admission;
-struct ApiHandler;
 struct ConnectionTag;
 struct NewConnectionTag;
 
@@ -43,9 +44,9 @@ class Connection final : public FrameSink,
                          public ListHook<ConnectionTag>,
                          public ListHook<NewConnectionTag> {
  public:
-  // stream: of `socket`. is_new: not moved here from another shard.
+  // `stream` reads and writes `socket`. Only a connection that has migrated here has a session.
   Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
-             ConnectionInfo info, Admission& admission, bool is_new);
+             ConnectionInfo info, Admission& admission, const std::optional<SaslSession>& migrated);
   ~Connection() override { CHECK(reader_.idle()); }
 
   // Returns the connection that received the request. Connection is the only kind of RequestOrigin.
@@ -59,6 +60,8 @@ class Connection final : public FrameSink,
   void drain();
   // The same for one whose listener is closed: what waits is answered with what there is.
   void end_with_listener();
+  // Stops reading, makes waiting requests respond, and closes when the responses are sent or a deadline passes.
+  void end_soon(CloseReason reason, const char* why = nullptr);
 
   const ConnectionInfo& info() const override { return info_; }
   BrokerShard& broker_shard() override { return here_; }
@@ -125,10 +128,13 @@ class Connection final : public FrameSink,
   void count_frame(const FrameHold& hold, size_t frame_bytes);
   const ApiHandler* find_handler(const proto::RequestHead& head);
   Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
+  void start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
+  bool awaits_login() const { return authenticator_ && !authenticator_->has_logged_in(); }
   void count_in_turn(uint64_t took_ns);
   void go_on_next_turn();
   void flush();
   void update_reading();
+  bool limit_for_login();
   void on_may_read(int32_t) { update_reading(); }
   void mute();
   void on_mute_timer();
@@ -140,10 +146,10 @@ class Connection final : public FrameSink,
   void begin_move(Pace pace);
   void move_if_ready();
   void end_after_sending(CloseReason reason, const char* why = nullptr);
-  void end_soon(CloseReason reason, const char* why = nullptr);
   void end_at_bad_request(const char* why) { end_soon(CloseReason::kBadRequest, why); }
   void end_at_cut(const ResponseQueue::Cut& cut);
   void note_reason(CloseReason reason, const char* why);
+  uint64_t linger_ns() const;
   void end_if_done();
   Farewell& farewell();
   bool tells_the_end() const;
@@ -163,6 +169,8 @@ class Connection final : public FrameSink,
   ConnectionDeadlines deadlines_;
   ShardAffinity affinity_;
   quota::ConnectionQuota quota_;
+  std::unique_ptr<Authenticator> authenticator_;  // It is null unless the listener requires SASL.
+  const Request* login_request_ = nullptr;        // The authenticator has not responded to it yet.
   TurnEnd flush_;
   int32_t session_id_ = 0;  // The fetch session, which migrates with the connection.
 

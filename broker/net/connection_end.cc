@@ -16,8 +16,8 @@ namespace {
 constexpr uint64_t kMoveWaitsNs = 1'000'000'000;
 // A client that closed its half, or was told to, still gets the answers that come within this time.
 constexpr uint64_t kHalfClosedNs = 30'000'000'000;
-// Less of one that is told while the broker stops, which waits for it.
-constexpr uint64_t kHalfClosedAtStopNs = 1'000'000'000;
+// The time is shorter for a client that has not logged in, and while the broker stops and waits for the connection.
+constexpr uint64_t kShortLingerNs = 1'000'000'000;
 
 }  // namespace
 
@@ -42,11 +42,13 @@ void Connection::begin_move(Pace pace) {
 
 void Connection::move_if_ready() {
   if (!move_timer_.active() || ends() || requests() > 0 || !sender_.idle() || is_muted()) return;
+  if (authenticator_ && authenticator_->in_progress()) return;
   here_.shard.loop().timers().cancel(move_timer_);
   // More bytes are arriving, so the connection tries again later.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   state_ = State::kDetached;
-  set_.hand_over(affinity_.target(), socket_, stream_->take_tls(), reader_.unread(), info_, session_id_, admission_);
+  set_.hand_over(affinity_.target(), socket_, stream_->take_tls(), reader_.unread(), info_, session_id_,
+                 authenticator_ ? authenticator_->session() : SaslSession{}, admission_);
   reader_.stop();
 }
 
@@ -60,6 +62,10 @@ void Connection::on_read_end(ReadEnd end) {
                      "client sent a TLS handshake to a plaintext listener; check its security.protocol");
       [[fallthrough]];  // they were the first bytes on this shard only
     case ReadEnd::kBadFrameSize:
+      if (authenticator_ && authenticator_->in_progress()) {
+        return authenticator_->refuse(
+            "invalid or oversized frame during SASL authentication (see sasl.server.max.receive.size)");
+      }
       return end_at_bad_request("invalid or oversized request (see socket.request.max.bytes): not a Kafka client?");
     case ReadEnd::kError:
       if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "TLS protocol error");
@@ -73,6 +79,8 @@ void Connection::on_read_end(ReadEnd end) {
       return end_after_sending(CloseReason::kClient);
   }
 }
+
+uint64_t Connection::linger_ns() const { return awaits_login() ? kShortLingerNs : kHalfClosedNs; }
 
 void Connection::note_reason(CloseReason reason, const char* why) {
   if (!reason_) reason_ = reason;
@@ -90,20 +98,21 @@ void Connection::end_after_sending(CloseReason reason, const char* why) {
 void Connection::end_soon(CloseReason reason, const char* why) {
   end_waits();
   // Some go on all the same (a group that rebalances), and nobody hears of the client's end any more.
-  deadlines_.close_within(kHalfClosedNs);
+  deadlines_.close_within(linger_ns());
   end_after_sending(reason, why);
 }
 
 // At a bad request that its handler found: those before it have their answers, those behind it get none.
 void Connection::end_at_cut(const ResponseQueue::Cut& cut) {
   if (cut.reason == CloseReason::kMemory) set_.memory_shedding().on_rejected_request();
-  deadlines_.close_within(kHalfClosedNs);
+  deadlines_.close_within(linger_ns());
   end_after_sending(cut.reason, cut.why);
 }
 
 void Connection::drain() {
   if (tells_the_end()) return close(CloseReason::kStopping);
   end_after_sending(CloseReason::kStopping);
+  if (authenticator_) authenticator_->abort();
 }
 
 void Connection::end_with_listener() {
@@ -118,6 +127,7 @@ void Connection::close(CloseReason reason, const char* why) {
   (void)stream_->finish();
   here_.shard.io().shutdown(socket_);
   sender_.abort();
+  if (authenticator_) authenticator_->abort();
   end_waits();
   here_.shard.loop().at_turn_end(flush_);
 }
@@ -139,7 +149,7 @@ bool Connection::takes_leave() {
   if (half_closed_ && stream_->finish()) return false;
   if (!tells_the_end()) {
     if (!reader_.idle() && posix::all_has_arrived(socket_)) return false;
-    deadlines_.close_within(here_.stopping ? kHalfClosedAtStopNs : kHalfClosedNs);
+    deadlines_.close_within(here_.stopping ? kShortLingerNs : linger_ns());
     farewell().tell();
   }
   if (reader_.idle()) farewell_->read();  // else on_stopped() comes by here again
@@ -170,6 +180,7 @@ void Connection::on_end(int32_t) {
   if (!reader_.idle() || memory_waiter_.retry.pending() || next_turn_.pending() || (farewell_ && !farewell_->idle()))
     return here_.shard.loop().post(end_);
   deadlines_.cancel();
+  if (authenticator_) authenticator_->abort();
   for (Timer* timer : {&move_timer_, &mute_timer_}) here_.shard.loop().timers().cancel(*timer);
   if (std::exchange(state_, State::kDetached) != State::kDetached) {
     ++here_.counters.connections_closed[static_cast<size_t>(reason_.value_or(CloseReason::kClient))];

@@ -159,6 +159,7 @@ ConnectionInfo ConnectionSet::describe(const ListenerConfig& listener, const Soc
   info.listener = listener.name;
   info.controller = std::ranges::count(here_.config.controller_listeners, listener.name, &ListenerConfig::name) > 0;
   info.first_broker_id = listener.first_broker_id;
+  info.sasl = listener.sasl;
   info.client = client;
   info.dialled = local;
   info.id = (uint64_t{here_.shard.id()} << 48) | ++next_id_;
@@ -167,14 +168,14 @@ ConnectionInfo ConnectionSet::describe(const ListenerConfig& listener, const Soc
 
 void ConnectionSet::start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
                                      Admission& admission) {
-  add(socket, std::move(stream), std::move(info), admission, true).start({});
+  add(socket, std::move(stream), std::move(info), admission, std::nullopt).start({});
 }
 
 Connection& ConnectionSet::add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
-                               Admission& admission, bool is_new) {
-  auto* connection = new Connection(*this, here_, socket, std::move(stream), std::move(info), admission, is_new);
+                               Admission& admission, const std::optional<SaslSession>& migrated) {
+  auto* connection = new Connection(*this, here_, socket, std::move(stream), std::move(info), admission, migrated);
   connections_.push_back(*connection);
-  if (is_new) new_connections_.push_back(*connection);
+  if (!migrated) new_connections_.push_back(*connection);
   tls_connections_.begins(connection->info().tls.get());
   ++open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);
@@ -254,6 +255,7 @@ struct ConnectionSet::HandOver {
   std::vector<uint8_t> unread;
   ConnectionInfo info;
   std::shared_ptr<FetchSession> session;
+  SaslSession sasl;
   Admission& admission;
   bool taken = false;
   Message offer = Message::bind<&HandOver::offered>(this);
@@ -279,7 +281,7 @@ struct ConnectionSet::HandOver {
     ConnectionSet& set = *broker.connections;
     set.sessions_.put(std::move(session), broker.shard.loop().now_ns());
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
-    Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, false);
+    Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, sasl);
     if (broker.stopping) return connection.drain();
     if (set.acceptors_.find(admission.opening) == nullptr) return connection.end_with_listener();
     connection.start(unread);
@@ -297,9 +299,10 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work, Pace pace) co
 }
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
-                              const ConnectionInfo& info, int32_t session_id, Admission& admission) {
+                              const ConnectionInfo& info, int32_t session_id, const SaslSession& sasl,
+                              Admission& admission) {
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
-                                  info, sessions_.take(session_id), admission};
+                                  info, sessions_.take(session_id), sasl, admission};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }

@@ -56,7 +56,7 @@ class ConnectionSet {
   // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
   // One that stops gives it back.
   void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
-                 const ConnectionInfo& info, int32_t session_id, Admission& admission);
+                 const ConnectionInfo& info, int32_t session_id, const SaslSession& sasl, Admission& admission);
 
   // --- shutdown, in this order ---
   void stop_accepting() { acceptors_.close_all(); }
@@ -105,7 +105,7 @@ class ConnectionSet {
   };
 
   Connection& add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info, Admission& admission,
-                  bool is_new);
+                  const std::optional<SaslSession>& migrated);
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
   std::vector<ShedCandidate> shed_candidates(size_t count, const ShedFilter& filter, bool may_scan_all);
@@ -130,7 +130,7 @@ class ConnectionSet {
   IntrusiveList<Admission, OwnedTag> admissions_;
   Acceptors acceptors_;
   IntrusiveList<Connection, ConnectionTag> connections_;
-  IntrusiveList<Connection, NewConnectionTag> new_connections_;  // Those without a first request, the oldest first.
+  IntrusiveList<Connection, NewConnectionTag> new_connections_;  // They await a first request or a login, oldest first.
   uint64_t next_full_scan_ns_ = 0;
   MemoryShedding memory_shedding_;
   size_t open_ = 0;

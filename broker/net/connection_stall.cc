@@ -40,6 +40,12 @@ size_t Connection::held_frame_bytes() const { return reader_.pooled_bytes() + (r
 
 std::optional<ShedRank> Connection::sample_stall() {
   if (closed()) return std::nullopt;
+  if (awaits_login()) {
+    // Neither bytes nor requests count as progress, because any client can send them without credentials.
+    const bool patient = here_.shard.loop().now_ns() - started_ns() < kFirstRequestPatienceNs;
+    if (patient || authenticator_->is_checking_token()) return std::nullopt;
+    return ShedRank{.established = false, .since_ns = started_ns()};
+  }
   const bool established = deadlines_.has_request();
   // The kernel takes more bytes only when much of the send buffer is free, so its queue shows progress sooner.
   const int64_t undelivered = responses_.sending() > 0 ? unacknowledged_bytes(socket_) : 0;

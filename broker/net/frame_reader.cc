@@ -194,9 +194,11 @@ bool FrameReader::begins_tls() const { return block_->data[0] == 0x16 && block_-
 
 uint32_t FrameReader::most_bytes() const {
   size_t key_at = start_ + proto::kFrameSizeBytes;
-  bool of_stranger = filled_ >= key_at + sizeof(int16_t) &&
-                     comes_before_authentication(proto::ApiKey{load_be<int16_t>(block_->data + key_at)});
-  return of_stranger ? std::min(max_frame_bytes_, kMostOfStrangers) : max_frame_bytes_;
+  if (kind_ == FrameKind::kRawToken || filled_ < key_at + sizeof(int16_t)) return max_frame_bytes_;
+  const proto::ApiKey key{load_be<int16_t>(block_->data + key_at)};
+  const bool small =
+      kind_ == FrameKind::kLoginRequest ? key != proto::ApiKey::kSaslAuthenticate : comes_before_authentication(key);
+  return small ? std::min(max_frame_bytes_, kMostOfStrangers) : max_frame_bytes_;
 }
 
 bool FrameReader::take_frame() {
@@ -207,7 +209,8 @@ bool FrameReader::take_frame() {
   }
   uint8_t* data = block_->data + start_ + proto::kFrameSizeBytes;
   int32_t size = load_be<int32_t>(block_->data + start_);
-  if (size < static_cast<int32_t>(proto::kMinRequestBytes) || static_cast<uint32_t>(size) > most_bytes()) {
+  const int32_t min_size = kind_ == FrameKind::kRawToken ? 0 : static_cast<int32_t>(proto::kMinRequestBytes);
+  if (size < min_size || static_cast<uint32_t>(size) > most_bytes()) {
     end(ReadEnd::kBadFrameSize);
     return false;
   }

@@ -27,6 +27,12 @@ enum class ReadEnd : uint8_t {
   kTlsHello,       // the peer's first bytes begin a TLS handshake
 };
 
+enum class FrameKind : uint8_t {
+  kRequest,
+  kLoginRequest,  // A SaslAuthenticate request may use the whole limit.
+  kRawToken,      // A SASL token has no request header, and may be empty.
+};
+
 class FrameSink {
  public:
   virtual ~FrameSink() = default;
@@ -58,6 +64,11 @@ class FrameReader {
 
   // begun: unread() of the reader that had the socket before.
   void start(Bytes begun = {});
+  // Applies to the frames that have not been handed out yet. Their size is checked before their body is buffered.
+  void expect(FrameKind kind, uint32_t max_frame_bytes) {
+    kind_ = kind;
+    max_frame_bytes_ = max_frame_bytes;
+  }
   // Stops handing out frames and receiving more than what is under way.
   void pause() { paused_ = true; }
   void resume();
@@ -107,6 +118,7 @@ class FrameReader {
   TurnLine& turns_;
   FrameSink& sink_;
   uint32_t max_frame_bytes_;
+  FrameKind kind_ = FrameKind::kRequest;
   RecvOp recv_;
   BufferWaiter buffer_;  // in line for memory
   TurnPlace place_;

@@ -1,5 +1,7 @@
 #include "broker/request/reply.h"
 
+#include <algorithm>
+
 #include "proto/messages/frame.h"
 
 namespace pelton::broker {
@@ -24,6 +26,14 @@ MutableBytes Reply::make_room(size_t body_size, int16_t api_key, int16_t version
     capacity_ = bytes_used_;
   }
   return {buffer_.get(), bytes_used_};
+}
+
+void Reply::encode_raw(Bytes bytes) {
+  frame_bytes_ = bytes.size();
+  bytes_used_ = capacity_ = proto::kFrameSizeBytes + frame_bytes_;
+  buffer_ = std::make_unique_for_overwrite<uint8_t[]>(bytes_used_);
+  store_be<int32_t>(buffer_.get(), static_cast<int32_t>(frame_bytes_));
+  std::ranges::copy(bytes, buffer_.get() + proto::kFrameSizeBytes);
 }
 
 void Reply::write_head(proto::WireWriter& out, int16_t api_key, int16_t version,

@@ -67,7 +67,7 @@ void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes fram
   size_t body_at = static_cast<size_t>(head.body.data() - frame.data());
   if (frame.size() <= kCopiedFrame) {
     auto copy = arena_.array<uint8_t>(frame.size());
-    std::memcpy(copy.data(), frame.data(), frame.size());
+    std::ranges::copy(frame, copy.begin());
     if (!client.empty()) {
       size_t client_at = static_cast<size_t>(as_bytes(client).data() - frame.data());
       client = as_text(Bytes(copy).subspan(client_at, client.size()));
@@ -105,6 +105,11 @@ void Request::respond_encoded(Bytes body) {
     void encode(proto::WireWriter& out, int16_t) const { out.write_raw(bytes); }
   };
   reply_.encode(Encoded{body}, static_cast<int16_t>(api_key_), version_, correlation_id_);
+  finish();
+}
+
+void Request::respond_raw(Bytes token) {
+  reply_.encode_raw(token);
   finish();
 }
 

@@ -42,7 +42,7 @@ void write_times(proto::JsonDump& json, const Request& request, uint64_t sent_ns
       {"requestQueueTimeMs", ms(at.received, at.begun)},
       {"localTimeMs", ms(at.begun, local_end)},
       {"remoteTimeMs", ms(local_end, at.answered)},
-      {"throttleTimeMs", 0},
+      {"throttleTimeMs", request.throttle_ms()},
       {"responseQueueTimeMs", ms(at.answered, at.queued)},
       {"sendTimeMs", ms(at.queued, sent_ns)}};
   for (const auto& [name, time] : times) {
@@ -54,7 +54,7 @@ void write_times(proto::JsonDump& json, const Request& request, uint64_t sent_ns
 void write_connection(proto::JsonDump& json, const ConnectionInfo& from) {
   const std::pair<std::string_view, std::string> facts[] = {
       {"connection", fmt::format("{}-{}-{}", from.dialled.to_string(), from.client.to_string(), from.id)},
-      {"securityProtocol", from.tls ? "SSL" : "PLAINTEXT"},
+      {"securityProtocol", std::string(from.sasl ? "SASL_" : "") + (from.tls ? "SSL" : "PLAINTEXT")},
       {"principal", from.principal},
       {"listener", from.listener}};
   for (const auto& [name, fact] : facts) {
@@ -63,11 +63,19 @@ void write_connection(proto::JsonDump& json, const ConnectionInfo& from) {
   }
 }
 
+// Neither the request nor the response of these APIs is shown.
+bool carries_credentials(proto::ApiKey api) {
+  using enum proto::ApiKey;
+  return api == kSaslAuthenticate || api == kAlterUserScramCredentials || api == kDescribeUserScramCredentials ||
+         api == kCreateDelegationToken || api == kRenewDelegationToken || api == kExpireDelegationToken ||
+         api == kDescribeDelegationToken;
+}
+
 }  // namespace
 
 bool may_be_logged(proto::ApiKey api, size_t bytes) {
   return bytes <= kMostLogged && api != proto::ApiKey::kProduce && api != proto::ApiKey::kAlterConfigs &&
-         api != proto::ApiKey::kIncrementalAlterConfigs;
+         api != proto::ApiKey::kIncrementalAlterConfigs && !carries_credentials(api);
 }
 
 void log_request(const Request& request, const LoggedRequest& logged, uint64_t sent_ns) {
@@ -77,8 +85,11 @@ void log_request(const Request& request, const LoggedRequest& logged, uint64_t s
   write_header(json, request);
   for (const auto& [name, dumped] : {std::pair("request", &logged.asked), std::pair("response", &logged.answered)}) {
     json.key(name);
-    if (dumped->empty()) json.null();
-    line += *dumped;
+    if (dumped->empty() || carries_credentials(request.api_key())) {
+      json.null();
+    } else {
+      line += *dumped;
+    }
   }
   write_times(json, request, sent_ns);
   write_connection(json, request.connection());
