@@ -1,7 +1,6 @@
 // Authorizes the partitions of a request with one check, and one audit entry, for each topic entry.
 #pragma once
 
-#include <optional>
 #include <string_view>
 
 #include "broker/auth/authorize.h"
@@ -14,7 +13,7 @@ class TopicPermission {
 
   // `topic` must be a view into the request. The partitions of an entry share that view, so its address identifies it.
   [[nodiscard]] bool allows(std::string_view topic) {
-    if (!topic_ || topic_->data() != topic.data() || topic_->size() != topic.size()) {
+    if (topic.empty() || topic_.data() != topic.data() || topic_.size() != topic.size()) {
       topic_ = topic;
       allowed_ = authorize(request_, operation_, ResourceType::kTopic, topic);
     }
@@ -24,7 +23,7 @@ class TopicPermission {
  private:
   const Request& request_;
   Operation operation_;
-  std::optional<std::string_view> topic_;
+  std::string_view topic_;
   bool allowed_ = false;
 };
 
