@@ -105,7 +105,7 @@ void SaslAuthenticator::on_response(Response& response) {
 
 void SaslAuthenticator::on_challenge(std::string_view challenge, int64_t session_lifetime_ms) {
   if (step_ == Step::kScramFirst) {
-    auto message = scram_->final_message(challenge);
+    auto message = scram_->final_message(challenge, &credentials_.salted_password);
     return message ? send_message(Step::kScramFinal, *message) : fail(message.error());
   }
   if (step_ == Step::kScramFinal) {

@@ -19,7 +19,7 @@ namespace pelton::client::detail {
 struct SaslCredentials {
   SaslCredentials(Loop& loop, const ClientConfig& config) : tokens(loop, config) {}
   TokenSource tokens;
-  //CACHE
+  proto::sasl::SaltedPassword salted_password;  // With it, PBKDF2 runs once and not for every login.
 };
 
 class SaslAuthenticator final : public Authenticator, private TokenWaiter {

@@ -57,7 +57,7 @@ TEST(ClientConfig, RejectsBadValues) {
     EXPECT_THAT(error_of("request.timeout.ms", value), HasSubstr("an integer from 0 to 2147483647")) << value;
   }
   EXPECT_THAT(error_of("pelton.io.backend", "kqueue"), HasSubstr("one of auto, epoll, io_uring"));
-  EXPECT_THAT(error_of("security.protocol", "sasl_ssl"), HasSubstr("does not support SASL"));
+  EXPECT_THAT(error_of("security.protocol", "sasl_ssl"), HasSubstr("sasl.mechanism is required"));
 }
 
 TEST(ClientConfig, AcceptsHarmlessJavaProperties) {
