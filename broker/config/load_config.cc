@@ -245,7 +245,8 @@ class Loader {
     if (config_.listeners.empty()) return;
     for (const auto& [name, setting] : merged_.settings) {
       std::string_view base = without_listener(name);
-      bool is_read = is_listener_limit_key(base) || is_listener_ssl_key(base) || is_mechanism_key(base);
+      bool is_read = is_listener_limit_key(base) || is_listener_ssl_key(base) ||
+                     (is_mechanism_key(base) && find_broker_key(base)->acts());
       if (base == name || !is_read) continue;
       auto owns = [&](const ListenerConfig& each) { return setting.key.starts_with(listener_key(each.name, "")); };
       if (std::ranges::any_of(config_.listeners, owns) || std::ranges::any_of(config_.controller_listeners, owns)) {

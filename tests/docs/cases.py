@@ -43,6 +43,10 @@ def tls():
     _follow("docs/tls.md")
 
 
+def authentication():
+    _follow("docs/authentication.md")
+
+
 def metric_names():
     """The monitoring page names exactly the metrics that the broker exports."""
     with _checkout() as place:
@@ -54,7 +58,7 @@ def metric_names():
     assert exported == documented, f"undocumented: {exported - documented}; not exported: {documented - exported}"
 
 
-CASES = [relative_links, api_table, figures, readme, getting_started, cli, tls, metric_names]
+CASES = [relative_links, api_table, figures, readme, getting_started, cli, tls, authentication, metric_names]
 
 
 def _markdown_files():

@@ -17,6 +17,13 @@ unit_programs += {
   ],
 }
 
+unit_programs += {
+  'name' : 'sasl',
+  'folder' : 'proto',
+  'uses' : [sasl_dep],
+  'files' : ['sasl/jaas_test.cc', 'sasl/scram_test.cc'],
+}
+
 test(
   'generator',
   python,

@@ -227,9 +227,9 @@ TEST(LoadConfig, SaysWhatIsWrongAndWhere) {
       {"controller.quorum.voters=1@a:1,2@b:1,3@c:1",
        "server.properties line 1: controller.quorum.voters=1@a:1,2@b:1,3@c:1: a multi-node quorum is not supported "
        "yet; list only this node as a voter"},
-      {"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-       "server.properties line 1: authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer: "
-       "authorizers are not supported yet, and starting without one would give every client full access"},
+      {"authorizer.class.name=kafka.security.authorizer.AclAuthorizer",
+       "server.properties line 1: authorizer.class.name=kafka.security.authorizer.AclAuthorizer: Pelton cannot load "
+       "Java classes; the only authorizer is org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
   };
   for (const BadLine& line : lines) EXPECT_EQ(errors(file(line.text)), Sentences{line.error});
 }
@@ -246,8 +246,6 @@ TEST(LoadConfig, SaysWhatIsWrongWithListeners) {
        "listeners: \"PLAINTEXT://a b:9092\": the host must be an address, a name or empty"},
       {"listeners=PLAINTEXT://a/b:9092",
        "listeners: \"PLAINTEXT://a/b:9092\": the host must be an address, a name or empty"},
-      {"listeners=SASL_SSL://:9093",
-       "listeners: SASL_SSL uses SASL_SSL, which is not supported yet; use PLAINTEXT or SSL"},
       {"listeners=INSIDE://:9092", "listeners: INSIDE has no entry in listener.security.protocol.map"},
       {"listeners=PLAINTEXT://:1,PLAINTEXT://:2", "listeners: PLAINTEXT is listed twice"},
       {"listeners=A://:1,B://:1\nlistener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",
@@ -304,11 +302,11 @@ TEST(LoadConfig, ControllersListeners) {
   ASSERT_EQ(config.controller_listeners.size(), 1u);
   EXPECT_EQ(config.controller_listeners[0].bind.host, "::1");
   EXPECT_EQ(config.controller_listeners[0].advertised_host, "c.example");
-  EXPECT_EQ(errors(file("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n"
-                        "controller.listener.names=CONTROLLER\n"
-                        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL")),
-            Sentences{"server.properties line 1: listeners: CONTROLLER uses SASL_SSL, which is not supported yet; use "
-                      "PLAINTEXT or SSL"});
+  config = loaded(file("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n"
+                       "controller.listener.names=CONTROLLER\n"
+                       "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL"));
+  EXPECT_TRUE(config.controller_listeners[0].sasl && config.controller_listeners[0].tls);
+  EXPECT_FALSE(config.listeners[0].sasl);
 }
 
 TEST(LoadConfig, ListenersOfEveryForm) {
@@ -364,12 +362,13 @@ TEST(LoadConfig, AllErrorsAreToldAtOnce) {
 
 TEST(LoadConfig, UnknownKeysAreToldAndIgnored) {
   Sentences notices;
-  loaded(file("my.own.setting=1\nretention.ms=5\nlistener.name.x.sasl.login.class=X\n"), &notices);
+  loaded(file("my.own.setting=1\nretention.ms=5\nlistener.name.x.sasl.kerberos.service.name=X\n"), &notices);
   Sentences expected = {
       "server.properties line 1: unknown key my.own.setting is ignored",
       "server.properties line 2: retention.ms is a topic key and is ignored in the broker configuration; the broker "
       "key is log.retention.ms",
-      "SASL and ACLs are not supported yet; these keys are ignored: listener.name.x.sasl.login.class"};
+      "Kerberos and delegation tokens are not supported; these keys are ignored: "
+      "listener.name.x.sasl.kerberos.service.name"};
   std::ranges::sort(notices);
   std::ranges::sort(expected);
   EXPECT_EQ(notices, expected);
@@ -459,7 +458,7 @@ TEST(Keys, TableIsSortedDistinctAndSaysWhatEachKeyDoes) {
     // two that make the listeners are read together.
     EXPECT_FALSE(key->acts() && key->mode != UpdateMode::kReadOnly && key->set == nullptr &&
                  key->name != "min.insync.replicas" && !is_listener_ssl_key(key->name) &&
-                 !is_listeners_key(key->name))
+                 !is_listeners_key(key->name) && !is_mechanism_key(key->name))
         << key->name;
     if (key->default_value) {
       EXPECT_TRUE(parse_value(key->rule, *key->default_value).has_value()) << key->name;
