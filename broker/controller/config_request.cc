@@ -54,8 +54,6 @@ ConfigFault check_allowed(const Request& request, const ConfigChange& change) {
 }
 
 ConfigFault change_loggers(BrokerShard& here, const Request& request, const ConfigChange& change, bool validate_only) {
-  if (change.replaces)
-    return {ErrorCode::kInvalidRequest, "logger levels can only be changed with IncrementalAlterConfigs"};
   ConfigFault named = check_broker_name(change.name, here.config.node_id, false);
   if (named.error != ErrorCode::kNone) return named;
   for (const ConfigAlteration& alteration : change.alterations) {
@@ -84,6 +82,8 @@ bool preprocess(BrokerShard& here, const Request& request, ConfigRequest& asked)
       continue;
     }
     outcome = check_alterations(change);
+    if (change.replaces && static_cast<ConfigResourceType>(change.type) == kBrokerLogger)
+      outcome = {ErrorCode::kInvalidRequest, "logger levels can only be changed with IncrementalAlterConfigs"};
     if (outcome.error == ErrorCode::kNone) outcome = check_allowed(request, change);
     if (outcome.error != ErrorCode::kNone) continue;
     if (static_cast<ConfigResourceType>(change.type) == kBrokerLogger) {

@@ -104,7 +104,7 @@ bool check(const Request& request, KeyType type, std::span<Coordinator> answers)
     if (!known) {
       set_error(answer, ErrorCode::kInvalidRequest, "unknown key type");
     } else if (!allowed(request, type, answer.key)) {
-      set_error(answer, refusal(type));
+      set_error(answer, refusal(type), "not authorized to find this coordinator");
     } else if (type == KeyType::kShare) {
       // An error that clients do not retry: waiting does not bring the feature.
       set_error(answer, ErrorCode::kUnsupportedVersion, "share groups are not supported by this broker");

@@ -38,7 +38,10 @@ class Session:
 
     # Talking.
     def connect(self, client_id="script"):
-        connection = Connection(self.broker.port, client_id=client_id)
+        return self.adopt(Connection(self.broker.port, client_id=client_id))
+
+    def adopt(self, connection):
+        """Lets the session close the connection and count its requests."""
         self._connections.append(connection)
         return connection
 
