@@ -26,15 +26,13 @@ class AuditBudget {
 
   // `events` is a literal that names the lines in the report.
   AuditBudget(Loop& loop, std::string_view events) : loop_(loop), events_(events) {}
-  ~AuditBudget() { end_period(); }
   AuditBudget(const AuditBudget&) = delete;
   AuditBudget& operator=(const AuditBudget&) = delete;
 
   bool admit(const ConnectionInfo& connection);
-
- private:
   void end_period();
 
+ private:
   Loop& loop_;
   std::string_view events_;
   std::vector<size_t> clients_;  // It has a hash of the principal and the address for each line of this period.
@@ -49,6 +47,11 @@ class AuditLog {
   void record_denial(const Request& request, Operation operation, ResourceType type, std::string_view resource);
   void record_failed_login(const ConnectionInfo& connection, std::string_view mechanism, std::string_view user,
                            std::string_view reason);
+  // Reports the suppressed lines now. Call it at shutdown, when no more requests arrive.
+  void flush() {
+    denials_.end_period();
+    failed_logins_.end_period();
+  }
 
  private:
   AuditBudget denials_;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/auth/audit_log.h"
 #include "broker/controller/log_dir_failures.h"
 #include "broker/controller/writer.h"
 #include "broker/group/group_shard.h"
@@ -72,6 +73,7 @@ void ServerStop::OneShard::enter(Shard& shard) {
       here.connections->drain();
       return wait(kDrainNs);
     case Phase::kSync:
+      here.audit->flush();
       here.partitions->request_syncs();
       return wait(kNoLimit);
     case Phase::kClose:

@@ -10,6 +10,7 @@ from tests.support import processes
 
 CLASSES = {
     "client-compatibility": "org.apache.kafka.tools.ClientCompatibilityTest",
+    "kafka-acls": "org.apache.kafka.tools.AclCommand",
     "kafka-broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
     "kafka-cluster": "org.apache.kafka.tools.ClusterTool",
     "kafka-configs": "org.apache.kafka.tools.ConfigCommand",

@@ -20,7 +20,7 @@ _WRONG = {
     "max.connections=-1": "max.connections=-1: must be at least 0",
     "pelton.connection.setup.timeout.ms=soon": "not a whole number",
     "listeners=PLAINTEXT://nowhere": "listeners",
-    "authorizer.class.name=org.example.Mine": "authorizers are not supported yet",
+    "authorizer.class.name=org.example.Mine": "the only authorizer is",
 }
 
 

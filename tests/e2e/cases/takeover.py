@@ -216,7 +216,8 @@ def unused_features_are_accepted(context):
     _expect_refusal(context, [directory.path], _TIERED, "remote-log-index-cache is not empty")
     (cache / "0_index").unlink()
     broker = _start(context, directory.path)
-    await_log(broker, "SCRAM credentials (1)", "delegation tokens (1)", "client quotas (1)", "state of share groups")
+    await_log(broker, "delegation tokens (1)", "state of share groups")
+    expect(broker.log_file.read_text().count("not enforced") == 1, "a warning about SCRAM users or quotas")
     expect("ACLs" not in broker.log_file.read_text(), "a warning about ACLs that do not exist")
     _expect_records(broker, directory.topic_id, 1)
 

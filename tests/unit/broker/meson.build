@@ -41,6 +41,9 @@ unit_programs += {
     'net/connection_move_test.cc',
     'net/connection_rate_test.cc',
     'net/frame_reader_test.cc',
+    'oauth/initial_response_test.cc',
+    'oauth/jwt_test.cc',
+    'oauth/key_source_test.cc',
     'produce/compression_cost_test.cc',
     'produce/prepare_test.cc',
     'produce/produce_order_test.cc',
@@ -75,16 +78,27 @@ unit_programs += {
   ],
 }
 
-# Each of these replaces the authorizer or operator new, so it needs a program of its own.
-standalone = {
-  'authorize' : 'auth/authorize_test.cc',
-  'replica_fetch' : 'fetch/replica_fetch_test.cc',
-  'write_txn_markers' : 'handlers/write_txn_markers_test.cc',
+unit_programs += {
+  'name' : 'acl',
+  'folder' : 'broker',
+  'uses' : [broker_dep],
+  'files' : [
+    'acl/acl_store_test.cc',
+    'auth/audit_budget_test.cc',
+    'fetch/replica_fetch_test.cc',
+    'handlers/write_txn_markers_test.cc',
+  ],
 }
-# The sanitizers bring their own allocator, so allocations cannot be counted under them.
+
+# This test replaces operator new, so it needs a program of its own. The sanitizers bring their own allocator.
 if not sanitized
-  standalone += {'steady_state' : 'server/steady_state_test.cc'}
+  steady_state = ['server/steady_state_test.cc']
+  unit_programs += {'name' : 'steady_state', 'folder' : 'broker', 'uses' : [broker_dep], 'files' : steady_state}
 endif
-foreach name, file : standalone
-  unit_programs += {'name' : name, 'folder' : 'broker', 'uses' : [broker_dep], 'files' : [file]}
-endforeach
+
+unit_programs += {
+  'name' : 'authenticator',
+  'folder' : 'broker',
+  'uses' : [broker_dep],
+  'files' : ['net/authenticator_test.cc'],
+}

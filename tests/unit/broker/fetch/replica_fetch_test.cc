@@ -1,26 +1,17 @@
-// Fetch as another broker sends it, which reads to the log's end: with the door of authorize.h opened, which this
-// program brings itself.
+// Fetch as another broker sends it, which reads to the log's end and needs ClusterAction.
 #include <functional>
 #include <tuple>
 #include <utility>
 
-#include "broker/auth/authorize.h"
 #include "proto/messages/fetch.h"
 #include "proto/records/batch_builder.h"
+#include "tests/unit/broker/auth/single_acl.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace pelton::broker {
 namespace {
 
 constexpr int32_t kFollower = 2;
-bool peer_is_broker = true;
-
-}  // namespace
-
-bool authorize(const Request&, Operation, ResourceType, std::string_view) { return true; }
-bool authorize_broker(const Request&) { return peer_is_broker; }
-
-namespace {
 
 using proto::ErrorCode;
 
@@ -59,7 +50,7 @@ class SlowDiskBroker final : public test::ServedBroker {
 class ReplicaFetchTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    peer_is_broker = true;
+    test::enable_authorizer(broker_);
     broker_.start();
     broker_.create_topic("t");
     // No topic is made so here, but a data directory of Apache Kafka may know such partitions.
@@ -129,7 +120,7 @@ TEST_F(ReplicaFetchTest, OfPartitionsThatItFollows) {
 }
 
 TEST_F(ReplicaFetchTest, NobodyElseDoes) {
-  peer_is_broker = false;
+  test::allow_on_cluster_only(broker_, Operation::kAlter);
   EXPECT_EQ(fetch(kFollower), std::tuple(ErrorCode::kTopicAuthorizationFailed, -1, 0u));
 }
 

@@ -1,25 +1,14 @@
-// WriteTxnMarkers as a broker sends it: with the door of authorize.h opened, which this program brings itself.
+// WriteTxnMarkers as a broker sends it.
 #include "proto/messages/write_txn_markers.h"
 
 #include <deque>
 
-#include "broker/auth/authorize.h"
 #include "proto/messages/fetch.h"
 #include "proto/records/batch_builder.h"
+#include "tests/unit/broker/auth/single_acl.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace pelton::broker {
-namespace {
-
-Operation allowed = Operation::kAll;
-
-}  // namespace
-
-bool authorize(const Request&, Operation operation, ResourceType, std::string_view) {
-  return allowed == Operation::kAll || operation == allowed;
-}
-bool authorize_broker(const Request&) { return false; }
-
 namespace {
 
 using proto::ErrorCode;
@@ -29,7 +18,7 @@ using proto::WriteTxnMarkersResponse;
 class WriteTxnMarkersTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    allowed = Operation::kAll;
+    test::enable_authorizer(broker_);
     broker_.start();
     broker_.create_topic("t", 2);
   }
@@ -81,12 +70,12 @@ using Errors = std::vector<ErrorCode>;
 
 TEST_F(WriteTxnMarkersTest, NeedsClusterActionOrAlter) {
   write(7, 0);
-  allowed = Operation::kWrite;
+  test::allow_on_cluster_only(broker_, Operation::kWrite);
   EXPECT_EQ(end(7, true), (Errors{ErrorCode::kClusterAuthorizationFailed, ErrorCode::kClusterAuthorizationFailed}));
   EXPECT_EQ(broker_.partition("t").log().next_offset(), 1) << "nothing was written";
   EXPECT_EQ(stable(0), 0);
   for (Operation operation : {Operation::kClusterAction, Operation::kAlter}) {
-    allowed = operation;
+    test::allow_on_cluster_only(broker_, operation);
     EXPECT_EQ(end(7, true), (Errors{ErrorCode::kNone, ErrorCode::kNone}));
   }
 }

@@ -8,6 +8,7 @@
 #include "proto/messages/fetch.h"
 #include "proto/messages/produce.h"
 #include "proto/records/batch_builder.h"
+#include "tests/unit/broker/auth/single_acl.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace {
@@ -96,6 +97,7 @@ struct Use {
   int shards;
   const char* flush_messages;
   bool by_id;
+  bool with_acls = false;
 };
 constexpr const char* kPageCache = "9223372036854775807";
 
@@ -115,8 +117,10 @@ class SkippingBroker final : public test::ServedBroker {
 class SteadyStateTest : public ::testing::TestWithParam<Use> {
  protected:
   void SetUp() override {
+    if (GetParam().with_acls) test::enable_authorizer(broker_);
     broker_.start();
     broker_.create_topic("t", kPartitions, {{"flush.messages", GetParam().flush_messages}});
+    if (GetParam().with_acls) test::allow_loopback_only(broker_, ResourceType::kTopic, "t", Operation::kAll);
     clients_.emplace(broker_, GetParam().by_id);
   }
 
@@ -204,7 +208,8 @@ INSTANTIATE_TEST_SUITE_P(Uses, SteadyStateTest,
                          ::testing::Values(Use{"PageCacheByName", 1, kPageCache, false},
                                            Use{"SyncedByName", 1, "1", false}, Use{"SyncedById", 1, "1", true},
                                            Use{"TwoShardsPageCacheById", 2, kPageCache, true},
-                                           Use{"TwoShardsSyncedById", 2, "1", true}),
+                                           Use{"TwoShardsSyncedById", 2, "1", true},
+                                           Use{"TwoShardsWithAcls", 2, kPageCache, true, true}),
                          [](const auto& use) { return use.param.name; });
 
 }  // namespace

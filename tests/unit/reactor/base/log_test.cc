@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "reactor/base/printable.h"
+#include "reactor/base/priority_log.h"
 
 namespace pelton::log_test {
 namespace {
@@ -76,6 +77,26 @@ TEST(Log, ALineIsOneLine) {
   std::vector<std::string> lines = pipe.lines();
   ASSERT_EQ(lines.size(), 1u);
   EXPECT_TRUE(lines[0].ends_with("W a\\x0ab is unknown")) << lines[0];
+}
+
+TEST(Log, AFloodDoesNotDisplacePriorityLines) {
+  constexpr size_t kLines = 5'000;
+  StderrPipe pipe;
+  log_start(LogLevel::kInfo);
+  // The pipe is not read yet, so the ordinary queue overflows.
+  for (size_t i = 0; i < kLines; ++i) {
+    log_priority_line(LogLevel::kInfo, fmt::format("change\n{}", i));
+    log_info("{}", std::string(200, 'x'));
+  }
+  std::vector<std::string> lines;
+  std::jthread reader([&] { lines = pipe.lines(); });
+  log_stop();
+  pipe.restore();
+  reader.join();
+  size_t changes = 0;
+  for (const std::string& line : lines) changes += line.ends_with(fmt::format("I change\\x0a{}", changes)) ? 1 : 0;
+  EXPECT_EQ(changes, kLines);
+  EXPECT_LT(lines.size(), 2 * kLines);
 }
 
 TEST(Log, LinesThatAreLostAreCounted) {
