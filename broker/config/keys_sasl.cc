@@ -25,7 +25,7 @@ constexpr BrokerKey kSaslTable[] = {
     acts("sasl.enabled.mechanisms", any(kList), "GSSAPI", kMedium, kPerBroker,
          "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER."),
     acts("sasl.jaas.config", any(kPassword), kNull, kMedium, kPerBroker,
-         "The JAAS entry of a mechanism, with the prefix listener.name.LISTENER.MECHANISM. It lists the users of PLAIN."),
+         "The JAAS entry of a mechanism, such as the users of PLAIN. Prefix it with listener.name.NAME.MECHANISM."),
     idle(kSecurity, "sasl.kerberos.kinit.cmd", any(kString), "/usr/bin/kinit", kMedium, kPerBroker),
     idle(kSecurity, "sasl.kerberos.min.time.before.relogin", any(kLong), "60000", kMedium, kPerBroker),
     idle(kSecurity, "sasl.kerberos.principal.to.local.rules", any(kList), "DEFAULT", kMedium, kPerBroker),

@@ -68,6 +68,7 @@ class Loader {
     check_single_node(merged_.settings, config_, findings_);
     check_unsupported();
     check_listener_prefixes();
+    warn_of_client_auth();
     for (const KeyProblem& problem : check_between_keys(values_)) fail(problem.key, problem.why);
     check_stored_data(sources_, merged_, findings_);
     give_idle_notices();
@@ -254,6 +255,18 @@ class Loader {
       }
       notices_.push_back(fmt::format("{}: {} has no effect until listeners contains a listener of that name",
                                      setting.place, name));
+    }
+  }
+
+  void warn_of_client_auth() {
+    const Setting* general = given("ssl.client.auth");
+    if (general == nullptr || general->value == "none") return;
+    for (const ListenerConfig& listener : config_.listeners) {
+      std::string own = listener_key(listener.name, general->key);
+      if (!listener.sasl || !listener.tls || given(own) != nullptr) continue;
+      notices_.push_back(fmt::format("{}: ssl.client.auth does not apply to SASL_SSL listeners; to request client "
+                                     "certificates on {}, set {}",
+                                     general->place, listener.name, own));
     }
   }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/keys.h"
+#include "broker/config/listeners.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker {
@@ -12,10 +13,18 @@ namespace {
 
 constexpr std::string_view kOffload = "pelton.tls.kernel.offload";
 
+bool is_sasl_ssl(const ConfigLayers& layers, std::string_view listener) {
+  const std::string* text = text_of(layers, kProtocolMapKey);
+  auto protocols = parse_protocol_map(text != nullptr ? *text : *find_broker_key(kProtocolMapKey)->default_value);
+  return protocols && (*protocols)[std::string(listener)] == "SASL_SSL";
+}
+
 SslText text_for(const ConfigLayers& layers, std::string_view listener, const BrokerKey& key) {
   std::string own = listener_key(listener, key.name);
   if (const std::string* text = text_of(layers, own)) return {std::move(own), *text};
-  const std::string* text = text_of(layers, key.name);
+  // As in Kafka (KIP-684), a SASL_SSL listener requests client certificates only through its own key.
+  bool inherits = key.name != "ssl.client.auth" || !is_sasl_ssl(layers, listener);
+  const std::string* text = inherits ? text_of(layers, key.name) : nullptr;
   return {std::string(key.name), text != nullptr ? *text : std::string(key.default_value.value_or(""))};
 }
 

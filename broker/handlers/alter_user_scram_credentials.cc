@@ -2,11 +2,11 @@
 
 #include "proto/messages/alter_user_scram_credentials.h"
 
+#include <fmt/format.h>
+
 #include <map>
 #include <memory>
 #include <string_view>
-
-#include <fmt/format.h>
 
 #include "broker/auth/audit.h"
 #include "broker/auth/authorize.h"

@@ -1,10 +1,10 @@
 // The four delegation token APIs. They respond as Apache Kafka does without delegation.token.secret.key.
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <string_view>
-
-#include <fmt/format.h>
 
 #include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
@@ -26,11 +26,16 @@ proto::ErrorCode token_refusal(const Request& request) {
                                                   : proto::ErrorCode::kDelegationTokenRequestNotAllowed;
 }
 
+// Kafka's controller reports that tokens are disabled with timestamps of 0. Its broker reports other errors with -1.
+int64_t token_timestamp(proto::ErrorCode error) {
+  return error == proto::ErrorCode::kDelegationTokenAuthDisabled ? 0 : -1;
+}
+
 template <class TokenRequest, class TokenResponse>
 void refuse_token_change(Request& request) {
   if (request.decode<TokenRequest>() == nullptr) return;
-  request.respond(TokenResponse{.error_code = proto::wire(token_refusal(request)),
-                                .expiry_timestamp_ms = may_request_tokens(request.connection()) ? 0 : -1});
+  proto::ErrorCode error = token_refusal(request);
+  request.respond(TokenResponse{.error_code = proto::wire(error), .expiry_timestamp_ms = token_timestamp(error)});
 }
 
 }  // namespace
@@ -40,8 +45,7 @@ void create_delegation_token_api::handle(BrokerShard&, Request& request) {
   if (decoded == nullptr) return;
   std::string_view requester = request.connection().principal;
   size_t colon = requester.find(':');
-  proto::CreateDelegationTokenResponse response{
-      .issue_timestamp_ms = -1, .expiry_timestamp_ms = -1, .max_timestamp_ms = -1};
+  proto::CreateDelegationTokenResponse response;
   response.principal_type = response.token_requester_principal_type = requester.substr(0, colon);
   response.principal_name = response.token_requester_principal_name = requester.substr(colon + 1);
   if (!decoded->owner_principal_name.value_or("").empty()) {
@@ -58,6 +62,7 @@ void create_delegation_token_api::handle(BrokerShard&, Request& request) {
     }
   }
   response.error_code = proto::wire(error);
+  response.issue_timestamp_ms = response.expiry_timestamp_ms = response.max_timestamp_ms = token_timestamp(error);
   request.respond(response);
 }
 

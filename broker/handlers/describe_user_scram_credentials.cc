@@ -62,8 +62,12 @@ void describe_all(BrokerShard& here, Request& request) {
   respond_with_users(request, users, names);
 }
 
-void refuse(Request& request, ErrorCode error, std::string_view message) {
-  request.respond(DescribeUserScramCredentialsResponse{.error_code = proto::wire(error), .error_message = message});
+// As in Kafka, the error is repeated in a result without a name for each of the `users` that the request lists.
+void refuse(Request& request, ErrorCode error, std::string_view message, size_t users) {
+  auto results = request.arena().array<Result>(users);
+  std::ranges::fill(results, Result{.error_code = proto::wire(error), .error_message = message});
+  request.respond(DescribeUserScramCredentialsResponse{
+      .error_code = proto::wire(error), .error_message = message, .results = results});
 }
 
 }  // namespace
@@ -71,12 +75,14 @@ void refuse(Request& request, ErrorCode error, std::string_view message) {
 void handle(BrokerShard& here, Request& request) {
   const auto* decoded = request.decode<DescribeUserScramCredentialsRequest>();
   if (decoded == nullptr) return;
+  size_t count = decoded->users ? decoded->users->size() : 0;
   if (!authorize(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource))
-    return refuse(request, ErrorCode::kClusterAuthorizationFailed, "not authorized to describe users");
-  if (!decoded->users || decoded->users->empty()) return request.make_state<LargeAnswer>(request).begin(&describe_all);
-  if (decoded->users->size() > kMaxUsers) {
+    return refuse(request, ErrorCode::kClusterAuthorizationFailed, "not authorized to describe users",
+                  std::min(count, kMaxUsers));
+  if (count == 0) return request.make_state<LargeAnswer>(request).begin(&describe_all);
+  if (count > kMaxUsers) {
     log_limit(Limit::kNamesInRequest, "DescribeUserScramCredentials");
-    return refuse(request, ErrorCode::kInvalidRequest, "more than 10,000 users were requested");
+    return refuse(request, ErrorCode::kInvalidRequest, "more than 10,000 users were requested", 0);
   }
   std::vector<std::string_view> names;
   for (const auto& user : *decoded->users) names.push_back(user.name);

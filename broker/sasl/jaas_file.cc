@@ -1,9 +1,9 @@
 #include "broker/sasl/jaas_file.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
-
-#include <fmt/format.h>
 
 #include "reactor/tls/store_file.h"
 

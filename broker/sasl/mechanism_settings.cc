@@ -1,8 +1,8 @@
 #include "broker/sasl/mechanism_settings.h"
 
-#include <utility>
-
 #include <fmt/format.h>
+
+#include <utility>
 
 #include "broker/config/keys.h"
 #include "reactor/base/check.h"

@@ -1,10 +1,10 @@
 #include "broker/sasl/sasl_setup.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "broker/config/keys.h"
 #include "broker/sasl/password_mechanisms.h"
@@ -53,7 +53,8 @@ Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLay
     }
     if (std::ranges::count(names, name) == 0) names.push_back(std::move(name));
   }
-  if (names.empty()) return std::unexpected(fmt::format("listener {}: {} is empty; {}", listener, setting.name, kAdvice));
+  if (names.empty())
+    return std::unexpected(fmt::format("listener {}: {} is empty; {}", listener, setting.name, kAdvice));
   return names;
 }
 
@@ -72,9 +73,10 @@ Result<void, std::string> check_classes(const MechanismSettings& settings) {
       if (is_own) accepted = setting.text.empty() || handler.empty() || is_kafka_class(setting.text, handler);
     }
     if (accepted) continue;
-    return std::unexpected(fmt::format("listener {}: {}={}: Pelton cannot load Java classes; remove the key to use "
-                                       "the built-in authentication",
-                                       settings.listener, setting.name, setting.text));
+    return std::unexpected(
+        fmt::format("listener {}: {}={}: Pelton cannot load Java classes; remove the key to use "
+                    "the built-in authentication",
+                    settings.listener, setting.name, setting.text));
   }
   return {};
 }
@@ -143,17 +145,21 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
   }
   if (!*source) {
     if (settings.mechanism != kPlain) return {};
-    return std::unexpected(fmt::format("listener {}: PLAIN has no users; set {}, or name a JAAS file with a "
-                                       "KafkaServer section in KAFKA_OPTS",
-                                       settings.listener, own_key));
+    return std::unexpected(
+        fmt::format("listener {}: PLAIN has no users; set {}, or name a JAAS file with a "
+                    "KafkaServer section in KAFKA_OPTS",
+                    settings.listener, own_key));
   }
   for (proto::sasl::JaasEntry& entry : (*source)->entries) {
-    auto has_module = [&](const BuiltInMechanism& each) { return is_kafka_class(entry.login_module, each.login_module); };
+    auto has_module = [&](const BuiltInMechanism& each) {
+      return is_kafka_class(entry.login_module, each.login_module);
+    };
     // The name is not quoted: after a misplaced quote, it may be a part of a password.
     if (std::ranges::none_of(kBuiltInMechanisms, has_module)) {
-      return std::unexpected(fmt::format("{}: Pelton cannot load Java classes; the login module must be Apache Kafka's "
-                                         "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
-                                         (*source)->place));
+      return std::unexpected(
+          fmt::format("{}: Pelton cannot load Java classes; the login module must be Apache Kafka's "
+                      "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
+                      (*source)->place));
     }
     if (has_module(*find_built_in(settings.mechanism))) settings.jaas.push_back(std::move(entry));
   }

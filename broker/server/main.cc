@@ -133,7 +133,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     return kExitConfig;
   }
   const char* java_options = std::getenv("KAFKA_OPTS");
-  auto sasl_setup = sasl::SaslSetup::load(config, java_options != nullptr ? java_options : "", &oauth::make_oauthbearer);
+  auto sasl_setup = sasl::SaslSetup::load(config, java_options ? java_options : "", &oauth::make_oauthbearer);
   if (!sasl_setup) {
     fmt::print(stderr, "pelton: {}\n", printable(sasl_setup.error()));
     return kExitConfig;

@@ -1,11 +1,11 @@
 #include "proto/sasl/jaas.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
 #include <utility>
-
-#include <fmt/format.h>
 
 namespace pelton::proto::sasl {
 namespace {

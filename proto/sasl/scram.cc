@@ -1,11 +1,11 @@
 #include "proto/sasl/scram.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <optional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "proto/sasl/base64.h"
 

@@ -23,8 +23,7 @@ struct FetchedHash {
   EVP_MD* md;
   EVP_MAC_CTX* hmac;  // It is only copied.
 
-  explicit FetchedHash(std::string name)
-      : md(EVP_MD_fetch(nullptr, name.c_str(), nullptr)), hmac(nullptr) {
+  explicit FetchedHash(std::string name) : md(EVP_MD_fetch(nullptr, name.c_str(), nullptr)), hmac(nullptr) {
     EVP_MAC* mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
     CHECK(md != nullptr && mac != nullptr, "OpenSSL lacks a hash function of SCRAM");
     hmac = EVP_MAC_CTX_new(mac);

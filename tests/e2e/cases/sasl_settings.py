@@ -3,7 +3,7 @@
 import os
 
 from tests.e2e.case import await_log, case, expect, expect_equal
-from tests.support import brokers, processes, sasl
+from tests.support import brokers, certificates, processes, sasl
 from tests.support.connection import Connection
 from tests.support.secured import Secured, password
 
@@ -115,11 +115,33 @@ def refusals_at_startup(context):
 @case(brokers=("pelton",))
 def unused_settings_are_harmless(context):
     """Without a SASL listener, Kerberos, custom classes and a missing JAAS file do not prevent startup."""
-    settings = {"sasl.enabled.mechanisms": "GSSAPI", "sasl.jaas.config": "{", "principal.builder.class": "com.example.X"}
+    settings = {
+        "sasl.enabled.mechanisms": "GSSAPI",
+        "sasl.jaas.config": "{",
+        "principal.builder.class": "com.example.X",
+    }
     settings[_PREFIX + "plain.sasl.server.callback.handler.class"] = "com.example.Ldap"
     broker = context.own_unstarted()
     broker.start(settings, environment={"KAFKA_OPTS": f"-Djava.security.auth.login.config={broker.work_dir}/absent"})
     expect(broker.alive(), "the broker has exited")
+
+
+@case()
+def client_certificates(context):
+    """A SASL_SSL listener ignores ssl.client.auth, and requires a certificate only through its own key."""
+    authority = certificates.Authority(context.folder("certificates"))
+    site = Secured(context.own_unstarted(), mechanisms=[sasl.PLAIN], tls=authority.issue("broker"))
+    site.start(
+        {"ssl.client.auth": "required", "ssl.truststore.type": "PEM", "ssl.truststore.location": authority.certificate}
+    )
+    site.connect("alice", tls=True).close()
+    site.broker.stop()
+    site.start({"listener.name.sasl_ssl.ssl.client.auth": "required"})
+    try:
+        site.connect("alice", tls=True).close()
+    except OSError:
+        return
+    raise AssertionError("a client without a certificate has logged in")
 
 
 @case(brokers=("pelton",))
@@ -139,6 +161,7 @@ def dynamic_changes(context):
             ({"sasl.enabled.mechanisms": "OAUTHBEARER"}, "cannot be enabled dynamically"),
             ({"principal.builder.class": "com.example.Names"}, "cannot load Java classes"),
             ({_PREFIX + "plain.sasl.login.class": _DEFAULT_LOGIN}, "cannot be set dynamically"),
+            ({_PREFIX + "oauthbearer.sasl.jaas.config": _plain("a")}, "cannot be set dynamically"),
             ({_PREFIX + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url": "file:keys"}, "cannot be set dynamically"),
             ({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:PLAINTEXT"}, "cannot be changed"),
             (added, "listener ADDED: PLAIN has no users"),

@@ -47,7 +47,12 @@ def credential_and_token_apis(context):
     site = Secured(context.own_unstarted(), users=["alice"]).start()
     with site.admin() as admin, site.connect("alice") as alice:
         upsertions = [_upsertion("new", 2, 16384), _upsertion(""), _upsertion("unknown", 3), _upsertion("alice")]
-        upsertions += [_upsertion("few", 1, 4095), _upsertion("many", 1, 16385), _upsertion("two"), _upsertion("two", 2)]
+        upsertions += [
+            _upsertion("few", 1, 4095),
+            _upsertion("many", 1, 16385),
+            _upsertion("two"),
+            _upsertion("two", 2),
+        ]
         wanted = {"new": 0, "unknown": _UNSUPPORTED_MECHANISM, "absent": _NOT_FOUND}
         wanted |= dict.fromkeys(["", "few", "many"], _UNACCEPTABLE) | dict.fromkeys(["two", "alice"], _DUPLICATE)
         expect_equal(_alter(admin, upsertions, [("absent", 1), ("alice", 2)]), wanted, "errors of the changes")
@@ -65,7 +70,7 @@ def credential_and_token_apis(context):
                 request = {"OwnerPrincipalType": owner and "User", "OwnerPrincipalName": owner}
                 created = {"ErrorCode": error, "PrincipalType": "User", "PrincipalName": owner or user}
                 created |= {"TokenRequesterPrincipalType": "User", "TokenRequesterPrincipalName": user}
-                created |= dict.fromkeys(["IssueTimestampMs", "ExpiryTimestampMs", "MaxTimestampMs"], -1)
+                created |= dict.fromkeys(["IssueTimestampMs", "ExpiryTimestampMs", "MaxTimestampMs"], time)
                 created |= {"TokenId": "", "Hmac": b"", "ThrottleTimeMs": 0}
                 expect_equal(connection.call("CreateDelegationToken", 3, request), created, f"token of {user}")
             for api in ("RenewDelegationToken", "ExpireDelegationToken"):
@@ -134,7 +139,9 @@ def rejected_logins(context):
         (sasl.SCRAM_512, b"n,,n=alice,r=" + b"x" * 8192, failed),
     ]:
         expect_equal(first_step(mechanism, message)["ErrorCode"], error, f"error of {message[:40]!r}")
-    expect_equal(first_step(sasl.PLAIN, b"\0nobody\0x"), first_step(sasl.PLAIN, b"\0alice\0x"), "an unknown user's error")
+    expect_equal(
+        first_step(sasl.PLAIN, b"\0nobody\0x"), first_step(sasl.PLAIN, b"\0alice\0x"), "an unknown user's error"
+    )
 
     scram = sasl.Scram(sasl.SCRAM_256, "alice", password("alice"))
     with _begin(site, sasl.SCRAM_256) as original, _begin(site, sasl.SCRAM_256) as replay:

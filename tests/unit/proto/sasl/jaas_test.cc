@@ -13,8 +13,12 @@ TEST(Jaas, CommentsQuotesAndEscapes) {
   ASSERT_TRUE(entries) << entries.error();
   ASSERT_EQ(entries->size(), 2U);
   EXPECT_EQ(entries->front().login_module, "a.B$C");
-  decltype(JaasEntry::options) options{{"word", "un_quoted-1.x"},  {"quoted key", "say \"hi\""}, {"path", "a//b/*c*/;"},
-                                       {"escapes", "\"\\\tAé'7q"}, {"empty", ""},                {"twice", "new"},
+  decltype(JaasEntry::options) options{{"word", "un_quoted-1.x"},
+                                       {"quoted key", "say \"hi\""},
+                                       {"path", "a//b/*c*/;"},
+                                       {"escapes", "\"\\\tAé'7q"},
+                                       {"empty", ""},
+                                       {"twice", "new"},
                                        {"user_jörg", "ü"}};
   EXPECT_EQ(entries->front().options, options);
   EXPECT_TRUE(entries->back().options.empty());

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <string>
+#include <utility>
 
 #include "proto/sasl/base64.h"
 #include "proto/sasl/plain.h"
@@ -19,14 +20,14 @@ struct ScramVector {
   std::array<std::string, 4> messages;  // Client-first, server-first, client-final and server-final.
 };
 
-const ScramVector kRfc5802{ScramHash::kSha1,
-                           "fyko+d2lbbFgONRv9qkxdawL",
-                           "3rfcNHYJY1ZVvWVs7j",
-                           "QSXCR+Q6sek8bf92",
-                           {"n,,n=user,r=fyko+d2lbbFgONRv9qkxdawL",
-                            "r=fyko+d2lbbFgONRv9qkxdawL3rfcNHYJY1ZVvWVs7j,s=QSXCR+Q6sek8bf92,i=4096",
-                            "c=biws,r=fyko+d2lbbFgONRv9qkxdawL3rfcNHYJY1ZVvWVs7j,p=v0X8v3Bz2T0CJGbJQyF0X+HI4Ts=",
-                            "v=rmF9pqV8S7suAoZWja4dJRkFsKQ="}};
+const ScramVector kRfc5802{
+    ScramHash::kSha1,
+    "fyko+d2lbbFgONRv9qkxdawL",
+    "3rfcNHYJY1ZVvWVs7j",
+    "QSXCR+Q6sek8bf92",
+    {"n,,n=user,r=fyko+d2lbbFgONRv9qkxdawL", "r=fyko+d2lbbFgONRv9qkxdawL3rfcNHYJY1ZVvWVs7j,s=QSXCR+Q6sek8bf92,i=4096",
+     "c=biws,r=fyko+d2lbbFgONRv9qkxdawL3rfcNHYJY1ZVvWVs7j,p=v0X8v3Bz2T0CJGbJQyF0X+HI4Ts=",
+     "v=rmF9pqV8S7suAoZWja4dJRkFsKQ="}};
 
 const ScramVector kRfc7677{ScramHash::kSha256,
                            "rOprNGfwEbeRWgbNEkqO",
