@@ -74,8 +74,12 @@ def _security(job):
     security = job.get("security", {})
     settings = {"ssl.ca.location": "ca", "ssl.certificate.location": "certificate", "ssl.key.location": "key"}
     arguments = [f"{name}={security[part]}" for name, part in settings.items() if part in security]
-    if arguments:
-        arguments.append("security.protocol=ssl")
+    protocol = "ssl" if security else "plaintext"
+    if login := job.get("login"):
+        protocol = f"sasl_{protocol}"
+        parts = {"sasl.mechanism": "mechanism", "sasl.username": "user", "sasl.password": "secret"}
+        arguments += [f"{name}={login[part]}" for name, part in parts.items()]
+    arguments.append(f"security.protocol={protocol}")
     return [part for argument in arguments for part in ("-X", argument)]
 
 

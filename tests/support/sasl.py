@@ -1,6 +1,7 @@
 """SASL logins on a raw Connection, written from RFC 4616, RFC 5802 and RFC 7628 and independent of the broker."""
 
 import base64
+import functools
 import hashlib
 import hmac
 import secrets
@@ -60,6 +61,7 @@ def bearer_message(token, authorization_id=None, extensions=None):
     return f"n,{identity},\x01{pairs}\x01".encode()
 
 
+@functools.lru_cache
 def salted_password(mechanism, password, salt, iterations):
     return hashlib.pbkdf2_hmac(SCRAM_DIGESTS[mechanism], password.encode(), salt, iterations)
 

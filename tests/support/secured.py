@@ -14,7 +14,7 @@ import contextlib
 import secrets
 
 from tests.e2e.case import await_that, expect_equal
-from tests.support import processes, sasl
+from tests.support import processes, sasl, tokens
 from tests.support.connection import Connection
 from tests.support.tls_client import TlsClient
 
@@ -33,20 +33,28 @@ _MODULES = {
     sasl.PLAIN: "org.apache.kafka.common.security.plain.PlainLoginModule",
     sasl.SCRAM_256: "org.apache.kafka.common.security.scram.ScramLoginModule",
     sasl.SCRAM_512: "org.apache.kafka.common.security.scram.ScramLoginModule",
-    sasl.OAUTHBEARER: "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
 }
-_JWT_VALIDATOR = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 
 
 def password(user):
     return f"{user}-secret"
 
 
+def login_settings(listener, mechanisms=MECHANISMS, users=USERS):
+    """Returns the JAAS settings of a listener for PLAIN and SCRAM. They do not enable the mechanisms."""
+    options = {sasl.PLAIN: "".join(f' user_{user}="{password(user)}"' for user in users)}
+    return {
+        f"listener.name.{listener}.{name}.sasl.jaas.config".lower(): f"{module} required{options.get(name, '')};"
+        for name, module in _MODULES.items()
+        if name in mechanisms
+    }
+
+
 class Secured:
     """Configures a broker that has not started. `port` is its SASL_PLAINTEXT listener.
 
     With `tls`, a certificates.Identity, `tls_port` is a SASL_SSL listener. With `jwks`, a URL, both listeners also
-    offer OAUTHBEARER.
+    offer OAUTHBEARER for the tokens of tests/support/tokens.py.
     """
 
     def __init__(self, broker, *, users=USERS, mechanisms=MECHANISMS, authorizer=False, tls=None, jwks=None):
@@ -54,30 +62,21 @@ class Secured:
         self.mechanisms = (*mechanisms, *([sasl.OAUTHBEARER] if jwks else []))
         self.port, self.tls_port = processes.free_port(), processes.free_port()
         ports = {"SASL_PLAINTEXT": self.port} | ({"SASL_SSL": self.tls_port} if tls else {})
-        listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in ({"PLAINTEXT": broker.port} | ports).items())
+        listeners = ",".join(
+            f"{name}://127.0.0.1:{port}" for name, port in ({"PLAINTEXT": broker.port} | ports).items()
+        )
         self.settings = {"listeners": listeners, "sasl.enabled.mechanisms": ",".join(self.mechanisms)}
         for name in ports:
-            self._add_mechanisms(f"listener.name.{name.lower()}")
+            self.settings |= login_settings(name, mechanisms, users) | (tokens.settings(name, jwks) if jwks else {})
         if authorizer:
             self.settings |= {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS;User:admin"}
         if tls:
             self.settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": tls.pem}
-        if jwks:
-            self.settings["sasl.oauthbearer.jwks.endpoint.url"] = jwks
         if broker.name == "kafka":
             self.settings["listeners"] += f",CONTROLLER://127.0.0.1:{broker.controller_port}"
             self.settings["advertised.listeners"] = listeners
             if jwks:
                 broker.jvm_flags.append(f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={jwks}")
-
-    def _add_mechanisms(self, listener):
-        for mechanism in self.mechanisms:
-            prefix, options = f"{listener}.{mechanism.lower()}", ""
-            if mechanism == sasl.PLAIN:
-                options = "".join(f' user_{user}="{password(user)}"' for user in self.users)
-            elif mechanism == sasl.OAUTHBEARER:
-                self.settings[f"{prefix}.sasl.server.callback.handler.class"] = _JWT_VALIDATOR
-            self.settings[f"{prefix}.sasl.jaas.config"] = f"{_MODULES[mechanism]} required{options};"
 
     def start(self, overrides=None, *, data_dir=None, create_users=True):
         """Starts the broker and returns when every user can log in with every enabled SCRAM mechanism."""

@@ -271,7 +271,7 @@ def compatibility(context):
                 "--expect-record-too-large-exception", "false", "--num-cluster-nodes", 1,
                 "--create-topics-supported", "true", "--describe-configs-supported", "true",
                 "--idempotent-producer-supported", "true",
-                "--describe-acls-supported", "true" if context.kind == "kafka" else "false")
+                "--describe-acls-supported", "true")
     expect("SUCCESS." in said, said)
 
 

@@ -66,7 +66,7 @@ public class JavaClient {
         }
     }
 
-    // Where to connect and, when the job has "security", how.
+    // Where to connect and, when the job has "security" or "login", how.
     private Map<String, Object> connection(JsonNode job) {
         Map<String, Object> settings = new HashMap<>();
         settings.put("bootstrap.servers", bootstrap);
@@ -83,7 +83,28 @@ public class JavaClient {
             settings.put("ssl.keystore.password", security.get("password").asText());
             settings.put("ssl.key.password", security.get("password").asText());
         }
+        if (job.has("login")) {
+            settings.put("security.protocol", security.isObject() ? "SASL_SSL" : "SASL_PLAINTEXT");
+            addLogin(settings, job.get("login"));
+        }
         return settings;
+    }
+
+    private static void addLogin(Map<String, Object> settings, JsonNode login) {
+        String prefix = "org.apache.kafka.common.security.";
+        String mechanism = login.get("mechanism").asText();
+        settings.put("sasl.mechanism", mechanism);
+        if (mechanism.equals("OAUTHBEARER")) {
+            String url = login.get("token_url").asText();
+            System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", url);
+            settings.put("sasl.oauthbearer.token.endpoint.url", url);
+            settings.put("sasl.login.callback.handler.class", prefix + "oauthbearer.OAuthBearerLoginCallbackHandler");
+            settings.put("sasl.jaas.config", prefix + "oauthbearer.OAuthBearerLoginModule required;");
+            return;
+        }
+        String module = prefix + (mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule");
+        settings.put("sasl.jaas.config", String.format("%s required username=\"%s\" password=\"%s\";", module,
+            login.get("user").asText(), login.get("secret").asText()));
     }
 
     private long create(JsonNode job) throws Exception {

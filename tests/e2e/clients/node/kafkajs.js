@@ -33,10 +33,17 @@ const COMPRESSION = {
   zstd: CompressionTypes.ZSTD
 }
 
-function client (bootstrap, { security }) {
+function client (bootstrap, { security, login }) {
   const read = path => path && readFileSync(path)
   const ssl = security && { ca: [read(security.ca)], cert: read(security.certificate), key: read(security.key) }
-  return new Kafka({ brokers: [bootstrap], ssl, logLevel: logLevel.ERROR })
+  const sasl = login && {
+    mechanism: login.mechanism.toLowerCase(),
+    username: login.user,
+    password: login.secret,
+    oauthBearerProvider: async () => ({ value: login.secret })
+  }
+  // The threshold must be below the session lifetime, or kafkajs re-authenticates before every request.
+  return new Kafka({ brokers: [bootstrap], ssl, sasl, reauthenticationThreshold: 1000, logLevel: logLevel.ERROR })
 }
 
 async function create (bootstrap, job) {

@@ -4,17 +4,29 @@ import asyncio
 
 import jobs
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+from aiokafka.abc import AbstractTokenProvider
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from aiokafka.helpers import create_ssl_context
 
 
+class FixedToken(AbstractTokenProvider):
+    def __init__(self, token):
+        self._token = token
+
+    async def token(self):
+        return self._token
+
+
 def connection(bootstrap, job):
-    security = job.get("security")
-    if not security:
-        return {"bootstrap_servers": bootstrap}
-    context = create_ssl_context(cafile=security["ca"], certfile=security.get("certificate"),
-                                 keyfile=security.get("key"))
-    return {"bootstrap_servers": bootstrap, "security_protocol": "SSL", "ssl_context": context}
+    security, login = job.get("security"), job.get("login")
+    settings = {"bootstrap_servers": bootstrap, "security_protocol": jobs.security_protocol(job)}
+    if security:
+        settings["ssl_context"] = create_ssl_context(cafile=security["ca"], certfile=security.get("certificate"),
+                                                     keyfile=security.get("key"))
+    if login:
+        settings |= {"sasl_mechanism": login["mechanism"], "sasl_plain_username": login["user"],
+                     "sasl_plain_password": login["secret"], "sasl_oauth_token_provider": FixedToken(login["secret"])}
+    return settings
 
 
 async def create(bootstrap, job):

@@ -1,9 +1,11 @@
 """The librdkafka client (confluent-kafka wheel) of the end-to-end tests."""
 
+import os
 import sys
+import time
 
 import jobs
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 # Restarting brokers refuse connections by the dozen: only what is worse than that is news.
@@ -11,13 +13,26 @@ QUIET = {"log_level": 2}
 
 
 def connection(bootstrap, job):
-    settings = {"bootstrap.servers": bootstrap, **QUIET}
+    settings = {"bootstrap.servers": bootstrap, "security.protocol": jobs.security_protocol(job), **QUIET}
     security = job.get("security")
     if security:
-        settings |= {"security.protocol": "ssl", "ssl.ca.location": security["ca"]}
+        settings["ssl.ca.location"] = security["ca"]
         if "key" in security:
             settings |= {"ssl.certificate.location": security["certificate"], "ssl.key.location": security["key"]}
+    if login := job.get("login"):
+        settings |= {"sasl.mechanism": login["mechanism"], "error_cb": exit_on_failed_login}
+        if login["mechanism"] == "OAUTHBEARER":
+            settings["oauth_cb"] = lambda _: (login["secret"], time.time() + 3600)
+        else:
+            settings |= {"sasl.username": login["user"], "sasl.password": login["secret"]}
     return settings
+
+
+def exit_on_failed_login(error):
+    """librdkafka retries a failed login forever, and reports it only to this callback."""
+    if error.code() == KafkaError._AUTHENTICATION:
+        print(error.str(), file=sys.stderr, flush=True)
+        os._exit(1)  # The binding cannot pass SystemExit through its C frames.
 
 
 def create(bootstrap, job):

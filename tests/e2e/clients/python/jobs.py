@@ -17,6 +17,10 @@ def serve(create, write, read):
         print(json.dumps({"op": job["op"], "done": done}), flush=True)
 
 
+def security_protocol(job):
+    return ("SASL_" if job.get("login") else "") + ("SSL" if job.get("security") else "PLAINTEXT")
+
+
 def records(job):
     """The records of a write job: bytes instead of hexadecimal text, headers as tuples."""
     with open(job["file"]) as lines:

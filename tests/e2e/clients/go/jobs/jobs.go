@@ -32,6 +32,14 @@ type Job struct {
 		Certificate string `json:"certificate"`
 		Key         string `json:"key"`
 	} `json:"security"`
+	Login *Login `json:"login"`
+}
+
+// Login holds SASL credentials. Secret is a password, or a token for OAUTHBEARER.
+type Login struct {
+	Mechanism string `json:"mechanism"`
+	User      string `json:"user"`
+	Secret    string `json:"secret"`
 }
 
 // TLS is how to connect; nil: without.

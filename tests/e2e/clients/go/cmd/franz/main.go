@@ -3,9 +3,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"pelton/tests/e2e/clients/go/jobs"
 )
@@ -22,7 +27,7 @@ func main() {
 	if arguments, requested := jobs.RequestedLoop(); requested {
 		loop(arguments)
 	}
-	jobs.Serve(map[string]jobs.Operation{"create": create, "write": write, "read": read})
+	jobs.Serve(map[string]jobs.Operation{"create": create, "write": write, "read": read, "version": version})
 }
 
 func newClient(bootstrap string, j jobs.Job, more ...kgo.Opt) (*kgo.Client, error) {
@@ -30,7 +35,33 @@ func newClient(bootstrap string, j jobs.Job, more ...kgo.Opt) (*kgo.Client, erro
 	if config := j.TLS(); config != nil {
 		options = append(options, kgo.DialTLSConfig(config))
 	}
+	if j.Login != nil {
+		options = append(options, kgo.SASL(mechanism(*j.Login)))
+	}
 	return kgo.NewClient(options...)
+}
+
+func mechanism(login jobs.Login) sasl.Mechanism {
+	return map[string]sasl.Mechanism{
+		"PLAIN":         plain.Auth{User: login.User, Pass: login.Secret}.AsMechanism(),
+		"SCRAM-SHA-256": scram.Auth{User: login.User, Pass: login.Secret}.AsSha256Mechanism(),
+		"SCRAM-SHA-512": scram.Auth{User: login.User, Pass: login.Secret}.AsSha512Mechanism(),
+		"OAUTHBEARER":   oauth.Auth{Token: login.Secret}.AsMechanism(),
+	}[login.Mechanism]
+}
+
+// version prints the Kafka release that franz-go infers from the broker's API versions.
+func version(ctx context.Context, bootstrap string, j jobs.Job) int {
+	client, err := newClient(bootstrap, j)
+	jobs.Check(err)
+	defer client.Close()
+	brokers, err := kadm.NewClient(client).ApiVersions(ctx)
+	jobs.Check(err)
+	for _, broker := range brokers {
+		jobs.Check(broker.Err)
+		fmt.Println(broker.VersionGuess())
+	}
+	return len(brokers)
 }
 
 func create(ctx context.Context, bootstrap string, j jobs.Job) int {

@@ -30,6 +30,9 @@ func config(j jobs.Job) *sarama.Config {
 	c.Version = sarama.MaxVersion
 	c.Net.TLS.Config = j.TLS()
 	c.Net.TLS.Enable = c.Net.TLS.Config != nil
+	if j.Login != nil {
+		enableSASL(c, *j.Login)
+	}
 	return c
 }
 
