@@ -2,8 +2,8 @@
 
 import pathlib
 
-from bench.load.report import client_tables, coordinator_tables, cpu_plot, manual
-from bench.load.suite import client_rows, coordinator_rows, goals, results
+from bench.load.report import client_tables, coordinator_tables, cpu_plot, manual, security_tables
+from bench.load.suite import client_rows, coordinator_rows, goals, results, security_rows
 from bench.load.suite.comparisons import Comparison
 
 RESULT_SET = pathlib.Path("bench/results/results.json")
@@ -17,6 +17,10 @@ COORDINATORS = Comparison(
     goals.COORDINATOR_GOALS,
     coordinator_tables.markdown,
 )
+SECURITY = Comparison(
+    "security", security_rows.CASES, security_rows.take_sample, goals.SECURITY_GOALS, security_tables.markdown
+)
+COMPARISONS = (CLIENTS, COORDINATORS, SECURITY)
 
 
 def marker_of(comparison: Comparison) -> str:
@@ -31,7 +35,7 @@ def publish(root: pathlib.Path, source: pathlib.Path) -> None:
 
 
 def publish_comparison(root: pathlib.Path, comparison: Comparison, source: pathlib.Path) -> None:
-    """Publishes a run of bench/load/compare_clients or compare_coordinators, and leaves the other figures unchanged."""
+    """Publishes a run of a bench/load/compare_* command, and leaves the other figures unchanged."""
     document, page = results.read(source), root / "docs" / "performance.md"
     measured = {case: set(kinds) for case, kinds in document["summary"].items()}
     complete = measured == {case.name: set(case.kinds) for case in comparison.cases}
@@ -53,7 +57,7 @@ def _generated(root: pathlib.Path, document: manual.Document) -> dict[pathlib.Pa
         raise ValueError(f"the README needs results of both brokers for these rows: {' '.join(missing)}")
     readme, page = root / "README.md", root / "docs" / "performance.md"
     figures = _with_section(page, page.read_text(), manual.all_figures(document))
-    for comparison in (CLIENTS, COORDINATORS):
+    for comparison in COMPARISONS:
         if (source := root / RESULT_SET.with_stem(comparison.name)).exists():
             figures = _with_section(page, figures, comparison.markdown(results.read(source)), marker_of(comparison))
     return {

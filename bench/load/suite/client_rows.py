@@ -49,6 +49,7 @@ class Case:
     name: str
     kinds: tuple[str, ...]
     sample: Callable[[Context, str], Sample]
+    rounds: int = 3
 
 
 def _run(client: str, mode: str, broker: Any, topic: str, records: int, *options: object) -> Sample:

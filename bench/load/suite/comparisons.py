@@ -1,11 +1,13 @@
-"""The command line and the rounds that bench/load/compare_clients and bench/load/compare_coordinators share."""
+"""The command line and the rounds that the bench/load/compare_* commands share."""
 
 import argparse
+import contextlib
 import dataclasses
 import pathlib
 import shlex
 import signal
 import sys
+import tempfile
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -35,16 +37,27 @@ class Run:
         self.cases = [case for case in comparison.cases if case.name.startswith(tuple(self.arguments.cases or [""]))]
         self.failures: list[str] = []
         self.result_file: pathlib.Path = OUTPUT / f"{comparison.name}.json"
-        self._rounds = self.arguments.rounds or (1 if self.arguments.quick else 3)
         self._samples: dict[str, dict[str, list[Sample]]] = {}
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(f"compare_{comparison.name}: ended by SIGTERM"))
         OUTPUT.mkdir(parents=True, exist_ok=True)
         self._facts = machine.facts(OUTPUT) | client_programs.versions()
 
+    def _rounds(self, case: Case) -> int:
+        return int(self.arguments.rounds or (1 if self.arguments.quick else case.rounds))
+
+    def measure_all(self, brokers: Callable[[pathlib.Path, contextlib.ExitStack, bool], object]) -> None:
+        """Measures all selected cases on one set of brokers, which `brokers(folder, cleanup, quick)` creates."""
+        with contextlib.ExitStack() as cleanup:
+            folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix=f"{self._comparison.name}-", dir=OUTPUT))
+            work, quick = pathlib.Path(folder), self.arguments.quick
+            context = Context(work, quick, pair=brokers(work, cleanup, quick), held=cleanup)
+            for case in self.cases:
+                self.measure(case, context)
+
     def measure(self, case: Case, context: Context) -> None:
         """Runs the kinds one after another in each round, and reverses their order between rounds."""
         kinds = [kind for kind in case.kinds if kind in (self.arguments.only or case.kinds)]
-        for context.round in range(self._rounds):
+        for context.round in range(self._rounds(case)):
             for kind in kinds[:: -1 if context.round % 2 else 1]:
                 try:
                     sample = self._comparison.take_sample(case, context, kind)
@@ -60,7 +73,9 @@ class Run:
         """Writes the result file and the tables, and prints the tables."""
         verdicts = goals.judge(results.summarise(self._samples), self._comparison.goals)
         command = shlex.join([f"bench/load/compare_{self._comparison.name}", *sys.argv[1:]])
-        settings = {"quick": self.arguments.quick, "rounds": self._rounds, "command": command}
+        fewest, most = min(map(self._rounds, self.cases)), max(map(self._rounds, self.cases))
+        rounds = most if fewest == most else f"{fewest} to {most}"
+        settings = {"quick": self.arguments.quick, "rounds": rounds, "command": command}
         document = results.write(self.result_file, self._facts, settings, self._samples, verdicts, self.failures)
         report = self._comparison.markdown(document)
         self.result_file.with_suffix(".md").write_text(report)
@@ -72,7 +87,7 @@ def _parse_arguments(cases: Sequence[Case], description: str) -> argparse.Namesp
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("--quick", action="store_true", help="take one round of small loads; the figures are rough")
     parser.add_argument("--publish", action="store_true", help="replace these figures in docs/performance.md")
-    parser.add_argument("--rounds", type=int, help="the default is 3")
+    parser.add_argument("--rounds", type=int, help="the default is 3 for most cases")
     parser.add_argument("--only", action="append", choices=kinds, help="measure only this; it can be repeated")
     parser.add_argument("cases", nargs="*", help=f"names, or their beginnings, out of: {', '.join(names)}")
     arguments = parser.parse_args()

@@ -121,6 +121,18 @@ COORDINATOR_GOALS = [
                    Growth("join-large", "join-small", metric, 15, f"{text} at most 15 times that at 1/10 the size"))),
 ]
 
+WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
+QUOTA_MB_PER_S = 10
+# These are the targets of bench/load/compare_security.
+SECURITY_GOALS = [
+    *(AgainstBest(f"acl-{load}", "cpu_us_per_request", "<=", 1.05, "CPU at most 1.05 times that without an authorizer",
+                  (WITHOUT_ACLS,), ours=WITH_ACLS) for load in ("produce-small", "produce", "fetch-small", "fetch")),
+    Limit("quota", "quota_error_percent", 10, "%"),
+    Limit("quota", "during_of_before", 1.5, "times p99 before"),
+    *(AgainstBest(f"login-scram-{bits}", "cpu_us_per_login", "<=", 1 / 3, "CPU at most 1/3 of Apache Kafka's",
+                  ("kafka",)) for bits in (256, 512)),
+]
+
 GOALS = [
     Limit("start-empty", "start_ms", 20, "ms"),
     Limit("start-1000", "start_ms", 100, "ms"),

@@ -17,6 +17,7 @@ from bench.load.suite.comparisons import Comparison  # noqa: E402
 FACTS = ["cores", "processor", "kernel", "pelton", "librdkafka", "franz_go", "apache_kafka", "java"]
 METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99_us", "cpu_s_per_gb"]
 METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_ms_to_stable"]
+METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
 CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
@@ -42,7 +43,7 @@ class Targets(unittest.TestCase):
         self.assertEqual(verdicts("client-latency", "ack_p99_us", dict.fromkeys(["pelton", *goals.PEERS], 50)), [False])
 
     def test_the_cases_provide_what_every_target_needs(self) -> None:
-        for comparison in (published.CLIENTS, published.COORDINATORS):
+        for comparison in published.COMPARISONS:
             judged = goals.judge(results.summarise(all_samples(1, comparison)), comparison.goals)
             self.assertEqual(len(judged), len(comparison.goals))
 
@@ -93,6 +94,12 @@ class Publishing(unittest.TestCase):
         self.assertNotIn(self.page, published.stale_files(self.root))
         self.page.write_text(text.replace("| 777 | 777 |", "| 777 | 7 |"))
         self.assertIn(self.page, published.stale_files(self.root))
+
+    def test_publishes_the_security_figures(self) -> None:
+        self.comparison = published.SECURITY
+        self.publish(all_samples(777, self.comparison))
+        self.assertIn("| Broker CPU per Fetch response of 1 MiB, µs | 777 | 777 |", self.page.read_text())
+        self.assertNotIn(self.page, published.stale_files(self.root))
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
         self.publish(all_samples(2e-6))
