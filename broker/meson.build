@@ -33,11 +33,13 @@ foreach folder : broker_folders
   unit = folder_units ? custom_target(input : sources, output : 'broker_' + folder + '.cc', kwargs : unit_of) : sources
   broker_sources += unit
 endforeach
+# libcurl is loaded with dlopen, so only its headers are a dependency.
+curl_headers = dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true)
 # The folders form one library, so that they share a precompiled header.
 broker_lib = static_library(
   'broker',
   broker_sources,
-  dependencies : [storage_dep, sasl_dep, dependency('re2')],
+  dependencies : [storage_dep, sasl_dep, dependency('re2'), dependency('nlohmann_json'), curl_headers],
   # ccache has to see the headers inside the precompiled one, or it returns stale objects after one of them changes.
   cpp_args : compiler.get_supported_arguments('-fpch-deps'),
   cpp_pch : folder_units ? 'server/precompiled.h' : [],

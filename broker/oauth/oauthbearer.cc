@@ -187,8 +187,9 @@ Result<std::shared_ptr<const sasl::Mechanism>, std::string> make_oauthbearer(con
   if (keys_in_file) started = validator->source.load();
   if (started) started = validator->source.start();
   if (!started)
-    return std::unexpected(fmt::format("Listener {} cannot load the key set {} (sasl.oauthbearer.jwks.endpoint.url): {}",
-                                       settings.listener, name, started.error()));
+    return std::unexpected(
+        fmt::format("Listener {} cannot load the key set {} (sasl.oauthbearer.jwks.endpoint.url): {}",
+                    settings.listener, name, started.error()));
   return std::make_shared<const BearerMechanism>(std::move(validator));
 }
 

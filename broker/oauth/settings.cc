@@ -174,9 +174,10 @@ Result<void, std::string> use_server(const sasl::MechanismSettings& from, std::s
     if (!trusted) return std::unexpected(std::move(trusted.error()));
     request.trusted_pem = std::move(*trusted);
   } else {
-    log_warn("Listener {} loads its key set {} without TLS. An attacker on that network path can log in as any user; "
-             "use an https or file URL",
-             from.listener, options.name);
+    log_warn(
+        "Listener {} loads its key set {} without TLS. An attacker on that network path can log in as any user; "
+        "use an https or file URL",
+        from.listener, options.name);
   }
   options.request_interval = kUrlRequestInterval;
   options.read = [request](const std::stop_token& stop) { return http_get(request, stop); };
@@ -187,8 +188,8 @@ Result<void, std::string> use_server(const sasl::MechanismSettings& from, std::s
 
 Result<Settings, std::string> read_settings(const sasl::MechanismSettings& from) {
   SettingsReader reader(from);
-  reader.require_kafka_class("sasl.server.callback.handler.class", {"OAuthBearerValidatorCallbackHandler",
-                                                                    "secured.OAuthBearerValidatorCallbackHandler"});
+  reader.require_kafka_class("sasl.server.callback.handler.class",
+                             {"OAuthBearerValidatorCallbackHandler", "secured.OAuthBearerValidatorCallbackHandler"});
   reader.require_kafka_class("sasl.oauthbearer.jwt.validator.class", {"DefaultJwtValidator", "BrokerJwtValidator"});
   std::string url = reader.value(kUrlKey).text;
   if (url.empty())

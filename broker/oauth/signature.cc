@@ -28,7 +28,8 @@ constexpr std::array<Algorithm, 10> kAlgorithms = {{
     {"EdDSA", KeyType::kEdwards, nullptr},
 }};
 
-// A JWS holds the two numbers of an ECDSA signature side by side, and OpenSSL expects DER. The result is empty on error.
+// A JWS holds the two numbers of an ECDSA signature side by side, and OpenSSL expects DER. The result is empty on
+// error.
 std::vector<uint8_t> ecdsa_to_der(Bytes signature) {
   auto half = static_cast<int>(signature.size() / 2);
   std::unique_ptr<ECDSA_SIG, FreeWith<ECDSA_SIG_free>> pair(ECDSA_SIG_new());

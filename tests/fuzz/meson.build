@@ -7,6 +7,7 @@ fuzzers = {
   'fuzz_produce' : broker_dep,
   'fuzz_groups' : broker_dep,
   'fuzz_http' : broker_dep,
+  'fuzz_login' : broker_dep,
   'fuzz_client' : client_dep,
 }
 foreach name, uses : fuzzers

@@ -247,7 +247,7 @@ def verifies_the_key_server(context):
     folder = context.folder("keys")
     authority, foreign = certificates.Authority(folder), certificates.Authority(folder, "foreign")
     key = tokens.SigningKey(folder)
-    trust = _trusting(location=authority.certificate)
+    trust = _trusting(certificates=authority.certificate.read_text().replace("\n", " "))
     for identity, settings, message in (
         (authority.issue("unknown"), {}, "certificate problem"),
         (foreign.issue("stranger"), trust, "certificate problem"),
