@@ -135,10 +135,10 @@ class SaslConfigLoader {
       config_.password = jaas_option("password");
     }
     if (config_.username.empty() || config_.password.empty()) {
-      return reader_.fail(fmt::format(
-          "{} needs a {}: set sasl.username and sasl.password, or the options username and password in "
-          "sasl.jaas.config",
-          mechanism_name(config_.mechanism), config_.username.empty() ? "user name" : "password"));
+      return reader_.fail(
+          fmt::format("{} needs a {}: set sasl.username and sasl.password, or the options username and password in "
+                      "sasl.jaas.config",
+                      mechanism_name(config_.mechanism), config_.username.empty() ? "user name" : "password"));
     }
     if (config_.username.contains('\0') || config_.password.contains('\0')) {
       reader_.fail("A SASL user name or password must not contain a NUL character");

@@ -80,8 +80,7 @@ Error read_membership(PropertyReader& all, ConsumerConfig& config) {
 
 }  // namespace
 
-Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log,
-                                              TokenCallback token_callback) {
+Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log, TokenCallback token_callback) {
   PropertyReader reader(properties);
   ConsumerConfig config;
   config.client = read_client_config(reader, "consumer", std::move(log), std::move(token_callback));

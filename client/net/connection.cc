@@ -286,7 +286,8 @@ struct Connection::State {
     if (phase == Phase::kAuthenticating) cause += " during the SASL login";
     // A SASL listener responds to ApiVersions, and closes the connection at any other request without a login.
     if (phase == Phase::kReady && authenticator == nullptr && !has_served && !awaiting.empty()) {
-      cause += " after the first request; if the listener uses SASL, set security.protocol to SASL_SSL or SASL_PLAINTEXT";
+      cause +=
+          " after the first request; if the listener uses SASL, set security.protocol to SASL_SSL or SASL_PLAINTEXT";
     }
     lose(cause);
   }
@@ -355,7 +356,8 @@ struct Connection::State {
     if (reason && reason.code() != ErrorCode::kClosed) {
       uint64_t random = loop.io().random();
       uint64_t wait_ns = backoff_ns(config.reconnect_backoff_ms, config.reconnect_backoff_max_ms, failures, random);
-      if (login_failed) wait_ns = std::max(wait_ns, backoff_ns(kMinLoginBackoffMs, kMaxLoginBackoffMs, failures, random));
+      if (login_failed)
+        wait_ns = std::max(wait_ns, backoff_ns(kMinLoginBackoffMs, kMaxLoginBackoffMs, failures, random));
       next_attempt_ns = loop.io().now_ns() + wait_ns;
       failures = std::min(failures + 1, 64);
     }

@@ -77,8 +77,7 @@ void read_delivery_timeout(PropertyReader& reader, ProducerConfig& config) {
 
 }  // namespace
 
-Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log,
-                                              TokenCallback token_callback) {
+Expected<ProducerConfig> read_producer_config(const Properties& properties, LogSink log, TokenCallback token_callback) {
   PropertyReader reader(properties);
   ProducerConfig config;
   config.client = read_client_config(reader, "producer", std::move(log), std::move(token_callback));

@@ -71,7 +71,7 @@ struct OffsetAndTimestamp {
 };
 
 struct ConsumerOptions {
-  LogSink log{};  // It must not call the consumer.
+  LogSink log{};                   // It must not call the consumer.
   TokenCallback token_callback{};  // Only sasl.mechanism=OAUTHBEARER uses it.
 };
 

@@ -114,7 +114,11 @@ def _failed_logins(site):
     site.fails(alice | {"bootstrap.servers": site.server.broker.bootstrap}, "topic list", "does not use SASL")
     site.fails(alice | brief | {"security.protocol": "PLAINTEXT"}, "topic list", "if the listener uses SASL")
     site.fails(alice, f"topic list --sasl-password-file {site.folder}/missing", "must be readable", code=2)
-    for mistake in ("--password=alice-secret", "password=alice-secret", "--command-property sasl.password:alice-secret"):
+    for mistake in (
+        "--password=alice-secret",
+        "password=alice-secret",
+        "--command-property sasl.password:alice-secret",
+    ):
         site.fails(alice, f"topic list {mistake}", "password", code=2)
 
 
@@ -132,7 +136,9 @@ def _denials(site):
     for topic in ("hidden", "visible"):
         for command in (*commands, "topic describe {}", "topic delete {}", "topic create {}"):
             # An idempotent producer needs a permission of its own, which is checked below.
-            site.fails(bob | {"enable.idempotence": "false"}, command.format(topic), topic, "TOPIC_AUTHORIZATION_FAILED")
+            site.fails(
+                bob | {"enable.idempotence": "false"}, command.format(topic), topic, "TOPIC_AUTHORIZATION_FAILED"
+            )
     site.fails(bob, "produce visible", "CLUSTER_AUTHORIZATION_FAILED")
     for command in ("consume visible --group closed", "group describe closed"):
         site.fails(bob, command, "closed", "GROUP_AUTHORIZATION_FAILED")

@@ -81,7 +81,8 @@ TEST(SaslConfigTest, ReadsTheFileOfAJavaClient) {
 
 TEST(SaslConfigTest, ExplainsMistakesWithoutTheSecret) {
   auto with_jaas = [](const std::string& mechanism, const std::string& text) {
-    return Properties{{"security.protocol", "SASL_PLAINTEXT"}, {"sasl.mechanism", mechanism}, {"sasl.jaas.config", text}};
+    return Properties{
+        {"security.protocol", "SASL_PLAINTEXT"}, {"sasl.mechanism", mechanism}, {"sasl.jaas.config", text}};
   };
   const std::string entry = jaas("plain.PlainLoginModule required username=a password=horse");
   const std::pair<Properties, std::string> mistakes[] = {
@@ -148,7 +149,7 @@ class SaslTest : public testing::Test {
     });
   }
   // Serves one SCRAM-SHA-256 login at a time. `tamper` may change each of the server's messages.
-  void serve_scram(const std::string& salt, int32_t iterations, std::function<void(std::string&)> tamper = {}) {
+  void serve_scram(const std::string& salt, int32_t iterations, const std::function<void(std::string&)>& tamper = {}) {
     using namespace proto::sasl;
     constexpr ScramHash kHash = ScramHash::kSha256;
     auto credential = make_credential(kHash, salt_password(kHash, kPassword, salt, iterations), salt, iterations);
@@ -171,7 +172,8 @@ class SaslTest : public testing::Test {
   }
 
   Admin admin(Properties properties, TokenCallback callback = {}) {
-    return *Admin::create(properties.set("bootstrap.servers", broker_.fake.address()), {.token_callback = std::move(callback)});
+    return *Admin::create(properties.set("bootstrap.servers", broker_.fake.address()),
+                          {.token_callback = std::move(callback)});
   }
   std::string login_error(Properties properties, TokenCallback callback = {}) {
     Error error = admin(std::move(properties), std::move(callback)).list_topics().error();
@@ -196,7 +198,8 @@ TEST_F(SaslTest, EveryClientReportsAFailedLoginWithTheBrokersMessage) {
   EXPECT_EQ(broker_.producer(login("PLAIN").set("transactional.id", "x")).init_transactions().code(),
             ErrorCode::kAuthentication);
   for (bool subscribes : {false, true}) {
-    auto consumer = Consumer::create(login("PLAIN").set("bootstrap.servers", broker_.fake.address()).set("group.id", "g"));
+    auto consumer =
+        Consumer::create(login("PLAIN").set("bootstrap.servers", broker_.fake.address()).set("group.id", "g"));
     ASSERT_FALSE(subscribes ? consumer->subscribe({"t"}) : consumer->assign({{"t", 0}}));
     EXPECT_EQ(consumer->poll(60s).error().code(), ErrorCode::kAuthentication);
   }
@@ -280,8 +283,8 @@ TEST_F(SaslTest, ScramRejectsAServerThatCannotProveItself) {
 
 TEST_F(SaslTest, ReauthenticatesOnTheSameConnectionsWithoutDisturbingRecords) {
   judge([](const std::string&) { return Verdict{.lifetime_ms = 50}; });
-  Producer producer = broker_.producer(
-      login("PLAIN").set("linger.ms", "0").set("retries", "0").set("enable.idempotence", "false"));
+  Producer producer =
+      broker_.producer(login("PLAIN").set("linger.ms", "0").set("retries", "0").set("enable.idempotence", "false"));
   std::vector<std::string> sent;
   ASSERT_TRUE(eventually([&] {
     for (int i = 0; i < 10; ++i) producer.send({"t", {}, sent.emplace_back(std::to_string(sent.size()))}, {});
@@ -323,7 +326,8 @@ TEST_F(SaslTest, RefreshesATokenAndKeepsItWhileTheCallbackFails) {
     if (call == 2) return Error(ErrorCode::kNetwork, "the provider is down");
     return OAuthToken{"second", INT64_MAX};
   };
-  auto properties = login("OAUTHBEARER").set("sasl.jaas.config", jaas("oauthbearer.OAuthBearerLoginModule required extension_a=x;"));
+  auto properties =
+      login("OAUTHBEARER").set("sasl.jaas.config", jaas("oauthbearer.OAuthBearerLoginModule required extension_a=x;"));
   Admin client = admin(properties, callback);
   ASSERT_TRUE(client.list_topics());
   EXPECT_THAT(messages(), ElementsAre("n,,\001auth=Bearer first\001a=x\001b=2\001\001"));
@@ -347,13 +351,16 @@ TEST_F(SaslTest, ReportsARejectedTokenAndRequestsAnother) {
 }
 
 TEST_F(SaslTest, ReportsACallbackThatFailsOrBlocks) {
-  auto error_of = [&](const Expected<OAuthToken>& token) { return login_error(login("OAUTHBEARER"), [=] { return token; }); };
+  auto error_of = [&](const Expected<OAuthToken>& token) {
+    return login_error(login("OAUTHBEARER"), [=] { return token; });
+  };
   EXPECT_THAT(error_of(Error(ErrorCode::kTimedOut, "no route")), HasSubstr("no route"));
   EXPECT_THAT(error_of(OAuthToken{}), HasSubstr("empty"));
   EXPECT_THAT(error_of(OAuthToken{"a\001b"}), HasSubstr("not printable"));
   EXPECT_THAT(error_of(OAuthToken{"a", 1}), HasSubstr("expired"));
   EXPECT_THAT(error_of(OAuthToken{"a", 0, {{"auth", "b"}}}), HasSubstr("extension"));
-  EXPECT_THAT(login_error(login("OAUTHBEARER"), []() -> OAuthToken { throw std::runtime_error("x"); }), HasSubstr("threw"));
+  EXPECT_THAT(login_error(login("OAUTHBEARER"), []() -> OAuthToken { throw std::runtime_error("x"); }),
+              HasSubstr("threw"));
   EXPECT_TRUE(messages().empty());
 
   std::promise<void> release;
