@@ -8,8 +8,8 @@ import time
 
 from tests.e2e.case import await_equal, await_that, expect, expect_equal
 from tests.ktls_vm import kernel
-from tests.ktls_vm.served import CERTIFICATE, LIMIT, TLS_PORT, Served
-from tests.support import kernel_trace, wire
+from tests.ktls_vm.served import CERTIFICATE, LIMIT, PLAIN_PORT, TLS_PORT, Served
+from tests.support import kernel_trace, sasl, secured, wire
 from tests.support.certificates import RSA_KEY
 from tests.support.connection import Connection
 from tests.support.known_log import KnownLog
@@ -59,10 +59,35 @@ def zero_copy_on_epoll(machine):
 def _expect_zero_copy(machine, series, backend):
     served = Served(machine, series=series, backend=backend)
     with served.connect() as client:
-        moved = _moved(served, lambda: served.read(client, (1 << 20,)))
-        expect(served.offloaded("TlsCurrTxSw") > 0, "the kernel does not encrypt")
+        _expect_sendfile(machine, served, client, f"{series}, {backend}")
     served.guest.power_off()
-    machine.note(f"{series}, {backend}: " + ", ".join(f"{name} {count}" for name, count in moved.items()))
+
+
+def zero_copy_after_login(machine):
+    """SASL_SSL with an authorizer and a fetch quota uses sendfile too, also after a re-authentication."""
+    served = Served(machine)
+    served.broker.stop()
+    served.start(secured.login_settings("SASL_SSL") | {
+        "listeners": f"PLAINTEXT://:{PLAIN_PORT},SASL_SSL://:{TLS_PORT}", "sasl.enabled.mechanisms": sasl.SCRAM_512,
+        "connections.max.reauth.ms": 3_600_000, "authorizer.class.name": secured.AUTHORIZER,
+        "super.users": "User:ANONYMOUS"})
+    with Connection(served.broker.port, LIMIT) as admin:
+        secured.set_scram_users(admin, sasl.SCRAM_512, {"alice": "secret"})
+        secured.create_acls(admin, [secured.acl("alice", "READ", "TOPIC", "known")])
+        secured.set_quotas(admin, {"user": "alice"}, {"consumer_byte_rate": 100e6})
+    with served.connect() as client:
+        connection = Connection(over=client)
+        for step in ("login", "re-authentication"):
+            sasl.login(connection, sasl.SCRAM_512, "alice", "secret")
+            _expect_sendfile(machine, served, client, f"after the {step}")
+    expect_equal(served.seen(), 0, "batches in plain text")
+    served.guest.power_off()
+
+
+def _expect_sendfile(machine, served, client, label):
+    moved = _moved(served, lambda: served.read(client, (1 << 20,)))
+    expect(served.offloaded("TlsCurrTxSw") > 0, "the kernel does not encrypt")
+    machine.note(f"{label}: " + ", ".join(f"{name} {count}" for name, count in moved.items()))
     expect(moved["sendfile"] >= moved["payload"], f"not all by sendfile: {moved}")
     expect(moved["memory"] < moved["payload"] // 100, f"through the broker's memory: {moved}")
 
@@ -70,6 +95,7 @@ def _expect_zero_copy(machine, series, backend):
 def _moved(served, fetch):
     """Bytes of the answers, by sendfile, and through the broker's memory (system calls and io_uring)."""
     shell, pid = served.guest.shell, served.broker.pid
+    shell("rm -f /tmp/strace; echo >/sys/kernel/tracing/trace")
     shell("echo 1 >/sys/kernel/tracing/events/io_uring/io_uring_complete/enable")
     shell(f"strace -f -e trace={kernel_trace.MOVING} -s 0 -o /tmp/calls -p {pid} >/tmp/strace 2>&1 & "
           "until grep -q attached /tmp/strace; do sleep 0.1; done")
@@ -290,5 +316,6 @@ def without_the_kernel(machine):
     served.guest.power_off()
 
 
-CASES = [every_cipher, zero_copy, zero_copy_on_epoll, slow_reader, new_keys, requests_behind_new_keys, refusals,
-         resumption, reload, resets, many_connections, finished_client, send_paths, without_the_kernel]
+CASES = [every_cipher, zero_copy, zero_copy_on_epoll, zero_copy_after_login, slow_reader, new_keys,
+         requests_behind_new_keys, refusals, resumption, reload, resets, many_connections, finished_client, send_paths,
+         without_the_kernel]
