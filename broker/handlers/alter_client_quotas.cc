@@ -2,15 +2,15 @@
 
 #include "proto/messages/alter_client_quotas.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <cmath>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "broker/auth/audit.h"
 #include "broker/auth/authorize.h"
@@ -67,7 +67,8 @@ Result<QuotaValues, std::string> altered(const QuotaEntity& entity, QuotaValues 
     }
     if (!type || (*type == QuotaType::kConnections) != (entity.ip.scope != QuotaScope::kAbsent))
       return std::unexpected(fmt::format("{} is not a quota for this type of entity", excerpt(operation.key)));
-    if (std::string problem = check_value(*type, operation.value); !problem.empty()) return std::unexpected(std::move(problem));
+    if (std::string problem = check_value(*type, operation.value); !problem.empty())
+      return std::unexpected(std::move(problem));
     values[static_cast<size_t>(*type)] = operation.value;
   }
   return values;
@@ -143,8 +144,8 @@ class AlterClientQuotas final : public RequestChange {
     // A quota that Apache Kafka stored for a host name can still be removed.
     bool removes_entity = stored != nullptr && after == QuotaValues{};
     if (entity->ip.scope == QuotaScope::kNamed && !removes_entity && !quota::address_of(entity->ip.name)) {
-      return alteration.refuse(fmt::format("{} is not a valid IP or resolvable host; use a numeric address",
-                                           excerpt(entity->ip.name)));
+      return alteration.refuse(
+          fmt::format("{} is not a valid IP or resolvable host; use a numeric address", excerpt(entity->ip.name)));
     }
     if (!after) return alteration.refuse(after.error());
     if (stored == nullptr && *after != before && !reserve(*entity)) {

@@ -7,9 +7,9 @@
 namespace pelton::broker {
 namespace {
 
-constexpr std::array<std::string_view, kQuotaTypes> kQuotaKeys = {
-    "producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
-    "connection_creation_rate"};
+constexpr std::array<std::string_view, kQuotaTypes> kQuotaKeys = {"producer_byte_rate", "consumer_byte_rate",
+                                                                  "request_percentage", "controller_mutation_rate",
+                                                                  "connection_creation_rate"};
 
 StoredQuotaEntity stored_copy(const QuotaEntity& entity) {
   auto copy = [](const QuotaEntity::Part& part) { return StoredQuotaEntity::Part{part.scope, std::string(part.name)}; };

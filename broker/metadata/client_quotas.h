@@ -82,7 +82,7 @@ class ClientQuotas {
     using is_transparent = void;
     bool operator()(const auto& a, const auto& b) const { return view(a) < view(b); }
     static QuotaEntity view(const StoredQuotaEntity& entity) { return view_of(entity); }
-    static const QuotaEntity& view(const QuotaEntity& entity) { return entity; }
+    static QuotaEntity view(const QuotaEntity& entity) { return entity; }
   };
   using Entities = std::map<StoredQuotaEntity, QuotaValues, Order>;
   [[nodiscard]] const Entities& entities() const { return entities_; }

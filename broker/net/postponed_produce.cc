@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/net/connection.h"
+#include "broker/net/connection_set.h"
 #include "broker/quota/connection_quota.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/core/timer_wheel.h"
@@ -12,6 +13,8 @@ namespace {
 
 // A producer with acks=0 may close its socket right after sending. Its request is kept if it is due within this time.
 constexpr uint64_t kMaxOrphanWaitNs = 10'000'000'000;
+// A request holds its frame while it waits, which must not keep other clients waiting for memory.
+constexpr uint64_t kMaxWaitInShortageNs = 1'000'000'000;
 
 // It is state of its request.
 class PostponedProduce {
@@ -34,6 +37,10 @@ class PostponedProduce {
     if (wait_ns > kMaxOrphanWaitNs && (connection_ends_ || Connection::of(request_).peer_has_finished()))
       return request_.close_connection("client disconnected while its Produce request waited for its quota",
                                        CloseReason::kClient);
+    ConnectionSet& connections = *here_.connections;
+    if (wait_ns > kMaxWaitInShortageNs && (!connections.receive_pool().has_plenty() || connections.memory().is_short()))
+      return request_.close_connection("client exceeds its producer_byte_rate while memory for requests is short",
+                                       CloseReason::kMemory);
     wait(wait_ns);
   }
 

@@ -8,8 +8,8 @@
 
 namespace pelton::broker {
 
-// Returns true if the request must wait. `resume` then runs later on this shard, unless the client gives up during a
-// long wait. Request::quota must not be null.
+// Returns true if the request must wait. `resume` then runs later on this shard, unless the client gives up or memory
+// becomes short during a long wait. Request::quota must not be null.
 bool postpone_produce(BrokerShard& here, Request& request, Request::Continue resume);
 
 }  // namespace pelton::broker

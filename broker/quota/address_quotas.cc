@@ -31,7 +31,8 @@ void AddressQuotas::load(const ClientQuotas& quotas) {
     }
   }
   if (ignored > 0)
-    log_warn("{} connection_creation_rate quotas are ignored because they name a host; set them by IP address", ignored);
+    log_warn("{} connection_creation_rate quotas are ignored because they name a host; set them by IP address",
+             ignored);
 }
 
 uint64_t AddressQuotas::admit(BucketTable& buckets, const Windows& windows, const ClientQuotas& quotas,

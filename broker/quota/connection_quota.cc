@@ -33,8 +33,8 @@ void ConnectionQuota::attach(BrokerShard& here, Request& request) {
 // Requests in flight may have different client ids, so each call selects the quotas of its own request.
 ClientMeter& ConnectionQuota::meter_for(BrokerShard& here, const Request& request) {
   if (meter_ == nullptr) {
-    meter_ = std::make_unique<ClientMeter>(here.quotas->buckets(), here.quotas->windows(),
-                                           user_of(request.connection()));
+    meter_ =
+        std::make_unique<ClientMeter>(here.quotas->buckets(), here.quotas->windows(), user_of(request.connection()));
   }
   refresh(here);
   meter_->select(*here.catalog->client_quotas(), request.client_id());

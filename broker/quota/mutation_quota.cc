@@ -13,10 +13,14 @@ namespace {
 // Older versions do not know THROTTLING_QUOTA_EXCEEDED. Their changes are made, and the connection is muted afterwards.
 bool is_strict(const Request& request) {
   switch (request.api_key()) {
-    case proto::ApiKey::kCreateTopics: return request.version() >= 6;
-    case proto::ApiKey::kCreatePartitions: return request.version() >= 3;
-    case proto::ApiKey::kDeleteTopics: return request.version() >= 5;
-    default: return false;
+    case proto::ApiKey::kCreateTopics:
+      return request.version() >= 6;
+    case proto::ApiKey::kCreatePartitions:
+      return request.version() >= 3;
+    case proto::ApiKey::kDeleteTopics:
+      return request.version() >= 5;
+    default:
+      return false;
   }
 }
 

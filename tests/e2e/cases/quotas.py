@@ -21,8 +21,8 @@ _INVALID_REQUEST, _POLICY_VIOLATION, _TOPIC_EXISTS, _THROTTLED = 42, 44, 36, 89
 _APP = {"client-id": "app"}
 
 
-def _send_produce(connection, topic, partition=0, acks=1):
-    data = [{"TopicId": topic, "PartitionData": [{"Index": partition, "Records": _BATCH}]}]
+def _send_produce(connection, topic, partition=0, acks=1, batch=_BATCH):
+    data = [{"TopicId": topic, "PartitionData": [{"Index": partition, "Records": batch}]}]
     connection.send("Produce", 13, {"Acks": acks, "TimeoutMs": 30_000, "TopicData": data}, answered=acks != 0)
 
 
@@ -103,6 +103,22 @@ def unacknowledged_produce(context):
             _send_produce(waiter, topic)
             wire.wait_until_peer_has_read(waiter.socket)
             broker.stop()
+
+
+@case(brokers=_PELTON)
+def receive_buffers(context):
+    """Requests that wait for their quota do not keep the receive buffers from other clients."""
+    broker = context.own({"pelton.shards": 1, "socket.request.max.bytes": 2 << 20, "queued.max.request.bytes": 4 << 20})
+    batch = kafka_codec.batch([(None, b"x" * 900_000)])
+    with contextlib.ExitStack() as stack:
+        admin = stack.enter_context(Connection(broker.port))
+        topic = admin.create_topic("orders")
+        set_quotas(admin, _APP, {"producer_byte_rate": 1})
+        for _ in range(12):
+            client = stack.enter_context(Connection(broker.port, client_id="app"))
+            _send_produce(client, topic, batch=batch)
+            wire.wait_until_peer_has_read(client.socket)
+        expect_equal(admin.produce(topic, 0, batch)["BaseOffset"], 1, "offset of another client's batch")
 
 
 @case(brokers=_PELTON)
@@ -222,7 +238,9 @@ def invalid_changes(context):
         ):
             expect_equal(errors(*entries), [_INVALID_REQUEST], f"errors of {entries}")
         expect_equal(_described(admin), {}, "quotas")
-        expect_equal(set(errors(*(_entry({"user": str(i)}, request_percentage=1) for i in range(20_000)))), {0}, "errors")
+        expect_equal(
+            set(errors(*(_entry({"user": str(i)}, request_percentage=1) for i in range(20_000)))), {0}, "errors"
+        )
         expect_equal(errors(valid), [_POLICY_VIOLATION], "errors beyond the limit")
         expect_equal(errors(_entry({"user": "0"}, request_percentage=2)), [0], "errors of a change at the limit")
         expect_equal(len(_described(admin)), 20_000, "entities")

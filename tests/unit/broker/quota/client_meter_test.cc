@@ -2,13 +2,13 @@
 
 #include "broker/quota/client_meter.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <cmath>
 #include <string>
 #include <thread>
 #include <vector>
-
-#include <gtest/gtest.h>
 
 #include "broker/quota/address_quotas.h"
 #include "proto/messages/metadata_records.h"
