@@ -1,10 +1,10 @@
 #include "broker/net/authenticator.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
-
-#include <fmt/format.h>
 
 #include "broker/auth/audit.h"
 #include "broker/net/connection.h"
@@ -58,7 +58,8 @@ Authenticator::Authenticator(Connection& connection, BrokerShard& here, Connecti
 Authenticator::Verdict Authenticator::admit(proto::ApiKey api) {
   using enum proto::ApiKey;
   switch (state_) {
-    case State::kAuthenticated: return admit_in_session(api);
+    case State::kAuthenticated:
+      return admit_in_session(api);
     case State::kVersionsOrHandshake:
     case State::kHandshake:
       if (api == kSaslHandshake || (api == kApiVersions && state_ == State::kVersionsOrHandshake)) {
@@ -71,8 +72,11 @@ Authenticator::Verdict Authenticator::admit(proto::ApiKey api) {
       if (api == kSaslAuthenticate || api == kSaslHandshake || api == kApiVersions) return Verdict::kLogin;
       refuse("the client sent another request during SASL authentication");
       break;
-    case State::kChangedMechanism: refuse("the client changed its SASL mechanism during re-authentication"); break;
-    case State::kFailed: break;
+    case State::kChangedMechanism:
+      refuse("the client changed its SASL mechanism during re-authentication");
+      break;
+    case State::kFailed:
+      break;
   }
   return Verdict::kRefused;
 }

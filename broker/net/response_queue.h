@@ -1,7 +1,7 @@
 // ResponseQueue: the requests of one connection, from their start until their responses have been sent.
 //
-// Requests overlap and finish in any order, and their responses are sent in the order of the requests. The queue belongs
-// to its connection and must be empty when it is destroyed.
+// Requests overlap and finish in any order, and their responses are sent in the order of the requests. The queue
+// belongs to its connection and must be empty when it is destroyed.
 #pragma once
 
 #include <cstddef>

@@ -6,7 +6,10 @@ from tests.support.connection import Connection
 
 
 def _mute(connection, topic_id):
-    data = {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": kafka_codec.batch([(None, bytes(100_000))])}]}
+    data = {
+        "TopicId": topic_id,
+        "PartitionData": [{"Index": 0, "Records": kafka_codec.batch([(None, bytes(100_000))])}],
+    }
     response = connection.call("Produce", 13, {"Acks": 1, "TimeoutMs": 10_000, "TopicData": [data]})
     expect(response["ThrottleTimeMs"] > 600_000, f"the throttle time is {response['ThrottleTimeMs']} ms")
 

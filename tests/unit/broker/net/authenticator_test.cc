@@ -28,7 +28,8 @@ class AuthenticatorTest : public testing::Test, public test::ServedBroker {
   void TearDown() override {
     // Shutdown checks for open connections on a timer, which never fires on this clock.
     disconnect();
-    turn_until([&] { return server->shard(0).connections->is_drained() && server->shard(1).connections->is_drained(); });
+    turn_until(
+        [&] { return server->shard(0).connections->is_drained() && server->shard(1).connections->is_drained(); });
     EXPECT_TRUE(stop());
   }
 
@@ -37,7 +38,7 @@ class AuthenticatorTest : public testing::Test, public test::ServedBroker {
     int iterations = 0;
     turn_until([&] { return ++iterations == 100; });
   }
-  uint64_t total(uint64_t ShardCounters::*counter) {
+  uint64_t total(uint64_t ShardCounters::* counter) {
     return server->shard(0).counters.*counter + server->shard(1).counters.*counter;
   }
   uint64_t closed(CloseReason reason) {
