@@ -89,7 +89,8 @@ HostKey HostKey::of_acl(std::string_view host) {
   size_t slash = host.find('/');
   auto address = Address::parse(host.substr(0, slash));
   if (!address) return {};
-  if (slash == std::string_view::npos) return address->is_java_text(host) ? HostKey(*address, address->bits) : HostKey();
+  if (slash == std::string_view::npos)
+    return address->is_java_text(host) ? HostKey(*address, address->bits) : HostKey();
   if (address->bits == 32 && host.contains(':')) return {};  // A range of IPv4-mapped addresses is ambiguous.
   auto bits = parse_small_number(host.substr(slash + 1), address->bits);
   return bits ? HostKey(*address, *bits) : HostKey();

@@ -35,7 +35,8 @@ std::string audit_field(std::string_view text, size_t max_bytes = kMaxAuditField
 std::string audit_origin(const Request& request) {
   const ConnectionInfo& from = request.connection();
   return fmt::format("principal={} host={} listener={} client_id={} api={}", audit_field(from.principal),
-                     from.client.host, from.listener, audit_field(request.client_id()), proto::find_api(static_cast<int16_t>(request.api_key()))->name);
+                     from.client.host, from.listener, audit_field(request.client_id()),
+                     proto::find_api(static_cast<int16_t>(request.api_key()))->name);
 }
 
 }  // namespace
@@ -63,8 +64,9 @@ void AuditBudget::end_period() {
 void AuditLog::record_denial(const Request& request, Operation operation, ResourceType type,
                              std::string_view resource) {
   if (!denials_.admit(request.connection())) return;
-  log_line(LogLevel::kInfo, fmt::format("{}: denied {} operation={} resource_type={} resource={}", kAuditLogger,
-                                        audit_origin(request), name_of(operation), name_of(type), audit_field(resource)));
+  log_line(LogLevel::kInfo,
+           fmt::format("{}: denied {} operation={} resource_type={} resource={}", kAuditLogger, audit_origin(request),
+                       name_of(operation), name_of(type), audit_field(resource)));
 }
 
 void AuditLog::record_failed_login(const ConnectionInfo& connection, std::string_view mechanism, std::string_view user,
@@ -82,9 +84,9 @@ void audit_failed_login(BrokerShard& here, const ConnectionInfo& connection, std
 
 void audit_change(const Request& request, std::string_view change) {
   if (!audit_enabled(LogLevel::kWarn)) return;
-  log_priority_line(LogLevel::kInfo,
-                    fmt::format("{}: changed {}: {}{}", kAuditLogger, audit_origin(request),
-                                change.substr(0, kMaxAuditChangeBytes), change.size() > kMaxAuditChangeBytes ? "..." : ""));
+  log_priority_line(LogLevel::kInfo, fmt::format("{}: changed {}: {}{}", kAuditLogger, audit_origin(request),
+                                                 change.substr(0, kMaxAuditChangeBytes),
+                                                 change.size() > kMaxAuditChangeBytes ? "..." : ""));
 }
 
 void audit_acl_change(const Request& request, std::string_view verb, const AclBinding& acl) {

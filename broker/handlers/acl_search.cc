@@ -22,7 +22,11 @@ void AclSearch::start(Request& request, std::span<const AclFilter> filters, size
 }
 
 AclSearch::AclSearch(Request& request, std::span<const AclFilter> filters, size_t row_bytes, Request::Continue done)
-    : acls_(request.here().catalog->acls()), filters_(filters), row_bytes_(row_bytes), done_(done), response_(request) {}
+    : acls_(request.here().catalog->acls()),
+      filters_(filters),
+      row_bytes_(row_bytes),
+      done_(done),
+      response_(request) {}
 
 std::span<const StoredAcl* const> AclSearch::matches(size_t filter) const {
   size_t first = filter == 0 ? 0 : ends_[filter - 1];
