@@ -223,7 +223,10 @@ def _security_rows():
     yield Row("CreateAcls", "", {"Creations": [secured.acl("other", "READ", "TOPIC", "m-missing")]})
     yield Row("DeleteAcls", "", {"Filters": [acl_filter("other"), acl_filter("missing")]})
     yield Row("DescribeClientQuotas", "", {"Components": [{"EntityType": "user", "Match": "missing"}]})
-    quota = {"Entity": [{"EntityType": "user", "EntityName": "x"}], "Ops": [{"Key": "producer_byte_rate", "Value": 1e6}]}
+    quota = {
+        "Entity": [{"EntityType": "user", "EntityName": "x"}],
+        "Ops": [{"Key": "producer_byte_rate", "Value": 1e6}],
+    }
     yield Row("AlterClientQuotas", "", {"Entries": [quota], "ValidateOnly": True})
     yield Row("DescribeUserScramCredentials", "", {"Users": [{"Name": "missing"}]})
     yield Row("AlterUserScramCredentials", "", {"Deletions": [{"Name": "missing", "Mechanism": 1}]})

@@ -16,9 +16,7 @@ _TOPIC_AUTHORIZATION_FAILED = 29
 
 
 def run(s):
-    ids = {
-        name: s.topic(name, 2) for name in ("m-read", "x-read", "m-written", "x-written", "m-doomed", "x-doomed")
-    }
+    ids = {name: s.topic(name, 2) for name in ("m-read", "x-read", "m-written", "x-written", "m-doomed", "x-doomed")}
     s.topic_names |= {topic_id: name for name, topic_id in permission_rows.MISSING_IDS.items()}
     _populate(s, ids)
     _grant(s)
@@ -106,10 +104,14 @@ def _create_automatically(s, connections, versions):
             denied = [topic for topic in response["Topics"] if topic["ErrorCode"] == _TOPIC_AUTHORIZATION_FAILED]
             s.record(f"Metadata v{version} creation as {user}", "Metadata", version, {"Topics": denied})
             allowed |= set(names) - {topic["Name"] for topic in denied}
-            await_that(lambda: allowed <= _automatic_topics(s), f"{allowed} are not created")
+            _await_topics(s, allowed)
         listed = connections[user].call("Metadata", 0, {"Topics": []})["Topics"]
         s.note(f"Metadata v0 all as {user}", " ".join(sorted(topic["Name"] for topic in listed)))
     s.note("created automatically", " ".join(sorted(_automatic_topics(s))))
+
+
+def _await_topics(s, names):
+    await_that(lambda: names <= _automatic_topics(s), f"{names} are not created")
 
 
 def _automatic_topics(s):
