@@ -4,8 +4,8 @@
 //
 // usage: raw_fetch_ceiling --source segment [--tls-server pem [--kernel-tls 0]]
 // With --tls-server (key and certificate) over TLS 1.3: sendfile where the kernel encrypts, otherwise SSL_write from
-// the mapped file. Prints {"port": n} and serves every connection on its own thread, because a client may look the topic
-// up on a second connection. When the first connection that fetched closes, it prints the responses' cost and exits.
+// the mapped file. Prints {"port": n} and serves every connection on its own thread, because a client may look the
+// topic up on a second one. When the first connection that fetched closes, it prints the responses' cost and exits.
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/mman.h>
