@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/auth/authorize.h"
 #include "broker/quota/client_meter.h"
 #include "broker/quota/quota_shard.h"
 #include "broker/request/request.h"
@@ -13,12 +12,6 @@ namespace pelton::broker::quota {
 namespace {
 
 uint64_t loop_time(BrokerShard& here) { return here.shard.loop().now_ns(); }
-
-bool is_exempt(const Request& request) {
-  using enum proto::ApiKey;
-  proto::ApiKey api = request.api_key();
-  return api == kSaslHandshake || api == kSaslAuthenticate || (api == kWriteTxnMarkers && authorize_broker(request));
-}
 
 }  // namespace
 
@@ -47,7 +40,7 @@ void ConnectionQuota::refresh(BrokerShard& here) {
 
 void ConnectionQuota::before_handler(BrokerShard& here, Request& request) {
   attach(here, request);
-  counts_time_ = request.quota != nullptr && !is_exempt(request);
+  counts_time_ = request.quota != nullptr;
   // Whether Produce and Fetch are exempt depends on their bodies, so their handlers ask for the throttle time.
   bool asks_later = request.api_key() == proto::ApiKey::kProduce || request.api_key() == proto::ApiKey::kFetch;
   if (counts_time_ && !asks_later) throttle(here, request, meter_->request_delay_ns(loop_time(here)));
