@@ -146,6 +146,8 @@ void update_session(FetchSession& session, const FetchRequest& asked) {
 }
 
 void refuse_session(Request& request, ErrorCode error) {
+  // The search for the session took time, for which request_percentage throttles the client.
+  if (request.quota != nullptr) (void)request.quota->admit_fetch(request.here(), request, 0);
   FetchResponse response;
   response.error_code = static_cast<int16_t>(error);
   response.session_id = kNoSession;

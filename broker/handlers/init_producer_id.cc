@@ -76,8 +76,8 @@ void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<InitProducerIdRequest>();
   if (asked == nullptr) return;
   if (asked->transactional_id) return init_transactional(here, request, *asked);
-  if (!authorize_quietly(request, Operation::kIdempotentWrite, ResourceType::kCluster, kClusterResource) &&
-      !authorize_any(request, Operation::kWrite, ResourceType::kTopic)) {
+  if (!authorize_any(request, Operation::kWrite, ResourceType::kTopic) &&
+      !authorize(request, Operation::kIdempotentWrite, ResourceType::kCluster, kClusterResource)) {
     return respond(request, ErrorCode::kClusterAuthorizationFailed);
   }
   if ((asked->producer_id.value < 0) != (asked->producer_epoch < 0)) {

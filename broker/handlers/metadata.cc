@@ -74,11 +74,14 @@ class AutoCreate final : public CatalogChange {
     } else if (is_internal_topic(name) || name == kMetadataTopic) {
       return ErrorCode::kUnknownTopicOrPartition;  // only the broker itself makes it
     }
-    TopicOutcome outcome =
-        plan_create_topic(catalog, here_.config, replica_home(here_), topic, random_uuid(here_.shard.io()), records);
-    // Metadata has no error for an exceeded quota, so this call only charges and throttles.
-    if (outcome.error == ErrorCode::kNone) (void)quota::admit_mutations(here_, request_, outcome.added_partitions);
-    return outcome.error;
+    MetadataRecords discarded;
+    TopicOutcome outcome = plan_create_topic(catalog, here_.config, replica_home(here_), topic,
+                                             random_uuid(here_.shard.io()),
+                                             quota::rejects_mutations(here_, request_) ? discarded : records);
+    if (outcome.error != ErrorCode::kNone) return outcome.error;
+    // Metadata has no error for an exceeded quota. The topic stays unknown, and the client retries.
+    bool admitted = quota::admit_mutations(here_, request_, outcome.added_partitions);
+    return admitted ? ErrorCode::kNone : ErrorCode::kUnknownTopicOrPartition;
   }
 
   BrokerShard& here_;

@@ -156,3 +156,12 @@ def audited_configuration(context):
     log = site.broker.log_file.read_text()
     expect("not-for-the-log" not in log, "the log has the value")
     expect("key log.retention.ms" not in log, "the audit log has a key that is not about security")
+
+
+@case(brokers=_PELTON)
+def audited_producer_id(context):
+    """InitProducerId is the first request that a producer without ACLs is denied, so the denial is logged."""
+    site = _site(context)
+    with site.connect("alice") as alice:
+        expect_equal(alice.call("InitProducerId", 4, {"TransactionalId": None})["ErrorCode"], 31, "the error")
+    await_log(site.broker, "api=InitProducerId operation=IdempotentWrite")
