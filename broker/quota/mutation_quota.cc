@@ -19,6 +19,7 @@ bool is_strict(const Request& request) {
       return request.version() >= 3;
     case proto::ApiKey::kDeleteTopics:
       return request.version() >= 5;
+    case proto::ApiKey::kMetadata: return true;
     default:
       return false;
   }
@@ -40,8 +41,7 @@ uint64_t mutation_delay_ns(BrokerShard& here, const Limit& limit) {
 
 bool rejects_mutations(BrokerShard& here, const Request& request) {
   auto limit = mutation_limit(here, request);
-  bool may_reject = is_strict(request) || request.api_key() == proto::ApiKey::kMetadata;
-  return limit && may_reject && mutation_delay_ns(here, *limit) > 0;
+  return limit && is_strict(request) && mutation_delay_ns(here, *limit) > 0;
 }
 
 bool admit_mutations(BrokerShard& here, Request& request, int64_t partitions) {

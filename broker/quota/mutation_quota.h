@@ -1,7 +1,7 @@
 // Enforces controller_mutation_rate, which counts the partitions that a client creates or deletes (KIP-599).
 //
 // The functions run on kCatalogShard while a change is planned. Within one event loop iteration, admit_mutations()
-// returns false only if rejects_mutations() returned true before it.
+// returns false exactly if rejects_mutations() returned true before it.
 #pragma once
 
 #include <cstdint>

@@ -193,6 +193,9 @@ def mutations(context):
     expect_equal(create(6, "a"), ([0], False), "the creation that exceeds the quota")
     expect_equal(create(6, "a"), ([_TOPIC_EXISTS], False), "an existing topic")
     expect_equal([create(6, "b"), grow(3), delete(5)], [([_THROTTLED], True)] * 3, "strict versions")
+    if broker.name == "pelton":  # Apache Kafka creates such topics in the background.
+        automatic = {"Topics": [{"Name": "b"}], "AllowAutoTopicCreation": True}
+        expect_equal(call("Metadata", 12, automatic, "Topics"), ([3], True), "automatic creation")
     expect_equal([create(5, "b"), grow(2), delete(4)], [([0], True)] * 3, "older versions")
 
 
