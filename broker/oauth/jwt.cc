@@ -141,7 +141,9 @@ Result<Identity, Rejection> check_claims(std::string_view payload, const ClaimRu
   if (!expiry_s) return reject(std::move(expiry_s.error()));
   if (!has_valid_scopes(*claims, rules.scope_claim))
     return reject(fmt::format("the token's {} claim has a blank, repeated or non-text value", rules.scope_claim));
-  return Identity{.subject = *subject, .expires_ms = *expiry_s * 1'000};
+  // A token that is valid only because of the clock skew must still give a session that can be used.
+  int64_t session_end_s = *expiry_s > now_s ? *expiry_s : *expiry_s + rules.clock_skew_s;
+  return Identity{.subject = *subject, .expires_ms = session_end_s * 1'000};
 }
 
 Result<Identity, Rejection> validate_token(std::string_view token, const KeySet& keys, const ClaimRules& rules,

@@ -153,6 +153,7 @@ TEST_F(Claims, AreRequired) {
 
 TEST_F(Claims, TimesAllowExactlyTheClockSkew) {
   EXPECT_TRUE(accepts("exp", "971"));
+  EXPECT_EQ(check({{"exp", "971"}})->expires_ms, 1'001'000) << "the session must outlast the login";
   EXPECT_FALSE(accepts("exp", "970"));
   EXPECT_TRUE(accepts("nbf", "1030"));
   EXPECT_FALSE(accepts("nbf", "1031"));
