@@ -43,9 +43,10 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
   if (key->mode == UpdateMode::kReadOnly && base == name) {
     return fail(fmt::format("{} cannot be changed while the broker is running", name));
   }
-  // A client that may change the configuration must not choose the files, URLs or classes that verify logins.
+  // A client must not choose the files, URLs or classes that verify logins, or extend the lifetime of sessions.
   bool is_oauth = base.starts_with("sasl.oauthbearer.") || name.ends_with(".oauthbearer.sasl.jaas.config");
-  if (is_oauth || (base.starts_with("sasl.") && key->rule.type == ConfigType::kClass)) {
+  bool is_class = base.starts_with("sasl.") && key->rule.type == ConfigType::kClass;
+  if (is_oauth || is_class || base == "connections.max.reauth.ms") {
     return fail(fmt::format("{} cannot be set dynamically; set it in the file and restart the broker", name));
   }
   if (is_listener_security_key(name)) {

@@ -64,6 +64,8 @@ std::optional<InitialScramUser> take_scram_user(std::string_view& text) {
 }  // namespace
 
 std::optional<std::vector<InitialScramUser>> parse_initial_scram_users(std::string_view text) {
+  // An unexpanded placeholder would be stored as a guessable password.
+  if (text.contains("${")) return std::nullopt;
   std::vector<InitialScramUser> users;
   for (text = trimmed(text); !text.empty(); text = trimmed(text)) {
     std::optional<InitialScramUser> user = take_scram_user(text);

@@ -15,7 +15,7 @@ namespace pelton::broker {
 inline constexpr std::string_view kInitialScramUsersKey = "pelton.scram.initial.users";
 inline constexpr std::string_view kInitialScramUsersForm =
     "a list of up to 100 entries such as SCRAM-SHA-512=[name=USER,password=PASSWORD], optionally with iterations "
-    "(4096 to 16384), or with salt and saltedpassword in Base64 instead of password";
+    "(4096 to 16384), or with salt and saltedpassword in Base64 instead of password, and without ${...}";
 
 // The limit applies to the user name, the salt and the salted password of a new credential.
 inline constexpr size_t kMaxScramFieldBytes = 255;

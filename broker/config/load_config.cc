@@ -121,6 +121,11 @@ class Loader {
       notices_.push_back(fmt::format("{}: {}={}: Java classes cannot be loaded, so {}", setting.place, setting.key,
                                      setting.value, consequence));
     }
+    if (key.name == "sasl.jaas.config" && setting.value.contains("${")) {
+      notices_.push_back(fmt::format("{}: {} contains ${{...}}, which is not expanded: if it is a password, clients "
+                                     "can log in with the placeholder itself",
+                                     setting.place, setting.key));
+    }
     // Other values with a placeholder are rejected, by their type or by check_stored_data.
     if (key.name != "broker.rack" && key.name != "super.users") return;
     if (std::string_view placeholder = find_placeholder(setting.value); !placeholder.empty()) {
@@ -270,7 +275,18 @@ class Loader {
     }
   }
 
+  // Without the class, clients would get other principals than their ACLs name, and a DENY would no longer match.
+  void check_principal_builder() {
+    const BrokerKey& key = *find_broker_key("principal.builder.class");
+    for (const auto& [name, setting] : merged_.settings) {
+      if (without_listener(name) != key.name || setting.value.empty() || setting.value == key.default_value) continue;
+      fail(setting, "Pelton cannot load Java classes, and ACLs would apply to other principals than intended; remove "
+                    "the key and use ssl.principal.mapping.rules");
+    }
+  }
+
   void check_unsupported() {
+    if (config_.authorizer) check_principal_builder();
     if (const Setting* authorizer = given("authorizer.class.name")) {
       constexpr std::string_view kStandard = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
       if (config_.authorizer && values_.find("authorizer.class.name")->second.text != kStandard) {

@@ -5,7 +5,7 @@ import os
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support import brokers, certificates, processes, sasl
 from tests.support.connection import Connection
-from tests.support.secured import Secured, password
+from tests.support.secured import AUTHORIZER, Secured, password
 
 _SECRET = "hunter2-secret"
 _PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
@@ -85,6 +85,7 @@ def refusals_at_startup(context):
     (folder / "broken.conf").write_text(f"KafkaServer {{\n{_PLAIN} required user_a {_SECRET}; }};")
     (folder / "unexpanded.conf").write_text(f"KafkaServer {{ {_plain('a', '${missing}')} }};")
     usable = {"sasl.enabled.mechanisms": "PLAIN", _JAAS: _plain("alice")}
+    authorized = usable | {"authorizer.class.name": AUTHORIZER}
     handler = _PREFIX + "plain.sasl.server.callback.handler.class"
     for settings, jaas_file, wanted in [
         ({}, None, "the default of sasl.enabled.mechanisms contains GSSAPI (Kerberos)"),
@@ -102,6 +103,8 @@ def refusals_at_startup(context):
         (usable | {_INITIAL: f"SCRAM-SHA-1=[name=a,password={_SECRET}]"}, None, f"{_INITIAL}=[hidden]"),
         (usable | {_INITIAL: f"SCRAM-SHA-256=[name=a,password={_SECRET},iterations=1]"}, None, "4096 to 16384"),
         (usable | {_INITIAL: "SCRAM-SHA-256=[name=a,password=]"}, None, _INITIAL),
+        (usable | {_INITIAL: "SCRAM-SHA-256=[name=a,password=${PASSWORD}]"}, None, "without ${...}"),
+        (authorized | {"listener.name.ssl.principal.builder.class": "com.example.Names"}, None, "other principals"),
     ]:
         place = {"log.dirs": folder / "data", "listeners": f"SASL_PLAINTEXT://127.0.0.1:{processes.free_port()}"}
         options = f"-Djava.security.auth.login.config={folder / jaas_file}" if jaas_file else ""
@@ -164,6 +167,7 @@ def dynamic_changes(context):
             ({_PREFIX + "oauthbearer.sasl.jaas.config": _plain("a")}, "cannot be set dynamically"),
             ({_PREFIX + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url": "file:keys"}, "cannot be set dynamically"),
             ({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:PLAINTEXT"}, "cannot be changed"),
+            ({_PREFIX + "plain.connections.max.reauth.ms": "0"}, "cannot be set dynamically"),
             (added, "listener ADDED: PLAIN has no users"),
         ]:
             result = _alter(admin, settings)
@@ -189,7 +193,7 @@ def no_secret_leaks(context):
     settings = {
         "pelton.log.level": "trace",
         _INITIAL: f"SCRAM-SHA-512=[name=first,password={_SECRET}]",
-        "sasl.jaas.config": _plain("general"),
+        "sasl.jaas.config": _plain("general", "${hunter2-secret}"),
         _PREFIX + "sasl.jaas.config": _plain("listener"),
         "listener.name.sasl.plaintext.plain.sasl.jaas.config": _plain("misspelled"),
     }
@@ -209,5 +213,6 @@ def no_secret_leaks(context):
     expect("-secret" not in repr(described), "DescribeConfigs has a secret")
     site.broker.stop()
     log = site.broker.log_file.read_text(errors="backslashreplace")
+    expect("sasl.jaas.config contains ${...}" in log, "no warning about the placeholder")
     expect("Completed request" in log, "the request log is off")
     expect_equal([line for line in log.splitlines() if "-secret" in line], [], "log messages with a secret")
