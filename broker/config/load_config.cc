@@ -15,6 +15,7 @@
 #include "broker/config/direct_listeners.h"
 #include "broker/config/listeners.h"
 #include "broker/config/log_dir_paths.h"
+#include "broker/config/misplaced_secret.h"
 #include "broker/config/placeholders.h"
 #include "broker/config/properties.h"
 #include "broker/config/settings.h"
@@ -144,18 +145,26 @@ class Loader {
       return;
     }
     std::string_view near = suggest_key(without_listener(spelling));
+    bool misplaced = may_be_misplaced_secret(setting.key);
+    std::string_view name = misplaced ? kHidden : setting.key;
     bool is_variable = setting.source == SettingSource::kEnvironment || setting.key.starts_with("KAFKA_");
     if (!near.empty() && is_variable && !is_unsafe_to_miss(near)) {
       notices_.push_back(fmt::format("{}: unknown key {} is ignored as another program's variable; if {} was meant, "
                                      "correct the name",
-                                     setting.place, setting.key, near));
+                                     setting.place, name, near));
       return;
     }
     if (!near.empty()) {
-      bool secret = find_broker_key(near)->sensitive() || resembles_secret(spelling);
+      bool secret = misplaced || find_broker_key(near)->sensitive() || resembles_secret(spelling);
       std::string_view shown = secret ? kHidden : setting.value;
-      errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, setting.key,
-                                    shown, near));
+      errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, name, shown, near));
+      return;
+    }
+    // The key is not kept, because DescribeConfigs would report its name.
+    if (misplaced) {
+      notices_.push_back(fmt::format("{}: an unknown key is ignored, and not shown because it may hold a password; to "
+                                     "continue a JAAS value, end the previous line with a backslash",
+                                     setting.place));
       return;
     }
     config_.layers.from_files[setting.key] = setting.value;

@@ -10,6 +10,7 @@
 
 #include "broker/config/file_text.h"
 #include "broker/config/keys.h"
+#include "broker/config/misplaced_secret.h"
 
 namespace pelton::broker {
 namespace {
@@ -92,6 +93,11 @@ class SettingsMerger {
     for (const std::string& argument : arguments) {
       if (auto setting = parse_override(argument)) {
         parsed.push_back(std::move(*setting));
+      } else if (may_be_misplaced_secret(argument)) {
+        findings_.errors.push_back(
+            fmt::format("--override number {}: expected key=value; the argument is not shown "
+                        "because it may hold a password",
+                        &argument - arguments.data() + 1));
       } else {
         findings_.errors.push_back(setting.error());
       }
@@ -128,8 +134,9 @@ class SettingsMerger {
     std::string key = setting.key;
     const Setting* earlier = find_setting(settings_, key);
     if (earlier != nullptr && earlier->source == setting.source) {
+      std::string_view name = may_be_misplaced_secret(key) ? kHidden : key;
       findings_.notices.push_back(
-          fmt::format("{}: {} is already set ({}); {} is used", setting.place, key, earlier->place, winner));
+          fmt::format("{}: {} is already set ({}); {} is used", setting.place, name, earlier->place, winner));
     }
     settings_.insert_or_assign(std::move(key), std::move(setting));
   }

@@ -43,6 +43,8 @@ class Mechanism {
  public:
   virtual ~Mechanism() = default;
   [[nodiscard]] virtual std::unique_ptr<Exchange> start(BrokerShard& here, const ConnectionInfo& connection) const = 0;
+  // Returns false if it is certain that no client can log in at present.
+  [[nodiscard]] virtual bool has_users(const BrokerShard& /*here*/) const { return true; }
 };
 
 }  // namespace pelton::broker::sasl

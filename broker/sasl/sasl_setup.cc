@@ -42,7 +42,7 @@ bool is_kafka_class(std::string_view name, std::string_view relative) {
 
 Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLayers& layers,
                                                                  std::string_view listener) {
-  constexpr std::string_view kAdvice = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER";
+  constexpr std::string_view kAdvice = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, in upper case";
   SaslSetting setting = MechanismSettings{layers, listener}.get("sasl.enabled.mechanisms");
   std::vector<std::string> names;
   for (std::string& name : split_list(setting.text)) {

@@ -78,6 +78,9 @@ class ScramMechanism final : public Mechanism {
   [[nodiscard]] std::unique_ptr<Exchange> start(BrokerShard& here, const ConnectionInfo&) const override {
     return std::make_unique<ScramExchange>(here, hash_);
   }
+  [[nodiscard]] bool has_users(const BrokerShard& here) const override {
+    return !here.catalog->scram_users()->of(hash_).empty();
+  }
 
  private:
   ScramHash hash_;

@@ -23,6 +23,7 @@
 #include "broker/listener/tls_watch.h"
 #include "broker/oauth/oauthbearer.h"
 #include "broker/sasl/sasl_shard.h"
+#include "broker/server/lockout_warnings.h"
 #include "broker/server/server.h"
 #include "broker/service/command_line.h"
 #include "broker/service/io_backend.h"
@@ -152,6 +153,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   if (!server) return fail(server.error());
   (*server)->use_tls(std::move(*tls));
   for (Shard* shard : (*server)->shards()) (*server)->shard(shard->id()).sasl->use(*sasl_setup);
+  warn_of_lockouts((*server)->shard(kCatalogShard));
   // Accepts are pending from here on, which the shards alone could take back: no destructors.
   auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };
   if (auto listening = (*server)->listen(); !listening) give_up(listening.error());

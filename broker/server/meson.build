@@ -1,5 +1,6 @@
 sources = files(
   'local_transaction_channel.cc',
+  'lockout_warnings.cc',
   'server.cc',
   'server_shard.cc',
   'server_stop.cc',

@@ -2,12 +2,17 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <functional>
+#include <map>
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "broker/config/misplaced_secret.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
@@ -26,6 +31,22 @@ Status read_file(const std::string& path, std::string& text) {
   }
   if (std::ferror(file.get()) != 0) return std::unexpected(SysError{errno});
   return {};
+}
+
+// Replaces each argument that may hold a password with its position.
+std::string without_secrets(std::string message, int argc, char** argv) {
+  // The longest goes first, because an argument may contain another.
+  std::multimap<size_t, int, std::greater<>> by_length;
+  for (int i = 1; i < argc; ++i) {
+    if (may_be_misplaced_secret(argv[i])) by_length.emplace(std::string_view(argv[i]).size(), i);
+  }
+  for (const auto& [length, i] : by_length) {
+    std::string_view argument = argv[i];
+    std::string position = fmt::format("[argument {}, hidden]", i);
+    for (size_t at = message.find(argument); at != std::string::npos; at = message.find(argument, at + position.size()))
+      message.replace(at, argument.size(), position);
+  }
+  return message;
 }
 
 }  // namespace
@@ -57,6 +78,9 @@ std::expected<ConfigSources, int> read_command_line(int argc, char** argv, const
       "  1  startup failed, for example because a port or the data directory cannot be used\n"
       "  2  invalid configuration or command line\n"
       "  3  unclean shutdown; the next startup will run recovery");
+  app.failure_message([&](const CLI::App* failed, const CLI::Error& error) {
+    return without_secrets(CLI::FailureMessage::simple(failed, error), argc, argv);
+  });
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -70,7 +94,8 @@ std::expected<ConfigSources, int> read_command_line(int argc, char** argv, const
     return sources;
   }
   if (Status read = read_file(sources.file_name, sources.file_text); !read) {
-    fmt::print(stderr, "pelton: cannot read {}: {}\n", sources.file_name, to_string(read.error()));
+    fmt::print(stderr, "pelton: cannot read {}: {}\n", without_secrets(sources.file_name, argc, argv),
+               to_string(read.error()));
     return std::unexpected(kExitConfig);
   }
   return sources;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 namespace pelton::proto::sasl {
@@ -34,15 +35,20 @@ class JaasTokens {
   }
 
   [[nodiscard]] std::unexpected<std::string> expected(std::string_view what) const {
+    if (unclosed_quote_)
+      return std::unexpected(fmt::format("the quote in {} is not closed", position(*unclosed_quote_)));
     if (at_end()) return std::unexpected(fmt::format("expected {} at the end of the text", what));
-    std::string_view before = text_.substr(0, start_);
-    size_t column = start_ - (before.rfind('\n') + 1) + 1;
-    return std::unexpected(
-        fmt::format("expected {} in line {}, column {}", what, std::ranges::count(before, '\n') + 1, column));
+    return std::unexpected(fmt::format("expected {} in {}", what, position(start_)));
   }
 
  private:
   enum class Kind : uint8_t { kEnd, kText, kPunctuation };
+
+  [[nodiscard]] std::string position(size_t offset) const {
+    std::string_view before = text_.substr(0, offset);
+    size_t line_start = before.rfind('\n') + 1;  // It is 0 in the first line.
+    return fmt::format("line {}, column {}", std::ranges::count(before, '\n') + 1, offset - line_start + 1);
+  }
 
   static bool is_word_byte(unsigned char c) {
     return c >= 0x80 || std::isalnum(c) != 0 || std::string_view("._-$*").contains(static_cast<char>(c));
@@ -85,13 +91,15 @@ class JaasTokens {
     char quote = text_[next_++];
     while (next_ < text_.size()) {
       char c = text_[next_++];
-      if (c == quote || c == '\n' || c == '\r') return;
+      if (c == quote) return;
+      if (c == '\n' || c == '\r') break;
       if (c != '\\') {
         value_ += c;
       } else if (next_ < text_.size()) {
         read_escape();
       }
     }
+    if (!unclosed_quote_) unclosed_quote_ = start_;
   }
 
   [[nodiscard]] bool at_octal_digit() const {
@@ -118,6 +126,7 @@ class JaasTokens {
   size_t next_ = 0;
   Kind kind_ = Kind::kEnd;
   std::string value_;
+  std::optional<size_t> unclosed_quote_;  // It is the likely cause of any later error.
 };
 
 bool is_control_flag(std::string word) {

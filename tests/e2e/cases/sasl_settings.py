@@ -188,6 +188,36 @@ def dynamic_changes(context):
 
 
 @case(brokers=("pelton",))
+def misplaced_passwords(context):
+    """Pieces of JAAS text that have become keys or arguments are reported by their position."""
+    file = context.folder("misplaced") / "server.properties"
+    stray = f'"{_SECRET}";'
+    # The invalid last line prevents startup.
+    file.write_text(f"{stray}\n{stray}\nnum.partitions=0\n")
+    for arguments, wanted in [
+        (["--override", "sasl.jaas.config=x", "required", f"user_a={stray}"], "[argument 4, hidden]"),
+        ([stray], "cannot read [argument 1, hidden]"),
+        ([file, "--override", stray], "--override number 1"),
+    ]:
+        done = processes.run([brokers.pelton_binary(), *arguments], check=False, timeout=20, cwd=file.parent)
+        expect(done.returncode == 2 and wanted in done.stderr and _SECRET not in done.stderr, done.stderr)
+    broker = context.own({stray: ""})
+    await_log(broker, "may hold a password")
+    expect(_SECRET not in broker.log_file.read_text(), "the log has the secret")
+
+
+@case(brokers=("pelton",))
+def lockout_warnings(context):
+    """Startup warns of mechanisms without users and of an authorizer that denies everything."""
+    site = Secured(context.own_unstarted(), users=(), authorizer=True).start({"super.users": ""})
+    await_log(site.broker, "log in with PLAIN", "log in with SCRAM", "denies every request")
+    site = Secured(context.own_unstarted(), authorizer=True)
+    site.start({"super.users": "User:a,User:b", _INITIAL: "SCRAM-SHA-256=[name=a,password=b]"}, create_users=False)
+    await_log(site.broker, "separate principals with semicolons")
+    expect("No client can log in" not in site.broker.log_file.read_text(), "a warning although users exist")
+
+
+@case(brokers=("pelton",))
 def no_secret_leaks(context):
     """No password appears in DescribeConfigs, in the data directory or in the log at trace level."""
     settings = {

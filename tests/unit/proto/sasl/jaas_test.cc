@@ -26,6 +26,7 @@ TEST(Jaas, CommentsQuotesAndEscapes) {
 
 TEST(Jaas, ErrorsGiveAPositionAndNoText) {
   EXPECT_EQ(parse_jaas_entries("M required\n  a=b hunter2;").error(), "expected an equals sign in line 2, column 14");
+  EXPECT_EQ(parse_jaas_entries("M required a='hunter2;").error(), "the quote in line 1, column 14 is not closed");
   for (const char* text : {"", ";", "M", "M hunter2;", "M required", "M required a=;", "M required a=\"hunter2;",
                            "M required a=hunter2@x;", "M required; hunter2", "M required /* ;", "M required a='\\"}) {
     auto entries = parse_jaas_entries(text);
