@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "broker/acl/host_key.h"
 #include "broker/auth/audit.h"
 #include "broker/controller/request_change.h"
 #include "broker/handlers/acl_search.h"
@@ -15,6 +16,7 @@
 #include "broker/metadata/well_known.h"
 #include "broker/request/request.h"
 #include "proto/messages/metadata_records.h"
+#include "reactor/base/log.h"
 #include "reactor/core/io.h"
 
 namespace pelton::broker::create_acls_api {
@@ -96,6 +98,12 @@ class CreateAcls final : public RequestChange {
 
   void committed() override {
     for (const AclBinding& acl : created_) audit_acl_change(request_, "created", acl);
+    auto matches_nobody = [](const AclBinding& acl) {
+      return acl.host != "*" && !HostKey::of_acl(acl.host).is_valid();
+    };
+    if (auto useless = std::ranges::find_if(created_, matches_nobody); useless != created_.end()) {
+      log_warn("The new ACL for the host {} applies to no client; use an IP address, a CIDR range or *", useless->host);
+    }
   }
 
  private:

@@ -125,7 +125,8 @@ class Describing {
   void describe_topic_resource(const Resource& resource, Result& result) {
     std::string_view name = resource.resource_name;
     if (!authorize(request_, Operation::kDescribeConfigs, ResourceType::kTopic, name)) {
-      return fail(result, ErrorCode::kTopicAuthorizationFailed, "not authorized to describe the topic");
+      return fail(result, ErrorCode::kTopicAuthorizationFailed,
+                  "reading the topic's configuration needs the permission DescribeConfigs");
     }
     if (std::string wrong = check_topic_name(name); !wrong.empty()) {
       return fail(result, ErrorCode::kInvalidTopicException, wrong);

@@ -50,6 +50,15 @@ Admin::Admin(Admin&& other) noexcept = default;
 Admin& Admin::operator=(Admin&& other) noexcept = default;
 Admin::~Admin() = default;
 
+Expected<std::vector<int32_t>> Admin::list_brokers() {
+  return core_->query<std::vector<int32_t>>([](detail::Call& call, std::vector<int32_t>& result) {
+    detail::query_metadata(call, std::vector<std::string>(), false, [&](const proto::MetadataResponse& reply) {
+      for (const auto& broker : reply.brokers) result.push_back(broker.node_id.value);
+      std::ranges::sort(result);
+    });
+  });
+}
+
 Expected<std::vector<TopicDescription>> Admin::list_topics() {
   return core_->query<std::vector<TopicDescription>>([](detail::Call& call, std::vector<TopicDescription>& result) {
     detail::query_metadata(call, std::nullopt, false, [&](const proto::MetadataResponse& reply) {

@@ -45,7 +45,9 @@ void IdentitySource::request() {
 void IdentitySource::on_response(Response& response) {
   auto message = response.decode<proto::InitProducerIdResponse>();
   if (!message) return on_failure(message.error());
-  if (Error error = broker_error(message->error_code, "InitProducerId")) return on_failure(error);
+  bool denied = message->error_code == static_cast<int16_t>(ErrorCode::kClusterAuthorizationFailed);
+  std::string_view hint = denied ? "the user needs the permission Write on at least one topic" : "";
+  if (Error error = broker_error(message->error_code, "InitProducerId", hint)) return on_failure(error);
   ProducerIdentity identity{message->producer_id.value, message->producer_epoch};
   if (!identity.valid() || identity.epoch < 0) {
     return on_failure({ErrorCode::kMalformedResponse, "InitProducerId returned a negative id or epoch"});

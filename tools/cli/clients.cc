@@ -122,6 +122,9 @@ Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(argu
     }
   }
   if (arguments.has("--sasl-password-file")) {
+    if (properties_.contains("sasl.jaas.config")) {
+      arguments.fail("--sasl-password-file needs sasl.username instead of sasl.jaas.config");
+    }
     if (Expected<std::string> password = read_password(arguments.text("--sasl-password-file"))) {
       set("sasl.password", *password);
     } else {
@@ -175,18 +178,16 @@ Error Clients::check_reachable() {
   Arguments::Pairs settings = properties_;
   settings.emplace("default.api.timeout.ms", kFirstContactTimeoutMs);
   settings["request.timeout.ms"] = settings["default.api.timeout.ms"];
-  // The admin client asks for an unknown topic several times, which must not delay the command.
-  settings["retry.backoff.ms"] = "1";
-  auto probe = client::Admin::create(properties_for(ClientKind::kAdmin, settings), {.log = warning_printer()});
+  // The probe logs nothing, because its error names the cause.
+  auto probe = client::Admin::create(properties_for(ClientKind::kAdmin, settings));
   // The real client has accepted the properties. If only the probe rejects one, the command runs without the check.
   if (!probe) return {};
-  // The metadata of one topic is the cheapest request. An error code from the broker is a response too.
-  auto topic = probe->describe_topic(arguments_.text("--topic", "__consumer_offsets"));
-  reachable_ = topic.error().code() >= ErrorCode::kUnknownServerError;
+  // This is the cheapest request, and it needs no permission. An error code from the broker is a response too.
+  Error error = probe->list_brokers().error();
+  reachable_ = error.code() >= ErrorCode::kUnknownServerError;
   if (reachable_) return {};
-  if (topic.error().code() == ErrorCode::kAuthentication) return topic.error();
-  return {topic.error().code(),
-          fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), topic.error().message())};
+  if (error.code() == ErrorCode::kAuthentication) return error;
+  return {error.code(), fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), error.message())};
 }
 
 Error no_such_topic(const std::string& topic) {

@@ -66,6 +66,8 @@ class Admin {
   Admin& operator=(Admin&& other) noexcept;
   ~Admin();
 
+  // Returns the ids of the brokers in ascending order. It needs no permission.
+  Expected<std::vector<int32_t>> list_brokers();
   // Returns all topics, sorted by name.
   Expected<std::vector<TopicDescription>> list_topics();
   Expected<TopicDescription> describe_topic(const std::string& name);
