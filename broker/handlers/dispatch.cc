@@ -42,6 +42,7 @@ constexpr auto kHandlers = std::to_array<ApiHandler>({
     {ApiKey::kDeleteAcls, 1, 3, 1, &delete_acls_api::handle, true},
     {ApiKey::kDescribeConfigs, 1, 4, 1, &describe_configs_api::handle, true},
     {ApiKey::kAlterConfigs, 0, 2, 0, &alter_configs_api::handle, true},
+    {ApiKey::kAlterReplicaLogDirs, 1, 2, 1, &alter_replica_log_dirs_api::handle},
     {ApiKey::kDescribeLogDirs, 1, 5, 1, &describe_log_dirs_api::handle},
     {ApiKey::kSaslAuthenticate, 0, 2, 0, &sasl_authenticate_api::handle, true},
     {ApiKey::kCreatePartitions, 0, 3, 0, &create_partitions_api::handle, true},

@@ -15,6 +15,7 @@ namespace add_partitions_to_txn_api { Handler handle; }
 namespace alter_client_quotas_api { Handler handle; }
 namespace alter_configs_api { Handler handle; }
 namespace alter_partition_reassignments_api { Handler handle; }
+namespace alter_replica_log_dirs_api { Handler handle; }
 namespace alter_user_scram_credentials_api { Handler handle; }
 namespace api_versions_api { Handler handle; }
 namespace consumer_group_describe_api { Handler handle; }

@@ -5,6 +5,7 @@ sources = files(
   'alter_client_quotas.cc',
   'alter_configs.cc',
   'alter_partition_reassignments.cc',
+  'alter_replica_log_dirs.cc',
   'alter_user_scram_credentials.cc',
   'api_versions.cc',
   'authorized_operations.cc',

@@ -125,10 +125,10 @@ def _reauthentication(context, client):
 
 @case()
 def franz_guesses_the_version(context):
-    """franz-go infers the broker's release from its APIs. Pelton lacks AlterReplicaLogDirs, which came with 1.0."""
+    """franz-go infers the broker's release from its APIs. A guess of 4.x needs the APIs of share groups."""
     command = clients.ALL["franz"].command(context.shared().bootstrap)
     guess = processes.run(command, timeout=120, input='{"op": "version"}\n').stdout.splitlines()[0]
-    wanted = "between v0.11.0 and v1.0" if context.kind == "pelton" else "v4."
+    wanted = "at least v3.9" if context.kind == "pelton" else "v4."
     expect(wanted in guess, f"franz-go guesses: {guess}")
 
 

@@ -204,6 +204,8 @@ def _described_keys(response):
 def _cluster_rows():
     yield Row("ApiVersions", "", {"ClientSoftwareName": "a", "ClientSoftwareVersion": "1"}, scrub=_error_only)
     yield Row("DescribeCluster", "", {"IncludeClusterAuthorizedOperations": True})
+    elsewhere = [{"Path": "/no/such/directory", "Topics": [{"Name": "missing", "Partitions": [0]}]}]
+    yield Row("AlterReplicaLogDirs", "", {"Dirs": elsewhere})
     yield Row("DescribeLogDirs", "", {"Topics": None}, scrub=_log_dirs)
     metadata = [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]
     yield Row("DescribeQuorum", "", {"Topics": metadata}, scrub=_quorum)
