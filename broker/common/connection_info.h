@@ -19,8 +19,8 @@ struct ConnectionInfo {
   SocketAddress client;          // The address of the peer.
   SocketAddress dialled;         // The local address that the client connected to. It is advertised by default.
   std::string principal = "User:ANONYMOUS";
-  bool sasl = false;           // The listener requires SASL.
-  std::string sasl_mechanism;  // It is empty until the client has authenticated.
+  bool sasl = false;                    // The listener requires SASL.
+  std::string sasl_mechanism;           // It is empty until the client has authenticated.
   std::shared_ptr<const TlsFacts> tls;  // It is null if the connection is not encrypted.
   uint64_t id = 0;
 

@@ -17,7 +17,7 @@ struct ApiHandler {
   int16_t max_version;
   int16_t advertised_min;  // Produce advertises 0, because old librdkafka versions probe for it (KAFKA-18659).
   void (*handle)(BrokerShard& here, Request& request);
-  bool on_controller = false;  // The API is also served on controller listeners.
+  bool on_controller = false;         // The API is also served on controller listeners.
   bool has_unstable_version = false;  // unstable.api.versions.enable adds one version above max_version.
 
   [[nodiscard]] int16_t highest_version(const BrokerConfig& config) const {

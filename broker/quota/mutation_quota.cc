@@ -19,7 +19,8 @@ bool is_strict(const Request& request) {
       return request.version() >= 3;
     case proto::ApiKey::kDeleteTopics:
       return request.version() >= 5;
-    case proto::ApiKey::kMetadata: return true;
+    case proto::ApiKey::kMetadata:
+      return true;
     default:
       return false;
   }
