@@ -122,7 +122,8 @@ Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(argu
     }
   }
   if (arguments.has("--sasl-password-file")) {
-    if (properties_.contains("sasl.jaas.config")) {
+    auto jaas = properties_.find("sasl.jaas.config");
+    if (jaas != properties_.end() && !jaas->second.empty()) {
       arguments.fail("--sasl-password-file needs sasl.username instead of sasl.jaas.config");
     }
     if (Expected<std::string> password = read_password(arguments.text("--sasl-password-file"))) {
