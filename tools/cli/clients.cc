@@ -122,14 +122,14 @@ Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(argu
     }
   }
   if (arguments.has("--sasl-password-file")) {
-    auto jaas = properties_.find("sasl.jaas.config");
-    if (jaas != properties_.end() && !jaas->second.empty()) {
-      arguments.fail("--sasl-password-file needs sasl.username instead of sasl.jaas.config");
-    }
     if (Expected<std::string> password = read_password(arguments.text("--sasl-password-file"))) {
       set("sasl.password", *password);
     } else {
       arguments.fail(password.error().message());
+    }
+    auto jaas = properties_.find("sasl.jaas.config");
+    if (jaas != properties_.end() && !jaas->second.empty()) {
+      arguments.fail("--sasl-password-file needs sasl.username instead of sasl.jaas.config");
     }
   }
   set_from_option("bootstrap.servers", "--bootstrap-server");
