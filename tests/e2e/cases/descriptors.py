@@ -4,7 +4,7 @@ import contextlib
 import socket
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import kafka_codec, wire
+from tests.support import brokers, kafka_codec, wire
 from tests.support.connection import Connection
 
 _MIB = 1 << 20
@@ -13,7 +13,7 @@ _MIB = 1 << 20
 def _broker(context):
     broker = context.own_unstarted()
     broker.runner = ("prlimit", "--nofile=300:300")
-    return broker.start({"pelton.shards": 2})
+    return broker.start(brokers.NO_RETENTION | {"pelton.shards": 2})
 
 
 @case(smoke=True, brokers=("pelton",))
