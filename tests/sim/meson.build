@@ -66,13 +66,16 @@ if not sanitized
 endif
 
 sim_test = executable('sim_test', 'main.cc', dependencies : sim_dep, override_options : unoptimized)
-# A minute of one core; half of the seeds where the sanitizers make it several.
+# The sanitizers make a seed about ten times slower, so with them only tools/test --all runs the first 50 seeds.
 test(
   'simulation',
   sim_test,
-  args : sanitized ? ['--seeds', '1-50'] : [],
+  args : sanitized ? ['--seeds', '1-20'] : [],
   suite : 'sim',
   timeout : 600,
 )
+if sanitized
+  test('more seeds', sim_test, args : ['--seeds', '21-50'], suite : 'more_seeds', timeout : 600)
+endif
 test('simulation replays', sim_test, args : '--check-replay', suite : 'sim', timeout : 120)
 test('simulation finds planted faults', sim_test, args : '--check-checker', suite : 'sim', timeout : 120)
