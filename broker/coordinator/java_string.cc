@@ -66,6 +66,11 @@ size_t utf16_length(std::string_view utf8) {
   return length;
 }
 
+uint64_t kafka_hash_order(std::string_view id) {
+  constexpr uint64_t kGoldenRatio = 0x9E37'79B9'7F4A'7C15;
+  return static_cast<uint64_t>(int64_t{java_hash(id)}) * kGoldenRatio;
+}
+
 int32_t coordinator_partition_of(std::string_view key, int32_t partitions) {
   int32_t hash = java_hash(key);
   if (hash == std::numeric_limits<int32_t>::min()) return 0;

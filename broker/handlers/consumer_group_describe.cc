@@ -108,13 +108,9 @@ Response::Member describe_member(const consumer_group::Member& member, const Cat
   return described;
 }
 
-// The protocol specifies no order, but Apache Kafka's tests expect that of its hash table, which uses Fibonacci
-// hashing. Only members that share a bucket there can appear in another order.
 std::multimap<uint64_t, const consumer_group::Member*> in_kafka_order(const consumer_group::Group& group) {
-  constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
   std::multimap<uint64_t, const consumer_group::Member*> members;
-  for (const auto& [id, member] : group.members())
-    members.emplace(static_cast<uint64_t>(int64_t{java_hash(id)}) * kGoldenRatio, member.get());
+  for (const auto& [id, member] : group.members()) members.emplace(kafka_hash_order(id), member.get());
   return members;
 }
 

@@ -87,12 +87,6 @@ void respond(Request& request, Listing& listing) {
   request.respond(response);
 }
 
-// The protocol specifies no order, but tests written against Apache Kafka rely on the order of its hash table. That
-// table spreads String.hashCode() by Fibonacci hashing.
-uint64_t hash_order(std::string_view group_id) {
-  return static_cast<uint64_t>(int64_t{java_hash(group_id)}) * 0x9E37'79B9'7F4A'7C15;
-}
-
 // Whether every group of this shard is in the list.
 bool list_some(BrokerShard& here, Request& request, Listing& listing) {
   size_t left = kGroupsPerTurn;
@@ -104,8 +98,9 @@ bool list_some(BrokerShard& here, Request& request, Listing& listing) {
     std::optional<std::string> last;
     if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
       std::vector<std::pair<uint64_t, group::Group>> slice;
-      last = listed.coordinator->visit_after(
-          listing.after, left, [&](const group::Group& group) { slice.emplace_back(hash_order(group.id()), group); });
+      last = listed.coordinator->visit_after(listing.after, left, [&](const group::Group& group) {
+        slice.emplace_back(kafka_hash_order(group.id()), group);
+      });
       left -= slice.size();
       std::ranges::sort(slice, {}, [](const auto& entry) { return entry.first; });
       for (const auto& [order, group] : slice) list_one(request, listing, group);
