@@ -222,6 +222,8 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   // Consumers may have read everything that was written, so those offsets must not be assigned again.
   int64_t required = replaced != nullptr ? std::max(durable, replaced->written_end().offset) : durable;
   LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, required, state_->sync_failed};
+  LoadFindings findings;
+  load.findings = &findings;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {
@@ -243,7 +245,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   if (clean) parts->clean_end = std::min(checkpoint.clean_end, parts->next_offset);
   // After any other stop than a clean one the end may be in the page cache only; a sync will tell.
   parts->add_mark(id.partition, clean ? parts->synced_end.offset : std::min(durable, parts->next_offset));
-  return std::make_unique<Log>(std::move(parts));
+  return std::make_unique<Log>(std::move(parts), std::move(findings));
 }
 
 std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& observer,
@@ -362,7 +364,8 @@ void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
 
 void LogDir::update_checkpoints(const std::vector<PartitionCheckpoint>& batch) {
   auto fields = [](const PartitionCheckpoint& line) {
-    return std::tuple(line.topic_id, line.recovery_point, line.log_start_offset, line.high_watermark, line.clean_end);
+    return std::tuple(line.topic_id, line.recovery_point, line.log_start_offset, line.high_watermark, line.clean_end,
+                      line.caught_up_ms);
   };
   std::lock_guard guard(state_->checkpoints_mutex);
   for (const PartitionCheckpoint& next : batch) {
@@ -461,7 +464,7 @@ Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {
   std::string text;
   {
     std::scoped_lock guard(state_->starts_file_mutex, state_->checkpoints_mutex);
-    bool complete = state_->offline_logs.empty() && !state_->has_incomplete_replica;
+    bool complete = state_->offline_logs.empty();
     text = format_clean_shutdown(complete ? broker_epoch : kNoBrokerEpoch, state_->offline_logs);
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }

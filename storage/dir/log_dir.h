@@ -51,6 +51,7 @@ struct PartitionCheckpoint {
   Uuid topic_id = {};  // not in the files: whose partition it was when the line was made
   LogDir* home = nullptr;  // nor this: where the partition lies; null: in a directory that is not there
   int64_t clean_end = 0;  // how far the log is compacted
+  int64_t caught_up_ms = 0;  // A compacted replica had every committed record at this time. It is 0 if unknown.
 };
 
 struct LogDirOptions {
@@ -61,6 +62,8 @@ struct LogDirOptions {
   // If set, this returns the id that the catalog has for a topic, or zero. Where the durable marks confirm that id,
   // partition.metadata is not read until LogLoad opens the log.
   std::function<Uuid(const std::string& topic)> expected_topic_id = nullptr;
+  // The clean-shutdown marker stays until remove_marker() is called.
+  bool keep_marker = false;
 };
 
 // Why a directory cannot be used.
@@ -88,6 +91,10 @@ class LogDir final : public LogHome {
   Uuid directory_id() const;
   // The last stop was clean. The marker is removed by open: a crash from now on is unclean.
   bool clean_start() const;
+  // Durably removes the clean-shutdown marker that LogDirOptions::keep_marker has left. Call it before a log is loaded.
+  Status remove_marker();
+  // Durably gives the directory a new id, so that no assignment in a cluster's metadata names it. Startup only.
+  Status renew_id();
   // Its disk has failed: nothing in it is read or written any more. Asked and told on any shard; true for the one
   // that says it first.
   bool offline() const;

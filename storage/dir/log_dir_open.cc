@@ -58,7 +58,10 @@ Result<void, std::string> LogDir::State::open() {
   options.expected_topic_id = nullptr;
   if (auto loaded = load_properties(); !loaded) return loaded;
   if (auto read = read_checkpoints(); !read) return read;
-  if (auto taken = take_marker(); !taken) return taken;
+  read_marker();
+  if (Status removed = options.keep_marker ? Status() : remove_marker(); !removed) {
+    return Failure(sentence(path(kCleanShutdownMarker), removed.error()));
+  }
   if (sync_failed) clean = false;
   unsettled = !clean;
   return {};
@@ -183,23 +186,33 @@ Status LogDir::State::write_first_properties(const std::string& path) {
   return {};
 }
 
-Result<void, std::string> LogDir::State::take_marker() {
-  std::string marker = path(kCleanShutdownMarker);
-  if (!files.exists(marker)) {
-    read_last_clean_shutdown();
-    return {};
-  }
-  Result<std::string> text = read_file(files, marker, kMaxCheckpointBytes);
-  // The new name may not fit on a full disk. An older file of that name is still true.
-  Status removed = text ? files.rename(marker, path(kLastCleanShutdown)) : sys_error(EIO);
-  if (!removed) removed = files.unlink(marker);
-  if (removed) removed = files.sync_directory(options.path);
-  if (!removed) return Failure(sentence(marker, removed.error()));
+void LogDir::State::read_marker() {
+  if (!files.exists(path(kCleanShutdownMarker))) return read_last_clean_shutdown();
+  Result<std::string> text = read_file(files, path(kCleanShutdownMarker), kMaxCheckpointBytes);
   // Without its text nobody knows for which partitions it does not speak.
-  if (!text) return {};
+  if (!text) return;
   left_offline = parse_clean_shutdown(*text);
   clean = true;
-  return {};
+}
+
+Status LogDir::State::remove_marker() {
+  std::string marker = path(kCleanShutdownMarker);
+  if (!files.exists(marker)) return {};
+  // The new name may not fit on a full disk. An older file of that name is still true.
+  Status removed = clean ? files.rename(marker, path(kLastCleanShutdown)) : sys_error(EIO);
+  if (!removed) removed = files.unlink(marker);
+  return removed ? files.sync_directory(options.path) : removed;
+}
+
+Status LogDir::remove_marker() { return state_->remove_marker(); }
+
+Status LogDir::renew_id() {
+  MetaProperties renewed = state_->properties;
+  renewed.directory_id = random_uuid(state_->io);
+  Status wrote =
+      write_file_atomically(state_->files, state_->path(kMetaPropertiesFile), format_meta_properties(renewed));
+  if (wrote) state_->properties.directory_id = renewed.directory_id;
+  return wrote;
 }
 
 // Without this file every log is recovered, so an error is ignored.
@@ -248,6 +261,9 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
   read = read_checkpoint(kCleanerCheckpoint, "compaction starts again at the beginning of the log",
                          [](PartitionCheckpoint& line, int64_t offset) { line.clean_end = offset; });
   if (!read) return Failure(read.error());
+  read = read_checkpoint(kCaughtUpCheckpoint, "the time of the last write to the log is used instead",
+                         [](PartitionCheckpoint& line, int64_t ms) { line.caught_up_ms = ms; });
+  if (!read) return Failure(read.error());
   read = read_checkpoint(kLogStartOffsetCheckpoint,
                          "the log starts at its oldest segment, so deleted records may be readable again; repeat any "
                          "DeleteRecords request",
@@ -294,12 +310,13 @@ void LogDir::State::note_failed_sync() {
 
 // The mutex of the checkpoints is held, in these three.
 Status LogDir::State::save_checkpoints(std::unique_lock<std::mutex>& lines) {
-  std::vector<OffsetCheckpointEntry> recovery, watermark, compacted;
+  std::vector<OffsetCheckpointEntry> recovery, watermark, compacted, caught_up;
   for (const auto& [name, checkpoint] : checkpoints) {
     const auto& [topic, partition] = checkpoint.id;
     recovery.push_back({topic, partition, checkpoint.recovery_point});
     watermark.push_back({topic, partition, checkpoint.high_watermark});
     if (checkpoint.clean_end > 0) compacted.push_back({topic, partition, checkpoint.clean_end});
+    if (checkpoint.caught_up_ms > 0) caught_up.push_back({topic, partition, checkpoint.caught_up_ms});
   }
   auto save = [&](const char* name, const std::vector<OffsetCheckpointEntry>& entries) {
     return replace_file_unsynced(files, path(name), format_offset_checkpoint(entries));
@@ -312,6 +329,8 @@ Status LogDir::State::save_checkpoints(std::unique_lock<std::mutex>& lines) {
   // Most directories have nothing that is compacted.
   if (saved && (!compacted.empty() || files.exists(path(kCleanerCheckpoint))))
     saved = save(kCleanerCheckpoint, compacted);
+  if (saved && (!caught_up.empty() || files.exists(path(kCaughtUpCheckpoint))))
+    saved = save(kCaughtUpCheckpoint, caught_up);
   lines.lock();
   if (!saved) {
     stale_lines.merge(leaving_lines);

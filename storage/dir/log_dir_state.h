@@ -48,7 +48,8 @@ struct LogDir::State {
   Result<void, std::string> load_properties();
   Result<void, std::string> format();
   Status write_first_properties(const std::string& path);
-  Result<void, std::string> take_marker();
+  void read_marker();
+  Status remove_marker();
   Result<void, std::string> read_checkpoints();
   Result<void, std::string> read_marks(const std::vector<DirectoryEntry>& entries);
   void read_last_clean_shutdown();
@@ -88,7 +89,6 @@ struct LogDir::State {
   std::optional<int64_t> last_clean_shutdown_ms;  // After a crash, this is the modification time of kLastCleanShutdown.
   bool presumed_topic_ids = false;                // Some partition.metadata files have not been read.
   std::atomic<bool> recovery_unfinished{false};   // The shutdown has left logs that a crash may have damaged.
-  std::atomic<bool> has_incomplete_replica{false};
   bool refused = false;
   std::atomic<bool> offline{false};
   std::atomic<bool> short_of_space{false};

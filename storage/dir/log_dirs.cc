@@ -25,6 +25,11 @@ bool reserved(Uuid id) {
          id.bytes[kLast] < 100;
 }
 
+// A member changes no log until it has registered, which can take long. A crash in the meantime leaves the logs clean.
+LogDirOptions options_for(const std::string& path, const LogDirsOptions& options) {
+  return {path, options.node_id, options.cluster_id, options.expected_topic_id, /*keep_marker=*/options.cluster_member};
+}
+
 // A new metadata log beside data of an older one would make strays of all partitions. (A formatted directory without
 // one is what a crash left of the first start.)
 Result<void, std::string> check_metadata_place(FileSystem& files, const std::vector<LogDirs::Place>& places,
@@ -89,7 +94,7 @@ Result<void, std::string> LogDirs::survey(FileSystem& files, LogDirsOptions& opt
 
 Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& options, const std::string& path) {
   auto place = std::ranges::find(places_, path, &Place::path);
-  auto opened = LogDir::open(io, {path, options.node_id, options.cluster_id, options.expected_topic_id});
+  auto opened = LogDir::open(io, options_for(path, options));
   if (!opened) return Failure(opened.error().text);
   place->directory = std::move(*opened);
   metadata_ = place->directory.get();
@@ -99,8 +104,7 @@ Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& o
 Result<void, std::string> LogDirs::open_others(Io& io, const LogDirsOptions& options) {
   for (Place& place : places_) {
     if (place.directory != nullptr) continue;
-    LogDirOptions directory{place.path, options.node_id, options.cluster_id, options.expected_topic_id};
-    auto opened = place.withheld.empty() ? LogDir::open(io, directory)
+    auto opened = place.withheld.empty() ? LogDir::open(io, options_for(place.path, options))
                                          : std::unexpected(LogDirFault{place.withheld, /*of_disk=*/true});
     if (!opened && !opened.error().of_disk) return Failure(opened.error().text);
     if (!opened) {

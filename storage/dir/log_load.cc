@@ -126,7 +126,8 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                             .log_start_offset = log_start_offset_,
                             .durable_offset = required_offset_,
                             .sync_failed = home_.state_->sync_failed,
-                            .leftovers = &leftovers_};
+                            .leftovers = &leftovers_,
+                            .findings = &findings_};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
     return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->failure});
   }
@@ -193,7 +194,7 @@ Result<std::unique_ptr<Log>, LoadError> LogLoad::finish(Log& old) {
   parts->mark = std::exchange(before.mark, std::nullopt);
   if (!parts->mark) parts->add_mark(id_.partition, durable_offset_);
   if (!leftovers_.empty()) storage.deletions->delete_files(std::move(leftovers_), 0, *sync);
-  return std::make_unique<Log>(std::move(parts));
+  return std::make_unique<Log>(std::move(parts), std::move(findings_));
 }
 
 }  // namespace pelton::storage

@@ -100,6 +100,7 @@ class LogLoad {
   int64_t required_offset_;  // The log must reach this offset.
 
   bool unchanged_ = false;
+  LoadFindings findings_;
   std::vector<std::string> leftovers_;
   std::vector<SyncPath> to_sync_;
   std::unique_ptr<Loaded> loaded_;  // It is null after an error.

@@ -78,10 +78,12 @@ class LogRemoval::Rounds {
     renames_ = current_.size();
     for (Entry& entry : current_) {
       const auto name = entry.files == Files::kDelete ? &deleted_directory_name : &stray_directory_name;
-      const std::string to = home_.path() + "/" + name(entry.id, random_uuid(storage_.loop.io()));
+      const Uuid unique = entry.files == Files::kKeepForRefill ? entry.topic_id : random_uuid(storage_.loop.io());
+      const std::string to = home_.path() + "/" + name(entry.id, unique);
       // Even a log without files may have left a job, which this one waits for.
       auto rename = [from = path_of(entry), to, gone = entry.files == Files::kGone](FileSystem& files) {
-        return gone ? Status() : files.rename(from, to);
+        if (gone) return Status();
+        return files.exists(to) ? Status(sys_error(EEXIST)) : files.rename(from, to);
       };
       work().run(path_of(entry), this, std::move(rename),
                  [this, &entry, path = to](Status renamed) { on_renamed(entry, path, renamed); });
@@ -92,6 +94,9 @@ class LogRemoval::Rounds {
     if (renamed && entry.files == Files::kDelete) storage_.deletions->delete_directory(to, entry.delete_delay_ms);
     if (renamed || renamed.error().code == ENOENT) {
       entry.files = Files::kGone;
+    } else if (renamed.error().code == EEXIST) {
+      entry.files = Files::kDelete;
+      note(sys_error(ENOSPC));  // A transient error repeats the round.
     } else {
       note(renamed);
     }
@@ -140,7 +145,11 @@ void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, File
 
 void LogRemoval::forget(LogDir& home, const TopicPartition& id, Uuid topic_id) { add(home, {id, topic_id}); }
 
-void LogRemoval::withhold_broker_epoch(LogDir& home) { home.state_->has_incomplete_replica = true; }
+void LogRemoval::delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id) {
+  storage_.deletions->delete_partition(
+      {.path = home.path() + "/" + stray_directory_name(id, topic_id),
+       .to = home.path() + "/" + deleted_directory_name(id, random_uuid(storage_.loop.io()))});
+}
 
 bool LogRemoval::holds(const TopicPartition& id) const {
   return !names_.empty() && names_.contains(id.directory_name());

@@ -24,7 +24,8 @@ namespace pelton::storage {
 
 class LogRemoval {
  public:
-  enum class Files : uint8_t { kDelete, kKeepAsStray, kGone };
+  // kKeepForRefill makes a stray that delete_refilled() can find. If there already is one, the files are deleted.
+  enum class Files : uint8_t { kDelete, kKeepAsStray, kKeepForRefill, kGone };
   // Reports that a removal has ended. After an error, which comes from the disk, `home` may still hold traces.
   using Done = std::function<void(LogDir& home, const TopicPartition& id, Status outcome)>;
 
@@ -37,8 +38,8 @@ class LogRemoval {
   void remove(std::unique_ptr<Log> log, const TopicPartition& id, Files files);
   // Erases the traces of a log that has moved out of `home`.
   void forget(LogDir& home, const TopicPartition& id, Uuid topic_id);
-  // Keeps the broker epoch out of the clean-shutdown marker, because a replica was emptied and is not complete yet.
-  static void withhold_broker_epoch(LogDir& home);
+  // Deletes the files that kKeepForRefill has left in `home`, if there are any.
+  void delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id);
 
   // Returns whether a removal of this name is in progress. No log may get the name meanwhile.
   [[nodiscard]] bool holds(const TopicPartition& id) const;

@@ -1,6 +1,7 @@
 sources = files(
   'disk_reserve.cc',
   'future_logs.cc',
+  'gap_fill.cc',
   'log_copy.cc',
   'log_dir.cc',
   'log_dir_names.cc',

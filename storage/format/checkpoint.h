@@ -26,9 +26,12 @@ inline constexpr const char* kRecoveryPointCheckpoint = "recovery-point-offset-c
 inline constexpr const char* kLogStartOffsetCheckpoint = "log-start-offset-checkpoint";
 inline constexpr const char* kHighWatermarkCheckpoint = "replication-offset-checkpoint";
 inline constexpr const char* kCleanerCheckpoint = "cleaner-offset-checkpoint";
+// Pelton only. Its "offsets" are the times in ms at which compacted replicas last had every committed record.
+inline constexpr const char* kCaughtUpCheckpoint = "caught-up-time-checkpoint";
 inline constexpr const char* kLeaderEpochCheckpoint = "leader-epoch-checkpoint";
 inline constexpr const char* kPartitionMetadata = "partition.metadata";
 inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
+inline constexpr const char* kAdoptMarker = "adopt-replica";
 inline constexpr const char* kCleanShutdownMarker = ".kafka_cleanshutdown";
 // Pelton only. It has the marker's format, but vouches only for logs whose files are older than it (log_load.h).
 inline constexpr const char* kLastCleanShutdown = ".last-clean-shutdown";

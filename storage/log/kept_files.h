@@ -1,10 +1,11 @@
 // Keeps files that recovery would otherwise destroy, under names that Pelton and Apache Kafka both ignore. An existing
-// file is never replaced, and only the operator deletes these files.
+// file is never replaced, and only the operator deletes these files, apart from those of keep_truncated().
 //
 // Owner shard: the log's. Blocking.
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "reactor/core/file_system.h"
@@ -24,6 +25,17 @@ inline constexpr int kMaxVersionsAhead = 13;
 Status keep_segment(FileSystem& files, const std::string& path);
 // Copies the segment's bytes from `position` on to a new file, and makes that file durable.
 Status keep_tail(FileSystem& files, Segment& segment, uint64_t position);
+
+// The bytes of a segment file from a position on.
+struct SegmentTail {
+  std::string path;
+  uint64_t position = 0;
+};
+// Copies the first 256 MiB of the batches that a truncation removes to one file whose name begins with `stem`, and
+// syncs that file. A partition keeps its 4 newest files with committed batches and 4 others. It logs the outcome,
+// because the truncation has to go ahead in any case.
+void keep_truncated(FileSystem& files, const std::string& stem, std::span<const SegmentTail> removed, bool committed,
+                    int64_t now_ms);
 
 // Renames a file that Pelton is about to rebuild although newer software wrote it, and logs that.
 Status keep_newer(FileSystem& files, const std::string& path);

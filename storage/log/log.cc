@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/compaction/compaction.h"
+#include "storage/file/lookup_files.h"
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
@@ -36,7 +37,8 @@ bool directory_was_removed(Log::Parts& log) {
 
 }  // namespace
 
-Log::Log(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
+    : parts_(std::move(parts)), findings_(std::move(findings)) {}
 Log::~Log() = default;
 
 AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
@@ -76,9 +78,20 @@ std::optional<SysError> Log::refusal() const {
   if (parts_->failed) return parts_->failure;
   return parts_->suspended;
 }
+bool Log::has_file(FileFd file) const {
+  return std::ranges::any_of(parts_->segments,
+                             [&](const auto& segment) { return segment->is_open() && segment->file() == file; });
+}
 bool Log::offline() const { return parts_->offline; }
 bool Log::unopened() const { return parts_->unopened; }
 int64_t Log::recovery_point() const { return parts_->recovery_point(); }
+
+std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
+  const int64_t start = parts_->log_start_offset;
+  const auto gap = std::ranges::upper_bound(findings_.gaps, std::max(offset, start), {}, &OffsetRange::end);
+  if (gap == findings_.gaps.end()) return std::nullopt;
+  return OffsetRange{std::max(gap->begin, start), gap->end};
+}
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
                                                                                const LogPosition& upper,
@@ -214,6 +227,15 @@ void Log::take_over_from(Log& old) {
 void Log::note_failed_sync() {
   if (parts_->directory_sync->marks) parts_->directory_sync->marks->note_failed_sync();
 }
+
+bool Log::sync_has_failed() const {
+  const DirectorySync* within = parts_->directory_sync;
+  if (within == nullptr || !within->marks || within->marks->sync_failed()) return true;
+  const UnsyncedFiles& unsynced = parts_->storage.files->unsynced();
+  return unsynced.failure_of(*parts_->directory) < 0 || unsynced.failure_of(within->path) < 0;
+}
+
+bool Log::syncing() const { return parts_->sync_in_flight; }
 
 int64_t Log::file_delete_delay_ms() const { return parts_->config.file_delete_delay_ms; }
 Uuid Log::topic_id() const { return parts_->topic_id; }

@@ -45,6 +45,7 @@ class LogObserver {
   // A write or sync failed: nothing pending was made durable, the log takes no more appends. Never retried.
   virtual void on_log_failed(SysError error) = 0;
   // The disk did not give what a lookup asked for. Told from inside the lookup: the log is not to be changed here.
+  // A replicated log also reports damage and a lack of descriptors, for which says_disk_failed() is false.
   virtual void on_read_failed(SysError) {}
   // Log::truncate() or Log::restart_at() has finished. The ends of the log have moved and its start may have moved, in
   // either direction. Positions must be looked up again. The log must not be destroyed here.
@@ -88,6 +89,22 @@ enum class TransactionStanding {
   kUnknown,     // the coordinator has to know of the partition
 };
 
+struct OffsetRange {
+  int64_t begin = 0;
+  int64_t end = 0;
+  friend bool operator==(const OffsetRange&, const OffsetRange&) = default;
+};
+
+// What the load of a replicated log has found out.
+struct LoadFindings {
+  std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
+  bool adopted = false;           // An operator has accepted this copy as it is.
+  int64_t modified_ms = 0;        // This is the time of the last write to a compacted log.
+};
+
+// Specifies whether a truncation keeps the removed batches in a file, and what is known about them.
+enum class KeepCut : uint8_t { kNothing, kUnconfirmed, kCommitted };
+
 class Log {
  public:
   ~Log();
@@ -109,7 +126,7 @@ class Log {
   // batch is affected, that is done on return. Otherwise truncating() is true until the change is durable and
   // on_truncated is called, or until the log fails. The new end may be below `offset`.
   // The caller must abandon a compaction round of this log, and keep its high watermark at or below `offset`.
-  void truncate(int64_t offset);
+  void truncate(int64_t offset, KeepCut keep = KeepCut::kNothing);
   // Removes all batches, producers and epochs in the same way. The log then starts and ends at `offset`.
   void restart_at(int64_t offset);
   // While it is true, appends and reads fail with retriable errors, retention and compaction do nothing, and
@@ -146,11 +163,16 @@ class Log {
   bool failed() const;
   // What the disk said to an append that was refused in this turn; nullopt: none was, or not for that.
   std::optional<SysError> refusal() const;
+  // Returns whether the descriptor is that of one of its segments. It visits every segment.
+  bool has_file(FileFd file) const;
   // Its files are damaged or not there: it was failed from the start and gives nothing.
   bool offline() const;
   // Returns whether this object only holds the place of a log that has not been loaded yet (log_load.h). It is then
   // failed() and offline() too, and its offsets come from the checkpoints.
   bool unopened() const;
+  const LoadFindings& findings() const { return findings_; }
+  // Returns the first range of missing segments that reaches beyond `offset`, without the offsets before the log start.
+  std::optional<OffsetRange> gap_from(int64_t offset) const;
   // From where on a start after a crash has to look at the batches.
   int64_t recovery_point() const;
 
@@ -256,11 +278,14 @@ class Log {
   void take_over_from(Log& old);
   // Tells the next startup that a sync of this log's files has failed.
   void note_failed_sync();
+  // Returns whether a sync that may cover this log has failed in this process. Only a restart can recover from that.
+  bool sync_has_failed() const;
+  bool syncing() const;
   int64_t file_delete_delay_ms() const;
   Uuid topic_id() const;
 
   struct Parts;  // log_parts.h: segments, indexes, producer state; for storage/ only
-  Log(std::unique_ptr<Parts> parts);
+  Log(std::unique_ptr<Parts> parts, LoadFindings findings = {});
 
  private:
   friend class LogLoad;
@@ -269,7 +294,10 @@ class Log {
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
 
+  void start_truncation(int64_t offset, bool restart, KeepCut keep);
+
   std::unique_ptr<Parts> parts_;
+  LoadFindings findings_;
 };
 
 template <class Visit>

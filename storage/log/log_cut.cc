@@ -5,6 +5,7 @@
 #include <memory>
 #include <string_view>
 #include <tuple>
+#include <utility>
 
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
@@ -60,7 +61,7 @@ bool accompanies_segment(std::string_view suffix) {
 
 }  // namespace
 
-LogCutter::LogCutter(Log::Parts& log, int64_t offset, bool restart)
+LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
     : io_(log.storage.loop.io()),
       files_(io_.files()),
       home_(*log.home),
@@ -69,8 +70,9 @@ LogCutter::LogCutter(Log::Parts& log, int64_t offset, bool restart)
       config_(log.config),
       epochs_(log.epochs),
       log_start_offset_(log.log_start_offset),
-      offset_(offset),
-      restart_(restart) {
+      offset_(request.offset),
+      restart_(request.restart),
+      keep_(request.keep) {
   config_.segment_jitter_ms = 0;  // The random numbers belong to the shard.
 }
 
@@ -106,10 +108,19 @@ Status LogCutter::plan() {
     limits_ = {0, start, start};
   }
   epochs_.truncate_from_end(kept_end_ ? kept_end_->offset : 0);
+  for (const SegmentFiles& segment : found->segments) {
+    if (kept_end_ && segment.base_offset < kept_end_->segment_base) continue;
+    const bool shortened = kept_end_ && segment.base_offset == kept_end_->segment_base;
+    removed_.push_back({path(segment.base_offset, kLogSuffix), shortened ? kept_end_->position : 0});
+  }
   return {};
 }
 
 Status LogCutter::cut(const std::optional<DurableMarks::SlotWrite>& mark) {
+  // The directory is synced before the first segment changes, which makes the name of the kept file durable too.
+  if (const KeepCut keep = std::exchange(keep_, KeepCut::kNothing); keep != KeepCut::kNothing) {
+    keep_truncated(files_, path(limits_.end_offset, kLogSuffix), removed_, keep == KeepCut::kCommitted, io_.wall_ms());
+  }
   Status done = mark ? mark->perform(files_) : Status();
   if (done) done = home_.lower_checkpoints(directory_.substr(directory_.rfind('/') + 1), limits_);
   if (done) done = remove_later_files();

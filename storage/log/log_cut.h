@@ -13,14 +13,15 @@
 #include <vector>
 
 #include "storage/format/durable_marks.h"
+#include "storage/log/kept_files.h"
 #include "storage/log/loaded_log.h"
+#include "storage/log/log_truncation.h"
 
 namespace pelton::storage {
 
 class LogCutter {
  public:
-  // With `restart`, nothing is kept and the log continues at `offset`.
-  LogCutter(Log::Parts& log, int64_t offset, bool restart);
+  LogCutter(Log::Parts& log, const CutRequest& request);
 
   // Finishes an interrupted merge and finds the last batch that stays. limits() is valid afterwards.
   Status plan();
@@ -51,8 +52,10 @@ class LogCutter {
   int64_t log_start_offset_;
   int64_t offset_;
   bool restart_;
+  KeepCut keep_;
 
   std::optional<LogPosition> kept_end_;  // It is unset if no batch stays.
+  std::vector<SegmentTail> removed_;
   CheckpointLimits limits_;
   LoadedLog result_;
   std::vector<std::string> leftovers_;

@@ -50,6 +50,8 @@ class LogHome {
 
   // Startup sets this before it loads a log, if some journal entries could not be replayed.
   std::shared_ptr<JournalReplay> unfinished_replay;
+  // Startup sets this if Apache Kafka may have compacted logs here. Its compaction leaves gaps between segments.
+  bool inherited = false;
 
  protected:
   ~LogHome() = default;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <unordered_map>
@@ -148,7 +149,7 @@ class RefusedPlaces {
 class Inspector {
  public:
   Inspector(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request)
-      : log_(log), files_(files), request_(request), load_(request.load) {}
+      : log_(log), files_(files), request_(request), load_(request.load), deleted_(files.deleted) {}
 
   Result<Inspection> run() {
     if (load_.after_truncation) {
@@ -156,6 +157,7 @@ class Inspector {
                         .next_offset = log_.active().base_offset()};
     }
     Status done = request_.accept_loss ? check_from(0) : check_as_needed();
+    if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
     if (!done) return std::unexpected(done.error());
     return std::move(found_);
   }
@@ -240,6 +242,7 @@ class Inspector {
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
     if (!prefix) return std::unexpected(prefix.error());
     prefix_ = std::move(*prefix);
+    ends_[index] = prefix_.next_offset;
     if (prefix_.position == segment.size()) return true;
     // With log.preallocate, Apache Kafka trims a segment when it rolls, and a crash can undo that. No record is missing
     // if the next segment continues at the next offset.
@@ -272,6 +275,8 @@ class Inspector {
   // undoes only the first of its renames. Gaps before the log start offset or the recovery point do not matter.
   bool lost_before(size_t index, int64_t next) {
     const Segment& segment = *log_.segments[index];
+    // No crash removes durable data, so find_gaps() judges such a gap in a replicated log.
+    if (log_.config.replicated && segment.base_offset() <= load_.durable_offset) return false;
     // A replica would never fetch the records of a hole again, and only durable data is compacted.
     bool compacted = log_.config.compact_policy && (!log_.config.replicated || next < load_.durable_offset);
     if (compacted || index <= log_.segment_index(load_.recovery_point)) return false;
@@ -280,6 +285,55 @@ class Inspector {
     size_t deleted =
         std::erase_if(files_.deleted, [&](int64_t base) { return base >= next && base < segment.base_offset(); });
     return deleted == 0 && !log_.files.exists(segment.path(kAcceptedGapSuffix));
+  }
+
+  Status find_gaps() {
+    // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
+    if (const auto& epochs = log_.epochs.entries(); !epochs.empty()) {
+      note_gap(epochs.front().start_offset, *log_.segments.front());
+    }
+    size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
+    for (size_t i = 0; i < last; ++i) {
+      if (log_.segments[i + 1]->base_offset() <= load_.log_start_offset) continue;
+      if (Status found = find_end(i); !found || found_.refusal) return found;
+      note_gap(ends_[i], *log_.segments[i + 1]);
+    }
+    return {};
+  }
+
+  // Sets ends_[index]. The offset index leads there, unless it is wrong or the file has been shortened.
+  Status find_end(size_t index) {
+    if (ends_.contains(index)) return {};
+    Segment& segment = *log_.segments[index];
+    Result<std::optional<int64_t>> next = segment.next_offset();
+    if (!next && next.error().code != EBADMSG) return std::unexpected(next.error());
+    if (next && *next) {
+      ends_[index] = **next;
+      return {};
+    }
+    Result<bool> whole = check_segment(index, segment.base_offset());
+    if (!whole) return std::unexpected(whole.error());
+    if (!*whole) refuse(segment, prefix_);
+    found_.reindex.push_back(index);
+    return {};
+  }
+
+  // Pelton's compaction and replication leave their gaps inside segments, unless the offsets would not fit.
+  void note_gap(int64_t end_before, const Segment& next) {
+    OffsetRange gap{std::max(end_before, load_.log_start_offset), next.base_offset()};
+    if (gap.begin >= gap.end || log_.files.exists(next.path(kAcceptedGapSuffix))) return;
+    if (log_.config.compact_policy) {
+      bool left_index = log_.files.exists(log_.path(segment_file_name(end_before, kOffsetIndexSuffix)));
+      bool was_emptied = log_.files.exists(log_.path(segment_file_name(end_before, kLogSuffix)));
+      bool inherited = log_.home != nullptr && log_.home->inherited && (!left_index || was_emptied);
+      if (inherited || gap.end - gap.begin > kMaxGapInSegment) return;
+    }
+    auto is_inside = [&](int64_t base) { return base >= end_before && base < gap.end; };
+    if (log_.config.delete_policy && std::ranges::any_of(deleted_, is_inside)) {
+      std::erase_if(files_.deleted, is_inside);
+      return;
+    }
+    found_.gaps.push_back(gap);
   }
 
   void refuse(Segment& segment, const ValidPrefix& at) {
@@ -304,6 +358,8 @@ class Inspector {
   PartitionFiles& files_;
   const InspectionRequest& request_;
   const LoadOptions& load_;
+  const std::vector<int64_t> deleted_;  // These are the base offsets of all .log.deleted files.
+  std::map<size_t, int64_t> ends_;      // Maps a segment to the offset after its last valid batch.
   Inspection found_;
   ValidPrefix prefix_;        // The result for the segment that was checked last.
   bool damaged_end_ = false;  // After a clean shutdown, the offset index did not lead to the end of the log.

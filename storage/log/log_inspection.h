@@ -2,7 +2,8 @@
 //
 // The first batch of every segment is checked for its format. After a clean shutdown, only the end of the last segment
 // is read besides. Otherwise every batch from the recovery point on is checked for size, magic, CRC and ascending
-// offsets, and so is every earlier segment whose indexes need rebuilding.
+// offsets, and so is every earlier segment whose indexes need rebuilding. In a replicated log, the end of every segment
+// is read too, in order to find segments that are missing.
 //
 // Owner shard: the log's. Blocking.
 #pragma once
@@ -37,6 +38,7 @@ struct Inspection {
   std::optional<LogCut> cut;           // The valid part of the log ends here, and something follows it.
   int64_t next_offset = 0;
   std::vector<size_t> reindex;                      // Segments before recover_from that need new indexes.
+  std::vector<OffsetRange> gaps;                    // The segments with these offsets are missing.
   std::vector<std::pair<size_t, uint64_t>> padded;  // Closed segments that end in zeros, and their sizes without those.
 };
 

@@ -16,7 +16,10 @@ constexpr uint64_t kMinTruncationPollNs = 1'000'000;
 constexpr uint64_t kMaxTruncationPollNs = 100'000'000;
 constexpr uint64_t kTruncationRetryNs = 1'000'000'000;
 
-void start_truncation(Log::Parts& log, int64_t offset, bool restart) {
+}  // namespace
+
+void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
+  Parts& log = *parts_;
   if (log.failed || log.closed || log.truncation) return;
   offset = std::max<int64_t>(offset, 0);
   log.led_epoch = -1;
@@ -24,19 +27,18 @@ void start_truncation(Log::Parts& log, int64_t offset, bool restart) {
     if (log.epochs.truncate_from_end(log.next_offset)) log.epochs_unsaved = true;
     return;
   }
+  std::erase_if(findings_.gaps, [&](const OffsetRange& gap) { return restart || gap.end >= offset; });
   ++log.truncations;
-  log.truncation = std::make_shared<LogTruncation>(log, offset, restart);
+  log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep});
 }
 
-}  // namespace
-
-void Log::truncate(int64_t offset) { start_truncation(*parts_, offset, /*restart=*/false); }
-void Log::restart_at(int64_t offset) { start_truncation(*parts_, offset, /*restart=*/true); }
+void Log::truncate(int64_t offset, KeepCut keep) { start_truncation(offset, /*restart=*/false, keep); }
+void Log::restart_at(int64_t offset) { start_truncation(offset, /*restart=*/true, KeepCut::kNothing); }
 bool Log::truncating() const { return parts_->truncation && !parts_->failed; }
 uint32_t Log::truncations() const { return parts_->truncations; }
 
-LogTruncation::LogTruncation(Log::Parts& log, int64_t offset, bool restart)
-    : log_(log), offset_(offset), restart_(restart), began_ns_(log.storage.loop.now_ns()) {
+LogTruncation::LogTruncation(Log::Parts& log, const CutRequest& request)
+    : log_(log), request_(request), began_ns_(log.storage.loop.now_ns()) {
   log_.storage.loop.timers().start(timer_, began_ns_);
 }
 
@@ -96,7 +98,7 @@ void LogTruncation::take_files() {
   log_.journal = {};
   log_.renames.reset();
   log_.unfinished_swap.reset();
-  cutter_ = std::make_shared<LogCutter>(log_, offset_, restart_);
+  cutter_ = std::make_shared<LogCutter>(log_, request_);
 }
 
 void LogTruncation::run(DirectoryWork::Work work) {

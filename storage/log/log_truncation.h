@@ -17,9 +17,15 @@ namespace pelton::storage {
 
 class LogCutter;
 
+struct CutRequest {
+  int64_t offset = 0;
+  bool restart = false;  // No batch stays, and the log continues at `offset`.
+  KeepCut keep = KeepCut::kNothing;
+};
+
 class LogTruncation {
  public:
-  LogTruncation(Log::Parts& log, int64_t offset, bool restart);
+  LogTruncation(Log::Parts& log, const CutRequest& request);
   ~LogTruncation();
   LogTruncation(const LogTruncation&) = delete;
   LogTruncation& operator=(const LogTruncation&) = delete;
@@ -41,8 +47,7 @@ class LogTruncation {
   void fail(SysError error);
 
   Log::Parts& log_;
-  int64_t offset_;
-  bool restart_;
+  CutRequest request_;
   Phase phase_ = Phase::kDrain;
   uint64_t began_ns_;
   uint64_t stale_marks_write_ = 0;  // This background write of the durable marks may still carry the old mark.

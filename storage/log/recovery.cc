@@ -38,8 +38,10 @@ class Loader {
     if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
     if (!repaired) return repaired;
+    if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
     if (Loaded settled = settle(); !settled) return settled;
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
+    if (Status noted = note_findings(std::move(found->gaps)); !noted) return failed(noted.error());
     delete_leftovers();
     for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
     return {};
@@ -301,6 +303,38 @@ class Loader {
     if (!done) return done;
     log_info("Removed {} after checking every batch of the partition", marker);
     return parts_.files.sync_directory(*parts_.directory);
+  }
+
+  // An empty segment takes the place of missing oldest ones. The log start would otherwise rise, and followers would
+  // then delete their copies of those records.
+  Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
+    if (gaps.empty()) return {};
+    if (gaps.front().begin < oldest_base()) {
+      if (Loaded created = start_empty(gaps.front().begin); !created) return created;
+      parts_.segments.back()->set_name_durable();  // Without the file, the next load finds the same gap.
+      std::ranges::rotate(parts_.segments, parts_.segments.end() - 1);
+    }
+    log_error(
+        "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
+        "consumers skip them otherwise. Put the files back, or accept the loss by creating the empty file {}",
+        *parts_.directory, gaps.front().begin, gaps.front().end - 1,
+        gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
+        parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
+    return {};
+  }
+
+  // An adoption counts for one load, because the copy may be outdated at a later one.
+  Status note_findings(std::vector<OffsetRange> gaps) {
+    if (options_.findings == nullptr || !parts_.config.replicated) return {};
+    bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
+    if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
+      return removed;
+    }
+    LoadFindings& findings = *options_.findings;
+    findings.gaps = std::move(gaps);
+    findings.adopted = findings.adopted || has_marker || accept_loss_;
+    if (parts_.config.compact_policy) findings.modified_ms = parts_.active().modified_ms().value_or(0);
+    return {};
   }
 
   // The transaction indexes that were made again are in the page cache only.

@@ -31,6 +31,7 @@ struct LoadOptions {
   // The running broker has just cut the log and given it an empty last segment. The state is rebuilt from the recovery
   // point on, but the batches are not checked.
   bool after_truncation = false;
+  LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
 };
 
 // Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the
