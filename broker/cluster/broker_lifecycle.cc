@@ -42,8 +42,8 @@ const char* registration_advice(proto::ErrorCode error) {
 BrokerLifecycle::BrokerLifecycle(BrokerShard& here, MembershipStatus& status, ShardProbes& probes, Listener& listener)
     : here_(here), status_(status), probes_(probes), listener_(listener) {}
 
-void BrokerLifecycle::start(const BrokerConfig& config, int64_t previous_epoch) {
-  incarnation_ = random_uuid(here_.shard.io());
+void BrokerLifecycle::start(const BrokerConfig& config, Uuid incarnation, int64_t previous_epoch) {
+  incarnation_ = incarnation;
   previous_epoch_ = previous_epoch;
   endpoints_ = registered_endpoints(config);
   registered_dirs_ = here_.log_dirs.ids();

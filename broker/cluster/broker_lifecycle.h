@@ -41,7 +41,7 @@ class BrokerLifecycle {
   BrokerLifecycle(BrokerShard& here, MembershipStatus& status, ShardProbes& probes, Listener& listener);
 
   // `config` includes the dynamic listeners. `previous_epoch` is -1 unless the last shutdown was clean.
-  void start(const BrokerConfig& config, int64_t previous_epoch);
+  void start(const BrokerConfig& config, Uuid incarnation, int64_t previous_epoch);
   [[nodiscard]] bool started() const { return !incarnation_.is_zero(); }
   // Call when the logs are loaded.
   void allow_unfencing();

@@ -65,6 +65,12 @@ MemberDirectories::Outcome MemberDirectories::inspect(FileSystem& files, const B
   for (storage::LogDirSurvey& directory : directories) {
     auto marker = read_file(files, directory.path + "/" + storage::kCleanShutdownMarker, storage::kMaxCheckpointBytes);
     if (marker) markers_[directory.path] = *marker;
+    const std::string member_file = read_member_file(files, directory.path);
+    const auto is_partition = [](const std::string& name) {
+      return storage::parse_partition_directory(name).has_value();
+    };
+    inherited_ = inherited_ || member_file.contains(kInheritedLine) ||
+                 (member_file.empty() && std::ranges::any_of(directory.subdirectories, is_partition));
     if (stored_epoch(directory) == kafka_epoch_) continue;
     // As a follower, Apache Kafka may have truncated logs below their durable marks.
     for (const std::string& file : directory.marks_files) {
@@ -89,26 +95,29 @@ int64_t MemberDirectories::previous_epoch(const storage::LogDirs& directories) c
   return agreed.value_or(-1);
 }
 
-MemberDirectories::Outcome MemberDirectories::claim(FileSystem& files, const storage::LogDirs& directories) const {
-  std::string text = fmt::format("{}{}\n", kKafkaEpochKey, kafka_epoch_);
-  for (const storage::LogDir* directory : directories.online()) {
-    if (read_member_file(files, directory->path()) == text) continue;
-    std::string file = directory->path() + "/" + kMemberFile;
-    Status written = write_file_atomically(files, file, text);
-    if (!written) return std::unexpected(storage::sentence(file, written.error()));
+MemberDirectories::Outcome MemberDirectories::claim(BrokerShard& here) const {
+  FileSystem& files = here.shard.io().files();
+  const std::string text = fmt::format("{}{}\n{}", kKafkaEpochKey, kafka_epoch_, inherited_ ? kInheritedLine : "");
+  for (storage::LogDir* directory : here.log_dirs.online()) {
+    directory->inherited = inherited_ || kafka_epoch_ >= 0;
+    Status done = directory->remove_marker();
+    if (done && read_member_file(files, directory->path()) != text) {
+      done = write_file_atomically(files, directory->path() + "/" + kMemberFile, text);
+    }
+    if (done || here.log_dir_failures->report(here, *directory, done.error())) continue;
+    return std::unexpected(storage::sentence(directory->path(), done.error()));
   }
   return {};
 }
 
-Status MemberDirectories::restore_markers(FileSystem& files, const storage::LogDirs& directories,
-                                          int64_t broker_epoch) const {
-  // The controller compares the marker with the latest registration.
-  bool renew = broker_epoch >= 0 && previous_epoch(directories) >= 0;
+// The controller compares the marker with the latest registration.
+Status MemberDirectories::renew_markers(FileSystem& files, const storage::LogDirs& directories,
+                                        int64_t broker_epoch) const {
+  if (broker_epoch < 0 || previous_epoch(directories) < 0) return {};
   for (const storage::LogDir* directory : directories.online()) {
-    auto marker = markers_.find(directory->path());
-    if (marker == markers_.end()) continue;
+    if (!markers_.contains(directory->path())) continue;
     Status written = write_file_atomically(files, directory->path() + "/" + storage::kCleanShutdownMarker,
-                                           renew ? storage::format_clean_shutdown(broker_epoch) : marker->second);
+                                           storage::format_clean_shutdown(broker_epoch));
     if (!written) return written;
   }
   return {};

@@ -11,7 +11,7 @@
 #include <span>
 #include <string>
 
-#include "broker/config/broker_config.h"
+#include "broker/shard/broker_shard.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/dir/log_dirs.h"
 
@@ -33,13 +33,14 @@ class MemberDirectories {
   [[nodiscard]] int64_t kafka_epoch() const { return kafka_epoch_; }
   // Returns the broker epoch of the last shutdown if that left every log of every directory complete, or else -1.
   [[nodiscard]] int64_t previous_epoch(const storage::LogDirs& directories) const;
-  // Writes kMemberFile. Call before the first partition is loaded.
-  Outcome claim(FileSystem& files, const storage::LogDirs& directories) const;
-  // Puts the clean-shutdown markers back if no partition was loaded. `broker_epoch` is -1 without a registration.
-  Status restore_markers(FileSystem& files, const storage::LogDirs& directories, int64_t broker_epoch) const;
+  // Removes the clean-shutdown markers and writes kMemberFile. Call before the first partition is loaded.
+  Outcome claim(BrokerShard& here) const;
+  // Updates the clean-shutdown markers if no partition was loaded. `broker_epoch` is -1 without a registration.
+  Status renew_markers(FileSystem& files, const storage::LogDirs& directories, int64_t broker_epoch) const;
 
  private:
   int64_t kafka_epoch_ = -1;
+  bool inherited_ = false;  // Some logs were there before a Pelton member first used their directory.
   std::map<std::string, std::string> markers_;  // These are the texts of the clean-shutdown markers, by directory.
 };
 

@@ -113,7 +113,9 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     // A new quorum commits its features a moment after its first election.
     if (state.features().empty() && status_.skipped_records == 0) return;
     if (auto obstacle = find_join_obstacle(state, here_.log_dirs, controller_.to_string())) return fail(*obstacle);
-    lifecycle_.start(*state.broker_config(), previous_epoch_);
+    const auto incarnation = hooks_.prepare(state.broker(here_.config.node_id));
+    if (!incarnation) return fail(incarnation.error());
+    lifecycle_.start(*state.broker_config(), *incarnation, previous_epoch_);
   }
 
   void on_registered(int64_t broker_epoch) override {

@@ -13,10 +13,14 @@
 
 namespace pelton::broker {
 
+struct BrokerRegistration;
+
 class Membership {
  public:
   // Each function runs at most once.
   struct Hooks {
+    // Prepares the log directories for the registration, and returns the incarnation id. The argument may be null.
+    std::function<Result<Uuid, std::string>(const BrokerRegistration* previous)> prepare;
     // Loads the partitions of the first catalog on every shard. The broker is registered and fenced.
     std::function<Result<void, std::string>(std::shared_ptr<const CatalogSnapshot>)> load;
     // Every shard shows the broker as unfenced.

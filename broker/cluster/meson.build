@@ -1,5 +1,6 @@
 sources = files(
   'broker_lifecycle.cc',
+  'generations.cc',
   'join_checks.cc',
   'member_directories.cc',
   'membership.cc',

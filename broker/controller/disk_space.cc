@@ -77,6 +77,8 @@ void DiskSpace::on_reported(Shard& /*shard*/) {
   for (Disk& disk : disks_) {
     if (disk.reported.exchange(false)) disk.urgent_until_ns = here_.shard.loop().now_ns() + kUrgentForNs;
   }
+  // A follower learns of deleted records from its leader, so no request makes retention run for it.
+  if (here_.config.cluster.enabled) retention_due_ = true;
   if (!std::exchange(urgent_, true)) refill_due_ = true;
   advance();
 }

@@ -1,8 +1,6 @@
 // DirectoryAssigner keeps the directories in the metadata equal to those of one shard's logs.
 //
-// In a cluster, that also keeps unusable replicas from leading, because the controller elects only replicas in online
-// directories. A replica that has lost records is emptied and refilled once another broker leads
-// (docs/design/replicas.md#lost-records).
+// In a cluster, ElectionGuard may choose another id for a replica that must not lead.
 //
 // A replica is checked when its log or its metadata changes, and then every second until the two agree.
 #pragma once
@@ -12,8 +10,8 @@
 #include <optional>
 #include <set>
 
-#include "broker/common/notices.h"
 #include "broker/directories/assignment_channel.h"
+#include "broker/directories/election_guard.h"
 #include "broker/metadata/snapshot.h"
 #include "broker/partition/replica_listener.h"
 
@@ -33,6 +31,7 @@ class DirectoryAssigner final : private ReplicaListener {
  private:
   void on_log_opened(Partition& partition) override;
   void on_log_offline(Partition& partition) override;
+  void on_condition_changed(Partition& partition) override;
 
   void mark(const ReplicaKey& key);
   void schedule();
@@ -40,23 +39,23 @@ class DirectoryAssigner final : private ReplicaListener {
   void repeat();
   // These return the directory that has to be sent for the replica, if any.
   std::optional<Uuid> check(const ReplicaKey& key);
-  std::optional<Uuid> check_offline(const ReplicaKey& key, Partition& partition, const PartitionInfo& info);
-  [[nodiscard]] bool is_electable(const PartitionInfo& info) const;
+  std::optional<Uuid> check_in_cluster(const ReplicaKey& key, Partition* partition, const PartitionInfo& info);
+  [[nodiscard]] Uuid own_directory(const ReplicaKey& key, Partition& partition) const;
 
   BrokerShard& here_;
   const bool enabled_;
+  std::unique_ptr<ElectionGuard> guard_;        // It is null on a single node.
   std::unique_ptr<AssignmentChannel> channel_;  // It is created at its first use.
   std::shared_ptr<const CatalogSnapshot> seen_;
   std::set<ReplicaKey> to_check_;
   std::set<ReplicaKey> to_repeat_;
   std::set<ReplicaKey> unopened_;
-  std::set<ReplicaKey> refilling_;  // These were emptied, and the controller may still take them for complete.
-  std::set<ReplicaKey> to_elect_;   // These have become usable again while their partition had no leader.
+  std::set<ReplicaKey> to_watch_;  // These are checked every second too, but they do not delay readiness.
+  std::set<ReplicaKey> to_elect_;  // These have become electable, and their partition may have no leader.
   std::optional<DirectoryAssignment> anticipated_;
   bool sending_ = false;
   bool stopped_ = false;
   std::atomic<bool> ready_{false};
-  RepeatedNotice refills_;
   Timer check_ = Timer::bind<&DirectoryAssigner::check_some>(this);
   Timer repeat_ = Timer::bind<&DirectoryAssigner::repeat>(this);
 };

@@ -1,6 +1,9 @@
 sources = files(
+  'adoptions.cc',
   'assignment_channel.cc',
   'directory_assigner.cc',
   'directory_shard.cc',
+  'election_guard.cc',
   'log_mover.cc',
+  'replica_health.cc',
 )

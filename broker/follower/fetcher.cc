@@ -95,6 +95,11 @@ void Fetcher::list_offsets(FollowedPartition& partition) {
   need_end_.push_back(partition);
 }
 
+void Fetcher::list_start(FollowedPartition& partition) {
+  withdraw(partition);
+  need_start_.push_back(partition);
+}
+
 void Fetcher::advance() {
   if (in_flight_) return;
   const uint64_t now_ns = loop_.now_ns();
@@ -143,6 +148,7 @@ void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int
   request.max_bytes = config.replica_fetch_response_max_bytes;
   session_.build(request, arena);
   poll_ends_ns_ = loop_.now_ns() + ns_of_ms(request.max_wait_ms);
+  requested_ms_ = loop_.wall_ms();
   ++shard_.counters_.fetches;
 }
 

@@ -33,6 +33,10 @@ class Fetcher {
   void update_throttle(FollowedPartition& partition);
   // Withdraws the partition and requests the leader's offsets for it.
   void list_offsets(FollowedPartition& partition);
+  // Withdraws the partition and requests only the leader's log start for it.
+  void list_start(FollowedPartition& partition);
+  // Returns the wall clock time at which the last fetch was sent.
+  [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
   void expect_partition();
 
@@ -72,6 +76,7 @@ class Fetcher {
   uint32_t failures_ = 0;
   uint64_t retry_ns_ = 0;
   uint64_t fetched_ns_ = 0;
+  int64_t requested_ms_ = 0;
   uint64_t expecting_since_ns_ = 0;
   uint64_t poll_ends_ns_ = 0;  // The leader may hold the fetch in flight until then. It is 0 if there is none.
   TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);

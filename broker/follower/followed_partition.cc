@@ -6,11 +6,13 @@
 
 #include "broker/follower/fetcher.h"
 #include "broker/isr/replication_throttle.h"
+#include "broker/partition/partition_set.h"
 #include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -18,6 +20,7 @@ namespace {
 // Most errors only mean that the leader has not seen the same metadata yet, which takes milliseconds.
 constexpr int64_t kFirstPartitionBackoffMs = 4;
 constexpr int64_t kReportFailureAfterMs = 10'000;
+constexpr int64_t kLogStartPollMs = 1'000;
 
 constinit EventKind truncation_event{"replica_truncated", "Truncating a replica"};
 
@@ -33,9 +36,16 @@ FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
   waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
 }
 
+FollowedPartition::~FollowedPartition() {
+  if (!repair_directory_.empty()) shard_.here_.storage.files->work().detach(repair_directory_, this);
+}
+
 void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
-  const bool same_epoch = std::exchange(role_, role).leader_epoch == role.leader_epoch;
-  if (same_epoch && fetcher_ == &fetcher) return fetcher.update_throttle(*this);
+  const Role before = std::exchange(role_, role);
+  const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
+  if (same && fetcher_ == &fetcher) return fetcher.update_throttle(*this);
+  // Only the leader that has shown the need for a refill is known to have what the replica lacks.
+  if (before.leader_epoch != role.leader_epoch) partition_.replica()->condition().refill = Refill::kNone;
   unfollow();
   fetcher_ = &fetcher;
   fetcher.join();
@@ -48,6 +58,7 @@ void FollowedPartition::unfollow() {
   std::exchange(fetcher_, nullptr)->leave(*this);
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
+  repair_.reset();
   leader_high_watermark_ = last_cut_offset_ = -1;
   min_fetch_offset_ = backoff_ms_ = 0;
   failure_logged_ = false;
@@ -58,6 +69,10 @@ void FollowedPartition::advance() {
   if (partition_.retired() || partition_.log().failed() || partition_.log().truncating()) {
     return fetcher_->withdraw(*this);
   }
+  if (role_.mode == Mode::kWaiting || partition_.replica()->condition().refill != Refill::kNone) {
+    return fetcher_->withdraw(*this);
+  }
+  if (role_.mode == Mode::kWithdrawn) return stand_by();
   const storage::Log& log = partition_.log();
   const int64_t end = waiter_.offset = log.next_offset();
   if (log.written_end().offset < end) return partition_.wait_written(waiter_);
@@ -70,10 +85,61 @@ void FollowedPartition::advance() {
   fetcher_->offer(*this);
 }
 
+void FollowedPartition::stand_by() {
+  offered_end_ = partition_.log().next_offset();
+  offered_epoch_ = -1;
+  const GapSearch& gaps = partition_.replica()->condition().gaps;
+  if (!repair_ && partition_.log().gap_from(0) && !gaps.has_tried(partition_.leader_id())) {
+    repair_ = std::make_unique<GapRepair>(partition_);
+  }
+  // The leader's log start lets DeleteRecords free space on a full disk.
+  if (!repair_) return fetcher_->list_start(*this);
+  const std::optional<int64_t> offset = repair_->next_offset();
+  if (!offset) return write_repair();
+  repair_offset_ = *offset;
+  fetcher_->offer(*this);
+}
+
+void FollowedPartition::write_repair() {
+  fetcher_->withdraw(*this);
+  fetcher_->expect_partition();
+  repair_directory_ = partition_.log().directory();
+  shard_.here_.storage.files->work().run(repair_directory_, this, repair_->next_job(),
+                                         [this, last = !repair_->next_offset(), has_batches = repair_->has_batches()](
+                                             Status outcome) { on_repair_written(outcome, last, has_batches); });
+}
+
+// The replica may have been removed, or have got another role, while the job ran.
+void FollowedPartition::on_repair_written(Status outcome, bool last, bool has_batches) {
+  repair_directory_.clear();
+  if (shard_.find(topic_id(), index()) != this || partition_.retired()) return;
+  if (outcome && last && repair_ && repair_->leader_lacked_offsets()) {
+    partition_.replica()->condition().gaps.tried.push_back(partition_.leader_id());
+    shard_.here_.partitions->announce_condition(partition_);
+    log_error(
+        "Broker {} lacks some of the offsets that are missing in {} too. This replica serves the records that it has",
+        partition_.leader_id(), partition_.log().directory());
+  }
+  if (last || !outcome) repair_.reset();
+  if (last && has_batches) {
+    if (outcome) log_info("Copied missing segments of {} from its leader", partition_.id().directory_name());
+    return partition_.log().fail({ENOENT});  // The log is loaded again, with the new files.
+  }
+  if (!outcome && fetcher_ != nullptr) return back_off(proto::ErrorCode::kKafkaStorageError);
+  advance();
+}
+
+void FollowedPartition::request_refill(Refill reason) {
+  repair_.reset();
+  fetcher_->withdraw(*this);
+  partition_.replica()->condition().refill = reason;
+  shard_.here_.partitions->announce_condition(partition_);
+}
+
 void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
   const ClusterConfig& config = shard_.here_.config.cluster;
   row.current_leader_epoch = role_.leader_epoch;
-  row.fetch_offset = std::max(offered_end_, min_fetch_offset_);
+  row.fetch_offset = repair_ ? repair_offset_ : std::max(offered_end_, min_fetch_offset_);
   row.last_fetched_epoch = offered_epoch_;
   row.log_start_offset = partition_.log().log_start_offset();
   row.partition_max_bytes = config.replica_fetch_max_bytes;
@@ -93,9 +159,20 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
   if (error != proto::ErrorCode::kNone) return back_off(error);
-  if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   const Bytes records = row.records.bytes;
+  if (repair_) {
+    shard_.counters_.bytes_in += records.size();
+    if (role_.throttled) ReplicationThrottle(shard_.here_, ReplicationThrottle::Kind::kFollower).record(records.size());
+    if (!repair_->take(records, row.high_watermark)) return request_refill(Refill::kMissingSegments);
+    return repair_->next_offset() == repair_offset_ ? advance() : write_repair();
+  }
+  if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   if (resolve_overlap(records)) return;
+  if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
+                              shard_.here_.shard.loop().wall_ms(),
+                              shard_.here_.config.cluster.replica_lag_time_max_ms)) {
+    return request_refill(Refill::kMissedDeletions);
+  }
   leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
   partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
   // A leader that has little room left in its response may send only the beginning of a batch.
@@ -129,6 +206,7 @@ void FollowedPartition::append() {
   shard_.counters_.bytes_in += appended.bytes;
   if (role_.throttled) ReplicationThrottle(here, ReplicationThrottle::Kind::kFollower).record(appended.bytes);
   min_fetch_offset_ = 0;
+  partition_.replica()->watch_disk();
   waiter_.offset = log.next_offset();
   partition_.wait_written(waiter_);
 }
@@ -178,12 +256,19 @@ bool FollowedPartition::resolve_overlap(Bytes records) {
 }
 
 bool FollowedPartition::on_leader_end(int64_t offset) {
-  if (offset >= offered_end_) return true;
+  if (repair_ || offset >= offered_end_) return true;
   cut(offset, /*restart=*/false, "ahead_of_leader");
   return false;
 }
 
 void FollowedPartition::on_leader_start(int64_t offset) {
+  if (role_.mode == Mode::kWithdrawn) {
+    if (is_current()) partition_.raise_log_start(std::min(offset, partition_.high_watermark().offset));
+    if (!repair_) return pause(ns_of_ms(kLogStartPollMs));
+    // If the leader's start does not explain the error, its log ends before the gap.
+    repair_->skip_to(offset > repair_offset_ ? offset : offered_end_);
+    return advance();
+  }
   if (offset > offered_end_) return cut(offset, /*restart=*/true, "behind_log_start");
   min_fetch_offset_ = 0;
   back_off(proto::ErrorCode::kOffsetOutOfRange);
@@ -192,17 +277,23 @@ void FollowedPartition::on_leader_start(int64_t offset) {
 void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   storage::Log& log = partition_.log();
-  restart ? log.restart_at(offset) : log.truncate(offset);
+  const int64_t committed = partition_.high_watermark().offset;
+  // After a restart, records above the checkpointed high watermark may have been committed too.
+  const bool confirmed = partition_.replica()->condition().confirmed;
+  using enum storage::KeepCut;
+  restart ? log.restart_at(offset)
+          : log.truncate(offset, offset < committed ? kCommitted : (confirmed ? kNothing : kUnconfirmed));
   // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
   if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);
 
   ++shard_.counters_.truncations;
-  if (const int64_t committed = partition_.high_watermark().offset; !restart && offset < committed) {
+  if (!restart && offset < committed) {
     ++shard_.counters_.truncations_below_high_watermark;
-    log_warn(
+    log_error(
         "Truncating {} to offset {}, below its high watermark {}: leader {} does not have these committed records, so "
-        "they are lost. Check the controller's log for an unclean election",
-        partition_.id().directory_name(), offset, committed, partition_.leader_id());
+        "consumers lose them. They are kept in {}/*.committed-*.cut. Check the controller's log for an unclean "
+        "election",
+        partition_.id().directory_name(), offset, committed, partition_.leader_id(), log.directory());
   }
   if (truncation_event.admit()) {
     truncation_event.log({{"topic", topic()},
@@ -260,7 +351,8 @@ int64_t FollowedPartition::lag() const {
 }
 
 bool FollowedPartition::failing() const {
-  return failure_logged_ || fetcher_->failing() || (partition_.log().failed() && !partition_.log().unopened());
+  return failure_logged_ || fetcher_->failing() || partition_.replica()->condition().impairment ||
+         (partition_.log().failed() && !partition_.log().unopened());
 }
 
 }  // namespace pelton::broker

@@ -10,10 +10,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "broker/follower/follower_session.h"
 #include "broker/follower/follower_shard.h"
+#include "broker/follower/gap_repair.h"
+#include "broker/follower/missed_deletions.h"
 #include "broker/partition/partition.h"
 #include "storage/log/cold_read.h"
 
@@ -27,13 +30,20 @@ struct HeldResponse {
 
 class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
  public:
+  enum class Mode : uint8_t {
+    kFetching,
+    kWaiting,    // The metadata has to change before the replica may do anything.
+    kWithdrawn,  // The replica stays out of the ISR. It only repairs its gaps and follows the leader's log start.
+  };
   struct Role {
     int32_t leader_epoch = -1;
     bool throttled = false;
     bool in_isr = false;
+    Mode mode = Mode::kFetching;
   };
 
   FollowedPartition(FollowerShard& shard, Partition& partition);
+  ~FollowedPartition() override;
 
   void follow(Fetcher& fetcher, const Role& role);
   void unfollow();
@@ -56,10 +66,14 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] int64_t lag() const;
   [[nodiscard]] bool failing() const;
   [[nodiscard]] bool warming() const { return warming_; }
-  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked(); }
+  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked() || !repair_directory_.empty(); }
 
  private:
   void advance();
+  void stand_by();
+  void write_repair();
+  void on_repair_written(Status outcome, bool last, bool has_batches);
+  void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
   bool resolve_overlap(Bytes records);
@@ -90,6 +104,10 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   CommitWaiter waiter_;
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
   std::unique_ptr<storage::ColdRead> cold_;
+  MissedDeletions missed_deletions_;
+  std::unique_ptr<GapRepair> repair_;
+  int64_t repair_offset_ = 0;
+  std::string repair_directory_;  // It is set while a job of the repair is in flight.
 };
 
 }  // namespace pelton::broker

@@ -4,6 +4,7 @@
 
 #include "broker/follower/fetcher.h"
 #include "broker/partition/partition_set.h"
+#include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
 
@@ -11,6 +12,15 @@ namespace pelton::broker {
 namespace {
 
 constexpr int64_t kCollectFetchersMs = 10;
+
+// A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
+FollowedPartition::Mode follower_mode(Partition& partition, Uuid directory, bool in_isr) {
+  using enum FollowedPartition::Mode;
+  if (!partition.replica()->condition().verified) return directory == kIncompleteDirectoryId ? kFetching : kWaiting;
+  const storage::LogDir* home = partition.log().home();
+  if (home == nullptr || directory != withdrawn_id(home->directory_id())) return kFetching;
+  return in_isr ? kWaiting : kWithdrawn;
+}
 
 }  // namespace
 
@@ -66,9 +76,11 @@ void FollowerShard::assign(Partition& partition) {
   if (!followed) followed = std::make_unique<FollowedPartition>(*this, partition);
   std::unique_ptr<Fetcher>& fetcher = fetchers_[{info->leader, partition.config().synced()}];
   if (!fetcher) fetcher = std::make_unique<Fetcher>(*this, info->leader);
+  const bool in_isr = std::ranges::count(info->isr, self) > 0;
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
                               .throttled = topic->replication.follower_throttled.contains(info->index),
-                              .in_isr = std::ranges::count(info->isr, self) > 0});
+                              .in_isr = in_isr,
+                              .mode = follower_mode(partition, info->directory, in_isr)});
 }
 
 void FollowerShard::on_log_opened(Partition& partition) {

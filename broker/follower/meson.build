@@ -3,4 +3,6 @@ sources = files(
   'followed_partition.cc',
   'follower_session.cc',
   'follower_shard.cc',
+  'gap_repair.cc',
+  'missed_deletions.cc',
 )

@@ -28,7 +28,7 @@ std::map<std::string, ReplicaCopies> find_copies(const BrokerShard& here, const 
       // A damaged copy counts too, so that a stale one does not take its place.
       const bool damaged = found.unreadable || directory->durable_offset(topic->id, info->index) > 0;
       if (found.topic_id != topic->id && !damaged) continue;
-      const ReplicaCopies first{found.id, topic->id, find_online_directory(here.log_dirs, info->directory), {}};
+      const ReplicaCopies first{found.id, topic->id, find_named_directory(here.log_dirs, info->directory), {}};
       all.try_emplace(found.id.directory_name(), first).first->second.holders.push_back(directory);
     }
   }

@@ -1,7 +1,7 @@
 // The file with which a cluster member marks each of its log directories.
 //
-// It has one line, "kafka.broker.epoch=N": the last epoch with which Apache Kafka is known to have run on the
-// directory, or -1.
+// Its first line is "kafka.broker.epoch=N": the last epoch with which Apache Kafka is known to have run on the
+// directory, or -1. kInheritedLine follows if the broker had partitions before it first ran as a Pelton member.
 #pragma once
 
 #include <algorithm>
@@ -13,6 +13,7 @@ namespace pelton::broker {
 
 inline constexpr const char* kMemberFile = "pelton-cluster-member";
 inline constexpr std::string_view kKafkaEpochKey = "kafka.broker.epoch=";
+inline constexpr std::string_view kInheritedLine = "inherited=true\n";
 
 // Returns the broker epoch that follows `key` in `text`, or -1 if there is none.
 inline int64_t epoch_after(std::string_view text, std::string_view key) {

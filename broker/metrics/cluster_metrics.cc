@@ -35,6 +35,15 @@ void write_cluster_view(MetricText& out, const ShardSample& first) {
   if (first.membership) out.sample({}, ClusterCensus::of(*first.catalog).leaderless);
 }
 
+void write_impaired_replicas(MetricText& out, std::span<const ShardSample* const> shards) {
+  out.gauge("pelton_impaired_replicas", "Replicas on this broker that cannot work or may lack records, by cause.");
+  for (size_t i = 0; shards.front()->membership && i < ImpairedReplicas::kCauses.size(); ++i) {
+    uint64_t total = 0;
+    for (const ShardSample* shard : shards) total += shard->impaired.counts[i];
+    out.sample({{"cause", ImpairedReplicas::kCauses[i]}}, total);
+  }
+}
+
 void write_replica_lag(MetricText& out, std::span<const ShardSample* const> shards) {
   LagByBroker followers;
   for (const ShardSample* shard : shards) {
@@ -87,6 +96,9 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
   write_sum(&ShardSample::followed, &FollowerStatus::failed_partitions);
   out.counter("kafka_follower_truncations_total", "Times that this broker cut a log to match its leader's.");
   write_sum(&ShardSample::follower_counters, &FollowerCounters::truncations);
+  out.counter("pelton_committed_truncations_total", "Times that this broker had to cut committed records from a log.");
+  write_sum(&ShardSample::follower_counters, &FollowerCounters::truncations_below_high_watermark);
+  write_impaired_replicas(out, shards);
   out.counter("kafka_replication_in_bytes_total", "Bytes of record batches received from leaders.");
   write_sum(&ShardSample::follower_counters, &FollowerCounters::bytes_in);
   out.counter("kafka_replication_out_bytes_total", "Bytes of record batches sent to followers.");

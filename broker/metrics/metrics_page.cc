@@ -262,7 +262,7 @@ void write_partitions(MetricText& out, Shards shards) {
   out.gauge("kafka_partitions", "Partitions of which the shard holds a replica.");
   per_shard(out, shards, [](const ShardSample& s) { return s.partition_count; });
   out.gauge("kafka_offline_replicas",
-            "Partitions that are offline because their log failed or could not be opened or created.");
+            "Replicas whose log has failed, could not be opened or created, or cannot work at the moment.");
   per_shard(out, shards, [](const ShardSample& s) { return s.offline_partitions; });
   out.gauge("pelton_unopened_partitions", "Partitions whose logs have not been opened since startup.");
   per_shard(out, shards, [](const ShardSample& s) { return s.unopened_partitions; });

@@ -47,6 +47,17 @@ void LeaderSummary::add(Partition& partition, uint64_t now_ns) {
   }
 }
 
+bool ImpairedReplicas::add(Partition& partition) {
+  constexpr size_t kMissingSegments = 4;
+  constexpr size_t kUnverified = 5;
+  if (partition.replica() == nullptr) return false;
+  const ReplicaCondition& condition = partition.replica()->condition();
+  if (condition.impairment) ++counts[static_cast<size_t>(*condition.impairment)];
+  if (partition.log().gap_from(0)) ++counts[kMissingSegments];
+  if (!condition.verified) ++counts[kUnverified];
+  return condition.impairment || (!condition.verified && partition.leader_id() < 0);
+}
+
 bool is_under_replicated(const PartitionInfo& partition) {
   const size_t adding = partition.extra ? partition.extra->adding_replicas.size() : 0;
   return partition.isr.size() + adding < partition.replicas.size();

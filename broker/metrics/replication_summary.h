@@ -34,6 +34,18 @@ struct LeaderSummary {
   LagByBroker followers;
 };
 
+// The numbers of replicas that are online but cannot do all their work.
+struct ImpairedReplicas {
+  // The first ones are in the order of Impairment.
+  static constexpr std::array<std::string_view, 6> kCauses{"no_resources", "stalled",          "unreadable",
+                                                           "failed",       "missing_segments", "unverified"};
+
+  // Returns whether the replica counts as offline, because its partition has to do without it.
+  bool add(Partition& partition);
+
+  std::array<uint64_t, kCauses.size()> counts{};
+};
+
 // Replicas that a reassignment is adding do not count as missing.
 bool is_under_replicated(const PartitionInfo& partition);
 bool is_under_min_isr(const TopicInfo& topic, const PartitionInfo& partition);

@@ -145,7 +145,7 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
     ++sample_.unopened_partitions;
     return;
   }
-  if (log.failed()) ++sample_.offline_partitions;
+  if (sample_.impaired.add(partition) || log.failed()) ++sample_.offline_partitions;
   if (sample_.partitions.size() == limits_.partitions) {
     ++sample_.left_out;
     return;

@@ -111,6 +111,7 @@ struct ShardSample {
   uint64_t offline_partitions = 0;
   uint64_t unopened_partitions = 0;
   std::optional<MembershipSample> membership;
+  ImpairedReplicas impaired;
   LeaderSummary led;
   IsrCounters isr;
   FollowerCounters follower_counters;

@@ -14,6 +14,11 @@ storage::LogDir* find_online_directory(const storage::LogDirs& directories, Uuid
   return nullptr;
 }
 
+storage::LogDir* find_named_directory(const storage::LogDirs& directories, Uuid assigned) {
+  storage::LogDir* found = find_online_directory(directories, assigned);
+  return found != nullptr ? found : find_online_directory(directories, withdrawn_id(assigned));
+}
+
 bool has_offline_directory(const storage::LogDirs& directories) {
   return std::ranges::any_of(directories.places(),
                              [](const auto& place) { return place.for_partitions && !place.online(); });
@@ -36,7 +41,7 @@ storage::LogDir* DirectoryChoice::choose(const storage::TopicPartition& id, Uuid
     if (entry && !entry.mapped()->offline() && !here_.config.cordons.has(entry.mapped()->path())) return entry.mapped();
   }
   if (!here_.config.cluster.enabled) return here_.log_dirs.for_new(assigned);
-  if (storage::LogDir* named = find_online_directory(here_.log_dirs, assigned)) return named;
+  if (storage::LogDir* named = find_named_directory(here_.log_dirs, assigned)) return named;
   // The controller has already placed the replica here, so a cordoned directory is better than none.
   storage::LogDir* best = nullptr;
   std::pair<bool, int> best_rank;

@@ -15,6 +15,8 @@ struct BrokerShard;
 
 // Returns null unless a directory with this id is online and takes partitions.
 storage::LogDir* find_online_directory(const storage::LogDirs& directories, Uuid id);
+// Like find_online_directory(), but it also recognizes a directory by its withdrawn_id().
+storage::LogDir* find_named_directory(const storage::LogDirs& directories, Uuid assigned);
 bool has_offline_directory(const storage::LogDirs& directories);
 // Returns whether the catalog places a replica of the partition on this broker.
 bool has_local_replica(const BrokerConfig& config, const PartitionInfo& info);

@@ -17,6 +17,11 @@ bool is_isr_eligible(const FollowerState& follower, const BrokersById& brokers) 
 
 using proto::ErrorCode;
 
+Uuid directory_of(const PartitionInfo& info, int32_t broker) {
+  const auto at = static_cast<size_t>(std::ranges::find(info.replicas, broker) - info.replicas.begin());
+  return info.extra && at < info.extra->directories.size() ? info.extra->directories[at] : Uuid{};
+}
+
 void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uint64_t now_ns) {
   min_insync_replicas_ = std::max(min_insync_replicas, 1);
   if (info.leader_epoch == version_.leader_epoch && info.partition_epoch < version_.partition_epoch) return;
@@ -29,6 +34,8 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   for (const int32_t id : info.replicas) {
     if (id != leader_ && find(id) == nullptr) followers_.emplace_back().id = id;
   }
+  directories_.clear();
+  for (const FollowerState& follower : followers_) directories_.push_back(directory_of(info, follower.id));
   set_isr(info.isr, now_ns);
 }
 
@@ -98,9 +105,10 @@ int64_t IsrState::committed_end(int64_t own_end, const IsrContext& context) cons
 
 int64_t IsrState::low_watermark(int64_t own_start, const BrokersById& brokers) const {
   int64_t lowest = own_start;
-  for (const FollowerState& follower : followers_) {
-    auto found = brokers.find(follower.id);
-    if (found != brokers.end() && !found->second.fenced) lowest = std::min(lowest, follower.log_start_offset);
+  for (size_t i = 0; i < followers_.size(); ++i) {
+    auto found = brokers.find(followers_[i].id);
+    if (found == brokers.end() || found->second.fenced || !found->second.is_online(directories_[i])) continue;
+    lowest = std::min(lowest, followers_[i].log_start_offset);
   }
   return lowest;
 }

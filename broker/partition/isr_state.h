@@ -51,6 +51,9 @@ struct IsrContext {
   uint64_t max_lag_ns = 0;
 };
 
+// Returns the directory of a broker's replica in a partition with several replicas, or zero if it is unknown.
+Uuid directory_of(const PartitionInfo& info, int32_t broker);
+
 class IsrState {
  public:
   enum class Outcome : uint8_t { kAccepted, kRejected, kAwaitMetadata, kRetry };
@@ -73,7 +76,7 @@ class IsrState {
 
   // Returns how far the high watermark may advance if the leader holds `own_end`, or -1 if it must stand still.
   [[nodiscard]] int64_t committed_end(int64_t own_end, const IsrContext& context) const;
-  // Returns the lowest log start of the leader and the followers that are not fenced.
+  // Returns the lowest log start of the leader and the followers that are neither fenced nor offline.
   [[nodiscard]] int64_t low_watermark(int64_t own_start, const BrokersById& brokers) const;
 
   // Each of these returns whether it has created a proposal.
@@ -119,6 +122,7 @@ class IsrState {
   int64_t leader_end_ = 0;
   uint64_t next_proposal_ns_ = 0;
   std::vector<int32_t> isr_;
+  std::vector<Uuid> directories_;  // It is parallel to `followers_`.
   std::vector<IsrMember> proposal_;
   std::vector<FollowerState> followers_;
 };

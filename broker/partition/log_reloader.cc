@@ -23,6 +23,7 @@ constexpr uint64_t kPauseBetweenPartitionsNs = 1'000'000;
 // A load of unchanged files is repeated after this multiple of the time that it took.
 constexpr uint64_t kRepeatAfterShortage = 20;
 constexpr uint64_t kRepeatAfterDamage = 1000;
+constexpr uint64_t kMinPauseAfterDiskErrorNs = 5'000'000'000;
 
 }  // namespace
 
@@ -72,6 +73,12 @@ bool LogReloader::is_damaged(const Partition& partition) const {
 void LogReloader::add(Partition& partition) {
   watched_[{partition.topic_id(), partition.id().partition}] = false;
   enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition});
+  start_timer(0);
+}
+
+void LogReloader::add_failed(Partition& partition) {
+  watched_[{partition.topic_id(), partition.id().partition}] = false;
+  enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition, .disk_failed = true});
   start_timer(0);
 }
 
@@ -129,10 +136,15 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     return;
   }
   const storage::Log& old = partition_->log();
+  if (current_.disk_failed && old.sync_has_failed()) {
+    finish(/*again=*/false);
+    return;
+  }
   const bool changed = current_.seen.sources != current_.tried_sources;
   if (changed) current_.delay_ns = 0;
   // Recovery writes files, and must not use up a reserve that was released for something else.
-  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_);
+  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_) ||
+                       (current_.disk_failed && old.syncing());
   if (!stable_ || blocked || (!changed && here_.shard.io().now_ns() < current_.retry_at_ns)) {
     finish(/*again=*/true);
     return;
@@ -193,7 +205,11 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, storage
   entry.tried_sources = entry.seen.sources;
   entry.retry_at_ns = here_.shard.io().now_ns() + took_ns * (shortage ? kRepeatAfterShortage : kRepeatAfterDamage);
   // A failing disk can block a worker for seconds, so only changed files are worth another load.
-  if (error.cause.code == EIO) entry.retry_at_ns = UINT64_MAX;
+  // A replica keeps trying at a low rate, because its partition needs the redundancy.
+  if (error.cause.code == EIO) {
+    const uint64_t pause_ns = std::max(kMinPauseAfterDiskErrorNs, took_ns * kRepeatAfterShortage);
+    entry.retry_at_ns = partition.replica() != nullptr ? here_.shard.io().now_ns() + pause_ns : UINT64_MAX;
+  }
   if (error.text == entry.reason) return;
   log_error("{} is offline: {}{}", partition.id().directory_name(), error.text,
             shortage ? "; it comes online by itself when the shortage is over" : "");

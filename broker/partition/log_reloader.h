@@ -1,5 +1,6 @@
 // LogReloader brings offline partitions back without a restart: those whose log could not be loaded, and those whose
-// files were removed while the broker ran. It never handles a log whose write or sync has failed.
+// files were removed while the broker ran. In a cluster it also handles a log whose write has failed, but never one
+// whose sync may have failed.
 //
 // A worker thread first checks whether the partition's files have changed. A load is tried when they have changed and
 // then stayed the same for a second, which avoids a directory that is still being copied. Without a change, the pause
@@ -40,6 +41,8 @@ class LogReloader {
                     uint64_t took_ns);
   // Watches a partition that has just gone offline.
   void add(Partition& partition);
+  // Watches a replica whose write or sync has just failed.
+  void add_failed(Partition& partition);
   // Watches a replica whose directory is missing. That is logged only if no other replica refills it at once.
   void add_missing(Partition& partition);
   // Returns whether the last load has found the partition's files damaged or missing.
@@ -63,6 +66,7 @@ class LogReloader {
     uint64_t retry_at_ns = 0;  // From this time on, a load is tried even if no file has changed.
     uint64_t delay_ns = 0;
     std::string reason;  // The reason that was logged last.
+    bool disk_failed = false;
   };
 
   void enqueue(Entry entry);

@@ -9,5 +9,6 @@ sources = files(
   'partition_set.cc',
   'partition_set_cluster.cc',
   'replica.cc',
+  'stall_watch.cc',
   'watch_turns.cc',
 )

@@ -56,6 +56,7 @@ void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConf
   log_->set_config(config_);
   retention_overdue_ = false;
   if (replica_) {
+    replica_->note_findings();
     replica_->on_log_replaced();
     return replica_->update();
   }
@@ -100,6 +101,7 @@ storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigi
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
   storage::AppendResult result = log_->append(batch, leader_epoch_, origin, now_ms, transaction_version);
+  if (replica_) replica_->watch_disk();
   if (result.error == proto::ErrorCode::kNone && !result.duplicate)
     count({.bytes_in = batch.size(), .records_in = static_cast<uint64_t>(result.last_offset - result.base_offset + 1)});
   return result;
@@ -246,7 +248,9 @@ void Partition::on_suspended(SysError error) {
   fail_behind(synced_waiters_, end, proto::ErrorCode::kKafkaStorageError);
   fail_behind(written_waiters_, end, proto::ErrorCode::kKafkaStorageError);
   fail_behind(committed_waiters_, end, proto::ErrorCode::kKafkaStorageError);
-  if (owner_ != nullptr && !retired_ && storage::is_out_of_space(error)) owner_->on_disk_full(*this, false);
+  if (owner_ == nullptr || retired_) return;
+  if (storage::is_out_of_space(error)) owner_->on_disk_full(*this, false);
+  owner_->report_impairment(*this, Impairment::kNoResources);
 }
 
 void Partition::on_log_failed(SysError error) {
@@ -267,7 +271,9 @@ void Partition::on_log_failed(SysError error) {
 }
 
 void Partition::on_read_failed(SysError error) {
-  if (owner_ != nullptr && !retired_) owner_->on_log_failed(*this, error);
+  if (owner_ == nullptr || retired_) return;
+  if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
+  owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);
 }
 
 void Partition::on_truncated() { replica_->end_truncation(); }

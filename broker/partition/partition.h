@@ -12,6 +12,7 @@
 #include <memory>
 
 #include "broker/partition/partial_reads.h"
+#include "broker/partition/replica_condition.h"
 #include "broker/partition/topic_traffic.h"
 #include "broker/partition/watch_turns.h"
 #include "proto/messages/error_code.h"
@@ -49,6 +50,8 @@ class PartitionOwner {
   // The log has failed, or the disk has not delivered what a read asked for.
   virtual void on_log_failed(Partition& partition, SysError error) = 0;
   virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
+  // It does nothing on a single node.
+  virtual void report_impairment(Partition& partition, Impairment cause) = 0;
 
  protected:
   ~PartitionOwner() = default;

@@ -258,6 +258,8 @@ Result<void, std::string> PartitionSet::add(const TopicInfo& topic, const Partit
     now = false;  // The changes of leadership in this catalog and the next must not wait for the disk.
     auto line = origin == Origin::kFound ? home->checkpoint_of(id) : std::nullopt;
     partition->join_cluster(*replica_shard_, line ? line->high_watermark : 0);
+    partition->replica()->condition() = {.verified = is_verified(topic, info, origin, home),
+                                         .caught_up_ms = line ? line->caught_up_ms : 0};
   }
   auto when = storage::MakeFiles::kLater;
   if (now) when = opening_ ? storage::MakeFiles::kOnRequest : storage::MakeFiles::kNow;
@@ -278,6 +280,7 @@ void PartitionSet::insert(std::unique_ptr<Partition> partition) {
   if (partition->log().offline()) set_unusable(*partition, true);
   choice_.count(partition->log().home(), 1);
   Key key{partition->topic_id(), partition->id().partition};
+  discarded_.erase(key);
   partitions_.emplace(key, std::move(partition));
 }
 
@@ -365,7 +368,10 @@ void PartitionSet::on_log_failed(Partition& partition, SysError error) {
   // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
   if (!log.failed()) return unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
   // A removed file is not a failed write or sync, so the remaining files can be trusted.
-  if (error.code == ENOENT) reloader_->add(partition);
+  if (error.code == ENOENT) return reloader_->add(partition);
+  // Other replicas serve meanwhile, and a probe decides when this one takes part again.
+  if (partition.replica() != nullptr) reloader_->add_failed(partition);
+  report_impairment(partition, Impairment::kFailed);
 }
 
 void PartitionSet::on_disk_full(Partition& partition, bool blocks_retention) {
@@ -385,6 +391,9 @@ void PartitionSet::announce(Partition& partition) {
 
 void PartitionSet::set_unusable(const Partition& partition, bool unusable) {
   if (!is_internal_topic(partition.id().topic)) return;
+  if (Partition* own = unusable ? find(partition.topic_id(), partition.id().partition) : nullptr) {
+    if (own->is_leader() && !own->log().failed()) report_impairment(*own, Impairment::kUnreadable);
+  }
   std::lock_guard guard(unusable_mutex_);
   if (unusable) {
     unusable_.emplace(partition.topic_id(), partition.id().partition);

@@ -7,6 +7,7 @@
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -66,9 +67,14 @@ class PartitionSet final : private PartitionOwner {
 
   // Returns whether the partition is offline because its files are damaged or missing.
   bool has_lost_records(const Partition& partition) const;
-  // Sets the files of such a replica aside and destroys the partition. An empty one takes its place soon afterwards.
+  // Sets the files of a follower aside and destroys the partition. An empty one takes its place soon afterwards.
   // Returns false if the call has to be repeated later.
-  bool discard(Partition& partition);
+  bool discard(Partition& partition, storage::LogRemoval::Files files);
+  void report_impairment(Partition& partition, Impairment cause) override;
+  // Reports the replica with this segment descriptor as unreadable, if it belongs to this shard. Any shard may call it.
+  void report_unreadable_file(Shard& from, FileFd file);
+  // Passes a change of the replica's condition on to the listeners.
+  void announce_condition(Partition& partition);
 
   DirectoryChoice& directory_choice() { return choice_; }
   storage::LogRemoval& removal() { return removal_; }
@@ -159,6 +165,8 @@ class PartitionSet final : private PartitionOwner {
     kNew,
   };
   bool was_moving(Uuid topic_id, int32_t index) const;
+  bool is_verified(const TopicInfo& topic, const PartitionInfo& info, Origin origin, const storage::LogDir* home) const;
+  void find_unreadable_file(Shard&);
   std::pair<Origin, storage::LogDir*> place_missing(const TopicInfo& topic, const PartitionInfo& info);
   Result<void, std::string> add_new(const TopicInfo& topic, const PartitionInfo& info);
   // home: the directory that it was found in, or that the catalog names; null: one that is not there.
@@ -215,7 +223,10 @@ class PartitionSet final : private PartitionOwner {
   storage::LogRemoval removal_;
   std::vector<storage::TopicPartition> freed_;  // A replica may be waiting for one of these names.
   std::set<std::string> unremoved_;             // A failed disk has kept traces of logs with these names.
+  std::set<ReplicaKey> discarded_;              // The empty logs of these replicas have not been added yet.
   std::vector<storage::FutureLog> future_logs_;
+  std::atomic<FileFd> unreadable_file_{-1};  // It is set while find_unreadable_file_ is in flight.
+  Message find_unreadable_file_ = Message::bind<&PartitionSet::find_unreadable_file>(this);
   FileUsers file_users_;
   Timer add_freed_ = Timer::bind<&PartitionSet::add_freed>(this);
   mutable std::mutex unusable_mutex_;

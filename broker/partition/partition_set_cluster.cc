@@ -23,6 +23,22 @@ std::pair<PartitionSet::Origin, storage::LogDir*> PartitionSet::place_missing(co
   return {lost ? Origin::kLost : Origin::kNew, choice_.choose(id, info.directory)};
 }
 
+// Returns whether the metadata refers to the copy in `home`, and not to one that has held more records elsewhere.
+bool PartitionSet::is_verified(const TopicInfo& topic, const PartitionInfo& info, Origin origin,
+                               const storage::LogDir* home) const {
+  if (info.replicas.size() == 1) return true;
+  if (origin == Origin::kNew) {
+    return info.directory != kIncompleteDirectoryId && !discarded_.contains({topic.id, info.index});
+  }
+  if (is_unassigned_directory(info.directory) || info.directory == kLostDirectoryId) return true;
+  const storage::LogDir* named = find_named_directory(here_.log_dirs, info.directory);
+  // A move assigns the replica to its target before it switches the log.
+  const auto is_target = [&](const storage::FutureLog& future) {
+    return future.home == named && future.topic_id == topic.id && future.id.partition == info.index;
+  };
+  return named != nullptr && (named == home || std::ranges::any_of(future_logs_, is_target));
+}
+
 bool PartitionSet::name_in_use(const TopicInfo& topic, int32_t index) {
   if (removal_.size() > 0 && removal_.holds({topic.name, index})) return here_.config.cluster.enabled;
   const TopicInfo* earlier = applied_ && here_.config.cluster.enabled ? applied_->find(topic.name) : nullptr;
@@ -31,10 +47,33 @@ bool PartitionSet::name_in_use(const TopicInfo& topic, int32_t index) {
 
 bool PartitionSet::has_lost_records(const Partition& partition) const { return reloader_->is_damaged(partition); }
 
-bool PartitionSet::discard(Partition& partition) {
-  if (next_ || reloader_->uses(partition)) return false;
-  remove(partition, proto::ErrorCode::kNotLeaderOrFollower, storage::LogRemoval::Files::kKeepAsStray);
+bool PartitionSet::discard(Partition& partition, storage::LogRemoval::Files files) {
+  if (next_ || reloader_->uses(partition) || file_users_.switching == &partition) return false;
+  discarded_.insert({partition.topic_id(), partition.id().partition});
+  remove(partition, proto::ErrorCode::kNotLeaderOrFollower, files);
   return true;
+}
+
+void PartitionSet::report_impairment(Partition& partition, Impairment cause) {
+  if (partition.replica() == nullptr) return;
+  for (ReplicaListener* listener : listeners_) listener->on_impaired(partition, cause);
+}
+
+void PartitionSet::report_unreadable_file(Shard& from, FileFd file) {
+  FileFd none = -1;
+  if (unreadable_file_.compare_exchange_strong(none, file)) from.send(here_.shard.id(), find_unreadable_file_);
+}
+
+void PartitionSet::find_unreadable_file(Shard& /*shard*/) {
+  const FileFd file = unreadable_file_.exchange(-1);
+  if (here_.stopping) return;
+  for_each([&](Partition& partition) {
+    if (partition.log().has_file(file)) report_impairment(partition, Impairment::kUnreadable);
+  });
+}
+
+void PartitionSet::announce_condition(Partition& partition) {
+  for (ReplicaListener* listener : listeners_) listener->on_condition_changed(partition);
 }
 
 void PartitionSet::on_removed(storage::LogDir& home, const storage::TopicPartition& id, Status outcome) {

@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kMaxWriteEnds = 32;
 // Nothing is readable below a position in this segment.
 constexpr int64_t kNoSegmentBase = -1;
+// A new leader with missing segments gives the other replicas this much time to join the ISR and to take over.
+constexpr uint64_t kHideGapsNs = 5'000'000'000;
 
 }  // namespace
 
@@ -22,6 +24,23 @@ IsrContext isr_context(const BrokerShard& here) {
           .now_ns = here.shard.loop().now_ns(),
           .max_lag_ns = ns_of_ms(here.config.cluster.replica_lag_time_max_ms)};
 }
+
+bool is_active_broker(const BrokerShard& here, int32_t id) {
+  const BrokerInfo* broker = here.catalog->find_broker(id);
+  return broker != nullptr && !broker->fenced && !broker->shutting_down;
+}
+
+bool Replica::hides(int64_t offset) const {
+  const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
+  if (!gap || offset < gap->begin) return false;
+  if (!isr_) return true;
+  if (shard_.here_.shard.loop().now_ns() >= leads_since_ns_ + kHideGapsNs) return false;
+  return std::ranges::any_of(isr_->followers(), [this](const FollowerState& follower) {
+    return is_active_broker(shard_.here_, follower.id) && !condition_.gaps.has_tried(follower.id);
+  });
+}
+
+void Replica::watch_disk() { shard_.stalls_.watch(stall_entry_, partition_); }
 
 void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   if (stopped_) return;
@@ -53,6 +72,8 @@ void Replica::stop() {
 void Replica::start_leading() {
   if (!isr_ || truncating_) return;
   partition_.leads_ = true;
+  leads_since_ns_ = shard_.here_.shard.loop().now_ns();
+  proving_offset_ = -1;
   const int64_t epoch_start = begin_epoch();
   isr_->start(epoch_start, partition_.log().written_end().offset, shard_.here_.shard.loop().now_ns());
 }
@@ -84,15 +105,29 @@ void Replica::on_log_replaced() {
   if (partition_.synced_policy() && log.durable_end().offset < end) log.request_sync();
 }
 
+void Replica::note_findings() {
+  const storage::LoadFindings& found = partition_.log().findings();
+  condition_.verified = condition_.verified || found.adopted;
+  condition_.caught_up = condition_.confirmed = false;
+  if (condition_.caught_up_ms == 0) condition_.caught_up_ms = found.modified_ms;
+  int64_t missing = 0;
+  for (const storage::OffsetRange& gap : found.gaps) missing += gap.end - gap.begin;
+  // A replica that lacked some of the offsets may have those that went missing since.
+  if (missing > condition_.gaps.missing_offsets) condition_.gaps = {.found_ns = shard_.here_.shard.loop().now_ns()};
+  condition_.gaps.missing_offsets = missing;
+}
+
 void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {
   leader_high_watermark_ = high_watermark;
   leader_log_start_ = log_start_offset;
+  condition_.confirmed = true;
   update();
 }
 
 void Replica::begin_truncation(int64_t offset, std::function<void()> done) {
   CHECK(!partition_.leads_, "only a follower truncates its log");
   truncating_ = true;
+  watch_disk();
   truncated_ = std::move(done);
   for (storage::LogPosition* limit : {&partition_.high_watermark_, &partition_.last_stable_}) {
     *limit = {std::min(limit->offset, offset), kNoSegmentBase, 0};
@@ -114,7 +149,21 @@ void Replica::note_written() {
   const storage::LogPosition& end = partition_.log().written_end();
   if (isr_) isr_->on_written(end.offset, shard_.here_.shard.loop().now_ns());
   const int64_t known = write_ends_.empty() ? partition_.high_watermark_.offset : write_ends_.back().offset;
-  if (end.offset > known && write_ends_.size() < kMaxWriteEnds) write_ends_.push_back(end);
+  if (end.offset <= known) return;
+  if (write_ends_.size() < kMaxWriteEnds) write_ends_.push_back(end);
+  if (isr_ && proving_offset_ < 0 && partition_.config().compact_policy) {
+    proving_offset_ = end.offset;
+    proving_ms_ = shard_.here_.shard.loop().wall_ms();
+  }
+}
+
+void Replica::note_committed(int64_t own_end) {
+  if (!isr_) {
+    condition_.caught_up = condition_.caught_up || (leader_high_watermark_ >= 0 && own_end >= leader_high_watermark_);
+  } else if (proving_offset_ >= 0 && partition_.high_watermark_.offset >= proving_offset_) {
+    proving_offset_ = -1;
+    condition_.caught_up_ms = proving_ms_;
+  }
 }
 
 void Replica::update() {
@@ -125,6 +174,7 @@ void Replica::update() {
   const int64_t committed =
       isr_ ? isr_->committed_end(own_end, isr_context(shard_.here_)) : std::min(own_end, leader_high_watermark_);
   if (committed > partition_.high_watermark_.offset) {
+    condition_.confirmed = true;
     move_high_watermark(committed);
     partition_.announce_high_watermark();
   } else if (!position_known_ && !is_linked()) {
@@ -132,6 +182,7 @@ void Replica::update() {
     shard_.find_positions(*this);
     if (position_known_) partition_.tell_watches();
   }
+  note_committed(own_end);
   if (!isr_) partition_.raise_log_start(std::min(leader_log_start_, partition_.high_watermark_.offset));
 }
 

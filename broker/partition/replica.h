@@ -11,6 +11,8 @@
 
 #include "broker/partition/isr_state.h"
 #include "broker/partition/partition.h"
+#include "broker/partition/replica_condition.h"
+#include "broker/partition/stall_watch.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {
@@ -26,6 +28,12 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool leader_throttled() const { return leader_throttled_; }
   // Returns false while the position of the high watermark is behind its offset.
   [[nodiscard]] bool position_known() const { return position_known_; }
+  ReplicaCondition& condition() { return condition_; }
+  // Returns whether a consumer must not read at this offset, because it would skip records that another replica may
+  // have.
+  [[nodiscard]] bool hides(int64_t offset) const;
+  // Call it after an append, so that a write or sync that never returns is noticed.
+  void watch_disk();
   // Advances the high watermark as far as the log and the other replicas allow.
   void update();
   // Gives up a leadership that depends on followers, and ignores all further metadata.
@@ -52,6 +60,8 @@ class Replica : public ListHook<ReplicaShard> {
   void start_leading();
   int64_t begin_epoch();
   void note_written();
+  void note_findings();
+  void note_committed(int64_t own_end);
   void move_high_watermark(int64_t offset);
   void find_positions();
 
@@ -68,12 +78,18 @@ class Replica : public ListHook<ReplicaShard> {
   int64_t leader_log_start_ = -1;
   // These are the ends of writes above the high watermark. It mostly moves to one of them, which needs no lookup.
   std::vector<storage::LogPosition> write_ends_;
+  ReplicaCondition condition_;
+  StallWatch::Entry stall_entry_;
+  uint64_t leads_since_ns_ = 0;
+  // The commit of this offset proves that the broker still led when it wrote the offset. It is -1 if there is none.
+  int64_t proving_offset_ = -1;
+  int64_t proving_ms_ = 0;
 };
 
 // The state that the replicas of one shard share. It must outlive them.
 class ReplicaShard {
  public:
-  explicit ReplicaShard(BrokerShard& here) : here_(here) {}
+  explicit ReplicaShard(BrokerShard& here) : here_(here), stalls_(here) {}
 
  private:
   friend class Replica;
@@ -82,6 +98,7 @@ class ReplicaShard {
   void read_for_waiting();
 
   BrokerShard& here_;
+  StallWatch stalls_;
   // These replicas need the disk. The read belongs to the shard, because a replica may be deleted at any time.
   IntrusiveList<Replica, ReplicaShard> waiting_;
   std::unique_ptr<storage::ColdRead> cold_;
@@ -89,5 +106,7 @@ class ReplicaShard {
 };
 
 IsrContext isr_context(const BrokerShard& here);
+// Returns whether the broker is registered, unfenced and not shutting down.
+bool is_active_broker(const BrokerShard& here, int32_t id);
 
 }  // namespace pelton::broker

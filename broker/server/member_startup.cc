@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/cluster/generations.h"
 #include "broker/net/connection_set.h"
 #include "broker/server/log_startup.h"
 #include "broker/server/server.h"
@@ -17,6 +18,11 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
   auto empty = CatalogReplay(first_.shard.count(), server.config()).snapshot();
   for (auto& here : server.broker_shards_) here->catalog = empty;
   Membership::Hooks hooks;
+  hooks.prepare = [this](const BrokerRegistration* previous) {
+    Result<Uuid, std::string> incarnation;
+    pause_.during([&] { incarnation = begin_generation(first_.shard.io(), first_.log_dirs, previous); });
+    return incarnation;
+  };
   hooks.load = [this](const std::shared_ptr<const CatalogSnapshot>& catalog) {
     Result<void, std::string> outcome;
     pause_.during([&] { outcome = load(catalog); });
@@ -33,8 +39,8 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
 
 // The listeners are bound here, because clients may connect as soon as another broker sees this one unfenced.
 Result<void, std::string> MemberStartup::load(const std::shared_ptr<const CatalogSnapshot>& catalog) {
-  if (auto claimed = directories_.claim(first_.shard.io().files(), first_.log_dirs); !claimed) return claimed;
   logs_ = Logs::kPartlyLoaded;
+  if (auto claimed = directories_.claim(first_); !claimed) return claimed;
   for (auto& here : server_.broker_shards_) here->broker_epoch = membership_->status().broker_epoch;
   auto run = [this](const ShardWork& work) { pause_.on_each_shard(work); };
   if (auto loaded = load_partitions(server_.broker_shards_, catalog, run); !loaded) return loaded;
@@ -49,8 +55,8 @@ void MemberStartup::serve() {
   server_.ready_ = true;
 }
 
-Status MemberStartup::restore_markers() {
-  return directories_.restore_markers(first_.shard.io().files(), first_.log_dirs, membership_->status().broker_epoch);
+Status MemberStartup::renew_markers() {
+  return directories_.renew_markers(first_.shard.io().files(), first_.log_dirs, membership_->status().broker_epoch);
 }
 
 }  // namespace pelton::broker

@@ -24,7 +24,7 @@ class MemberStartup {
 
   [[nodiscard]] Logs logs() const { return logs_; }
   // Ends a shutdown while the logs are untouched, so that the next startup needs no recovery because of this one.
-  Status restore_markers();
+  Status renew_markers();
 
  private:
   Result<void, std::string> load(const std::shared_ptr<const CatalogSnapshot>& catalog);

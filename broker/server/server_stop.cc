@@ -169,7 +169,7 @@ bool ServerStop::close_metadata_log(std::vector<storage::PartitionCheckpoint>& c
 
 Status ServerStop::mark_clean(const std::vector<storage::PartitionCheckpoint>& checkpoints) {
   MemberStartup* member = server_.member_.get();
-  if (member != nullptr && member->logs() == MemberStartup::Logs::kUntouched) return member->restore_markers();
+  if (member != nullptr && member->logs() == MemberStartup::Logs::kUntouched) return member->renew_markers();
   server_.log_dirs_->note_checkpoints(checkpoints);
   if (Status saved = server_.log_dirs_->save_checkpoints(); !saved) return saved;
   return server_.log_dirs_->mark_clean_shutdown(server_.shard(kCatalogShard).broker_epoch);

@@ -1,0 +1,32 @@
+// Decides whether a compacted replica may have missed tombstones or transaction markers that its leader has removed.
+//
+// Continuing such a log would keep deleted records, and could make aborted ones look committed. A leader removes a
+// tombstone or a marker no sooner than delete.retention.ms after it was written, and the removal leaves offsets without
+// records. Both must be true of the offsets that the replica lacks.
+#pragma once
+
+#include <cstdint>
+
+#include "broker/partition/partition.h"
+
+namespace pelton::broker {
+
+class MissedDeletions {
+ public:
+  struct Response {
+    Bytes records;
+    int64_t high_watermark = -1;
+    int64_t requested_ms = 0;  // A response can be much older than its arrival, for example after a pause.
+  };
+
+  // Call it for each response without an error, before its batches are appended. It returns true if the replica has to
+  // be refilled instead, and otherwise advances ReplicaCondition::caught_up_ms.
+  bool check(Partition& partition, const Response& response, int64_t now_ms, int64_t max_lag_ms);
+
+ private:
+  // The log was empty and has not caught up since. Like a consumer, it only has to keep reading.
+  bool from_start_ = false;
+  int64_t last_high_watermark_ = -1;
+};
+
+}  // namespace pelton::broker

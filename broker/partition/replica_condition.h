@@ -1,0 +1,49 @@
+// What a broker knows about the completeness and the health of one of its replicas (docs/design/replicas.md).
+//
+// The layers that find something out write it here, and ElectionGuard decides from it whether the replica may lead.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+namespace pelton::broker {
+
+enum class Impairment : uint8_t {
+  kNoResources,  // Writes lack disk space, descriptors or memory.
+  kStalled,      // A write, a sync or a truncation does not return.
+  kUnreadable,
+  kFailed,  // The log has failed and is loaded again.
+};
+
+// The reason why a follower has to copy its leader's log from the start.
+enum class Refill : uint8_t { kNone, kMissingSegments, kMissedDeletions };
+
+// The attempts to get the missing segments of a log from other replicas.
+struct GapSearch {
+  [[nodiscard]] bool has_tried(int32_t broker) const { return std::ranges::count(tried, broker) > 0; }
+
+  int64_t missing_offsets = 0;
+  uint64_t found_ns = 0;
+  std::vector<int32_t> tried;  // These brokers did not have all missing offsets when they led.
+  size_t handovers = 0;
+  int32_t handover_epoch = -1;
+  uint64_t handover_ns = 0;
+};
+
+struct ReplicaCondition {
+  // This copy is the one that the ISR and the eligible leader replicas refer to.
+  bool verified = true;
+  // This copy has reached a leader's high watermark since it was loaded.
+  bool caught_up = false;
+  // A leader has confirmed the high watermark since the log was loaded.
+  bool confirmed = false;
+  // The copy had every committed record at this time, which is 0 if unknown.
+  int64_t caught_up_ms = 0;
+  Refill refill = Refill::kNone;
+  std::optional<Impairment> impairment;  // ReplicaHealth sets it while the replica should leave its work to others.
+  GapSearch gaps;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,52 @@
+// StallWatch finds the replicas of one shard whose writes, syncs or truncations have stopped returning.
+//
+// A log that only waits in a long queue is not stalled, so it gets more time while similar logs on its disk advance.
+// Only replicas with unfinished work are visited.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/timer_wheel.h"
+
+namespace pelton::storage {
+class LogDir;
+}
+
+namespace pelton::broker {
+
+struct BrokerShard;
+class Partition;
+
+class StallWatch {
+ public:
+  struct Entry : ListHook<StallWatch> {
+    Partition* partition = nullptr;
+    int64_t end = 0;
+    uint64_t advanced_at = 0;  // This is the number of the last check that saw `end` change.
+  };
+
+  explicit StallWatch(BrokerShard& here) : here_(here) {}
+
+  // Watches the partition until it has no unfinished work.
+  void watch(Entry& entry, Partition& partition) {
+    if (!entry.is_linked()) add(entry, partition);
+  }
+  static bool has_unfinished_work(Partition& partition);
+
+ private:
+  void add(Entry& entry, Partition& partition);
+  void check();
+
+  BrokerShard& here_;
+  IntrusiveList<Entry, StallWatch> entries_;
+  // Checks are counted instead of timed, so that a pause of the whole process does not look like a stall.
+  uint64_t checks_ = 0;
+  // The key is a log directory and whether the topics are synced. The value is as in Entry.
+  std::map<std::pair<const storage::LogDir*, bool>, uint64_t> advanced_at_;
+  Timer timer_ = Timer::bind<&StallWatch::check>(this);
+};
+
+}  // namespace pelton::broker
