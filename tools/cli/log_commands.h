@@ -8,5 +8,6 @@ namespace pelton::cli {
 Command log_dump_command();
 Command log_verify_command();
 Command log_repair_command();
+Command log_adopt_command();
 
 }  // namespace pelton::cli

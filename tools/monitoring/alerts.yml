@@ -180,6 +180,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot replicate {{ $value }} partitions. Its log names the cause."
 
+      - alert: PeltonSegmentsMissing
+        expr: pelton_impaired_replicas{cause="missing_segments"} > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} lack segments that no leader has supplied."
+
+      - alert: PeltonCommittedRecordsTruncated
+        expr: increase(pelton_committed_truncations_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} had to cut committed records. Its log names the files that keep them."
+
       - alert: PeltonMetadataErrors
         expr: increase(kafka_metadata_errors_total[15m]) > 0
         labels: {severity: warning}
