@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <tuple>
 
 #include "broker/config/load_config.h"
 #include "broker/partition/partition_set.h"
+#include "broker/partition/replica.h"
+#include "storage/format/checkpoint.h"
 
 namespace pelton::sim {
 namespace {
@@ -120,6 +123,9 @@ std::string Cluster::degradation() {
       if (found == nullptr) return describe(id, "has no usable log");
       if (found->leader_epoch() != state.leader_epoch) return describe(id, "has an old leader epoch");
       if (!has(state.isr, id)) return describe(id, "is not in the ISR");
+      const broker::ReplicaCondition& condition = found->replica()->condition();
+      if (!condition.verified || condition.impairment) return describe(id, "is unverified or impaired");
+      if (found->log().gap_from(0) && condition.gaps.tried.empty()) return describe(id, "has missing segments");
       if (!controller.image().brokers.at(id).has_directory(state.directories.at(id)))
         return describe(id, "has no directory");
       if (id == state.leader && (!found->is_leader() || found->under_min_isr() || state.recovering != 0)) {
@@ -146,6 +152,41 @@ void Cluster::crash(int32_t id, CrashKind kind) {
   world.count(Fault::kBrokerCrash);
   Machine& crashed = machine(id);
   crashed.process.running() ? crashed.process.crash(kind) : crashed.disk.crash(kind);
+}
+
+std::string Cluster::log_directory(int32_t id, const Route& route) {
+  for (const char* parent : {"/data", "/more"}) {
+    std::string path = fmt::format("{}/{}-{}", parent, route.topic, route.partition);
+    if (!machine(id).disk.names_in(path).empty()) return path;
+  }
+  return {};
+}
+
+std::vector<int64_t> Cluster::segments(int32_t id, const Route& route) {
+  std::vector<int64_t> base_offsets;
+  const std::string directory = log_directory(id, route);
+  if (directory.empty()) return {};
+  for (const std::string& name : machine(id).disk.names_in(directory)) {
+    if (name.ends_with(".log")) base_offsets.push_back(std::stoll(name));
+  }
+  return base_offsets;
+}
+
+void Cluster::remove_segment(int32_t id, const Route& route, int64_t base_offset, bool only_log_file) {
+  const std::string directory = log_directory(id, route);
+  const std::string stem = fmt::format("{:020}.{}", base_offset, only_log_file ? "log" : "");
+  report.note(fmt::format("broker {} loses {}/{}*", id, directory, stem));
+  world.count(Fault::kMissingSegment);
+  SimDisk& disk = machine(id).disk;
+  for (const std::string& name : disk.names_in(directory)) {
+    if (name.starts_with(stem)) CHECK(disk.unlink(fmt::format("{}/{}", directory, name)).has_value());
+  }
+  CHECK(disk.sync_directory(directory).has_value());
+}
+
+void Cluster::adopt(int32_t id, const Route& route) {
+  report.note(fmt::format("an operator adopts {}-{} on broker {}", route.topic, route.partition, id));
+  std::ignore = storage::write_new_file(machine(id).disk, log_directory(id, route) + "/" + storage::kAdoptMarker, "");
 }
 
 void Cluster::run_for(uint64_t duration_ns) {

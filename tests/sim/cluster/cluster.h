@@ -59,6 +59,12 @@ class Cluster {
   // A power loss also affects a broker that is not running.
   void crash(int32_t id, CrashKind kind);
 
+  // These work on a broker's files, as an operator would. The first returns an empty path if there are none.
+  std::string log_directory(int32_t id, const Route& route);
+  std::vector<int64_t> segments(int32_t id, const Route& route);
+  void remove_segment(int32_t id, const Route& route, int64_t base_offset, bool only_log_file = false);
+  void adopt(int32_t id, const Route& route);
+
   void run_for(uint64_t duration_ns);
   // These run the cluster, and fail the run if the condition does not come true.
   void await(const std::string& what, const std::function<bool()>& done);

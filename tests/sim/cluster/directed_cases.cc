@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/directed_cases.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -128,6 +129,12 @@ void unclean_election(Script& s) {
   s.start(1);
   s.start(2);
   s.require_log("ax");
+  const auto is_kept = [&](const std::string& name) {
+    const std::string kept = s.machine(1).disk.contents_of(s.log_directory(1, s.route) + "/" + name);
+    return name.contains(".committed-") && proto::BatchIterator(as_bytes(kept)).next().value().count() == 3;
+  };
+  s.require(std::ranges::any_of(s.machine(1).disk.names_in(s.log_directory(1, s.route)), is_kept),
+            "the truncated records are kept");
 }
 
 // This is the scenario of KIP-966.
@@ -415,6 +422,10 @@ constexpr DirectedCase kDirectedCases[] = {
 
 }  // namespace
 
-std::span<const DirectedCase> directed_cases() { return kDirectedCases; }
+std::vector<DirectedCase> directed_cases() {
+  std::vector<DirectedCase> all(std::begin(kDirectedCases), std::end(kDirectedCases));
+  std::ranges::copy(disk_cases(), std::back_inserter(all));
+  return all;
+}
 
 }  // namespace pelton::sim

@@ -3,6 +3,7 @@
 
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "tests/sim/cluster/script.h"
 
@@ -13,6 +14,8 @@ struct DirectedCase {
   void (*run)(Script& script);
 };
 
-std::span<const DirectedCase> directed_cases();
+std::vector<DirectedCase> directed_cases();
+// Returns the part of them in which a disk fails or loses files.
+std::span<const DirectedCase> disk_cases();
 
 }  // namespace pelton::sim

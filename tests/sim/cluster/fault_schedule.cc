@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "broker/partition/replica.h"
+
 namespace pelton::sim {
 
 void FaultSchedule::run(uint64_t duration_ns) {
@@ -20,6 +22,13 @@ void FaultSchedule::run(uint64_t duration_ns) {
         &Self::change_configs, &Self::reassign, &Self::move_logs}) {
     if (world_.chance(0.5)) kinds.push_back(kind);
   }
+  // These faults last long, so fewer seeds have them.
+  for (auto kind :
+       {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away}) {
+    if (!world_.chance(0.2)) continue;
+    kinds.push_back(kind);
+    after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
+  }
   uint64_t max_gap_ns = world_.between(500 * kMilli, 2 * kSecond);
   for (uint64_t at_ns = kSecond; at_ns < duration_ns; at_ns += world_.below(max_gap_ns)) {
     after(at_ns, [this, kind = kinds[world_.below(kinds.size())]] { (this->*kind)(cluster_.any_broker()); });
@@ -31,23 +40,31 @@ void FaultSchedule::run(uint64_t duration_ns) {
   cluster_.report.note("the faults have ended");
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
-  if (workload_.disks_failed) replace_lost_leaders();
+  cluster_.await_none([this] {
+    replace_lost_leaders();
+    return cluster_.degradation();
+  });
 }
 
-// A failed log that had nothing durable may vanish in a power loss. Its broker cannot know what it held, and keeps it
-// offline. If it is the last known leader, only an operator can continue. The checks still allow no loss of synced
-// data.
+// Only an operator can continue if the last known leader has lost its log, or cannot tell whether its copy is the
+// current one. A failed log that had nothing durable may vanish in a power loss, and a crash may hide that a move was
+// abandoned. The checks still allow no loss of synced data.
 void FaultSchedule::replace_lost_leaders() {
-  cluster_.await("all brokers", [this] {
-    return std::ranges::all_of(kBrokerIds, [this](int32_t id) { return cluster_.machine(id).process.ready(); });
-  });
+  const auto is_ready = [this](int32_t id) {
+    return cluster_.machine(id).process.ready() && cluster_.controller.is_active(id);
+  };
+  if (!std::ranges::all_of(kBrokerIds, is_ready) || !cluster_.quorum.available()) return;
   for (const Route& route : cluster_.partitions()) {
     const PartitionState& state = cluster_.controller.partition(route);
-    if (state.leader >= 0) continue;
-    const SimDisk& disk = cluster_.machine(state.last_known_leader.at(0)).disk;
-    std::string name = fmt::format("{}-{}", route.topic, route.partition);
-    if (!disk.names_in("/data/" + name).empty() || !disk.names_in("/more/" + name).empty()) continue;
-    cluster_.controller.elect(route, {.any_replica = true});
+    if (state.leader >= 0 || !state.elr.empty()) continue;
+    const int32_t last = state.last_known_leader.at(0);
+    broker::Partition* replica = cluster_.replica(last, route);
+    const bool unverified = replica != nullptr && !replica->replica()->condition().verified;
+    if (unverified && last != damaged_broker_) {
+      cluster_.adopt(last, route);
+    } else if (unverified || (workload_.disks_failed && cluster_.log_directory(last, route).empty())) {
+      cluster_.controller.elect(route, {.any_replica = true});
+    }
   }
 }
 
@@ -55,7 +72,9 @@ void FaultSchedule::step() {
   cluster_.run_for(world_.between(kMilli, 30 * kMilli));
   while (!actions_.empty() && actions_.begin()->first <= world_.now_ns()) actions_.extract(actions_.begin()).mapped()();
   for (int32_t id : kBrokerIds) supervise(id);
-  if (refilling_) refilling_ = !cluster_.degradation().empty();
+  if (!refilling_) return;
+  replace_lost_leaders();
+  refilling_ = !cluster_.degradation().empty();
 }
 
 void FaultSchedule::supervise(int32_t id) {
@@ -199,12 +218,13 @@ void FaultSchedule::fail_disk(int32_t id) {
   cluster_.report.note(fmt::format("the disk of broker {} {}", id,
                                    full ? "is full" : std::array{"fails syncs", "fails reads", "fails writes"}[kind]));
   if (full) {
+    world_.count(Fault::kFullDisk);
     machine.disk.set_space(world_.below(20'000));
   } else {
     *chances[kind] = world_.chance(0.5) ? 0.02 : 0.2;
   }
   uint64_t survivor = full && machine.process.ready() ? machine.process.starts() : 0;
-  after(draw_duration(), [this, &state, &machine, chances, survivor] {
+  after(draw_duration() * (full ? 2 : 1), [this, &state, &machine, chances, survivor] {
     cluster_.report.note(fmt::format("the disk of broker {} works again", machine.id));
     state.disk_is_bad = false;
     machine.disk.set_space(std::nullopt);
@@ -214,14 +234,104 @@ void FaultSchedule::fail_disk(int32_t id) {
   });
 }
 
+void FaultSchedule::hang_disk(int32_t id) {
+  world_.count(Fault::kHungDisk);
+  const uint64_t duration_ns = world_.between(3 * kSecond, 10 * kSecond);
+  cluster_.report.note(fmt::format("the disk of broker {} hangs for {} ms", id, duration_ns / kMilli));
+  cluster_.machine(id).disk.faults.syncs_hang_until_ns = world_.now_ns() + duration_ns;
+  after(duration_ns, [] {});
+}
+
+bool FaultSchedule::may_lose_files() {
+  return std::ranges::none_of(brokers_, [](const auto& entry) { return entry.second.disk_is_bad; }) &&
+         cluster_.degradation().empty();
+}
+
+void FaultSchedule::lose_files(int32_t id, CrashKind kind) {
+  take_down(id, kind);
+  workload_.disks_failed = refilling_ = true;
+  damaged_broker_ = id;
+}
+
 void FaultSchedule::wipe(int32_t id) {
-  if (std::ranges::any_of(brokers_, [](const auto& entry) { return entry.second.disk_is_bad; })) return;
-  if (!cluster_.degradation().empty()) return;
+  if (!may_lose_files()) return;
   world_.count(Fault::kWipe);
-  take_down(id, CrashKind::kPowerLoss);
+  lose_files(id, CrashKind::kPowerLoss);
   cluster_.report.note(fmt::format("broker {} gets an empty disk", id));
   cluster_.machine(id).disk.wipe();
-  workload_.disks_failed = refilling_ = true;
+}
+
+// The other brokers may stop at the same moment, so that the old copies are those of the last known leader.
+void FaultSchedule::swap_disk(int32_t id, const SimDisk::FilePtr& contents) {
+  if (may_lose_files() && world_.chance(0.6)) {
+    for (int32_t other : kBrokerIds) take_down(other, CrashKind::kPowerLoss);
+  }
+  lose_files(id, CrashKind::kPowerLoss);
+  cluster_.report.note(fmt::format("broker {} gets an old disk", id));
+  cluster_.machine(id).disk.restore(contents);
+}
+
+void FaultSchedule::unmount(int32_t id) {
+  if (!may_lose_files()) return;
+  world_.count(Fault::kUnmountedDisk);
+  lose_files(id, CrashKind::kProcessKill);
+  cluster_.report.note(fmt::format("the disk of broker {} is not mounted", id));
+  SimDisk& disk = cluster_.machine(id).disk;
+  after(world_.between(kSecond, 7 * kSecond),
+        [this, id, contents = disk.back_up()] { remount(id, contents, world_.now_ns() + 10 * kSecond); });
+  disk.wipe();
+}
+
+// The disk may return in the middle of the refill.
+void FaultSchedule::remount(int32_t id, const SimDisk::FilePtr& contents, uint64_t deadline_ns) {
+  const bool interrupts_refill = refilling_ && damaged_broker_ == id && !brokers_[id].disk_is_bad;
+  if (may_lose_files() || (interrupts_refill && world_.chance(0.1))) return swap_disk(id, contents);
+  if (world_.now_ns() < deadline_ns) after(200 * kMilli, [=, this] { remount(id, contents, deadline_ns); });
+}
+
+// A process that could not write to its disk has not recorded its generation there.
+void FaultSchedule::restore_backup(int32_t id) {
+  if (!brokers_[id].backup) {
+    if (!may_lose_files()) return;
+    take_down(id, CrashKind::kProcessKill);
+    brokers_[id].backup = cluster_.machine(id).disk.back_up();
+    return after(world_.between(4 * kSecond, 8 * kSecond), [this, id] { restore_backup(id); });
+  }
+  if (!may_lose_files() || brokers_[id].may_give_up) return;
+  world_.count(Fault::kRestoredDisk);
+  swap_disk(id, brokers_[id].backup);
+}
+
+void FaultSchedule::remove_segments(int32_t id) {
+  if (!may_lose_files()) return;
+  std::map<Route, int64_t> committed;
+  for (const Route& route : cluster_.partitions()) {
+    const broker::Partition* replica = cluster_.replica(id, route);
+    if (replica != nullptr) committed[route] = replica->high_watermark().offset;
+  }
+  lose_files(id, CrashKind::kProcessKill);
+  for (const auto& [route, end] : committed) {
+    std::vector<int64_t> segments = cluster_.segments(id, route);
+    std::erase_if(segments, [&](int64_t base_offset) { return base_offset > end; });
+    if (segments.size() < 2 || world_.chance(0.3)) continue;
+    const int64_t base_offset = segments[world_.below(segments.size() - 1)];
+    cluster_.remove_segment(id, route, base_offset, world_.chance(0.5));
+  }
+}
+
+// The leader of the compacted topic removes tombstones meanwhile.
+void FaultSchedule::stay_away(int32_t id) {
+  if (refilling_) return;
+  world_.count(Fault::kLongAbsence);
+  const uint64_t duration_ns = world_.between(5 * kSecond, 9 * kSecond);
+  BrokerProcess& process = cluster_.machine(id).process;
+  if (process.running() && world_.chance(0.3)) {
+    cluster_.report.note(fmt::format("broker {} pauses for {} ms", id, duration_ns / kMilli));
+    process.pause(duration_ns);
+    return after(duration_ns, [] {});
+  }
+  take_down(id, CrashKind::kProcessKill);
+  brokers_[id].restart_ns = world_.now_ns() + duration_ns;
 }
 
 void FaultSchedule::move_logs(int32_t) {

@@ -1,7 +1,7 @@
 // The random faults and operator actions of a cluster run. Each seed enables a subset of the kinds, and faults overlap.
 //
-// The schedule stays within what replication promises. A disk is wiped only while all ISRs are full. Until they are
-// full again, no other broker crashes and no replica moves, because the controller could then elect the empty replica.
+// The schedule stays within what replication promises. A broker loses files only while all ISRs are full. Until they
+// are full again, no other broker crashes and no replica moves, because the remaining copies would not be enough.
 #pragma once
 
 #include <cstdint>
@@ -26,10 +26,14 @@ class FaultSchedule {
     uint64_t stop_deadline_ns = UINT64_MAX;
     bool disk_is_bad = false;
     bool may_give_up = false;  // The disk has failed during the life of this process.
+    SimDisk::FilePtr backup;   // It was taken before an earlier startup.
   };
 
   void step();
   void replace_lost_leaders();
+  bool may_lose_files();
+  void lose_files(int32_t id, CrashKind kind);
+  void swap_disk(int32_t id, const SimDisk::FilePtr& contents);
   void supervise(int32_t id);
   void after(uint64_t delay_ns, std::function<void()> action);
   uint64_t draw_duration();
@@ -44,7 +48,13 @@ class FaultSchedule {
   void disturb_controller_requests(int32_t);
   void slow_disk(int32_t id);
   void fail_disk(int32_t id);
+  void hang_disk(int32_t id);
   void wipe(int32_t id);
+  void unmount(int32_t id);
+  void remount(int32_t id, const SimDisk::FilePtr& contents, uint64_t deadline_ns);
+  void restore_backup(int32_t id);
+  void remove_segments(int32_t id);
+  void stay_away(int32_t id);
   void jump_clock(int32_t id);
   void fail_controller(int32_t);
   void change_metadata(int32_t);
@@ -61,6 +71,7 @@ class FaultSchedule {
   // These run between the brokers' event loop iterations, which an event of the World does not guarantee.
   std::multimap<uint64_t, std::function<void()>> actions_;
   bool refilling_ = false;
+  int32_t damaged_broker_ = 0;  // This broker was the last to lose files.
 };
 
 }  // namespace pelton::sim

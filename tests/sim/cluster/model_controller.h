@@ -37,6 +37,8 @@ class ModelController {
   const ClusterImage& image() const { return image_; }
   const PartitionState& partition(const Route& route) const;
   bool is_active(int32_t broker) const;
+  // Returns whether the broker has registered the directory of its replica.
+  bool is_online(const PartitionState& state, int32_t broker) const;
   uint64_t expired_sessions() const { return expired_sessions_; }
 
   // These are the requests of brokers. The responses point into the request and the controller.
@@ -69,7 +71,6 @@ class ModelController {
   void set_fenced(Registration& broker, bool fenced);
   bool may_shut_down(Registration& broker);
   void fail_directories(Registration& broker, std::span<const Uuid> offline);
-  bool is_online(const PartitionState& state, int32_t broker) const;
   void assign_default_directories(PartitionState& state) const;
   // Removes the broker from the ISRs in which it can no longer serve, and elects the missing leaders.
   void review_partitions(int32_t broker, const Election& election = {});

@@ -62,14 +62,33 @@ std::string unsettled_replica(Cluster& cluster) {
   return {};
 }
 
-// Each replica compacts by itself, so it may lack a record that is transactional or has been superseded.
+// Each replica compacts by itself, so it may lack a record that is transactional, a tombstone or superseded.
 bool may_be_compacted(const std::map<int64_t, StoredRecord>& log, int64_t offset) {
   const StoredRecord& record = log.at(offset);
-  return record.producer_id >= 0 || std::any_of(log.upper_bound(offset), log.end(),
-                                                [&](const auto& later) { return later.second.key == record.key; });
+  return record.producer_id >= 0 || record.value.empty() ||
+         std::any_of(log.upper_bound(offset), log.end(),
+                     [&](const auto& later) { return later.second.key == record.key; });
 }
 
-void compare_partition(Cluster& cluster, const Route& route) {
+std::map<std::string, std::string> live_values(const std::map<int64_t, StoredRecord>& log) {
+  std::map<std::string, std::string> values;
+  for (const auto& [offset, record] : log) {
+    if (record.producer_id < 0) values[record.key] = record.value;
+  }
+  std::erase_if(values, [](const auto& entry) { return entry.second.empty(); });
+  return values;
+}
+
+// Lists each record as key@offset, and a tombstone with a minus sign.
+std::string describe_keys(const std::map<int64_t, StoredRecord>& log) {
+  std::string text;
+  for (const auto& [offset, record] : log) {
+    text += fmt::format("{}{}{}@{}", text.empty() ? "" : " ", record.value.empty() ? "-" : "", record.key, offset);
+  }
+  return text;
+}
+
+void compare_partition(Cluster& cluster, const Route& route, bool tombstones_lasted) {
   const Configs& configs = cluster.controller.image().topics.at(route.topic).configs;
   bool compacted = configs.contains("cleanup.policy") && configs.at("cleanup.policy") == "compact";
   std::map<int32_t, std::map<int64_t, StoredRecord>> logs;
@@ -82,10 +101,17 @@ void compare_partition(Cluster& cluster, const Route& route) {
                                     cluster.machine(id).disk.names_in(log.directory())));
     all.insert(logs[id].begin(), logs[id].end());
   }
+  const bool may_miss_deletions = !tombstones_lasted && configs.contains("delete.retention.ms");
   for (const auto& [id, log] : logs) {
+    if (configs.contains("delete.retention.ms") && !may_miss_deletions && live_values(log) != live_values(all)) {
+      cluster.report.fail(fmt::format("{}-{}: broker {} has the keys {}, but all replicas together have {}", route.topic,
+                                      route.partition, id, describe_keys(log), describe_keys(all)),
+                          kPromiseBroken);
+    }
     for (auto at = all.lower_bound(cluster.replica(id, route)->log().log_start_offset()); at != all.end(); ++at) {
       auto own = log.find(at->first);
-      if (own != log.end() ? own->second == at->second : compacted && may_be_compacted(all, at->first)) continue;
+      const bool may_lack = may_miss_deletions || (compacted && may_be_compacted(all, at->first));
+      if (own != log.end() ? own->second == at->second : may_lack) continue;
       cluster.report.fail(fmt::format("{}-{}: offset {} {} on broker {}", route.topic, route.partition, at->first,
                                       own == log.end() ? "is missing" : "differs", id),
                           kPromiseBroken);
@@ -109,9 +135,9 @@ std::map<int64_t, StoredRecord> stored_records(Cluster& cluster, int32_t broker,
   return records;
 }
 
-void compare_replicas(Cluster& cluster) {
+void compare_replicas(Cluster& cluster, bool tombstones_lasted) {
   cluster.await_none([&] { return unsettled_replica(cluster); });
-  for (const Route& route : cluster.partitions()) compare_partition(cluster, route);
+  for (const Route& route : cluster.partitions()) compare_partition(cluster, route, tombstones_lasted);
 }
 
 CommitWatch::Committed& CommitWatch::committed(const Route& route) {
@@ -134,7 +160,8 @@ void CommitWatch::check() {
       if (replica->is_leader() && replica->leader_epoch() >= known.first_epoch) {
         known.end = std::max(known.end, replica->high_watermark().offset);
       }
-      if (!has(state.isr, id) && !has(state.elr, id)) continue;
+      const bool eligible = has(state.elr, id) && cluster_.controller.is_online(state, id);
+      if (!has(state.isr, id) && !eligible) continue;
       int64_t end = (synced ? replica->log().durable_end() : replica->log().written_end()).offset;
       if (end >= known.end) continue;
       cluster_.report.fail(fmt::format("{}-{} is committed up to {}, but ends at {} on broker {} ({})", route.topic,

@@ -21,8 +21,9 @@ struct StoredRecord {
 // Reads a replica's segment files and returns the records by offset, from its log start.
 std::map<int64_t, StoredRecord> stored_records(Cluster& cluster, int32_t broker, const Route& route);
 
-// Waits until every ISR is full and every log is committed to its end. Then requires identical replicas.
-void compare_replicas(Cluster& cluster);
+// Waits until every ISR is full and every log is committed to its end. Then requires identical replicas,
+// or the same values for all keys of a compacted topic. A deleted key may differ unless `tombstones_lasted`.
+void compare_replicas(Cluster& cluster, bool tombstones_lasted = true);
 
 // Requires that every replica that the controller could elect cleanly reaches the highest high watermark so far. On a
 // synced topic, only records on stable storage count.

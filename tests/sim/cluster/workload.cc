@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "broker/partition/partition.h"
@@ -60,7 +61,8 @@ Workload::Workload(Cluster& cluster)
     create_topic(topic.name, topic.partitions, topic.synced);
     context_.topic_ids.push_back(cluster_.controller.image().topics.at(topic.name).id);
   }
-  create_topic("compacted", 1, true, {{"cleanup.policy", "compact"}});
+  create_topic("compacted", 1, true,
+               {{"cleanup.policy", "compact"}, {"delete.retention.ms", "2500"}, {"internal.segment.bytes", "1024"}});
   recreate_scratch_topic();
   caller_.create_internal_topics();
   add_clients();
@@ -73,7 +75,7 @@ Workload::Workload(Cluster& cluster)
 
 void Workload::create_topic(const std::string& name, int32_t partitions, bool synced, Configs configs) {
   // Only the topics of the model get large batches.
-  configs["internal.segment.bytes"] = std::to_string((configs.empty() ? 32'768 : 4'096) << world_.below(2));
+  configs.try_emplace("internal.segment.bytes", std::to_string((configs.empty() ? 32'768 : 4'096) << world_.below(2)));
   if (!synced) configs["flush.messages"] = std::to_string(INT64_MAX);
   std::vector<BrokerIds> assignment(static_cast<size_t>(partitions));
   for (BrokerIds& replicas : assignment) replicas = draw_replicas(world_);
@@ -215,8 +217,10 @@ void Workload::write_unmodeled() {
   if (route.topic == "scratch" && world_.chance(0.03)) return caller_.send(broker, delete_records_request(route, -1));
   proto::BatchBuilder builder;
   for (uint64_t left = world_.between(1, 4); left > 0; --left) {
-    std::string key = std::to_string(world_.below(20));
-    builder.append(world_.wall_ms(), as_bytes(key), record_value({.number = world_.random()}, 300));
+    // The keys drift, so that the last record of a key is often a tombstone.
+    std::string key = std::to_string(world_.now_ns() / kSecond + world_.below(6));
+    const auto value = record_value({.number = world_.random()}, route.topic == "scratch" ? 300 : 150);
+    builder.append(world_.wall_ms(), as_bytes(key), world_.chance(0.3) ? std::nullopt : std::optional<Bytes>(value));
   }
   std::vector<uint8_t> batch;
   CHECK(builder.build(batch).has_value());
@@ -234,7 +238,8 @@ std::string Workload::finish() {
   context_.producing = false;
   for (const auto& client : clients_) cluster_.await(client->name(), [&] { return client->settled(); });
   for (const auto& client : clients_) client->stop();
-  compare_replicas(cluster_);
+  // A leader whose clock jumps forward can remove a tombstone at once.
+  compare_replicas(cluster_, /*tombstones_lasted=*/!clocks_jumped);
   for (const Route& route : cluster_.partitions()) {
     if (route.topic == "scratch") continue;
     cluster_.await("current metadata",

@@ -403,6 +403,25 @@ void SimDisk::wipe() {
   root_ = std::make_shared<SimFile>(0, true);
 }
 
+SimDisk::FilePtr SimDisk::copy_tree(const SimFile& original) {
+  FilePtr copy = make_file(original.is_directory());
+  std::vector<uint8_t> bytes(original.size());
+  if (!bytes.empty()) {
+    original.read(bytes, 0);
+    copy->write(bytes, 0);
+    copy->finish_sync(copy->begin_sync());
+  }
+  copy->modified_ms = original.modified_ms;
+  for (const auto& [name, file] : original.entries) copy->entries[name] = copy_tree(*file);
+  copy->durable_entries = copy->entries;
+  return copy;
+}
+
+void SimDisk::restore(const FilePtr& backup) {
+  wipe();
+  root_ = copy_tree(*backup);
+}
+
 Result<int64_t> SimDisk::modified_ms(const std::string& path) {
   Result<Place> place = find(path);
   if (!place) return std::unexpected(place.error());

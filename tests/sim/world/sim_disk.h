@@ -14,6 +14,7 @@
 // Owner: the run. Lifetime: outlives the Ios over it. Descriptors and locks die in crash().
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -42,6 +43,7 @@ class SimDisk : public FileSystem {
   struct Faults {
     bool sync_lies = false;    // asynchronous syncs report success and do nothing
     double sync_stall = 0.0;   // chance that one takes seconds
+    uint64_t syncs_hang_until_ns = 0;  // No asynchronous sync or durable write completes before this time.
     double sync_error = 0.0;   // chance that a sync fails with EIO
     double read_error = 0.0;   // that a read from the device does
     double write_error = 0.0;  // that a write, or a change of directories, does
@@ -86,6 +88,10 @@ class SimDisk : public FileSystem {
   std::string contents_of(const std::string& path) const;
   // Replaces the disk with an empty one. No process may be using it.
   void wipe();
+  // Returns a durable copy of all files as processes see them.
+  FilePtr back_up() { return copy_tree(*root_); }
+  // Replaces the contents of the disk with those of a backup. No process may be using it.
+  void restore(const FilePtr& backup);
 
   // The processes of the disk die; `kind` says what is left.
   void crash(CrashKind kind);
@@ -142,6 +148,7 @@ class SimDisk : public FileSystem {
   bool tells_error(const Sync& sync);
   void finish_sync(const Sync& sync);
   void fail_sync(const Sync& sync);
+  uint64_t hang_ns() const { return std::max(faults.syncs_hang_until_ns, world_.now_ns()) - world_.now_ns(); }
   bool sync_fails() { return world_.chance(faults.sync_error); }
 
  private:
@@ -185,6 +192,7 @@ class SimDisk : public FileSystem {
   Status begin_file();  // a change that makes a file or directory
   Status finish_blocking(const Sync& sync);
   FilePtr make_file(bool is_directory);
+  FilePtr copy_tree(const SimFile& original);
   FileFd open_file(const FilePtr& file);
   void change(FilePtr file, FilePtr from, std::string from_name, FilePtr to, std::string to_name);
   static void apply(const Change& change);

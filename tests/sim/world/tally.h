@@ -88,6 +88,12 @@ enum class Fault : size_t {
   kReassignment,
   kCancelledReassignment,
   kLogMove,
+  kFullDisk,
+  kHungDisk,
+  kUnmountedDisk,
+  kRestoredDisk,
+  kMissingSegment,
+  kLongAbsence,
   kCount
 };
 
@@ -111,6 +117,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "lost controller responses", "bad disks", "wiped brokers", "clock jumps", "controller outages",
     "metadata divergences", "fetched snapshots", "ISR shrinks", "rejected ISR changes", "elections from the ELR",
     "unclean elections", "reassignments", "cancelled reassignments", "moves between log directories",
+    "full disks", "hung disks", "unmounted disks", "restored disks", "missing segments", "long absences",
 };
 
 struct Tally {

@@ -1,0 +1,358 @@
+// The directed cases in which a disk fails, or holds other files than the broker left on it.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/partition/replica.h"
+#include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
+
+namespace pelton::sim {
+namespace {
+
+constexpr uint64_t kHandoverNs = 10 * kSecond;
+
+void restart(Script& s, const BrokerIds& ids) {
+  for (int32_t id : ids) s.start(id);
+  for (int32_t id : ids) {
+    s.await("a restart", [&] { return s.machine(id).process.ready() && s.controller.is_active(id); });
+  }
+}
+
+// Broker 1 stops last, so it is the only replica that the controller would elect.
+void shut_down_all(Script& s) {
+  s.await_healthy();
+  s.move_leader(1);
+  for (int32_t id : {3, 2, 1}) s.shut_down(id);
+}
+
+size_t strays(Script& s, int32_t id) {
+  size_t count = 0;
+  for (const char* parent : {"/data", "/more"}) {
+    count += std::ranges::count_if(s.machine(id).disk.names_in(parent),
+                                   [](const std::string& name) { return name.ends_with("-stray"); });
+  }
+  return count;
+}
+
+// Ends with all brokers running, broker 1 on a disk that has only "a" of "ab", and no leader.
+void return_to_old_disk(Script& s, bool unmounted) {
+  s.create({{"min.insync.replicas", "1"}});
+  s.commit("a");
+  s.shut_down(1);
+  const SimDisk::FilePtr old = s.machine(1).disk.back_up();
+  if (unmounted) s.machine(1).disk.wipe();
+  restart(s, {1});
+  s.await_healthy();
+  s.commit("b");
+  shut_down_all(s);
+  s.machine(1).disk.restore(old);
+  restart(s, {1, 2, 3});
+  s.run_for(2 * kSecond);
+  s.require(s.state().leader == -1, "the old copy does not lead");
+}
+
+void old_copy_does_not_lead(Script& s, bool unmounted) {
+  return_to_old_disk(s, unmounted);
+  s.shut_down(1);
+  restart(s, {1});
+  s.controller.elect(s.route, {.any_replica = true});
+  s.require(s.state().leader > 1, "an unclean election prefers another replica, also after a restart");
+  s.require_log("ab");
+  s.move_leader(1);
+}
+
+void old_copy_is_adopted(Script& s) {
+  return_to_old_disk(s, s.world.chance(0.5));
+  const bool stopped = s.world.chance(0.5);
+  if (stopped) s.shut_down(1);
+  s.adopt(1, s.route);
+  if (stopped) s.start(1);
+  s.await_leader(1);
+  s.require_log("a");
+}
+
+// No other replica leads while the disk is away, so its copy stays the current one.
+void remounted_copy_leads(Script& s) {
+  s.create({{"min.insync.replicas", "1"}});
+  s.commit("a");
+  shut_down_all(s);
+  const SimDisk::FilePtr mounted = s.machine(1).disk.back_up();
+  s.machine(1).disk.wipe();
+  restart(s, {1, 2, 3});
+  s.require(s.state().leader == -1, "the empty directory does not lead");
+  s.shut_down(1);
+  s.machine(1).disk.restore(mounted);
+  s.start(1);
+  s.await_leader(1);
+  s.require_log("a");
+}
+
+// The broker reports the copy on its second disk as failed. That must not vouch for the copy on its first disk.
+void failed_copy_vouches_for_no_other(Script& s) {
+  s.create({{"min.insync.replicas", "1"}});
+  s.commit("a");
+  s.shut_down(1);
+  const SimDisk::FilePtr old = s.machine(1).disk.back_up();
+  s.machine(1).disk.wipe();
+  restart(s, {1});
+  s.await_healthy();
+  s.commit("b");
+  s.move_leader(1);
+  for (int32_t id : {3, 2}) s.shut_down(id);
+  s.machine(1).disk.faults.sync_error = s.machine(1).disk.faults.write_error = 1;
+  s.caller.call(1, append_request(s.route, s.batch("x"), -1));
+  s.await("the failure to be reported", [&] { return s.state().leader == -1; });
+  s.crash(1, CrashKind::kPowerLoss);
+  s.machine(1).disk.faults = {};
+  s.machine(1).disk.restore(old);
+  restart(s, {1});
+  s.run_for(2 * kSecond);
+  s.require(s.state().leader == -1, "the old copy does not lead");
+}
+
+void killed_while_waiting_for_controller(Script& s) {
+  s.create();
+  s.commit("a");
+  for (int32_t id : {3, 2, 1}) s.shut_down(id);
+  s.cut(2, {kControllerMachine});
+  s.start(2);
+  s.run_for(kSecond);
+  s.crash(2, CrashKind::kProcessKill);
+  s.mend(2, {kControllerMachine});
+  s.start(2);
+  s.await_leader(2);
+}
+
+// The batch is larger than any free block that a file may have left.
+proto::ErrorCode try_write(Script& s, int16_t acks) {
+  return s.caller.call(s.state().leader, append_request(s.route, s.batch(std::string(100, 'x')), acks)).error;
+}
+
+void require_handover(Script& s, int32_t from) {
+  const uint64_t deadline_ns = s.world.now_ns() + kHandoverNs;
+  s.caller.send(s.state().leader, append_request(s.route, s.batch(std::string(100, 'x')), -1));
+  s.await("a handover", [&] { return !s.controller.is_online(s.state(), from) && !has(s.state().isr, from); });
+  s.require(s.world.now_ns() < deadline_ns && s.state().leader > 0, "another replica takes over in time");
+  s.await_leader(s.state().leader);
+}
+
+void full_disk_hands_over(Script& s) {
+  s.create();
+  s.commit("a");
+  s.machine(1).disk.set_space(0);
+  require_handover(s, 1);
+  s.commit("b");
+  s.run_for(kHandoverNs);
+  s.require(!has(s.state().isr, 1), "the full replica stays away");
+  s.machine(1).disk.set_space(std::nullopt);
+  s.require_log("ab");
+  s.move_leader(1);
+}
+
+void all_disks_are_full(Script& s) {
+  s.create();
+  s.commit("a");
+  s.commit("b");
+  s.run_for(kSecond);
+  for (int32_t id : kBrokerIds) s.machine(id).disk.set_space(0);
+  require_handover(s, 1);
+  require_handover(s, 2);
+  s.require(try_write(s, 1) == proto::ErrorCode::kKafkaStorageError, "the last replica is full too");
+  s.run_for(kHandoverNs);
+  s.require(s.state().leader == 3 && s.read(3) == "ab", "the last replica keeps serving reads");
+  s.machine(3).disk.set_space(std::nullopt);
+  s.require(s.caller.call(3, delete_records_request(s.route, 1)).error == proto::ErrorCode::kNone,
+            "a deletion does not wait for withdrawn replicas");
+  s.await("the deletion on all replicas", [&] { return s.log_start(1) == 1 && s.log_start(2) == 1; });
+  for (int32_t id : kBrokerIds) s.machine(id).disk.set_space(std::nullopt);
+  s.await_healthy();
+  s.commit("c");
+  s.require_log("bc");
+}
+
+void hung_disk_hands_over(Script& s) {
+  s.create();
+  s.commit("a");
+  s.machine(1).disk.faults.syncs_hang_until_ns = s.world.now_ns() + (2 * kHandoverNs);
+  require_handover(s, 1);
+  s.commit("b");
+  compare_replicas(s);
+  s.move_leader(1);
+}
+
+// A broker with several directories takes the whole directory offline instead, until it restarts.
+void failed_disk_returns(Script& s, bool sync_fails) {
+  s.create();
+  s.commit("a");
+  s.run_for(3 * kSecond);
+  SimDisk::Faults& faults = s.machine(1).disk.faults;
+  (sync_fails ? faults.sync_error : faults.write_error) = 1;
+  if (sync_fails) {
+    for (int i = 0; i < 3 && s.state().leader == 1; ++i) s.caller.call(1, append_request(s.route, s.batch("x"), -1));
+    s.await("a handover", [&] { return s.state().leader > 1; });
+  } else {
+    require_handover(s, 1);
+  }
+  s.commit("b");
+  faults = {};
+  if (sync_fails || s.machine(1).has_two_directories) {
+    s.run_for(3 * kHandoverNs);
+    s.require(!has(s.state().isr, 1), "the replica does not return without recovery");
+    s.crash(1, CrashKind::kProcessKill);
+    s.start(1);
+  }
+  compare_replicas(s);
+  s.move_leader(1);
+}
+
+constexpr std::string_view kLetters = "abcdefgh";
+
+// Every segment gets two records.
+void fill_segments(Script& s, Configs configs = {}) {
+  configs["internal.segment.bytes"] = "150";
+  s.create(std::move(configs));
+  for (size_t i = 0; i < kLetters.size(); ++i) s.commit(kLetters.substr(i, 1));
+  s.run_for(kSecond);
+  s.require(s.segments(1, s.route) == std::vector<int64_t>{0, 2, 4, 6}, "the log has four segments");
+}
+
+void missing_segment(Script& s) {
+  fill_segments(s, {{"min.insync.replicas", "1"}, {"cleanup.policy", s.world.chance(0.3) ? "compact" : "delete"}});
+  shut_down_all(s);
+  const std::vector<int64_t> segments = s.segments(1, s.route);
+  s.remove_segment(1, s.route, segments[s.world.below(segments.size() - 1)], s.world.chance(0.5));
+  restart(s, {1, 2, 3});
+  s.require_log(kLetters);
+  s.move_leader(1);
+  s.require_log(kLetters);
+}
+
+void different_segments_missing(Script& s) {
+  fill_segments(s);
+  shut_down_all(s);
+  s.remove_segment(1, s.route, 0);
+  s.remove_segment(2, s.route, 0);
+  s.remove_segment(2, s.route, 4);
+  s.remove_segment(3, s.route, 2);
+  restart(s, {1, 2, 3});
+  s.await("every replica to have every segment",
+          [&] { return std::ranges::all_of(kBrokerIds, [&](int32_t id) { return s.stored(id) == kLetters; }); });
+  s.require_log(kLetters);
+}
+
+void segment_missing_everywhere(Script& s) {
+  fill_segments(s);
+  shut_down_all(s);
+  for (int32_t id : kBrokerIds) s.remove_segment(id, s.route, 2);
+  restart(s, {1, 2, 3});
+  s.run_for(3 * kHandoverNs);
+  s.require_log("abefgh");
+  const int32_t epoch = s.state().leader_epoch;
+  s.commit("i");
+  s.run_for(kHandoverNs);
+  s.require(s.state().leader_epoch == epoch && strays(s, 1) == 0, "the replicas have stopped searching");
+  const TransactionResponse read = s.caller.call(s.state().leader, read_request(s.route, 2, [](Bytes) {}));
+  s.require(read.error == proto::ErrorCode::kNone, "consumers skip the lost offsets");
+}
+
+void retention_is_no_damage(Script& s) {
+  fill_segments(s, {{"file.delete.delay.ms", "0"}});
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"retention.bytes", "200"}});
+  s.await("retention", [&] { return s.log_start(2) > 0; });
+  s.crash(2, CrashKind::kProcessKill);
+  restart(s, {2});
+  s.require(s.replica(2, s.route)->log().findings().gaps.empty(), "no segment counts as missing");
+}
+
+void delete_key(Script& s, std::string_view key) {
+  proto::BatchBuilder builder;
+  builder.append(s.world.wall_ms(), as_bytes(key), std::nullopt);
+  std::vector<uint8_t> batch;
+  CHECK(builder.build(batch).has_value());
+  s.caller.call_leader(s.route, append_request(s.route, batch, -1));
+}
+
+void create_compacted(Script& s, const char* delete_retention_ms) {
+  s.create(
+      {{"cleanup.policy", "compact"}, {"internal.segment.bytes", "300"}, {"delete.retention.ms", delete_retention_ms}});
+  s.commit("ab");
+  s.run_for(kSecond);
+}
+
+void write_until_compacted(Script& s, uint64_t duration_ns) {
+  for (const uint64_t end_ns = s.world.now_ns() + duration_ns; s.world.now_ns() < end_ns; s.run_for(100 * kMilli)) {
+    s.commit("b");
+  }
+}
+
+void missed_tombstone(Script& s) {
+  create_compacted(s, "1000");
+  const bool paused = s.world.chance(0.5);
+  if (paused) {
+    s.machine(3).process.pause(2 * kHandoverNs);
+    s.await_isr({1, 2});
+  } else {
+    s.shut_down(3);
+  }
+  s.commit("b");
+  delete_key(s, "a");
+  write_until_compacted(s, kHandoverNs);
+  const auto has_key = [](const auto& entry) { return entry.second.key == "a"; };
+  s.require(std::ranges::none_of(stored_records(s, 1, s.route), has_key), "the leader has removed the tombstone");
+  if (!paused) s.start(3);
+  compare_replicas(s);
+  s.require(!s.stored(3).contains('a'), "the deleted record does not return");
+  s.await("the old files to be deleted", [&] { return strays(s, 3) == 0; });
+}
+
+// Neither a short absence with compaction nor a long one of the whole cluster is a reason for a refill.
+void needless_refills(Script& s) {
+  create_compacted(s, "30000");
+  const auto require_no_refill = [&] {
+    while (!s.degradation().empty()) {
+      s.run_for(kMilli);
+      for (int32_t id : kBrokerIds) s.require(strays(s, id) == 0, fmt::format("broker {} keeps its log", id));
+    }
+  };
+  s.crash(3, CrashKind::kProcessKill);
+  s.await_isr({1, 2});
+  write_until_compacted(s, 5 * kSecond);
+  s.start(3);
+  require_no_refill();
+  s.shut_down(3);
+  s.commit("c");
+  for (int32_t id : {2, 1}) s.shut_down(id);
+  s.run_for(60 * kSecond);
+  for (int32_t id : kBrokerIds) s.start(id);
+  require_no_refill();
+}
+
+constexpr DirectedCase kDiskCases[] = {
+    {"unmounted_disk", [](Script& s) { old_copy_does_not_lead(s, /*unmounted=*/true); }},
+    {"restored_backup", [](Script& s) { old_copy_does_not_lead(s, /*unmounted=*/false); }},
+    {"old_copy_is_adopted", old_copy_is_adopted},
+    {"remounted_copy_leads", remounted_copy_leads},
+    {"failed_copy_vouches_for_no_other", failed_copy_vouches_for_no_other},
+    {"killed_while_waiting_for_controller", killed_while_waiting_for_controller},
+    {"full_disk_hands_over", full_disk_hands_over},
+    {"all_disks_are_full", all_disks_are_full},
+    {"hung_disk_hands_over", hung_disk_hands_over},
+    {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
+    {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
+    {"missing_segment", missing_segment},
+    {"different_segments_missing", different_segments_missing},
+    {"segment_missing_everywhere", segment_missing_everywhere},
+    {"retention_is_no_damage", retention_is_no_damage},
+    {"missed_tombstone", missed_tombstone},
+    {"needless_refills", needless_refills},
+};
+
+}  // namespace
+
+std::span<const DirectedCase> disk_cases() { return kDiskCases; }
+
+}  // namespace pelton::sim
