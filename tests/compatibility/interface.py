@@ -42,6 +42,15 @@ def add(observed):
     return additions
 
 
+def json_fields(value):
+    """Returns the paths of all fields in a JSON value, such as "items.name". A list adds nothing to a path."""
+    if isinstance(value, list):
+        return {path for element in value for path in json_fields(element)}
+    if not isinstance(value, dict):
+        return set()
+    return {*value, *(f"{name}.{path}" for name, inner in value.items() for path in json_fields(inner))}
+
+
 def _difference(entries, others):
     """Returns a line for each subject that has an entry which `others` lacks."""
     return [

@@ -4,15 +4,14 @@ An observer takes an empty work folder and yields (subject, items). It ignores h
 """
 
 import contextlib
-import http.client
 import os
 import re
 import signal
 import ssl
 
-from tests.compatibility.stored_state import RecordingClient, StoredState
-from tests.support import brokers, certificates, kafka_codec, metrics, processes, wire
-from tests.support.built import built
+from tests.compatibility import cli_observers, monitoring_observers
+from tests.support import brokers, certificates, kafka_codec, kraft, metrics, processes, wire
+from tests.support.cluster import Cluster
 from tests.support.connection import Connection
 
 _NO_METRICS = {"pelton.metrics.listener": ""}
@@ -32,8 +31,6 @@ _KEYS_DESCRIBED_ONLY_IF_SET = {
     "listener.name.plaintext.ssl.client.auth": "none",
 }
 _INTERNAL_SCRIPTS = ("unity_source",)  # Only the build calls it.
-# Dashboards and alerts select on the values of these labels, and the broker defines those values.
-_ENUMERATED_LABELS = ("covers", "operation", "reason", "stage")
 
 
 @contextlib.contextmanager
@@ -77,15 +74,18 @@ def _describe_configs(connection, resource_type, name):
 
 
 def apis(work_dir):
-    names = {kafka_codec.api_key(api): api for api, kind in kafka_codec.schemas() if kind == "request"}
-    client = {"ClientSoftwareName": "compatibility", "ClientSoftwareVersion": "1"}
     with _all_listener_kinds(work_dir) as (_, connections):
         for kind, connection in connections.items():
-            response = connection.call("ApiVersions", 4, client)
-            for row in response["ApiKeys"]:
-                yield f"api {kind} {names[row['ApiKey']]}", range(row["MinVersion"], row["MaxVersion"] + 1)
-            for row in response["SupportedFeatures"]:
-                yield f"api {kind} feature {row['Name']}", range(row["MinVersion"], row["MaxVersion"] + 1)
+            yield from _api_versions(kind, connection)
+
+
+def _api_versions(listener, connection):
+    names = {kafka_codec.api_key(api): api for api, kind in kafka_codec.schemas() if kind == "request"}
+    response = connection.call("ApiVersions", 4, {"ClientSoftwareName": "compatibility", "ClientSoftwareVersion": "1"})
+    for row in response["ApiKeys"]:
+        yield f"api {listener} {names[row['ApiKey']]}", range(row["MinVersion"], row["MaxVersion"] + 1)
+    for row in response["SupportedFeatures"]:
+        yield f"api {listener} feature {row['Name']}", range(row["MinVersion"], row["MaxVersion"] + 1)
 
 
 def configuration(work_dir):
@@ -118,6 +118,7 @@ def command_line(work_dir):
     usage = processes.run([brokers.pelton_binary(), "--help"], timeout=20).stdout
     option_columns = re.findall(r"^\s+(-[\w, -]*\w)", usage, re.MULTILINE)
     yield "command flags", re.findall(r"(?<![\w-])--?[a-z][\w-]*", " ".join(option_columns))
+    yield "command output of --version", cli_observers.version_words(brokers.pelton_binary())
 
     broker = brokers.Pelton(work_dir)
     for stop_signal in (signal.SIGTERM, signal.SIGINT):
@@ -128,6 +129,8 @@ def command_line(work_dir):
     for situation, arguments in {
         "--help": ["--help"],
         "--version": ["--version"],
+        "--check-config": ["--check-config", "--override", "pelton.metrics.listener="],
+        "--check-config with an invalid value": ["--check-config", "--override", "num.partitions=many"],
         "an unknown flag": ["--no-such-flag"],
         "a missing properties file": [work_dir / "missing.properties"],
         "an invalid value": ["--override", "num.partitions=many"],
@@ -144,52 +147,57 @@ def command_line(work_dir):
         yield "command exit code after an unclean shutdown", [broker.wait()]
 
 
-def cli_flags(_work_dir):
-    """Yields the flags of each command of pelton-cli."""
-    tool = built("tools/pelton-cli")
-    for command in re.findall(r"^  (\w+(?: \w+)?)  ", processes.run([tool, "--help"], timeout=20).stdout, re.MULTILINE):
-        usage = processes.run([tool, *command.split(), "--help"], timeout=20).stdout
-        yield f"cli {command}", re.findall(r"^  (--[\w-]+)", usage, re.MULTILINE)
-
-
 def http_routes(work_dir):
-    """Yields the methods that succeed on each route. The index page reveals routes that are added later."""
-    with _running(brokers.Pelton(work_dir), metrics.listener()) as broker:
-        indexed = re.findall(r"^/\S*$", metrics.get(broker, "/")[1], re.MULTILINE)
-        for path in {"/", "/metrics", "/health", "/ready", *indexed}:
-            for method in ("GET", "HEAD"):
-                with contextlib.closing(http.client.HTTPConnection(processes.LOOPBACK, metrics.port(broker), 20)) as c:
-                    c.request(method, path)
-                    # The probes respond with 503 when a busy machine delays a shard. The route exists nevertheless.
-                    if c.getresponse().status in (200, 503):
-                        yield f"http {path}", [method]
+    with _running(brokers.Pelton(work_dir), metrics.listener()) as broker, Connection(broker.port) as connection:
+        monitoring_observers.create_samples(connection)
+        yield from monitoring_observers.routes(broker)
 
 
 def metric_families(work_dir):
-    """Yields the type and labels of each family. Labels show only on samples, so the load gives each family one."""
     with _all_listener_kinds(work_dir) as (broker, connections):
-        connection = connections["ssl"]
-        client = RecordingClient(connection, StoredState(cluster_id="", settings={}))
-        client.create_topic("topic")
-        client.produce("topic", 0, [(b"key", b"value", ())])
-        connection.fetch(client.state.topic_id("topic"), 0, offset=100, max_wait=0)  # This causes an error response.
-        client.commit("group", "topic", 0, 1)
-        page = metrics.text(broker)
-    types = dict(re.findall(r"^# TYPE (\S+) (\S+)$", page, re.MULTILINE))
-    for name, labels in metrics.parse(page):
-        family = name if name in types else name.rpartition("_")[0]
-        yield f"metric {types[family]} {family}", [label for label, _ in labels]
-        for label, value in labels:
-            if label in _ENUMERATED_LABELS:
-                yield f"metric {types[family]} {family} {label}", [value]
+        monitoring_observers.create_samples(connections["ssl"])
+        yield from monitoring_observers.metric_families(broker)
 
 
-def scripts(_work_dir, root=processes.ROOT):
+def cluster_member(work_dir):
+    """Yields the APIs, metrics and routes of a broker that leads a partition with a follower."""
+    settings = {"pelton.shards": 2} | kraft.internal_replication(1)
+    with contextlib.closing(Cluster(work_dir, ["pelton", "pelton"], settings, session_ms=60_000)) as cluster:
+        leader, follower = cluster.brokers.values()
+        cluster.controllers[0].launch()
+        with leader.start().connect() as connection:  # The only broker so far gets the group coordinators.
+            monitoring_observers.create_samples(connection)
+            follower.start()
+            cluster.create_topic("replicated", [[leader.id, follower.id]])
+            cluster.produce("replicated", [b"value"])
+            entries = [*_api_versions("broker", connection), *monitoring_observers.metric_families(leader)]
+            entries += monitoring_observers.routes(leader, topic="replicated")
+            follower.stop()
+            cluster.await_isr("replicated", {leader.id})
+            entries += monitoring_observers.routes(leader, topic="replicated")
+    for subject, items in entries:
+        yield f"cluster {subject}", items
+
+
+def scripts(work_dir, root=processes.ROOT):
     for path in [*(root / "tools").iterdir(), root / "bench/load/run"]:
         if path.is_file() and os.access(path, os.X_OK) and path.name not in _INTERNAL_SCRIPTS:
             yield f"script {path.relative_to(root)}", []
     for parts in re.findall(r"^all_parts=\((.*?)\)", (root / "tools/test").read_text(), re.MULTILINE | re.DOTALL):
         yield "script tools/test parts", parts.split()
+
+    tool = root / "tools/cluster"
+    for command in re.findall(r"^    (\w+)  ", processes.run([tool, "--help"], timeout=60).stdout, re.MULTILINE):
+        usage = processes.run([tool, command, "--help"], timeout=60).stdout
+        yield f"script tools/cluster {command}", re.findall(r"^  (?:-h, )?(--[\w-]+)", usage, re.MULTILINE)
+    (work_dir / "other file").touch()
+    for situation, arguments in {
+        "down without a cluster": ["down", "--dir", work_dir / "missing"],
+        "up in a directory with other files": ["up", "--dir", work_dir],
+        "an unknown option": ["down", "--dir", work_dir, "--no-such-option"],
+    }.items():
+        done = processes.run([tool, *arguments], timeout=60, check=False)
+        yield f"script tools/cluster exit code for {situation}", [done.returncode]
 
 
 # Each observer by the first word of the subjects that it yields.
@@ -197,7 +205,8 @@ OBSERVERS = {
     "api": apis,
     "config": configuration,
     "command": command_line,
-    "cli": cli_flags,
+    "cli": cli_observers.observe,
+    "cluster": cluster_member,
     "http": http_routes,
     "metric": metric_families,
     "script": scripts,

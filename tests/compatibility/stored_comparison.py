@@ -2,6 +2,7 @@
 
 import struct
 
+from tests.compatibility import stored_security, stored_transactions
 from tests.compatibility.stored_state import await_coordinator, expect_success
 from tests.e2e.case import expect, expect_equal
 from tests.support import kafka_codec
@@ -12,14 +13,17 @@ _OFFSET_OUT_OF_RANGE, _OUT_OF_ORDER_SEQUENCE_NUMBER = 1, 45
 _DYNAMIC_SOURCES = {"2": 1, "4": 2, "4/": 3, "16": 7, "32": 8}
 
 
-def compare(connection, state):
+def compare(connection, state, node_id=1):
     _compare_topics(connection, state)
-    _compare_configs(connection, state)
+    _compare_configs(connection, state, node_id)
     for topic, stored in state.topics.items():
         for partition in range(len(stored["partitions"])):
             _compare_partition(connection, state, topic, partition)
+            _compare_leader_epochs(connection, state, topic, partition)
     _compare_groups(connection, state)
     _compare_producers(connection, state)
+    stored_transactions.compare(connection, state)
+    stored_security.compare(connection, state)
 
 
 def compacted_records(log):
@@ -47,9 +51,11 @@ def _compare_topics(connection, state):
     expect_equal(served, written, "topic ids and partition counts")
 
 
-def _compare_configs(connection, state):
+def _compare_configs(connection, state, node_id):
     for resource, written in state.configs.items():
         resource_type, name = resource.split("/")
+        if resource_type == "4" and name not in ("", str(node_id)):  # A broker describes only its own settings.
+            continue
         request = {"Resources": [{"ResourceType": int(resource_type), "ResourceName": name, "ConfigurationKeys": None}]}
         result = expect_success(connection.call("DescribeConfigs", 4, request)["Results"][0], f"configs of {resource}")
         source = _DYNAMIC_SOURCES.get(resource, _DYNAMIC_SOURCES[resource_type])
@@ -83,29 +89,29 @@ def _compare_partition(connection, state, topic, partition):
         expect_equal(list_offset(last_timestamp), last_offset, f"offset of timestamp {last_timestamp} in {name}")
 
 
+def _compare_leader_epochs(connection, state, topic, partition):
+    """A follower and a consumer find the end of each epoch by these responses."""
+    log = state.topics[topic]["partitions"][partition]
+    if "aborted" in log:  # A transaction marker can start an epoch, and the state does not list markers.
+        return
+    headers = [struct.unpack_from(">q4xi", bytes.fromhex(batch)) for batch in log["batches"]]
+    for epoch in {epoch for offset, epoch in headers if offset >= log["start"]}:
+        end = next((offset for offset, later in headers if later > epoch), log["end"])
+        topics = [{"Topic": topic, "Partitions": [{"Partition": partition, "LeaderEpoch": epoch}]}]
+        row = connection.call("OffsetForLeaderEpoch", 4, {"Topics": topics})["Topics"][0]["Partitions"][0]
+        expect_equal((row["LeaderEpoch"], row["EndOffset"]), (epoch, end), f"end of an epoch in {topic}-{partition}")
+
+
 def _compare_groups(connection, state):
     for group_id in state.groups:
         await_coordinator(connection, group_id)
     listed = connection.call("ListGroups", 4, {})["Groups"]
     expect_equal(sorted(row["GroupId"] for row in listed), sorted(state.groups), "groups")
     for group_id, group in state.groups.items():
-        described = connection.call("DescribeGroups", 5, {"Groups": [group_id]})["Groups"][0]
-        members = [
-            {
-                "id": row["MemberId"],
-                "instance_id": row["GroupInstanceId"],
-                "client_id": row["ClientId"],
-                "protocol": described["ProtocolData"],
-                "metadata": row["MemberMetadata"].hex(),
-                "assignment": row["MemberAssignment"].hex(),
-            }
-            for row in described["Members"]
-        ]
-        member = group["member"]
-        expect_equal(members, [member] if member else [], f"members of {group_id}")
-        expect_equal(described["GroupState"], "Stable" if member else "Empty", f"state of {group_id}")
-        expect_equal(described["ProtocolType"], group["protocol_type"], f"protocol type of {group_id}")
-
+        if "subscription" in group:
+            _compare_consumer_group(connection, state, group_id)
+        else:
+            _compare_classic_group(connection, group_id, group)
         fetched = connection.call("OffsetFetch", 7, {"GroupId": group_id, "Topics": None})
         offsets = {}
         for topic in fetched["Topics"]:
@@ -113,6 +119,40 @@ def _compare_groups(connection, state):
                 committed = [row["CommittedOffset"], row["CommittedLeaderEpoch"], row["Metadata"]]
                 offsets[f"{topic['Name']}/{row['PartitionIndex']}"] = committed
         expect_equal(offsets, group["offsets"], f"committed offsets of {group_id}")
+
+
+def _compare_classic_group(connection, group_id, group):
+    described = connection.call("DescribeGroups", 5, {"Groups": [group_id]})["Groups"][0]
+    members = [
+        {
+            "id": row["MemberId"],
+            "instance_id": row["GroupInstanceId"],
+            "client_id": row["ClientId"],
+            "protocol": described["ProtocolData"],
+            "metadata": row["MemberMetadata"].hex(),
+            "assignment": row["MemberAssignment"].hex(),
+        }
+        for row in described["Members"]
+    ]
+    member = group["member"]
+    expect_equal(members, [member] if member else [], f"members of {group_id}")
+    expect_equal(described["GroupState"], "Stable" if member else "Empty", f"state of {group_id}")
+    expect_equal(described["ProtocolType"], group["protocol_type"], f"protocol type of {group_id}")
+
+
+def _compare_consumer_group(connection, state, group_id):
+    group = state.groups[group_id]
+    described = connection.call("ConsumerGroupDescribe", 1, {"GroupIds": [group_id]})["Groups"][0]
+    expect_equal((described["GroupState"], len(described["Members"])), ("Stable", 1), f"state and size of {group_id}")
+    (row,) = described["Members"]
+    member = {"id": row["MemberId"], "instance_id": row["InstanceId"], "client_id": row["ClientId"]}
+    expect_equal((member, row["MemberEpoch"]), (group["member"], group["generation"]), f"member of {group_id}")
+    for field, value in group["subscription"].items():
+        expect_equal(row[field] or None, value or None, f"{field} in {group_id}")
+    partitions = list(range(len(state.topics[group["topic"]]["partitions"])))
+    for field in ("Assignment", "TargetAssignment"):
+        assigned = [(each["TopicName"], sorted(each["Partitions"])) for each in row[field]["TopicPartitions"]]
+        expect_equal(assigned, [(group["topic"], partitions)], f"{field} in {group_id}")
 
 
 def _compare_producers(connection, state):

@@ -1,43 +1,81 @@
 """The promise about stored data: this broker opens the data directories that earlier versions wrote.
 
-Each archive in data/<version>/ holds a data directory and the StoredState that was recorded while it was written.
+Each archive in data/<version>/ holds data directories and the StoredState that was recorded while they were written.
+This module checks those of a single node.
 """
 
+import contextlib
 import json
+import os
 import tarfile
 from pathlib import Path
 
 from tests.compatibility.stored_comparison import compare
+from tests.compatibility.stored_security import ScramListener
 from tests.compatibility.stored_state import RecordingClient, StoredState
+from tests.compatibility.stored_transactions import Transaction
 from tests.e2e.case import expect
-from tests.support import brokers
+from tests.support import brokers, journals
 from tests.support.connection import Connection
 
 ARCHIVES = Path(__file__).resolve().parent / "data"
 STATE_FILE = "state.json"
 
 
-def check_archive(archive, work_dir):
-    """Compares the opened directory, then extends it and compares it again after a crash and after a clean stop."""
+def read_state(archive):
+    with tarfile.open(archive) as files:
+        return StoredState(**json.load(files.extractfile(STATE_FILE)))
+
+
+def unpack(archive, work_dir, power_loss=False):
+    """Returns the state. A power loss removes the bytes of the segments that the killed broker had not synced."""
     with tarfile.open(archive) as files:
         files.extractall(work_dir)
-    state = StoredState(**json.loads((work_dir / STATE_FILE).read_text()))
-    broker = brokers.Pelton(work_dir)
-    try:
-        broker.start(state.settings)
+    state = read_state(archive)
+    if power_loss:
+        for name, size in state.synced_sizes.items():
+            expect((work_dir / name).stat().st_size > size, f"{name} has no unsynced bytes")
+            os.truncate(work_dir / name, size)
+    return state
+
+
+def check_archive(archive, work_dir, power_loss=False):
+    """Compares the opened directory, then extends it and compares it again after a crash and after a clean stop."""
+    state = unpack(archive, work_dir, power_loss)
+    with contextlib.closing(brokers.Pelton(work_dir)) as broker:
+        listener = ScramListener(broker)
+        broker.start(state.settings | listener.settings)
         for stop in (broker.kill9, broker.stop):
             with Connection(broker.port) as connection:
                 compare(connection, state)
-                _extend(RecordingClient(connection, state), label=f"before-{stop.__name__}")
+                extend(RecordingClient(connection, state), label=f"before-{stop.__name__}")
+            listener.log_in(state.users)
             stop()
             broker.start()
         with Connection(broker.port) as connection:
             compare(connection, state)
-    finally:
-        broker.close()
 
 
-def _extend(client, label):
+def check_power_loss(archive, work_dir):
+    """Acknowledged records that exist only in the journals return. As a control, they are lost without the journals."""
+    check_archive(archive, work_dir, power_loss=True)
+
+    state = unpack(archive, work_dir / "control", power_loss=True)
+    with contextlib.closing(brokers.Pelton(work_dir / "control")) as broker:
+        for journal in journals.live(broker.data_dir):
+            journal.unlink()
+        with Connection(broker.start(state.settings).port) as connection:
+            folders = (Path(name).parent.name.rpartition("-") for name in state.synced_sizes)
+            cut = [(topic, int(partition)) for topic, _, partition in folders if topic in state.topics]
+            expect(cut, "the power loss has cut only internal topics")
+            for topic, partition in cut:
+                log = state.topics[topic]["partitions"][partition]
+                end = connection.fetch(state.topic_id(topic), partition, log["start"], max_wait=0)["HighWatermark"]
+                expect(0 <= end < log["end"], f"{topic}-{partition} ends at {end} of {log['end']} without the journals")
+
+
+def extend(client, label):
+    """Continues everything that the state holds: logs, producers, transactions and groups."""
     state = client.state
     # The key is new, so a further round of compaction cannot change what a compacted topic holds.
     records = [(label.encode(), b"appended", ())]
@@ -48,9 +86,17 @@ def _extend(client, label):
     for producer in state.producers:
         if producer["batches"]:
             client.produce_idempotently(producer, records)
-    for group_id in state.groups:
+    for number, (name, stored) in enumerate(state.transactions.items()):
+        transaction = Transaction(client, name)
+        if stored["state"] == "Ongoing":
+            transaction.produce(stored["batches"][0][0], records).end(commit=number % 2 == 0)
+        else:
+            transaction.produce("transactional", records)
+    for group_id, group in state.groups.items():
+        if "subscription" in group:
+            client.reconcile(group_id)
         client.commit(group_id, label, 0, 1)
 
-    highest_id = max(producer["id"] for producer in state.producers)
+    highest_id = max(producer["id"] for producer in [*state.producers, *state.transactions.values()])
     new_id = client.new_producer(label)["id"]
     expect(new_id > highest_id, f"new producer id {new_id} is not above {highest_id}, which was already assigned")

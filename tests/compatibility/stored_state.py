@@ -9,7 +9,7 @@ import dataclasses
 import struct
 
 from tests.e2e.case import await_equal, expect_equal
-from tests.support import kafka_codec
+from tests.support import kafka_codec, transactional
 
 TOPIC_RESOURCE = 2
 _SET, _DELETE = 0, 1
@@ -23,13 +23,26 @@ class StoredState:
     # The static configuration that the directory is opened with.
     settings: dict
     # Name -> {"id", "partitions": [{"start", "end", "timestamp", "batches"}]}. "timestamp" is that of the last record.
+    # A partition with transactions also has "aborted", the base offsets of the aborted batches.
     topics: dict = dataclasses.field(default_factory=dict)
     # "<resource type>/<resource name>" -> {key: value} of the dynamic configuration.
     configs: dict = dataclasses.field(default_factory=dict)
     # Group id -> {"protocol_type", "generation", "member", "offsets": {"<topic>/<partition>": [offset, epoch, text]}}.
+    # A group of the consumer protocol also has "topic" and "subscription", and its "generation" is the member's epoch.
     groups: dict = dataclasses.field(default_factory=dict)
     # [{"id", "epoch", "topic", "next_sequence", "batches": [[base offset, batch]]}]. Each writes to partition 0.
     producers: list = dataclasses.field(default_factory=list)
+    # Transactional id -> {"id", "epoch", "version", "state", "sequences", "batches", "offsets"}. The open transaction
+    # has [topic, base offset] in "batches" and [group, topic, offset] in "offsets". Only partition 0 is used.
+    transactions: dict = dataclasses.field(default_factory=dict)
+    # The elements of CreateAcls requests.
+    acls: list = dataclasses.field(default_factory=list)
+    # [{"name", "mechanism", "password", "iterations"}] of the SCRAM credentials.
+    users: list = dataclasses.field(default_factory=list)
+    # [[{entity type: name}, {key: value}]] of the client quotas.
+    quotas: list = dataclasses.field(default_factory=list)
+    # The path of a segment in the archive -> its synced size. A power loss leaves the other bytes only in a journal.
+    synced_sizes: dict = dataclasses.field(default_factory=dict)
 
     def topic_id(self, topic):
         return bytes.fromhex(self.topics[topic]["id"])
@@ -54,20 +67,34 @@ def await_coordinator(connection, group_id):
 
 
 class RecordingClient:
-    """Each method changes the broker and makes the same change to the state."""
+    """Each method changes the broker and makes the same change to the state.
 
-    def __init__(self, connection, state):
+    The broker of the connection must lead every partition. New partitions get the brokers in `replicas`."""
+
+    def __init__(self, connection, state, replicas=(1,)):
         self.connection = connection
         self.state = state
+        self._placement = {"BrokerIds": list(replicas)}
 
     def create_topic(self, topic, partitions=1, configs=None):
-        topic_id = self.connection.create_topic(topic, partitions, configs)
+        request = {
+            "Name": topic,
+            "NumPartitions": -1,
+            "ReplicationFactor": -1,
+            "Assignments": [self._placement | {"PartitionIndex": index} for index in range(partitions)],
+            "Configs": [{"Name": key, "Value": str(value)} for key, value in (configs or {}).items()],
+        }
+        response = self.connection.call("CreateTopics", 7, {"timeoutMs": 30_000, "Topics": [request]})
+        topic_id = expect_success(response["Topics"][0], f"creating {topic}")["TopicId"]
+        for partition in range(partitions):
+            self.connection.wait_for_leader(topic_id, partition)
         self.state.topics[topic] = {"id": topic_id.hex(), "partitions": [_empty_log() for _ in range(partitions)]}
         self.state.configs[f"{TOPIC_RESOURCE}/{topic}"] = {key: str(value) for key, value in (configs or {}).items()}
 
     def add_partition(self, topic):
         partitions = self.state.topics[topic]["partitions"]
-        request = {"Topics": [{"Name": topic, "Count": len(partitions) + 1, "Assignments": None}], "TimeoutMs": 30_000}
+        topics = [{"Name": topic, "Count": len(partitions) + 1, "Assignments": [self._placement]}]
+        request = {"Topics": topics, "TimeoutMs": 30_000}
         expect_success(self.connection.call("CreatePartitions", 3, request)["Results"][0], "CreatePartitions")
         self.connection.wait_for_leader(self.state.topic_id(topic), len(partitions))
         partitions.append(_empty_log())
@@ -89,14 +116,17 @@ class RecordingClient:
         else:
             configs[key] = value
 
-    def produce(self, topic, partition, records, timestamp=None, **batch_fields):
-        """Appends one batch of (key, value, headers), 1 ms apart. Returns its base offset and the batch as sent."""
+    def produce(self, topic, partition, records, timestamp=None, send=None, **batch_fields):
+        """Appends one batch of (key, value, headers), 1 ms apart. Returns its base offset and the batch as sent.
+
+        `send` replaces Connection.produce."""
         log = self.state.topics[topic]["partitions"][partition]
         first = timestamp or log["timestamp"] + 1000
         last = first + len(records) - 1
         encoded = [kafka_codec.record(n, key, value, n, headers) for n, (key, value, headers) in enumerate(records)]
         batch = kafka_codec.batch(encoded, timestamp=first, max_timestamp=last, **batch_fields)
-        response = expect_success(self.connection.produce(self.state.topic_id(topic), partition, batch), "Produce")
+        send = send or self.connection.produce
+        response = expect_success(send(self.state.topic_id(topic), partition, batch), "Produce")
         base_offset = log["end"]
         expect_equal(response["BaseOffset"], base_offset, f"offset of a new batch in {topic}-{partition}")
         # The broker sets the base offset and the leader epoch and keeps all other bytes.
@@ -114,7 +144,7 @@ class RecordingClient:
         self.state.topics[topic]["partitions"][partition]["start"] = offset
 
     def new_producer(self, topic):
-        response = self.connection.call("InitProducerId", 4, {"TransactionalId": None})
+        response = transactional.call_when_ready(self.connection, "InitProducerId", 4, {"TransactionalId": None})
         expect_success(response, "InitProducerId")
         producer = {"id": response["ProducerId"], "epoch": 0, "topic": topic, "next_sequence": 0, "batches": []}
         self.state.producers.append(producer)
@@ -155,6 +185,36 @@ class RecordingClient:
         }
         group.update(protocol_type="consumer", generation=generation, member=member)
 
+    def join_consumer_group(self, group_id, topic, instance_id=None, pattern=None):
+        """Makes this client the only member of a group of the consumer protocol, with all partitions of the topic.
+
+        The client subscribes to `pattern` instead of the name if one is given. It must match only this topic."""
+        member = {"id": f"member-of-{group_id}", "instance_id": instance_id, "client_id": self.connection.client_id}
+        subscription = {"SubscribedTopicNames": [] if pattern else [topic], "SubscribedTopicRegex": pattern}
+        self._group(group_id).update(protocol_type="consumer", member=member, topic=topic, subscription=subscription)
+        self.reconcile(group_id)
+
+    def reconcile(self, group_id):
+        """Sends heartbeats until the member of a consumer group has confirmed all partitions of its topic."""
+        group = self.state.groups[group_id]
+        member, topic = group["member"], group["topic"]
+        partitions = list(range(len(self.state.topics[topic]["partitions"])))
+        identity = {"GroupId": group_id, "MemberId": member["id"], "InstanceId": member["instance_id"]}
+        request = identity | group["subscription"] | {"RebalanceTimeoutMs": 60_000}
+        wanted = [(self.state.topic_id(topic), partitions)]
+        confirmed = [{"TopicId": self.state.topic_id(topic), "Partitions": partitions}]
+
+        def heartbeat(owned):
+            body = request | {"MemberEpoch": group["generation"], "TopicPartitions": owned}
+            response = expect_success(self.connection.call("ConsumerGroupHeartbeat", 1, body), "the heartbeat")
+            group["generation"] = response["MemberEpoch"]
+            rows = response["Assignment"]["TopicPartitions"] if response["Assignment"] else []
+            return [(row["TopicId"], sorted(row["Partitions"])) for row in rows]
+
+        owned = confirmed if group["generation"] else []
+        await_equal(lambda: heartbeat(owned), wanted, f"assignment in {group_id}")
+        heartbeat(confirmed)
+
     def leave_group(self, group_id):
         group = self.state.groups[group_id]
         request = {"GroupId": group_id, "MemberId": group["member"]["id"]}
@@ -181,7 +241,7 @@ class RecordingClient:
         if member := group["member"]:
             request["GenerationIdOrMemberEpoch"] = group["generation"]
             request |= {"MemberId": member["id"], "GroupInstanceId": member["instance_id"]}
-        response = self.connection.call("OffsetCommit", 8, request)
+        response = self.connection.call("OffsetCommit", 9, request)
         expect_success(response["Topics"][0]["Partitions"][0], f"OffsetCommit of {group_id}")
         group["offsets"][f"{topic}/{partition}"] = [offset, epoch, metadata]
 

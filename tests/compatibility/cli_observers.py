@@ -1,0 +1,113 @@
+"""Observes the commands of pelton-cli, their options and JSON fields, and its exit codes."""
+
+import contextlib
+import json
+import re
+import shlex
+
+from tests.compatibility import monitoring_observers, stored_security
+from tests.compatibility.interface import json_fields
+from tests.support import brokers, log_tool, processes
+from tests.support.built import built
+from tests.support.connection import Connection
+
+# These run in this order, and all of them must succeed. The help does not list the properties in a fixed form.
+_COMMAND_LINES = (
+    "topic create orders --partitions 1 --config retention.ms=-1",
+    "topic list --json",
+    "topic describe orders --json",
+    "produce orders --reader-property parse.key=true --reader-property key.separator=/"
+    " --reader-property parse.headers=true --reader-property headers.delimiter=; --reader-property headers.separator=+"
+    " --reader-property headers.key.separator=- --reader-property null.marker=NULL --reader-property ignore.error=true",
+    "consume orders --exit-at-end --json",
+    "consume orders --exit-at-end --formatter-property print.timestamp=true --formatter-property print.partition=true"
+    " --formatter-property print.offset=true --formatter-property print.headers=true"
+    " --formatter-property print.key=true --formatter-property print.value=true --formatter-property key.separator=/"
+    " --formatter-property headers.separator=+ --formatter-property line.separator=;"
+    " --formatter-property null.literal=NULL",
+    "group list --json",
+    "group describe group --json",
+    "group reset-offsets billing --topic orders --to-earliest --execute --json",
+    "config set --topic orders retention.bytes=-1",
+    "config get --topic orders retention.bytes --json",
+    "user create alice",
+    "user set alice --mechanism SCRAM-SHA-256",
+    "user list --json",
+    "user delete alice",
+    "acl add --allow-principal User:alice --operation Read --topic orders --json",
+    "acl list --json",
+    "acl delete --principal User:alice --json",
+    "perf produce --topic orders --num-records 2 --record-size 10 --throughput -1 --json",
+    "perf consume --topic orders --num-records 2 --json",
+    "perf latency --topic orders --num-records 2 --record-size 10 --json",
+    "topic delete orders",
+)
+_INPUT = "header-text;key/value\n"  # It is a record, and also a password.
+
+
+def _run(*words):
+    return processes.run([built("tools/pelton-cli"), *words], timeout=60, check=False, input=_INPUT)
+
+
+def version_words(program):
+    """Returns the parts of the output of --version that a script can rely on."""
+    name, number, *_ = processes.run([program, "--version"], timeout=20).stdout.split()
+    return [f"first={name}", "second=" + re.sub(r"\d+", "N", number)]
+
+
+def observe(work_dir):
+    yield "cli output of --version", version_words(built("tools/pelton-cli"))
+    commands = re.findall(r"^  ([\w-]+(?: [\w-]+)?)  ", _run("--help").stdout, re.MULTILINE)
+    for command in commands:
+        yield f"cli {command}", re.findall(r"^  (--[\w-]+)", _run(*command.split(), "--help").stdout, re.MULTILINE)
+
+    with contextlib.closing(brokers.Pelton(work_dir)) as broker:
+        broker.start({"pelton.metrics.listener": "", "pelton.shards": 2} | stored_security.SETTINGS)
+        with Connection(broker.port) as connection:
+            monitoring_observers.create_samples(connection)
+        server = ["--bootstrap-server", broker.bootstrap]
+        for line in _COMMAND_LINES:
+            command, words = next(each for each in commands if line.startswith(f"{each} ")), shlex.split(line)
+            done = _run(*words, *server)
+            if done.returncode != 0:
+                raise AssertionError(f"pelton-cli {line} exited with {done.returncode}: {done.stderr}")
+            if properties := re.findall(r"-property ([\w.]+)=", line):
+                yield f"cli {command} properties", properties
+            if "--json" in words:
+                yield f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
+        yield from _exit_codes(broker, server)
+
+
+def _exit_codes(broker, server):
+    def codes(situations):
+        for situation, words in situations.items():
+            yield f"cli exit code for {situation}", [_run(*words).returncode]
+
+    topics, partition = ["topic", "list", *server], broker.data_dir / "topic-0"
+    yield from codes(
+        {
+            "--help": ["--help"],
+            "-h": ["topic", "list", "-h"],
+            "--version": ["--version"],
+            "no command": [],
+            "an unknown command": ["no-such-command"],
+            "an unknown option": [*topics, "--no-such-option"],
+            "an invalid value": ["topic", "create", "new", "--partitions", "many", *server],
+            "an invalid property": [*topics, "--command-property", "request.timeout.ms=long"],
+            "a misspelled property": [*topics, "--command-property", "request.timeout.m=1"],
+            "a missing properties file": [*topics, "--command-config", broker.work_dir / "missing"],
+            "an unknown topic": ["topic", "describe", "missing", *server],
+            "an unknown topic with --if-exists": ["topic", "delete", "missing", "--if-exists", *server],
+            "an existing topic": ["topic", "create", "topic", *server],
+            "an existing topic with --if-not-exists": ["topic", "create", "topic", "--if-not-exists", *server],
+            "an undelivered record": ["produce", "topic", "--command-property", "max.request.size=10", *server],
+            "a log directory in use": ["log", "verify", broker.data_dir],
+        }
+    )
+    broker.stop()
+    yield from codes({"an unreachable broker": [*topics, "--command-property", "default.api.timeout.ms=100"]})
+    checks = ("dump", "verify", "repair")
+    yield from codes({f"log {check} of an intact log": ["log", check, partition] for check in checks})
+    log_tool.flip(log_tool.segment(broker, partition.name), -1)
+    yield from codes({f"log {check} of a damaged log": ["log", check, partition] for check in checks})
+    yield from codes({"a completed repair": ["log", "repair", partition, "--execute"]})
