@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from tests.e2e.case import expect, expect_equal
-from tests.support import brokers
+from tests.support import brokers, processes, secured
 
 _ROOT = Path(__file__).resolve().parents[2]
 _SYMBOLS = Path(__file__).with_name("symbols.txt")
@@ -81,6 +81,23 @@ def released_functions_remain(installation, _folder):
     expect_equal(released - installation.symbols(), set(), "functions that have disappeared")
 
 
+def released_programs_work(installation, folder):
+    """Each program in released/ was written against the headers of the release whose name it has."""
+    sources = sorted(Path(__file__).with_name("released").glob("*.cc"))
+    expect(sources, "there is no released program")
+    libraries = installation.library.parent
+    flags = [f"-I{installation.prefix}/include", f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lpelton", "-pthread"]
+    for source in sources:
+        program, properties = folder / source.stem, folder / "client.properties"
+        _run("g++", *_STRICT, source, *flags, "-o", program)
+        with contextlib.closing(brokers.Pelton(folder / f"broker-{source.stem}")) as broker:
+            broker.binary = installation.prefix / "bin/pelton"
+            broker.start({"authorizer.class.name": secured.AUTHORIZER, "super.users": "User:ANONYMOUS"})
+            brokers.write_properties(properties, {"bootstrap.servers": broker.bootstrap})
+            output = processes.run([program, broker.bootstrap, properties], timeout=300).stdout
+            expect_equal(output, "passed\n", f"the output of {source.name}")
+
+
 def add_symbols(installation):
     heading = "# None of these released functions may disappear. tests/library/run --add-symbols adds new ones."
     known = set(_SYMBOLS.read_text().splitlines()[1:]) if _SYMBOLS.exists() else set()
@@ -122,6 +139,7 @@ DEFAULT = [
     headers_expose_nothing_internal,
     exports_only_the_public_api,
     released_functions_remain,
+    released_programs_work,
     example_with_pkg_config,
     example_with_cmake,
 ]
