@@ -94,7 +94,7 @@ class Inspection {
     Registrant registrant = registrant_of(*registration);
     if (registrant == Registrant::kPeltonMember) return 0;
     if (registrant != Registrant::kApacheKafka) return std::max(synced, registration->epoch + 1);
-    // Pelton 0.1.0 kept the registration of a killed Apache Kafka if the addresses were the same.
+    // Release 0ab409d kept the registration of a killed Apache Kafka if the addresses were the same.
     if (synced > 0) return registration->epoch < synced ? synced : 0;
     bool marks_are_newer = std::ranges::any_of(home_.marks_files, [&](const std::string& file) {
       return files_.modified_ms(file).value_or(0) > state_->last_timestamp();

@@ -224,7 +224,7 @@ def unused_features_are_accepted(context):
 
 @case(brokers=("pelton",))
 def taken_over_by_an_earlier_release(context):
-    """Pelton 0.1.0 accepted such directories and acknowledged records. They open until Apache Kafka runs again."""
+    """Release 0ab409d accepted such directories and acknowledged records. They open until Apache Kafka runs again."""
     directory = _kafka_directory(context)
     directory.set_voters(1, 2, 3)
     directory.log.append(_other_broker(), _tiering("orders", "true"))
