@@ -72,12 +72,28 @@ command_line_lib = static_library(
   dependencies : [base_dep, dependency('CLI11')],
 )
 
+# Only the two programs link this library, so a new commit relinks nothing else. Without --git-dir, sources that are
+# unpacked inside another repository would report that repository's commit.
+describe_commit = ['git', '--git-dir=' + meson.project_source_root() / '.git', '-C', meson.project_source_root(),
+  'describe', '--always', '--dirty', '--abbrev=8', '--exclude=*']
+version_lib = static_library(
+  'version',
+  vcs_tag(
+    command : import('fs').exists(meson.project_source_root() / '.git') ? describe_commit : ['false'],
+    fallback : 'unknown',
+    input : 'service/version.cc.in',
+    output : 'version.cc',
+  ),
+  cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
+  include_directories : root_include,
+)
+
 broker_program = executable(
   'pelton',
   'server/main.cc',
   cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
   link_args : broker_link_args,
-  link_with : command_line_lib,
+  link_with : [command_line_lib, version_lib],
   dependencies : broker_allocator + [broker_dep],
   install : true,
 )

@@ -7,8 +7,7 @@ cli_log_lib = static_library(
 cli_program = executable(
   'pelton-cli',
   folder_units ? custom_target(input : sources, output : 'cli.cc', kwargs : unit_of) : sources,
-  cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
-  link_with : cli_log_lib,
+  link_with : [cli_log_lib, version_lib],
   dependencies : client_dep,
   install : true,
 )

@@ -36,6 +36,7 @@
 #include "broker/service/startup_deadline.h"
 #include "broker/service/supervision.h"
 #include "broker/service/systemd_notify.h"
+#include "broker/service/version.h"
 #include "reactor/base/log.h"
 #include "reactor/base/log_format.h"
 #include "reactor/base/printable.h"
@@ -200,7 +201,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
 
 int run(int argc, char** argv) {
   posix::ignore_sigpipe();  // sendfile and splice cannot suppress it.
-  auto command = read_command_line(argc, argv, PELTON_VERSION);
+  auto command = read_command_line(argc, argv, version_with_commit());
   if (!command) return command.error();
   if (command->check_config) return check_config(command->sources);
   std::vector<std::string> notices;

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/service/version.h"
 #include "tools/cli/command.h"
 #include "tools/cli/log_commands.h"
 #include "tools/cli/terminal.h"
@@ -65,7 +66,7 @@ int run_tool(std::span<const std::string_view> words) {
     print_to_stderr(overview(commands));
     return kExitUsage;
   }
-  if (words[0] == "--version") return exit_code(print("pelton-cli " PELTON_VERSION "\n"));
+  if (words[0] == "--version") return exit_code(print(fmt::format("pelton-cli {}\n", broker::version_with_commit())));
 
   std::string family = fmt::format("{} ", words[0]);
   std::string subcommands;

@@ -38,7 +38,9 @@ def file_system(path):
 
 def _pelton():
     version = _output([brokers.pelton_binary(), "--version"], r"(\d+\.\d+\S*)")
-    commit = _output(["git", "-C", processes.ROOT, "describe", "--always", "--dirty"], r"(\S+)")
+    commit = _output([brokers.pelton_binary(), "--version"], r"\(commit (\S+)\)")
+    if commit == "?":
+        commit = _output(["git", "-C", processes.ROOT, "describe", "--always", "--dirty"], r"(\S+)")
     return f"{version}, commit {commit}"
 
 

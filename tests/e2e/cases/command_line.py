@@ -1,13 +1,15 @@
 """The program itself: what it tells without a broker, a machine that does not let it start, and tools/run."""
 
 import errno
+import re
 import shutil
 import signal
 import subprocess
 import sys
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import brokers, processes, wire
+from tests.support import brokers, metrics, processes, status, wire
+from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.known_log import KnownLog
 
@@ -39,6 +41,19 @@ def help_and_version(context):
     told = processes.run([brokers.pelton_binary(), "--version"], timeout=20, cwd=folder).stdout
     expect(told.startswith("pelton ") and told.count("\n") == 1, told)
     expect_equal(list(folder.iterdir()), [], "files")
+
+
+@case(brokers=("pelton",))
+def version_and_commit(context):
+    """--version adds the commit of a Git checkout. The metric and the status page have only the project's version."""
+    number = re.search(r"^  version : '(.*)',", (processes.ROOT / "meson.build").read_text(), re.MULTILINE)[1]
+    commit = r" \(commit [0-9a-f]{8,}(-dirty)?\)" if (processes.ROOT / ".git").exists() else ""
+    for name, program in {"pelton": brokers.pelton_binary(), "pelton-cli": built("tools/pelton-cli")}.items():
+        printed = processes.run([program, "--version"], timeout=20).stdout
+        expect(re.fullmatch(f"{name} {re.escape(number)}{commit}\n", printed), printed)
+    broker = context.own(metrics.listener())
+    expect_equal(metrics.value(broker, "pelton_build_info", version=number), 1, "pelton_build_info")
+    expect_equal(status.get(broker, "overview")["version"], number, "version on the status page")
 
 
 @case(smoke=True, brokers=("pelton",))
