@@ -83,6 +83,11 @@ bool set_option(int fd, int level, int option, int value) {
   return ::setsockopt(fd, level, option, &value, sizeof value) == 0;
 }
 
+// Keepalive ends a connection whose peer has vanished, and keeps an idle one open in firewalls, as in Apache Kafka.
+bool set_connection_options(int fd) {
+  return set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1) && set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
 // A shared port must be shared from the first socket on. That one must not get a port that strangers have, though,
 // whether it is given or picked by the kernel: its sharing starts after that.
 bool bind_port(int fd, RawAddress& raw, PortUse use) {
@@ -96,7 +101,7 @@ Result<SocketFd> listen_raw(RawAddress raw, int backlog, ListenerMode mode, Port
   int fd = ::socket(raw.storage.ss_family, type, 0);
   if (fd < 0) return last_sys_error();
   bool v6 = raw.storage.ss_family == AF_INET6;
-  bool ready = set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1) &&
+  bool ready = set_connection_options(fd) &&
                (!v6 || set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, dual_stack ? 0 : 1)) &&
                bind_port(fd, raw, use) && ::listen(fd, backlog) == 0;
   if (ready) return fd;
@@ -177,7 +182,7 @@ Result<SocketFd> start_connect(const SocketAddress& address) {
   if (!raw) return std::unexpected(raw.error());
   int fd = ::socket(raw->storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return last_sys_error();
-  if (set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1) &&
+  if (set_connection_options(fd) &&
       (::connect(fd, raw->get(), raw->length) == 0 || errno == EINPROGRESS || errno == EINTR))
     return fd;
   int error = errno;

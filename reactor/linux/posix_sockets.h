@@ -19,8 +19,8 @@ enum class ListenerMode { kBlocking, kNonBlocking };
 // Shared: on a port where this process listens already (SO_REUSEPORT).
 enum class PortUse { kOwn, kShared };
 
-// TCP_NODELAY, which accepted sockets inherit. An empty host listens on every IPv4 and IPv6 address, or IPv4 alone
-// where the kernel has no IPv6.
+// Sets TCP_NODELAY and SO_KEEPALIVE, which accepted sockets inherit. An empty host listens on every IPv4 and IPv6
+// address, or IPv4 alone where the kernel has no IPv6.
 Result<SocketFd> listen(const SocketAddress& address, int backlog, ListenerMode mode, PortUse use = PortUse::kOwn);
 // Whether a listener could have the address for itself.
 Status check_free(const SocketAddress& address);

@@ -4,6 +4,9 @@
 #include <thread>
 
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,6 +30,23 @@ struct Listener {
   SocketFd socket{};
   SocketAddress address;
 };
+
+TEST(PosixSockets, BothEndsOfAConnectionHaveNoDelayAndKeepalive) {
+  Listener listener;
+  auto outgoing = posix::start_connect(listener.address);
+  ASSERT_TRUE(outgoing.has_value());
+  for (int end : {static_cast<int>(*outgoing), ::accept(static_cast<int>(listener.socket), nullptr, nullptr)}) {
+    auto is_on = [end](int level, int option) {
+      int value = 0;
+      socklen_t size = sizeof value;
+      return ::getsockopt(end, level, option, &value, &size) == 0 && value != 0;
+    };
+    EXPECT_TRUE(is_on(IPPROTO_TCP, TCP_NODELAY));
+    EXPECT_TRUE(is_on(SOL_SOCKET, SO_KEEPALIVE));
+    ::close(end);
+  }
+  listener.close();
+}
 
 struct Nobody {
   void on_accept(int32_t) {}
