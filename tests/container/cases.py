@@ -204,8 +204,12 @@ def volume_at_the_default_path_of_apache_kafka_is_used(context):
     data = context.new_folder("data", 0o777)
     container = context.serve(
         mounts={"/tmp/kraft-combined-logs": data},
-        env={"KAFKA_LISTENERS": "", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9292"},
-        command=["/etc/kafka/docker/run", "--override", "pelton.metrics.listener="],
+        env={"KAFKA_LISTENERS": ""},
+        command=[
+            "/etc/kafka/docker/run",
+            "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9292",
+            *("--override", "pelton.metrics.listener="),
+        ],
     )
     expect_round_trip(port=9292)
     Connection(9292, host="127.0.0.2").close()  # The derived listener binds more than the advertised address.
