@@ -54,7 +54,7 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kController: return "Ignored: only an Apache Kafka controller uses this setting.";
     case KeyUse::kQuorum: return "Ignored: Pelton is not a voter, and uses fixed settings to follow a quorum.";
     case KeyUse::kThreads: return "Ignored: Pelton uses one thread per shard instead of Kafka's thread pools.";
-    case KeyUse::kReplication: return "Ignored: replication uses its own socket buffers and rate windows.";
+    case KeyUse::kReplication: return "Ignored: replication uses its own rate windows.";
     case KeyUse::kSecurity: return "Ignored: Kerberos and delegation tokens are not supported.";
     case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
     case KeyUse::kNewGroups:

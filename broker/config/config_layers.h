@@ -17,6 +17,7 @@ struct ConfigLayers {
   ConfigTexts from_files;       // everything that was there when the process started
   ConfigTexts dynamic_default;  // persisted, for all brokers
   ConfigTexts dynamic_broker;   // persisted, for this broker
+  ConfigTexts java;             // The JVM's properties (java_properties.h). They are never described or shown.
 };
 
 // The spellings of the setting that `name` belongs to, the strongest first; `name` alone for most keys.

@@ -55,10 +55,11 @@ int32_t number_for(const ConfigLayers& layers, std::string_view listener, std::s
 Result<AddressLimits, std::string> parse_address_limits(std::string_view text) {
   AddressLimits limits;
   for (std::string_view element : split_list(text)) {
+    if (element.empty()) continue;
     size_t colon = element.rfind(':');
-    std::string_view host = element.substr(0, std::min(colon, element.size()));
+    std::string_view host = trimmed(element.substr(0, std::min(colon, element.size())));
     if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    std::string_view digits = colon == std::string_view::npos ? std::string_view() : element.substr(colon + 1);
+    std::string_view digits = colon == std::string_view::npos ? "" : trimmed(element.substr(colon + 1));
     int32_t count = -1;
     auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), count);
     if (!is_host(host) || digits.empty() || error != std::errc() || end != digits.data() + digits.size() ||

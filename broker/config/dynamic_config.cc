@@ -8,6 +8,8 @@
 #include "broker/config/config_fault.h"
 #include "broker/config/dynamic_listeners.h"
 #include "broker/config/keys.h"
+#include "broker/config/revocation_settings.h"
+#include "broker/config/url_text.h"
 
 namespace pelton::broker {
 namespace {
@@ -15,7 +17,7 @@ namespace {
 using Outcome = Result<void, std::string>;
 
 std::string shown(const BrokerKey& key, std::string_view name, std::string_view text) {
-  return fmt::format("{}={}", name, key.sensitive() ? kHidden : text);
+  return fmt::format("{}={}", name, key.sensitive() ? std::string(kHidden) : value_without_url_secrets(name, text));
 }
 
 // Names would have to be looked up, and shards do not wait.
@@ -32,7 +34,7 @@ Outcome check_addresses(std::string_view text) {
 }
 
 // One key by itself.
-Outcome check_one(std::string_view name, std::string_view text, bool per_broker) {
+Outcome check_one(const ConfigTexts& files, std::string_view name, std::string_view text, bool per_broker) {
   std::string_view base = without_listener(name);
   const BrokerKey* key = find_broker_key(base);
   if (key == nullptr) {
@@ -40,13 +42,16 @@ Outcome check_one(std::string_view name, std::string_view text, bool per_broker)
     if (!near.empty()) return fail(fmt::format("unknown key {}; did you mean {}?", name, near));
     return {};  // for a plugin, as far as Apache Kafka is concerned
   }
-  if (key->mode == UpdateMode::kReadOnly && base == name) {
+  if (key->mode == UpdateMode::kReadOnly && (base == name || base == kCrlLocationKey)) {
     return fail(fmt::format("{} cannot be changed while the broker is running", name));
   }
   // A client must not choose the files, URLs or classes that verify logins, or extend the lifetime of sessions.
   bool is_oauth = base.starts_with("sasl.oauthbearer.") || name.ends_with(".oauthbearer.sasl.jaas.config");
   bool is_class = base.starts_with("sasl.") && key->rule.type == ConfigType::kClass;
-  if (is_oauth || is_class || base == "connections.max.reauth.ms") {
+  // Tools that send a broker's whole configuration repeat the values of the file.
+  auto in_file = files.find(name);
+  bool repeats_file = in_file != files.end() && in_file->second == trimmed(text);
+  if ((is_oauth || is_class || base == "connections.max.reauth.ms") && !repeats_file) {
     return fail(fmt::format("{} cannot be set dynamically; set it in the file and restart the broker", name));
   }
   if (is_listener_security_key(name)) {
@@ -91,10 +96,11 @@ void lay_over(const ConfigTexts& texts, ConfigTexts& all) {
   }
 }
 
-ConfigTexts sound_part(const ConfigTexts& texts, bool per_broker, std::vector<std::string>* left_out) {
+ConfigTexts sound_part(const ConfigTexts& files, const ConfigTexts& texts, bool per_broker,
+                       std::vector<std::string>* left_out) {
   ConfigTexts sound;
   for (const auto& [name, text] : texts) {
-    if (auto done = check_one(name, text, per_broker)) {
+    if (auto done = check_one(files, name, text, per_broker)) {
       sound[name] = text;
     } else if (left_out != nullptr) {
       left_out->push_back("dynamic configuration: " + done.error());
@@ -158,8 +164,8 @@ Outcome check_listeners(const BrokerConfig& now, const ConfigTexts& texts) {
 BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& defaults,
                           const ConfigTexts& of_this_broker, std::vector<std::string>* left_out) {
   BrokerConfig config = from_files;
-  config.layers.dynamic_default = sound_part(defaults, false, left_out);
-  config.layers.dynamic_broker = sound_part(of_this_broker, true, left_out);
+  config.layers.dynamic_default = sound_part(config.layers.from_files, defaults, false, left_out);
+  config.layers.dynamic_broker = sound_part(config.layers.from_files, of_this_broker, true, left_out);
   leave_out_conflicts(config.layers, left_out);
   use_dynamic_listeners(config, left_out);
   ConfigTexts dynamic = config.layers.dynamic_default;
@@ -173,7 +179,7 @@ BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& def
 
 Outcome check_dynamic(const BrokerConfig& now, const ConfigTexts& texts, bool per_broker) {
   for (const auto& [name, text] : texts) {
-    if (auto done = check_one(name, text, per_broker); !done) return done;
+    if (auto done = check_one(now.layers.from_files, name, text, per_broker); !done) return done;
   }
   std::vector<KeyProblem> problems = problems_of(now.layers.from_files, per_broker ? now.layers.dynamic_default : texts,
                                                  per_broker ? texts : now.layers.dynamic_broker);

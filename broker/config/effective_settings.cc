@@ -6,6 +6,7 @@
 #include "broker/config/describe.h"
 #include "broker/config/keys.h"
 #include "broker/config/providers.h"
+#include "broker/config/url_text.h"
 
 namespace pelton::broker {
 namespace {
@@ -56,6 +57,7 @@ std::vector<EffectiveSetting> effective_settings(const BrokerConfig& config, Pro
       setting.is_hidden = true;
       setting.value = kHidden;
     }
+    if (setting.value) setting.value = value_without_url_secrets(setting.key, *setting.value);
     setting.is_ignored = key != nullptr ? !key->acts_in(config.cluster.enabled) : !is_provider_key(described.name);
     if (std::string_view synonym = stronger_synonym(config, described.name); !synonym.empty()) {
       setting.origin.append("; overridden by ").append(synonym);

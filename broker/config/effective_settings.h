@@ -12,7 +12,8 @@ namespace pelton::broker {
 
 struct EffectiveSetting {
   std::string key;
-  // Empty if the key has no value. The value of a secret is "[hidden]".
+  // Empty if the key has no value. The value of a secret is "[hidden]", and so are the parts of a URL that can hold
+  // one.
   std::optional<std::string> value;
   // For example "server.properties line 3", "KAFKA_NODE_ID", "--override", "server.properties line 7 (provider env)",
   // "dynamic, this broker", "dynamic, all brokers" or "default".

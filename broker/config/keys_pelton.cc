@@ -88,6 +88,9 @@ constexpr BrokerKey kPeltonTable[] = {
          "Number of shards (event loop threads); 0 = one per core that the cpuset and the CPU quota allow, but at most "
          "one per 64 MiB of a memory limit.",
          number<&B::shards>),
+    acts("pelton.ssl.crl.location", any(kString), kNull, kLow, kReadOnly,
+         "PEM or DER file with certificate revocation lists. If it is set, the certificates of clients and of other "
+         "nodes need a current list of their CA. Reloaded when it changes."),
     acts("pelton.status.hosts", checked(kList, "a list of host names, without a scheme or a path", check_host_names),
          "", kLow, kReadOnly,
          "Further host names under which browsers may open the status page.",

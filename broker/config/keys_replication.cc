@@ -74,7 +74,10 @@ constexpr BrokerKey kReplicationTable[] = {
         "With org.apache.kafka.common.replica.RackAwareReplicaSelector, consumers read from a replica in their "
         "own rack. No other class is supported.",
         replica_selector)),
-    idle(kReplication, "replica.socket.receive.buffer.bytes", any(kInt), "65536", kHigh, kReadOnly),
+    in_cluster(acts(
+        "replica.socket.receive.buffer.bytes", any(kInt), "65536", kHigh, kReadOnly,
+        "Receive buffer size (SO_RCVBUF) of connections to other brokers. Applies only if set and positive; otherwise "
+        "the kernel tunes the buffer.")),
     in_cluster(acts(
         "replica.socket.timeout.ms", any(kInt), "30000", kHigh, kReadOnly,
         "Time that a leader has to respond to a follower.",

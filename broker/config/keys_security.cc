@@ -45,7 +45,7 @@ constexpr BrokerKey kSecurityTable[] = {
          "Whether clients present a certificate: none, requested (clients without one are "
          "User:ANONYMOUS) or required."),
     acts("ssl.enabled.protocols", any(kList), "TLSv1.2,TLSv1.3", kMedium, kPerBroker,
-         "Enabled TLS versions: TLSv1.2, TLSv1.3."),
+         "Enabled TLS versions: TLSv1.2, TLSv1.3. Older versions are skipped with a warning."),
     in_cluster(acts(
         "ssl.endpoint.identification.algorithm", any(kString), "https", kLow, kPerBroker,
         "If it is empty, the broker does not check that the certificate of another node names that node's host.")),

@@ -180,16 +180,17 @@ Result<SocketAddress, std::string> parse_bind_address(std::string_view text) {
 Result<std::map<std::string, std::string>, std::string> parse_protocol_map(std::string_view text) {
   std::map<std::string, std::string> protocols;
   for (const std::string& part : split_list(text)) {
+    if (part.empty()) continue;
     size_t colon = part.rfind(':');
     if (colon == std::string::npos || colon == 0) {
       return fail(fmt::format("listener.security.protocol.map: \"{}\" is not NAME:PROTOCOL", part));
     }
-    std::string protocol = upper(std::string_view(part).substr(colon + 1));
+    std::string protocol = upper(trimmed(std::string_view(part).substr(colon + 1)));
     if (protocol != "PLAINTEXT" && protocol != "SSL" && protocol != "SASL_PLAINTEXT" &&
         protocol != "SASL_SSL") {
       return fail(fmt::format("listener.security.protocol.map: {}: no such protocol", protocol));
     }
-    protocols[upper(std::string_view(part).substr(0, colon))] = protocol;
+    protocols[upper(trimmed(std::string_view(part).substr(0, colon)))] = protocol;
   }
   return protocols;
 }

@@ -1,6 +1,7 @@
 #include "broker/config/load_config.h"
 
 #include <algorithm>
+#include <cctype>
 #include <map>
 #include <set>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "broker/config/config_value.h"
 #include "broker/config/derived_listeners.h"
 #include "broker/config/group_keys.h"
+#include "broker/config/java_option_rules.h"
 #include "broker/config/keys.h"
 #include "broker/config/direct_listeners.h"
 #include "broker/config/listeners.h"
@@ -21,10 +23,12 @@
 #include "broker/config/placeholders.h"
 #include "broker/config/properties.h"
 #include "broker/config/providers.h"
+#include "broker/config/revocation_settings.h"
 #include "broker/config/settings.h"
 #include "broker/config/single_node.h"
 #include "broker/config/stored_data.h"
 #include "broker/config/topic_keys.h"
+#include "broker/config/url_text.h"
 #include "broker/config/ssl_texts.h"
 #include "broker/config/super_users.h"
 
@@ -36,7 +40,7 @@ namespace {
 bool is_unsafe_to_miss(std::string_view key) {
   return key.starts_with("log.retention.") || key == "log.cleanup.policy" || key == "authorizer.class.name" ||
          key == "ssl.client.auth" || key == kProtocolMapKey || key == "log.dir" || key == "log.dirs" ||
-         key == "metadata.log.dir" || key == "listeners";
+         key == "metadata.log.dir" || key == "listeners" || key == kCrlLocationKey;
 }
 
 // A JAAS value that lacks a line continuation turns into keys such as password and user_alice.
@@ -87,6 +91,7 @@ class Loader {
       check_single_node(merged_.settings, config_, findings_);
     }
     check_unsupported();
+    apply_java_options(read_java_options(sources_.environment, findings_), config_, findings_);
     check_listener_prefixes();
     warn_of_client_auth();
     for (const KeyProblem& problem : check_between_keys(values_)) fail(problem.key, problem.why);
@@ -103,7 +108,8 @@ class Loader {
 
   void fail(const Setting& setting, std::string_view why) {
     const BrokerKey* key = find_broker_key(without_listener(setting.key));
-    std::string_view shown = key != nullptr && key->sensitive() ? kHidden : setting.value;
+    std::string shown = key != nullptr && key->sensitive() ? std::string(kHidden)
+                                                           : value_without_url_secrets(setting.key, setting.value);
     errors_.push_back(fmt::format("{}: {}={}: {}", setting.place, setting.key, shown, why));
   }
   void fail(std::string_view key, std::string_view why) {
@@ -116,7 +122,13 @@ class Loader {
   void judge(const Setting& setting) {
     const BrokerKey* key = find_broker_key(without_listener(setting.key));
     if (key == nullptr) return judge_unknown(setting);
-    auto value = parse_value(key->rule, setting.value);
+    if (key->name == kCrlLocationKey && key->name != setting.key)
+      return fail(setting, fmt::format("revocation lists apply to all listeners; set {}", kCrlLocationKey));
+    std::string text = setting.value;
+    // Apache Kafka reads a listener's own ssl.client.auth in any case.
+    if (key->name == "ssl.client.auth" && key->name != setting.key)
+      for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    auto value = parse_value(key->rule, text);
     // Apache Kafka does not read the replication rates from a file, so a working file may hold any value.
     if (!value && key->internal && (key->name.ends_with(".throttled.rate") || key->name.ends_with(".per.second"))) {
       return notices_.push_back(fmt::format("{}: {} is ignored: {}", setting.place, setting.key, value.error()));
@@ -175,7 +187,7 @@ class Loader {
     }
     if (!near.empty()) {
       bool secret = misplaced || find_broker_key(near)->sensitive() || resembles_secret(spelling);
-      std::string_view shown = secret ? kHidden : setting.value;
+      std::string shown = secret ? std::string(kHidden) : value_without_url_secrets(near, setting.value);
       errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, name, shown, near));
       return;
     }

@@ -1,4 +1,5 @@
 sources = files(
+  'anonymous_super_user.cc',
   'broker_values.cc',
   'client_metrics_keys.cc',
   'cluster_member.cc',
@@ -18,6 +19,8 @@ sources = files(
   'file_text.cc',
   'group_keys.cc',
   'initial_scram_users.cc',
+  'java_option_rules.cc',
+  'java_options.cc',
   'keys.cc',
   'keys_groups.cc',
   'keys_log.cc',
@@ -46,4 +49,5 @@ sources = files(
   'stored_data.cc',
   'topic_keys.cc',
   'topic_replication.cc',
+  'url_text.cc',
 )

@@ -35,10 +35,16 @@ bool is_listener_ssl_key(std::string_view key) {
   return known != nullptr && known->acts() && (key.starts_with("ssl.") || key == kOffload);
 }
 
-SslTexts::SslTexts(const ConfigLayers& layers, std::string_view listener) {
+SslTexts::SslTexts(const ConfigLayers& layers, std::string_view listener)
+    : revocation_(RevocationSettings::of(layers)) {
   for (const BrokerKey* key : broker_keys()) {
     if (is_listener_ssl_key(key->name)) texts_[key->name] = text_for(layers, listener, *key);
   }
+  if (given("ssl.truststore.location") || given("ssl.truststore.certificates")) return;
+  if (!layers.java.contains(java::kTrustStore)) return;
+  auto of_jvm = [&](std::string_view name) { return SslText{std::string(name), java::property(layers.java, name)}; };
+  set("ssl.truststore.location", of_jvm(java::kTrustStore));
+  set("ssl.truststore.password", of_jvm(java::kTrustStorePassword));
 }
 
 const SslText& SslTexts::at(std::string_view key) const {

@@ -5,8 +5,10 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "broker/config/config_layers.h"
+#include "broker/config/revocation_settings.h"
 
 namespace pelton::broker {
 
@@ -23,6 +25,8 @@ class SslTexts {
   const std::string& value(std::string_view key) const { return at(key).value; }
   bool flag(std::string_view key) const;
   bool given(std::string_view key) const { return !value(key).empty(); }
+  void set(std::string_view key, SslText text) { texts_.at(key) = std::move(text); }
+  const RevocationSettings& revocation() const { return revocation_; }
   // "key=value: why", a secret hidden.
   std::string complaint(std::string_view key, std::string_view why) const;
   // In the order of the keys.
@@ -33,6 +37,7 @@ class SslTexts {
 
  private:
   std::map<std::string_view, SslText> texts_;  // by the names of the table of keys
+  RevocationSettings revocation_;
 };
 
 // Whether a listener can have its own, and this broker heeds it: listener.name.<listener>.<key>.

@@ -5,9 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/anonymous_super_user.h"
 #include "broker/config/listeners.h"
 #include "broker/listener/tls_watch.h"
 #include "broker/net/connection_set.h"
+#include "broker/sasl/sasl_shard.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
@@ -45,6 +47,7 @@ bool Listening::holds(const SocketAddress& address) const {
 
 Result<void, std::string> Listening::start(const BrokerConfig& of_files,
                                            std::vector<std::unique_ptr<BrokerShard>>& shards) {
+  for (auto& there : shards) there->sasl->start();
   for (const auto* group : {&of_files.listeners, &of_files.controller_listeners}) {
     for (const ListenerConfig& listener : *group) {
       if (!is_wanted(listener)) continue;
@@ -114,6 +117,7 @@ void Listening::note_open(const Errand& done) {
   else
     log_info("Listening on {}://{}", listener.name, SocketAddress{listener.bind.host, done.port}.to_string());
   if (listener.tls) log_info("{}: outgoing data is encrypted {}", listener.name, encrypts(here_, listener));
+  if (auto warning = anonymous_super_user_warning(here_.config, listener)) log_warn("{}", *warning);
 }
 
 // ---------------------------------------------------------------- while the broker runs
@@ -141,7 +145,7 @@ void Listening::go_on() {
   for (const ListenerConfig& each : here_.config.listeners) {
     if (std::ranges::count(open_, each) > 0 || std::ranges::count(put_off_, each.name) > 0) continue;
     if (each.tls) {
-      texts_.emplace(here_.config.layers, each.name);
+      texts_ = here_.sasl->tls_settings(each.name);
       if (!here_.helpers->submit(here_.shard, job_, {})) {
         put_off_.push_back(each.name);
         continue;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/sasl/sasl_shard.h"
 #include "broker/security/tls_contexts.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
@@ -115,7 +116,7 @@ void TlsWatch::look() {
   for (Watched& each : watched_) {
     warn_of_end(each);
     looks_.push_back(
-        {each.listener, SslTexts(here_.config.layers, each.listener), each.tls, each.last_seen, each.refused});
+        {each.listener, here_.sasl->tls_settings(each.listener), each.tls, each.last_seen, each.refused});
   }
   if (looks_.empty() || !here_.helpers->submit(here_.shard, job_, {})) start_timer();
 }

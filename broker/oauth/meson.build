@@ -1,5 +1,4 @@
 sources = files(
-  'http_get.cc',
   'initial_response.cc',
   'json.cc',
   'jwt.cc',

@@ -1,18 +1,15 @@
 #include "broker/oauth/settings.h"
 
 #include <fmt/format.h>
-#include <openssl/pem.h>
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <initializer_list>
-#include <memory>
 #include <utility>
 
-#include "broker/oauth/http_get.h"
+#include "broker/config/url_text.h"
+#include "broker/security/crl_cache.h"
+#include "broker/security/http_options.h"
 #include "reactor/base/log.h"
-#include "reactor/tls/key_store.h"
 #include "reactor/tls/store_file.h"
 
 namespace pelton::broker::oauth {
@@ -96,26 +93,10 @@ ClaimRules read_claim_rules(SettingsReader& reader) {
   return rules;
 }
 
-// `rest` is the URL after "file:".
-Result<std::string, std::string> path_of_file_url(std::string_view rest) {
-  if (rest.starts_with("//localhost/")) rest.remove_prefix(std::string_view("//localhost").size());
-  if (rest.starts_with("///")) rest.remove_prefix(2);
-  if (rest.empty() || rest.starts_with("//")) return std::unexpected("a file URL must look like file:///path");
-  std::string path;
-  for (; !rest.empty(); rest.remove_prefix(1)) {
-    uint8_t byte = 0;
-    bool escaped = rest.front() == '%' && rest.size() >= 3 &&
-                   std::from_chars(rest.data() + 1, rest.data() + 3, byte, 16).ptr == rest.data() + 3 && byte != 0;
-    path.push_back(escaped ? static_cast<char>(byte) : rest.front());
-    if (escaped) rest.remove_prefix(2);
-  }
-  return path;
-}
-
-Result<void, std::string> use_file(std::string_view rest, KeySource::Options& options) {
-  Result<std::string, std::string> path = path_of_file_url(rest);
+Result<void, std::string> use_file(std::string_view url, KeySource::Options& options) {
+  Result<std::string, std::string> path = path_of_file_url(url);
   if (!path) return std::unexpected(std::move(path.error()));
-  options.name = *path;
+  options.name = url_without_secrets("file:" + *path).substr(std::string_view("file:").size());
   options.refresh = std::min(options.refresh, kFileRefresh);
   options.max_backoff = std::min(options.max_backoff, kFileRefresh);
   options.request_interval = kFileRequestInterval;
@@ -127,61 +108,44 @@ Result<void, std::string> use_file(std::string_view rest, KeySource::Options& op
   return {};
 }
 
-// As in Apache Kafka, the truststore for the JWKS server is set by options of the listener's JAAS entry. The result is
-// empty if there is none.
-Result<std::string, std::string> read_trusted_pem(const sasl::MechanismSettings& from) {
-  auto option = [&](std::string_view name) {
-    const std::string* found = from.jaas_option(name);
-    return found == nullptr ? std::string() : *found;
-  };
-  std::string path = option("ssl.truststore.location");
-  StoreFile file = path.empty() ? StoreFile{option("ssl.truststore.certificates"), {}} : read_store_file(path);
-  if (path.empty() && file.bytes.empty()) return std::string();
-  auto unusable = [&](std::string_view why) {
-    return std::unexpected(
-        fmt::format("the truststore {} is unusable: {}", path.empty() ? "in the JAAS options" : path, why));
-  };
-  if (!file.error.empty()) return unusable(file.error);
-  auto store =
-      read_key_store(file.bytes, {.store = option("ssl.truststore.password"), .key = {}}, path, StoreUse::kTruststore);
-  if (!store) return unusable(store.error().why);
-  std::unique_ptr<BIO, FreeWith<BIO_free>> pem(BIO_new(BIO_s_mem()));
-  for (const StoredCertificate& entry : store->certificates)
-    if (entry.trusted && PEM_write_bio_X509(pem.get(), entry.certificate.get()) != 1)
-      return unusable("a certificate cannot be encoded");
-  char* data = nullptr;
-  long size = BIO_get_mem_data(pem.get(), &data);
-  if (size <= 0) return unusable("it holds no trusted certificate");
-  return std::string(data, static_cast<size_t>(size));
+// As in Apache Kafka, the stores for the key server are set by options of the listener's JAAS entry.
+ConfigTexts read_ssl_options(const sasl::MechanismSettings& from) {
+  ConfigTexts options;
+  for (const proto::sasl::JaasEntry& entry : from.jaas) options.insert(entry.options.begin(), entry.options.end());
+  return options;
 }
 
-// `rest` is the URL after the scheme and its colon.
-Result<void, std::string> use_server(const sasl::MechanismSettings& from, std::string_view scheme,
-                                     std::string_view rest, KeySource::Options& options) {
-  std::string_view authority = rest.starts_with("//") ? rest.substr(2, rest.find_first_of("/?#", 2) - 2) : "";
-  if (authority.empty()) return std::unexpected("the URL has no host");
-  if (authority.contains('@')) return std::unexpected("the URL must not contain a user name or password");
-  if (std::ranges::any_of(rest, [](unsigned char byte) { return byte <= ' '; }))
-    return std::unexpected("the URL must not contain white space");
-  HttpRequest request{.url = fmt::format("{}:{}", scheme, rest),
-                      .trusted_pem = {},
-                      .max_bytes = kMaxKeySetBytes,
-                      .timeout = kDownloadTimeout};
-  // The query can hold an API key.
-  options.name = request.url.substr(0, request.url.find('?'));
-  if (scheme == "https") {
-    Result<std::string, std::string> trusted = read_trusted_pem(from);
-    if (!trusted) return std::unexpected(std::move(trusted.error()));
-    request.trusted_pem = std::move(*trusted);
-  } else {
+Result<void, std::string> use_server(const sasl::MechanismSettings& from, const std::string& url,
+                                     KeySource::Options& options) {
+  Result<HttpRequest, std::string> request = make_http_request(url, read_ssl_options(from), from.layers.java);
+  if (!request) return std::unexpected(std::move(request.error()));
+  request->max_bytes = kMaxKeySetBytes;
+  request->timeout = kDownloadTimeout;
+  options.name = url_without_secrets(url);
+  if (request->url.size() != url.size())
+    log_warn("The user name and password in {} are not sent to the server", options.name);
+  if (url_scheme(url) == "http") {
     log_warn(
         "Listener {} loads its key set {} without TLS. An attacker on that network path can log in as any user; "
         "use an https or file URL",
         from.listener, options.name);
+  } else if (java::flag(from.layers.java, java::kCheckRevocation)) {
+    auto checker = CrlCache::shared(RevocationSettings::of(from.layers));
+    if (!checker) return std::unexpected(std::move(checker.error()));
+    request->revocation = std::move(*checker);
   }
   options.request_interval = kUrlRequestInterval;
-  options.read = [request](const std::stop_token& stop) { return http_get(request, stop); };
+  options.read = [request = std::move(*request)](const std::stop_token& stop) { return http_get(request, stop); };
   return load_libcurl();
+}
+
+bool is_allowed_url(const std::string& url, const ConfigTexts& java_properties) {
+  auto allowed = java_properties.find(java::kAllowedOauthUrls);
+  return allowed == java_properties.end() ||
+         std::ranges::any_of(split_list(allowed->second), [&](const std::string& each) {
+           return each == url || (each.starts_with("file:") && url.starts_with("file:") &&
+                                  path_of_file_url(each) == path_of_file_url(url));
+         });
 }
 
 }  // namespace
@@ -205,14 +169,13 @@ Result<Settings, std::string> read_settings(const sasl::MechanismSettings& from)
   settings.keys.max_backoff = reader.interval("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms");
   if (!reader.error().empty()) return std::unexpected(reader.error());
 
-  size_t colon = url.find(':');
-  std::string scheme = colon == std::string::npos ? "" : url.substr(0, colon);
-  for (char& c : scheme) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  std::string_view rest = std::string_view(url).substr(colon + 1);
+  if (!is_allowed_url(url, from.layers.java))
+    return std::unexpected(fmt::format("{} is not in the list -D{}", from.get(kUrlKey).name, java::kAllowedOauthUrls));
+  const std::string scheme = url_scheme(url);
   settings.keys_in_file = scheme == "file";
   Result<void, std::string> used = std::unexpected("the URL must start with file:, https: or http:");
-  if (settings.keys_in_file) used = use_file(rest, settings.keys);
-  if (scheme == "https" || scheme == "http") used = use_server(from, scheme, rest, settings.keys);
+  if (settings.keys_in_file) used = use_file(url, settings.keys);
+  if (scheme == "https" || scheme == "http") used = use_server(from, url, settings.keys);
   if (!used) return std::unexpected(fmt::format("{} cannot be used: {}", from.get(kUrlKey).name, used.error()));
   return settings;
 }

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
+#include "broker/config/keys.h"
 #include "broker/peer/peer_shard.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
@@ -16,7 +18,14 @@ namespace {
 constexpr int64_t kStallMs = 100;
 constexpr size_t kMaxRequestArenaBytes = size_t{1} << 30;
 
-client::detail::ClientConfig link_config(const BrokerConfig& broker, int32_t timeout_ms) {
+int64_t positive_setting(const BrokerConfig& broker, std::string_view key, int64_t otherwise) {
+  const std::string* text = text_of(broker.layers, key);
+  if (text == nullptr) return otherwise;
+  auto value = parse_value(find_broker_key(key)->rule, *text);
+  return value && value->number > 0 ? value->number : otherwise;
+}
+
+client::detail::ClientConfig link_config(const BrokerConfig& broker, int32_t target, int32_t timeout_ms) {
   client::detail::ClientConfig config;
   config.client_id = fmt::format("pelton-broker-{}", broker.node_id);
   config.max_in_flight = 1;
@@ -25,8 +34,15 @@ client::detail::ClientConfig link_config(const BrokerConfig& broker, int32_t tim
                     broker.cluster.replica_fetch_response_max_bytes;
   config.max_response_bytes = static_cast<int32_t>(std::min<int64_t>(largest, INT32_MAX));
   config.request_timeout_ms = timeout_ms;
-  config.connection_setup_timeout_ms = std::min<int64_t>(timeout_ms, config.connection_setup_timeout_ms);
-  config.connection_setup_timeout_max_ms = config.connection_setup_timeout_ms;
+  config.connection_setup_timeout_ms =
+      std::min<int64_t>(timeout_ms, positive_setting(broker, "socket.connection.setup.timeout.ms", 10'000));
+  config.connection_setup_timeout_max_ms =
+      std::clamp<int64_t>(positive_setting(broker, "socket.connection.setup.timeout.max.ms", 30'000),
+                          config.connection_setup_timeout_ms, timeout_ms);
+  config.receive_buffer_bytes =
+      target == Peer::kActiveController
+          ? broker.socket_receive_buffer_bytes
+          : static_cast<int32_t>(positive_setting(broker, "replica.socket.receive.buffer.bytes", -1));
   config.reconnect_backoff_max_ms = 500;
   return config;
 }
@@ -37,7 +53,7 @@ PeerLink::PeerLink(BrokerShard& here, int32_t target, std::optional<PeerAddress>
     : here_(here),
       target_(target),
       fixed_(std::move(fixed)),
-      config_(link_config(here.config, timeout_ms)),
+      config_(link_config(here.config, target, timeout_ms)),
       connection_(here.shard.loop(), config_, {}, *this) {}
 
 PeerLink::~PeerLink() = default;

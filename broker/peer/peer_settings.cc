@@ -7,7 +7,10 @@
 #include <utility>
 
 #include "broker/config/keys.h"
+#include "broker/security/cipher_suites.h"
+#include "broker/security/crl_cache.h"
 #include "client/config/tls_config.h"
+#include "reactor/base/log.h"
 #include "reactor/tls/subject_name.h"
 #include "reactor/tls/tls_context.h"
 
@@ -19,6 +22,7 @@ using SourceStatus = Result<void, std::string>;
 void read_tls_source(const ConfigLayers& layers, PeerSource& source) {
   SslTexts texts(layers, source.listener);
   source.stores = StoreFiles::read(texts).digest;
+  source.revocation = texts.revocation();
   for (std::string_view key :
        {"ssl.cipher.suites", "ssl.enabled.protocols", "ssl.key.password", "ssl.keystore.certificate.chain",
         "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password", "ssl.truststore.certificates",
@@ -104,12 +108,14 @@ Result<std::shared_ptr<const PeerSettings>, std::string> PeerSettings::load(cons
     return std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, why));
   };
   if (!source.error.empty()) return failure(source.error);
+  auto revocation = CrlCache::shared(source.revocation);
+  if (!revocation) return failure(revocation.error());
   client::Properties properties;
   for (const auto& [name, value] : source.properties) properties.set(name, value);
   client::detail::PropertyReader reader(properties);
   auto settings = std::make_shared<PeerSettings>();
   settings->source = source;
-  settings->config.tls = client::detail::read_tls_config(reader, source.tls);
+  settings->config.tls = client::detail::read_tls_config(reader, source.tls, *revocation);
   settings->config.sasl = client::detail::read_sasl_config(reader, source.sasl, {});
   if (client::Error error = reader.finish()) return failure(error.message());
   return settings;
@@ -129,6 +135,10 @@ Result<AllPeerSettings, std::string> load_peer_settings(const BrokerConfig& conf
     auto settings = PeerSettings::load(source);
     if (!settings) return std::unexpected(settings.error());
     all[std::to_underlying(kind)] = std::move(*settings);
+    // The warnings of the inter-broker listener are logged when it opens.
+    if (kind != PeerListener::kController || !source.tls) continue;
+    const TlsVersions versions = tls_versions(SslTexts(config.layers, source.listener)).value_or(TlsVersions{});
+    for (const std::string& warning : versions.warnings) log_warn("Listener {}: {}", source.listener, warning);
   }
   return all;
 }

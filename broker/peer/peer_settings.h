@@ -29,6 +29,7 @@ struct PeerSource {
   bool verify_host_name = true;
   client::Properties::Map properties;  // They have the names that the client library reads.
   TlsDigest stores{};
+  RevocationSettings revocation;
   std::string error;
 };
 

@@ -4,21 +4,15 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
+#include "broker/config/java_properties.h"
 #include "reactor/tls/store_file.h"
 
 namespace pelton::broker::sasl {
 
-JaasFile::JaasFile(std::string_view java_options) {
-  // Kafka's scripts split the variable at white space, without regard to quotes.
-  while (!java_options.empty()) {
-    std::string_view option = java_options.substr(0, java_options.find_first_of(" \t\n"));
-    java_options.remove_prefix(std::min(option.size() + 1, java_options.size()));
-    size_t equals = option.find('=');
-    if (!option.starts_with("-D") || equals == std::string_view::npos) continue;
-    properties_[std::string(option.substr(2, equals - 2))] = option.substr(equals + 1);
-  }
-  auto property = properties_.find("java.security.auth.login.config");
+JaasFile::JaasFile(ConfigTexts java_properties) : properties_(std::move(java_properties)) {
+  auto property = properties_.find(java::kJaasFile);
   if (property == properties_.end()) return;
   path_ = property->second;
   // Java also accepts a second equals sign and a file URL.

@@ -1,4 +1,4 @@
-// The JAAS file that -Djava.security.auth.login.config names in the environment variable KAFKA_OPTS.
+// The JAAS file that -Djava.security.auth.login.config names in KAFKA_OPTS or another variable of the JVM.
 #pragma once
 
 #include <functional>
@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/config/config_layers.h"
 #include "proto/sasl/jaas.h"
 #include "reactor/base/result.h"
 
@@ -23,7 +24,7 @@ class JaasFile {
  public:
   JaasFile() = default;
   // Reads the file, so it blocks. An error is reported only by find(), because no listener may need the file.
-  explicit JaasFile(std::string_view java_options);
+  explicit JaasFile(ConfigTexts java_properties);
 
   // Returns the section LISTENER.KafkaServer, or else KafkaServer, or nothing.
   [[nodiscard]] Result<std::optional<JaasSource>, std::string> find(std::string_view listener) const;
@@ -31,7 +32,7 @@ class JaasFile {
  private:
   [[nodiscard]] bool expand_properties(std::string& value) const;
 
-  std::map<std::string, std::string, std::less<>> properties_;  // The Java system properties that -D defines.
+  ConfigTexts properties_;  // The Java system properties that -D defines.
   std::string path_;
   Result<std::map<std::string, std::vector<proto::sasl::JaasEntry>, std::less<>>, std::string> sections_;
 };

@@ -20,6 +20,7 @@ struct EnabledMechanism {
 // It never changes. A connection keeps it for the time of one authentication.
 struct ListenerSasl {
   std::vector<EnabledMechanism> mechanisms;
+  std::vector<std::string> skipped;  // The configuration lists these mechanisms, but they are not supported.
 };
 
 // Returns the present settings of a listener, or null if it has none.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "broker/config/java_properties.h"
 #include "broker/config/keys.h"
 #include "broker/sasl/password_mechanisms.h"
 
@@ -16,6 +17,8 @@ constexpr std::string_view kPlain = "PLAIN";
 constexpr std::string_view kOauthBearer = "OAUTHBEARER";
 constexpr std::string_view kJaasKey = "sasl.jaas.config";
 constexpr std::string_view kKafkaPackage = "org.apache.kafka.common.security.";
+// A JAAS section has this entry for GSSAPI, which is skipped.
+constexpr std::string_view kKerberosModule = "com.sun.security.auth.module.Krb5LoginModule";
 
 // The class names are relative to kKafkaPackage.
 struct BuiltInMechanism {
@@ -40,22 +43,45 @@ bool is_kafka_class(std::string_view name, std::string_view relative) {
   return name.starts_with(kKafkaPackage) && name.substr(kKafkaPackage.size()) == relative;
 }
 
-Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLayers& layers,
-                                                                 std::string_view listener) {
+// An unsupported mechanism is skipped if a supported one remains, which admits nobody.
+Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLayers& layers, std::string_view listener,
+                                                                 std::vector<std::string>& skipped) {
   constexpr std::string_view kAdvice = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, in upper case";
   SaslSetting setting = MechanismSettings{layers, listener}.get("sasl.enabled.mechanisms");
   std::vector<std::string> names;
   for (std::string& name : split_list(setting.text)) {
-    if (find_built_in(name) == nullptr) {
-      return std::unexpected(fmt::format("listener {}: {}{} contains {}{}, which is not supported; {}", listener,
-                                         setting.given ? "" : "the default of ", setting.name, name,
-                                         name == "GSSAPI" ? " (Kerberos)" : "", kAdvice));
-    }
-    if (std::ranges::count(names, name) == 0) names.push_back(std::move(name));
+    std::vector<std::string>& list = find_built_in(name) != nullptr ? names : skipped;
+    if (std::ranges::count(list, name) == 0) list.push_back(std::move(name));
   }
-  if (names.empty())
+  if (!names.empty()) return names;
+  if (skipped.empty())
     return std::unexpected(fmt::format("listener {}: {} is empty; {}", listener, setting.name, kAdvice));
-  return names;
+  return std::unexpected(fmt::format("listener {}: {}{} contains {}{}, which is not supported; {}", listener,
+                                     setting.given ? "" : "the default of ", setting.name, skipped.front(),
+                                     skipped.front() == "GSSAPI" ? " (Kerberos)" : "", kAdvice));
+}
+
+// Returns the Java property that forbids the login module, or an empty text. An allow list overrides a deny list.
+std::string_view forbidding_property(const std::string& login_module, const ConfigTexts& properties) {
+  auto lists_it = [&](std::string_view name) {
+    return std::ranges::count(split_list(java::property(properties, name)), login_module) > 0;
+  };
+  if (properties.contains(java::kAllowedLoginModules))
+    return lists_it(java::kAllowedLoginModules) ? "" : java::kAllowedLoginModules;
+  return lists_it(java::kDisallowedLoginModules) ? java::kDisallowedLoginModules : "";
+}
+
+// Apache Kafka resolves ${provider:key} in a dynamic value. Used literally, it would be a guessable password.
+bool has_dynamic_reference(const ConfigLayers& layers, const SaslSetting& setting) {
+  if (!layers.dynamic_broker.contains(setting.name)) return false;
+  std::string_view text = setting.text;
+  for (size_t at = text.find("${"); at != std::string_view::npos; at = text.find("${", at + 1)) {
+    size_t end = text.find('}', at);
+    if (end == std::string_view::npos) return false;
+    if (text.substr(at, end - at).contains(':')) return true;
+    at = end;
+  }
+  return false;
 }
 
 // Ignoring a custom class would admit other users, or give them other names, than the operator intends.
@@ -84,10 +110,10 @@ Result<void, std::string> check_classes(const MechanismSettings& settings) {
 }  // namespace
 
 Result<std::shared_ptr<const SaslSetup>, std::string> SaslSetup::load(const BrokerConfig& config,
-                                                                      std::string_view java_options,
+
                                                                       const MechanismFactory& make_oauthbearer) {
   auto setup = std::make_shared<SaslSetup>();
-  setup->jaas_file_ = JaasFile(java_options);
+  setup->jaas_file_ = JaasFile(config.layers.java);
   auto make_and_keep = [&](const MechanismSettings& settings) {
     auto mechanism = make_oauthbearer(settings);
     if (mechanism) setup->oauthbearer_[std::string(settings.listener)] = *mechanism;
@@ -114,9 +140,9 @@ Result<ListenerSasl, std::string> SaslSetup::build(const ConfigLayers& layers, s
 
 Result<ListenerSasl, std::string> SaslSetup::build(const ConfigLayers& layers, std::string_view listener,
                                                    const MechanismFactory& make_oauthbearer) const {
-  auto names = enabled_mechanisms(layers, listener);
-  if (!names) return std::unexpected(names.error());
   ListenerSasl built;
+  auto names = enabled_mechanisms(layers, listener, built.skipped);
+  if (!names) return std::unexpected(names.error());
   for (const std::string& name : *names) {
     MechanismSettings settings{layers, listener, name};
     if (auto checked = check_classes(settings); !checked) return std::unexpected(checked.error());
@@ -139,6 +165,10 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
   auto source = setting.name == own_key ? std::nullopt : jaas_file_.find(settings.listener);
   if (!source) return std::unexpected(source.error());
   if (!*source && setting.given) {
+    if (has_dynamic_reference(settings.layers, setting)) {
+      return std::unexpected(fmt::format(
+          "{}: config providers are not resolved in dynamic values; set the key in the file", setting.name));
+    }
     auto entries = proto::sasl::parse_jaas_entries(setting.text);
     if (!entries) return std::unexpected(fmt::format("{} is not valid JAAS: {}", setting.name, entries.error()));
     *source = JaasSource{setting.name, std::move(*entries)};
@@ -151,6 +181,7 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
                     settings.listener, own_key));
   }
   for (proto::sasl::JaasEntry& entry : (*source)->entries) {
+    if (entry.login_module == kKerberosModule) continue;
     auto has_module = [&](const BuiltInMechanism& each) {
       return is_kafka_class(entry.login_module, each.login_module);
     };
@@ -161,7 +192,10 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
                       "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
                       (*source)->place));
     }
-    if (has_module(*find_built_in(settings.mechanism))) settings.jaas.push_back(std::move(entry));
+    if (!has_module(*find_built_in(settings.mechanism))) continue;
+    if (std::string_view property = forbidding_property(entry.login_module, settings.layers.java); !property.empty())
+      return std::unexpected(fmt::format("{}: -D{} forbids {}", (*source)->place, property, entry.login_module));
+    settings.jaas.push_back(std::move(entry));
   }
   return {};
 }

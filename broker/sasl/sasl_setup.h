@@ -19,9 +19,9 @@ namespace pelton::broker::sasl {
 
 class SaslSetup {
  public:
-  // Checks every SASL listener of the static configuration. It blocks. `java_options` is the value of KAFKA_OPTS.
+  // Checks every SASL listener of the static configuration. It blocks.
   static Result<std::shared_ptr<const SaslSetup>, std::string> load(const BrokerConfig& config,
-                                                                    std::string_view java_options,
+
                                                                     const MechanismFactory& make_oauthbearer);
 
   // Builds the mechanisms of a listener from the configuration, which may have dynamic values. It does not block.

@@ -1,8 +1,10 @@
 #include "broker/security/cipher_suites.h"
 
 #include <algorithm>
+#include <cctype>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/ssl.h>
 
 #include "broker/config/config_value.h"
@@ -27,20 +29,36 @@ std::string why_unknown(const std::string& name, const std::vector<CipherSuite>&
   for (const CipherSuite& suite : suites) names.push_back(suite.standard);
   std::string_view near = suggest_key(name, names);
   if (!near.empty()) return fmt::format("unknown cipher suite {}; did you mean {}?", name, near);
-  return fmt::format("cipher suite {} is unknown or no longer secure; a widely supported suite is "
+  return fmt::format("cipher suite {} is unknown; a widely supported suite is "
                      "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
                      name);
 }
 
+void warn_of_obsolete(const SslTexts& texts, std::string_view key, const std::vector<std::string>& names,
+                      TlsVersions& versions) {
+  if (names.empty()) return;
+  versions.warnings.push_back(texts.complaint(key, fmt::format("obsolete and not used: {}", fmt::join(names, ", "))));
+}
+
 Result<void, TlsFault> read_protocols(const SslTexts& texts, TlsVersions& versions) {
   bool has_1_2 = false, has_1_3 = false;
+  std::vector<std::string> obsolete;
   for (const std::string& name : split_list(texts.value(kProtocols))) {
     if (name == "TLSv1.2") has_1_2 = true;
     else if (name == "TLSv1.3") has_1_3 = true;
+    else if (is_obsolete_protocol(name)) obsolete.push_back(name);
     else return fail(texts, kProtocols, fmt::format("{} is not supported; use TLSv1.2 or TLSv1.3", name));
   }
-  std::string_view newest = trimmed(texts.value(kProtocol));
-  if (newest != "TLS" && newest != "TLSv1.2" && newest != "TLSv1.3")
+  if (!obsolete.empty() && !has_1_2 && !has_1_3)
+    return fail(texts, kProtocols, "all of these versions are obsolete; add TLSv1.2 or TLSv1.3");
+  warn_of_obsolete(texts, kProtocols, obsolete, versions);
+  // Java accepts the name of an SSLContext in any case.
+  std::string newest(trimmed(texts.value(kProtocol)));
+  for (char& c : newest)
+    c = c == 'v' || c == 'V' ? 'v' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  bool is_obsolete = newest == "SSL" || is_obsolete_protocol(newest);
+  if (is_obsolete) warn_of_obsolete(texts, kProtocol, {newest}, versions);
+  if (!is_obsolete && newest != "TLS" && newest != "TLSv1.2" && newest != "TLSv1.3")
     return fail(texts, kProtocol,
                 "must be TLSv1.3, TLSv1.2 or TLS; use ssl.enabled.protocols to choose the enabled versions");
   if (!has_1_2 && !has_1_3) has_1_2 = true, has_1_3 = newest != "TLSv1.2";
@@ -57,11 +75,16 @@ Result<TlsVersions, TlsFault> tls_versions(const SslTexts& texts) {
   std::vector<std::string> names = split_list(texts.value(kSuites));
   if (names.empty()) return versions;
   std::vector<CipherSuite> suites = known_cipher_suites();
+  std::vector<std::string> obsolete;
   for (const std::string& name : names) {
     auto found = std::ranges::find(suites, name, &CipherSuite::standard);
-    if (found == suites.end()) return fail(texts, kSuites, why_unknown(name, suites));
-    found->append_to(found->for_1_3 ? versions.ciphersuites : versions.ciphers);
+    if (found != suites.end()) found->append_to(found->for_1_3 ? versions.ciphersuites : versions.ciphers);
+    else if (is_obsolete_cipher_suite(name)) obsolete.push_back(name);
+    else return fail(texts, kSuites, why_unknown(name, suites));
   }
+  if (obsolete.size() == names.size())
+    return fail(texts, kSuites, "all of these cipher suites are obsolete; remove the key to use the secure ones");
+  warn_of_obsolete(texts, kSuites, obsolete, versions);
   if (versions.ciphers.empty()) versions.min = TLS1_3_VERSION;
   if (versions.ciphersuites.empty()) versions.max = TLS1_2_VERSION;
   if (versions.min > versions.max)

@@ -16,6 +16,7 @@ struct TlsVersions {
   int max;
   std::string ciphers;       // for TLS 1.2, OpenSSL's names; empty: the default
   std::string ciphersuites;  // for TLS 1.3
+  std::vector<std::string> warnings;  // Sentences about obsolete names, which are skipped.
 };
 
 // A version that none of the configured suites belongs to is not offered, as with Java.

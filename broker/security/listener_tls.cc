@@ -11,6 +11,7 @@
 
 #include "broker/config/config_value.h"
 #include "broker/security/cipher_suites.h"
+#include "broker/security/crl_cache.h"
 #include "broker/security/server_keys.h"
 #include "reactor/base/printable.h"
 #include "reactor/tls/certificate_info.h"
@@ -37,7 +38,7 @@ class Loader {
   Loader(const SslTexts& texts, const StoreFiles& files) : texts_(texts), files_(files) {}
 
   Result<std::shared_ptr<const TlsContext>, TlsFault> load() {
-    if (!take_versions() || !take_keystore() || !take_truststore() || !take_client_auth())
+    if (!take_versions() || !take_keystore() || !take_truststore() || !take_client_auth() || !take_revocation())
       return std::unexpected(std::move(fault_));
     settings_.kernel_offload = trimmed(texts_.value("pelton.tls.kernel.offload")) != "off";
     std::vector<std::string> notes;
@@ -92,6 +93,7 @@ class Loader {
       fault_ = versions.error();
       return false;
     }
+    warnings_ = std::move(versions->warnings);
     settings_.min_version = versions->min;
     settings_.max_version = versions->max;
     settings_.ciphers = std::move(versions->ciphers);
@@ -159,6 +161,7 @@ class Loader {
 
   // --- the truststore ---
   bool take_truststore() {
+    if (texts_.at(kTruststore).name == java::kTrustStore && trimmed(texts_.value(kClientAuth)) == "none") return true;
     bool from_file = texts_.given(kTruststore);
     if (from_file && texts_.given(kInlineTrusted)) return fail_double(kInlineTrusted, kTruststore);
     if (!from_file && !texts_.given(kInlineTrusted)) return true;
@@ -196,6 +199,13 @@ class Loader {
     else if (wanted != "none") return fail(kClientAuth, "must be required, requested or none");
     if (settings_.client_auth == TlsClientAuth::kNone || !settings_.trusted.empty()) return true;
     return fail(kClientAuth, "set ssl.truststore.location to the CA certificates that sign the client certificates");
+  }
+
+  bool take_revocation() {
+    auto checker = CrlCache::shared(texts_.revocation());
+    if (!checker) fault_ = {std::string(kCrlLocationKey), checker.error()};
+    if (checker && settings_.client_auth != TlsClientAuth::kNone) settings_.revocation = *checker;
+    return checker.has_value();
   }
 
   const SslTexts& texts_;

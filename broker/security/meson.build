@@ -1,6 +1,11 @@
 sources = files(
   'cipher_suites.cc',
+  'crl.cc',
+  'crl_cache.cc',
+  'crl_loader.cc',
   'handshake_probe.cc',
+  'http_get.cc',
+  'http_options.cc',
   'listener_tls.cc',
   'principal_mapping.cc',
   'server_keys.cc',

@@ -35,7 +35,8 @@ Result<SharedContext, std::string> context_with(const TlsSettings& common, const
                        .max_version = common.max_version,
                        .ciphers = common.ciphers,
                        .ciphersuites = common.ciphersuites,
-                       .kernel_offload = common.kernel_offload};
+                       .kernel_offload = common.kernel_offload,
+                       .revocation = common.revocation};
   for (size_t i = 1; i < keys.size(); ++i) {
     const TlsIdentity& other = keys[i]->identity;
     settings.alternatives.push_back({share(other.certificate), share(other.key), share_all(other.chain)});

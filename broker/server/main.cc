@@ -141,8 +141,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     log_fatal("pelton: " + tls.error());
     return kExitConfig;
   }
-  const char* java_options = std::getenv("KAFKA_OPTS");
-  auto sasl_setup = sasl::SaslSetup::load(config, java_options ? java_options : "", &oauth::make_oauthbearer);
+  auto sasl_setup = sasl::SaslSetup::load(config, &oauth::make_oauthbearer);
   if (!sasl_setup) {
     log_fatal("pelton: " + sasl_setup.error());
     return kExitConfig;

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <cstdlib>
 #include <ctime>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "broker/config/anonymous_super_user.h"
 #include "broker/config/derived_listeners.h"
 #include "broker/config/direct_listeners.h"
 #include "broker/config/effective_settings.h"
@@ -70,7 +70,11 @@ void check_listener_addresses(const BrokerConfig& config, CheckReport& report) {
     report.warn(subject, fmt::format("no network interface has the address {}, so startup will probably fail", *host));
   };
   for (const auto* group : {&config.listeners, &config.controller_listeners}) {
-    for (const ListenerConfig& listener : *group) check("listener " + listener.name, listener.bind, true);
+    for (const ListenerConfig& listener : *group) {
+      check("listener " + listener.name, listener.bind, true);
+      if (auto warning = anonymous_super_user_warning(config, listener))
+        report.warn("listener " + listener.name, *warning);
+    }
   }
   if (config.metrics_listener) check("metrics listener", *config.metrics_listener, config.metrics_listener_given);
   if (config.advertised_bind) check("advertised port", *config.advertised_bind, false);
@@ -110,15 +114,17 @@ sasl::MechanismFactory::result_type check_oauthbearer(const sasl::MechanismSetti
 }
 
 void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
-  const char* java_options = std::getenv("KAFKA_OPTS");
-  auto setup = sasl::SaslSetup::load(config, java_options != nullptr ? java_options : "", &check_oauthbearer);
+  auto setup = sasl::SaslSetup::load(config, &check_oauthbearer);
   if (!setup) return report.error(kExitConfig, "SASL", setup.error());
   if (auto peers = load_peer_settings(config, **setup); !peers) report.error(kExitConfig, "cluster", peers.error());
   for (const auto* group : {&config.listeners, &config.controller_listeners}) {
     for (const ListenerConfig& listener : *group) {
       if (!listener.sasl) continue;
-      CheckReport::ok("SASL of listener " + listener.name,
+      const std::string subject = "SASL of listener " + listener.name;
+      CheckReport::ok(subject,
                       sasl::MechanismSettings{config.layers, listener.name}.get("sasl.enabled.mechanisms").text);
+      const auto built = (*setup)->build(config.layers, listener.name).value_or(sasl::ListenerSasl());
+      for (const std::string& name : built.skipped) report.warn(subject, name + " is not supported and is not offered");
     }
   }
 }

@@ -38,7 +38,8 @@ class TlsConfigLoader {
     reader.refuse("ssl.engine.factory.class", "configure the stores with ssl.keystore.* and ssl.truststore.*");
   }
 
-  std::shared_ptr<const TlsContext> load() {
+  std::shared_ptr<const TlsContext> load(const std::shared_ptr<RevocationChecker>& revocation) {
+    settings_.revocation = revocation;
     if (!take_versions() || !take_suites() || !take_truststore() || !take_keystore()) return nullptr;
     auto context = TlsContext::make_client(settings_);
     if (context) return std::move(*context);
@@ -64,7 +65,7 @@ class TlsConfigLoader {
       has_1_2 |= name == "TLSv1.2";
       has_1_3 |= name == "TLSv1.3";
       // Many configurations still list the old versions, which Java disables too.
-      if (name != "TLSv1.2" && name != "TLSv1.3" && name != "TLSv1.1" && name != "TLSv1")
+      if (name != "TLSv1.2" && name != "TLSv1.3" && !is_obsolete_protocol(name))
         return fail(kName, fmt::format("{} is not supported; use TLSv1.2 or TLSv1.3", name));
     }
     if (!has_1_2 && !has_1_3) return fail(kName, "the list must include TLSv1.2 or TLSv1.3");
@@ -86,7 +87,7 @@ class TlsConfigLoader {
       }
       if (auto found = std::ranges::find(known, name, &CipherSuite::openssl); found != known.end())
         return fail(kName, fmt::format("{} is an OpenSSL name; use the standard name {}", name, found->standard));
-      return fail(kName, fmt::format("cipher suite {} is unknown or no longer secure", name));
+      if (!is_obsolete_cipher_suite(name)) return fail(kName, fmt::format("cipher suite {} is unknown", name));
     }
     if (settings_.ciphers.empty()) settings_.min_version = TLS1_3_VERSION;
     if (settings_.ciphersuites.empty()) settings_.max_version = TLS1_2_VERSION;
@@ -178,15 +179,16 @@ class TlsConfigLoader {
   TlsProperty inline_trusted_{reader_, "ssl.truststore.certificates"};
   std::vector<std::string> protocols_ = reader_.list("ssl.enabled.protocols");
   std::vector<std::string> suites_ = reader_.list("ssl.cipher.suites");
-  bool limited_to_1_2_ = reader_.choice("ssl.protocol", {"TLSv1.2", "TLSv1.3", "TLS"}, 1) == 0;
+  bool limited_to_1_2_ = reader_.choice("ssl.protocol", {"TLSv1.2", "TLSv1.3", "TLS", "SSL"}, 1) == 0;
   TlsSettings settings_;
 };
 
 }  // namespace
 
-std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool enabled) {
+std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool enabled,
+                                                  const std::shared_ptr<RevocationChecker>& revocation) {
   TlsConfigLoader loader(reader);
-  return enabled ? loader.load() : nullptr;
+  return enabled ? loader.load(revocation) : nullptr;
 }
 
 }  // namespace pelton::client::detail

@@ -6,13 +6,15 @@
 #include "client/config/property_reader.h"
 
 namespace pelton {
+class RevocationChecker;
 class TlsContext;
-}
+}  // namespace pelton
 
 namespace pelton::client::detail {
 
 // Asks for every ssl.* property except ssl.endpoint.identification.algorithm. If TLS is enabled, it also reads the
 // stores from disk. Returns null if TLS is not enabled, or after it has called reader.fail().
-std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool enabled);
+std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool enabled,
+                                                  const std::shared_ptr<RevocationChecker>& revocation = nullptr);
 
 }  // namespace pelton::client::detail

@@ -1,5 +1,6 @@
 #include "reactor/tls/cipher_names.h"
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
 
@@ -17,6 +18,18 @@ std::vector<CipherSuite> known_cipher_suites() {
                       std::string_view(SSL_CIPHER_get_version(cipher)) == "TLSv1.3"});
   }
   return suites;
+}
+
+bool is_obsolete_protocol(std::string_view name) {
+  return name == "TLSv1.1" || name == "TLSv1" || name == "SSLv3" || name == "SSLv2Hello";
+}
+
+bool is_obsolete_cipher_suite(const std::string& name) {
+  if (!name.starts_with("TLS_") && !name.starts_with("SSL_")) return false;
+  constexpr std::string_view kMarks[] = {"DES_",     "_RC4_",  "_NULL_", "_anon_",
+                                         "_EXPORT_", "_KRB5_", "_ECDH_", "_RENEGOTIATION_INFO_SCSV"};
+  return std::string_view(OPENSSL_cipher_name(name.c_str())) != "(NONE)" ||
+         std::ranges::any_of(kMarks, [&](std::string_view mark) { return name.contains(mark); });
 }
 
 }  // namespace pelton

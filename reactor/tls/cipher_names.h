@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace pelton {
@@ -17,5 +18,10 @@ struct CipherSuite {
 
 // Returns the suites that OpenSSL offers by default. All others are weak.
 std::vector<CipherSuite> known_cipher_suites();
+
+// These return whether Java accepts the name although it is never used here. The caller has ruled out the supported
+// names. Any other name is a mistake.
+bool is_obsolete_protocol(std::string_view name);
+bool is_obsolete_cipher_suite(const std::string& name);
 
 }  // namespace pelton

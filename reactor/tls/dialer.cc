@@ -121,6 +121,8 @@ void Dialer::on_timer() {
 // Makes the one pending operation end.
 void Dialer::interrupt() {
   loop_.timers().cancel(timer_);
+  // A handshake that waits for a revocation list does not notice the shutdown of its socket.
+  if (handshake_.pending()) static_cast<TlsStream&>(*stream_).give_up_handshake();
   if (resolve_.done.pending())
     loop_.io().cancel_resolve(resolve_);
   else

@@ -44,7 +44,7 @@ StoreFile read_store_file(const std::string& path) {
   struct stat facts{};
   if (file.fd() < 0 || fstat(file.fd(), &facts) != 0) return {{}, why_unreadable(errno)};
   if (!S_ISREG(facts.st_mode)) return {{}, "not a regular file"};
-  if (facts.st_size > kMaxStoreBytes) return {{}, "the file is too large for a keystore or truststore"};
+  if (facts.st_size > kMaxStoreBytes) return {{}, "the file is too large; the limit is 8 MiB"};
   std::string bytes(static_cast<size_t>(facts.st_size), '\0');
   size_t have = 0;
   while (have < bytes.size()) {
@@ -55,7 +55,7 @@ StoreFile read_store_file(const std::string& path) {
     have += static_cast<size_t>(got);
   }
   bytes.resize(have);
-  if (bytes.empty()) return {{}, "the file is empty"};
+  if (bytes.empty()) return {{}, std::string(kEmptyFileError)};
   return {std::move(bytes), {}};
 }
 

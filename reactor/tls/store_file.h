@@ -2,8 +2,11 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace pelton {
+
+inline constexpr std::string_view kEmptyFileError = "the file is empty";
 
 struct StoreFile {
   std::string bytes;

@@ -100,7 +100,26 @@ Result<void, std::string> set_protocol(SSL_CTX* context, const TlsSettings& sett
   return {};
 }
 
+// OpenSSL cannot pause a server's handshake here, so TlsSession decides a pending check when the handshake is complete.
+int verify_with_revocation(X509_STORE_CTX* verification, void* checker) {
+  if (X509_verify_cert(verification) != 1) return 0;
+  RevocationStatus status = static_cast<RevocationChecker*>(checker)->check(X509_STORE_CTX_get0_chain(verification));
+  if (status == RevocationStatus::kGood || status == RevocationStatus::kPending) return 1;
+  X509_STORE_CTX_set_error(verification, verification_error(status));
+  return 0;
+}
+
 }  // namespace
+
+TlsContext::TlsContext(Context context, std::vector<Certificate> certificates,
+                       std::shared_ptr<RevocationChecker> revocation)
+    : context_(std::move(context)), certificates_(std::move(certificates)), revocation_(std::move(revocation)) {
+  if (revocation_ == nullptr) return;
+  SSL_CTX_set_cert_verify_callback(context_.get(), &verify_with_revocation, revocation_.get());
+  // A resumed session has no chain to check, so it would outlive the revocation of its certificate.
+  SSL_CTX_set_options(context_.get(), SSL_OP_NO_TICKET);
+  SSL_CTX_set_num_tickets(context_.get(), 0);
+}
 
 Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSettings settings) {
   ERR_clear_error();
@@ -112,7 +131,8 @@ Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make(TlsSetti
   std::vector<Certificate> certificates;
   certificates.push_back(std::move(settings.certificate));
   for (TlsIdentity& each : settings.alternatives) certificates.push_back(std::move(each.certificate));
-  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), std::move(certificates)));
+  return std::shared_ptr<const TlsContext>(
+      new TlsContext(std::move(context), std::move(certificates), std::move(settings.revocation)));
 }
 
 Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make_client(const TlsSettings& settings) {
@@ -132,7 +152,7 @@ Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make_client(c
   bool trusts = settings.trusted.empty() ? SSL_CTX_set_default_verify_paths(context.get()) == 1
                                          : add_trust_anchors(context.get(), settings.trusted);
   if (!trusts) return failure("the trusted certificates cannot be used");
-  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), {}));
+  return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), {}, settings.revocation));
 }
 
 }  // namespace pelton

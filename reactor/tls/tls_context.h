@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "reactor/base/result.h"
+#include "reactor/tls/revocation.h"
 #include "reactor/tls/tls_objects.h"
 
 namespace pelton {
@@ -45,6 +46,7 @@ struct TlsSettings {
   std::string ciphers;       // of TLS 1.2
   std::string ciphersuites;  // of TLS 1.3
   bool kernel_offload = true;  // let the kernel encrypt where it can
+  std::shared_ptr<RevocationChecker> revocation;  // If it is null, revocation is not checked.
 };
 
 class TlsContext {
@@ -63,14 +65,16 @@ class TlsContext {
   const std::vector<Certificate>& certificates() const { return certificates_; }
   const X509* certificate() const { return certificates_.front().get(); }
   bool kernel_offload() const { return (SSL_CTX_get_options(context_.get()) & SSL_OP_ENABLE_KTLS) != 0; }
+  // Returns null if revocation is not checked.
+  RevocationChecker* revocation() const { return revocation_.get(); }
 
  private:
   using Context = std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>>;
-  TlsContext(Context context, std::vector<Certificate> certificates)
-      : context_(std::move(context)), certificates_(std::move(certificates)) {}
+  TlsContext(Context context, std::vector<Certificate> certificates, std::shared_ptr<RevocationChecker> revocation);
 
   Context context_;
   std::vector<Certificate> certificates_;
+  std::shared_ptr<RevocationChecker> revocation_;
 };
 
 }  // namespace pelton

@@ -33,6 +33,10 @@ std::string_view advice_for_certificate(long verify_result) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "renew the certificate, or correct this machine's clock";
+    case X509_V_ERR_CERT_REVOKED:
+      return "replace the server's certificate";
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+      return "provide a current revocation list of the CA that issued it";
     default:
       return "check that ssl.truststore.location names the CA that issued it";
   }
@@ -86,7 +90,7 @@ TlsSession::Step TlsSession::handshake() {
   int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {
     finish_handshake();
-    return Step::kDone;
+    return check_revocation();
   }
   int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_WANT_READ && !refused_) return Step::kReceive;
@@ -100,6 +104,25 @@ void TlsSession::finish_handshake() {
   // From now on nothing but output() goes to the socket.
   if (!offloaded_ && BIO_method_type(SSL_get_wbio(ssl_.get())) == BIO_TYPE_SOCKET)
     SSL_set0_wbio(ssl_.get(), make_memory_bio());
+}
+
+TlsSession::Step TlsSession::check_revocation() {
+  RevocationChecker* checker = context_->revocation();
+  if (checker == nullptr || SSL_get0_peer_certificate(ssl_.get()) == nullptr) return Step::kDone;
+  STACK_OF(X509)* chain = SSL_get0_verified_chain(ssl_.get());
+  RevocationStatus status = chain != nullptr ? checker->check(chain) : RevocationStatus::kUnknown;
+  if (status == RevocationStatus::kGood) return Step::kDone;
+  if (status == RevocationStatus::kPending) return Step::kWait;
+  SSL_set_verify_result(ssl_.get(), verification_error(status));
+  failure_reason_ = SSL_R_CERTIFICATE_VERIFY_FAILED;
+  note_revocation();
+  return Step::kFailed;
+}
+
+void TlsSession::note_revocation() {
+  long result = SSL_get_verify_result(ssl_.get());
+  if (result == X509_V_ERR_CERT_REVOKED) failure_ = "the certificate is revoked";
+  if (result == X509_V_ERR_UNABLE_TO_GET_CRL) failure_ = "the revocation status of the certificate is unknown";
 }
 
 bool TlsSession::signs_slowly() const {
@@ -117,6 +140,7 @@ void TlsSession::note_failure() {
   failure_reason_ = ERR_GET_REASON(error);
   const char* reason = ERR_reason_error_string(error);
   failure_ = reason != nullptr ? reason : refused_ ? "ClientHello too long, or too many key updates" : "";
+  note_revocation();
   ERR_clear_error();
 }
 

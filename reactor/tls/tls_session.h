@@ -45,6 +45,7 @@ class TlsSession {
     kDone,
     kReceive,  // needs more from the peer; send output() first
     kSend,     // the socket is full
+    kWait,     // A revocation list is being loaded. Send output(), and repeat the step later.
     kFailed,   // see failure(); output() has an alert for the peer
   };
 
@@ -127,6 +128,8 @@ class TlsSession {
   void look_at_hello(Bytes received);
   void count_records(size_t plain_bytes);
   void finish_handshake();
+  Step check_revocation();
+  void note_revocation();
   void note_end(int error);
   void note_failure();
 

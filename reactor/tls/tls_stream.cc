@@ -102,12 +102,19 @@ void TlsStream::then() {
   if (step_ == TlsSession::Step::kFailed) return end_handshake(session_->failure_code());
   if (step_ == TlsSession::Step::kSend || output_waits) return loop_.io().poll_writable(socket_, writable_);
   if (step_ == TlsSession::Step::kReceive) return receive();
+  if (step_ == TlsSession::Step::kWait) return loop_.timers().start(repeat_, loop_.now_ns() + kRepeatNs);
   make_sender();
   end_handshake(0);
 }
 
 void TlsStream::on_writable(int32_t result) {
   if (result < 0) return end_handshake(result);
+  wait_for_step();
+}
+
+// Nothing is left to sign, so the step does not need a worker thread.
+void TlsStream::repeat_step() {
+  if (line_ != nullptr) return line_->wait(*this, /*slow=*/false);
   wait_for_step();
 }
 

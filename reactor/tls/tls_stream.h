@@ -48,6 +48,8 @@ class TlsStream final : public ByteStream, private HandshakeStep {
  private:
   // Received into when the Io has no buffer to lend.
   static constexpr size_t kOwnBuffer = 16 * 1024;
+  // A handshake that waits for a revocation list checks it at this interval.
+  static constexpr uint64_t kRepeatNs = 10'000'000;
   static constexpr uint8_t kHandshakeRecord = SSL3_RT_HANDSHAKE;
 
   void make_sender();
@@ -62,6 +64,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   void then() override;
   bool is_wanted() const override { return !given_up_; }
   void on_writable(int32_t result);
+  void repeat_step();
   void end_handshake(int32_t result);
   void read_plain();
   void end_recv(int32_t result);
@@ -85,6 +88,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   HandshakeLine* line_ = nullptr;      // It is null for a client.
   TlsSession::Step step_ = TlsSession::Step::kReceive;
   Op writable_;
+  Timer repeat_ = Timer::bind<&TlsStream::repeat_step>(this);
   bool has_begun_ = false;             // the peer's first bytes were TLS
   bool given_up_ = false;
 };

@@ -10,7 +10,7 @@ import threading
 import time
 
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import certificates, processes, sasl, tokens
+from tests.support import certificates, processes, revocation, sasl, tokens
 from tests.support.connection import Connection
 from tests.support.secured import Secured
 
@@ -47,7 +47,7 @@ def _trusting(**truststore):
 class _Provider(contextlib.AbstractContextManager):
     """Serves a key set on the loopback interface, with TLS if it has an identity."""
 
-    def __init__(self, body, identity=None):
+    def __init__(self, body, identity=None, client_ca=None):
         self.body, self.status, self.location, self.stalls = body, 200, None, False
         self.requests = 0
         self._closing = threading.Event()
@@ -64,6 +64,9 @@ class _Provider(contextlib.AbstractContextManager):
         if identity:
             tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             tls.load_cert_chain(identity.pem)
+            if client_ca:
+                tls.verify_mode = ssl.CERT_REQUIRED
+                tls.load_verify_locations(client_ca.certificate)
             self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
         self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self._server.server_port}/keys"
         threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
@@ -264,6 +267,49 @@ def verifies_the_key_server(context):
         expect_equal(_failure(site, key.token("alice")), None, "a login with keys from an http URL")
 
 
+def _start_with_options(context, url, options, settings=None):
+    site = _site(context, url)
+    return site.broker.start(site.settings | (settings or {}), environment={"KAFKA_OPTS": options})
+
+
+@case(brokers=("pelton",))
+def downloads_through_a_proxy(context):
+    keys = tokens.key_set(tokens.SigningKey(context.folder("keys"), "a", "ES256"))
+    with revocation.Publisher() as proxy, _Provider(keys) as provider:
+        proxy.documents[provider.url] = keys.encode()
+        options = f"-Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort={proxy.port}"
+        # Loopback addresses bypass the proxy unless the list of exceptions is empty.
+        for more, wanted in (("-Dhttp.nonProxyHosts=", (1, 0)), ("-Dhttp.nonProxyHosts=*.invalid", (1, 1))):
+            broker = _start_with_options(context, provider.url.replace("//", "//u:url-secret@"), f"{options} {more}")
+            await_log(broker, "Loaded the key set", "are not sent to the server")
+            broker.stop()
+            expect_equal((len(proxy.requests), provider.requests), wanted, f"proxied and direct requests with {more}")
+            expect("url-secret" not in broker.log_file.read_text(), "the log contains the URL's password")
+        options = f"-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort={proxy.port} -Dhttp.nonProxyHosts="
+        # The proxy rejects CONNECT with status 501.
+        await_log(_start_with_options(context, provider.url.replace("http", "https"), options), "response 501")
+
+
+@case(brokers=("pelton",))
+def uses_the_stores_and_revocation_lists_of_the_jvm(context):
+    folder = context.folder("keys")
+    authority, keys = certificates.Authority(folder), tokens.key_set(tokens.SigningKey(folder, "a", "ES256"))
+    server, file = revocation.issue(authority, "provider"), folder / "lists.pem"
+    options = f"-Djavax.net.ssl.trustStore={authority.certificate} -Dcom.sun.net.ssl.checkRevocation=true"
+    keystore = f'ssl.keystore.location="{authority.issue("broker").pkcs12}"'
+    keystore += f' ssl.keystore.password="{certificates.PASSWORD}"'
+    settings = {
+        _PREFIX + "sasl.jaas.config": f"{tokens.LOGIN_MODULE} required {keystore};",
+        "pelton.ssl.crl.location": file,
+    }
+    file.write_text(revocation.crl(authority, server))
+    with _Provider(keys, server, client_ca=authority) as provider:
+        broker = _start_with_options(context, provider.url, options, settings)
+        await_log(broker, "Cannot load the key set", "certificate revoked")
+        file.write_text(revocation.crl(authority))
+        await_log(broker, "Loaded the key set")
+
+
 @case(brokers=("pelton",))
 def checks_settings_at_startup(context):
     folder = context.folder("keys")
@@ -281,7 +327,7 @@ def checks_settings_at_startup(context):
         ({_URL: (folder / "missing").as_uri()}, "does not exist"),
         ({_URL: key.path.as_uri()}, "not a valid JSON object"),
         ({_URL: https.replace("https", "ftp")}, "must start with"),
-        ({_URL: https.replace("//", "//user:url-secret@")}, "user name or password"),
+        ({_URL: "https://user:url-secret@/keys"}, "has no host"),
         ({_URL: https} | _trusting(location=folder / "missing"), "truststore"),
     ):
         site.broker.overrides = {name: value for name, value in (site.settings | changes).items() if value is not None}

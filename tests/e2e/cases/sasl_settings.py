@@ -1,5 +1,6 @@
 """The SASL settings of listeners: where users come from, what is refused, and that no secret leaks."""
 
+import contextlib
 import os
 
 from tests.e2e.case import await_log, case, expect, expect_equal
@@ -89,7 +90,7 @@ def refusals_at_startup(context):
     handler = _PREFIX + "plain.sasl.server.callback.handler.class"
     for settings, jaas_file, wanted in [
         ({}, None, "the default of sasl.enabled.mechanisms contains GSSAPI (Kerberos)"),
-        (usable | {_PREFIX + "sasl.enabled.mechanisms": "PLAIN,GSSAPI"}, None, "contains GSSAPI"),
+        (usable | {_PREFIX + "sasl.enabled.mechanisms": "GSSAPI"}, None, "contains GSSAPI"),
         (usable | {"sasl.enabled.mechanisms": ""}, None, "is empty"),
         ({"sasl.enabled.mechanisms": "PLAIN"}, None, f"PLAIN has no users; set {_JAAS}"),
         ({"sasl.enabled.mechanisms": "PLAIN"}, "absent.conf", "cannot use the JAAS file"),
@@ -149,7 +150,7 @@ def client_certificates(context):
 
 @case(brokers=("pelton",))
 def dynamic_changes(context):
-    """New logins use changed users, a SASL listener can be added, and unusable changes are refused."""
+    """Changed users apply after a restart, a SASL listener can be added, and unusable changes are refused."""
     site = Secured(context.own_unstarted(), mechanisms=[sasl.PLAIN]).start({"pelton.shards": 2})
     port = processes.free_port()
     added = {
@@ -160,6 +161,7 @@ def dynamic_changes(context):
         for settings, wanted in [
             ({_JAAS: f"{_PLAIN} required {_SECRET};"}, "is not valid JAAS"),
             ({_JAAS: "com.example.Ldap required;"}, "cannot load Java classes"),
+            ({_JAAS: _plain("a", "${file:/secrets:a}")}, "config providers are not resolved"),
             ({"sasl.enabled.mechanisms": "GSSAPI"}, "GSSAPI"),
             ({"sasl.enabled.mechanisms": "OAUTHBEARER"}, "cannot be enabled dynamically"),
             ({"principal.builder.class": "com.example.Names"}, "cannot load Java classes"),
@@ -178,13 +180,60 @@ def dynamic_changes(context):
         expect_equal(established.call("ApiVersions", 0, {})["ErrorCode"], 0, "error on an established connection")
     await_log(site.broker, "Listening on ADDED")
     expect_equal(_users(port, ["carol", "dave"]), ["dave"], "users of the added listener")
-    expect(not site.can_log_in("alice"), "a removed user can log in")
+    expect(site.can_log_in("alice") and not site.can_log_in("carol", secret=_SECRET), "a running listener has changed")
+    await_log(site.broker, "SASL settings of listener SASL_PLAINTEXT have changed")
     site.broker.stop()
     site.broker.start()
     expect(site.can_log_in("carol", secret=_SECRET) and not site.can_log_in("alice"), "a restart lost the change")
     with site.admin() as admin:
         expect_equal(_alter(admin, {_JAAS: None})["ErrorCode"], 0, "error of the deletion")
+    expect(not site.can_log_in("alice"), "the deletion has changed a running listener")
+    site.broker.stop()
+    site.broker.start()
     expect(site.can_log_in("alice"), "the static users are not back")
+
+
+@case(brokers=("pelton",))
+def running_listeners_keep_their_logins(context):
+    """The legacy AlterConfigs rotates a certificate, and changes no password, mechanism or need for a certificate."""
+    authority = certificates.Authority(context.folder("certificates"))
+    renewed, prefix = authority.issue("broker", issued_as="renewed"), "listener.name.sasl_ssl."
+    site = Secured(context.own_unstarted(), mechanisms=[sasl.PLAIN], tls=authority.issue("broker"))
+    static = {
+        prefix + "ssl.client.auth": "required",
+        prefix + "ssl.truststore.location": str(authority.certificate),
+        prefix + "plain.connections.max.reauth.ms": "600000",
+    }
+    site.start(static | {"pelton.shards": 2, "sasl.enabled.mechanisms": "GSSAPI,PLAIN"})
+    await_log(site.broker, "which are not supported: GSSAPI")
+    moved = processes.free_port()
+    whole = static | {
+        "listeners": site.settings["listeners"].replace(f":{site.port}", f":{moved}"),
+        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+        _JAAS: _plain("admin"),
+        prefix + "ssl.client.auth": "none",
+        prefix + "ssl.keystore.location": str(renewed.pem),
+        prefix + "ssl.enabled.protocols": "TLSv1.3,TLSv1.1",
+    }
+    configs = [{"Name": key, "Value": value} for key, value in whole.items()]
+    with site.admin() as admin:
+        request = {"Resources": [{"ResourceType": _BROKER, "ResourceName": "1", "Configs": configs}]}
+        result = admin.call("AlterConfigs", 2, request)["Responses"][0]
+    expect_equal((result["ErrorCode"], result["ErrorMessage"] or None), (0, None), "the result")
+    await_log(site.broker, "SASL_SSL has a new certificate", f"Listening on SASL_PLAINTEXT://127.0.0.1:{moved}")
+    for _ in range(8):  # The kernel spreads the connections over the shards.
+        expect_equal(_users(moved, ["admin"]), [], "users with the new password")
+        expect_equal(_users(moved, ["admin"], password("admin")), ["admin"], "users with the old password")
+    with Connection(moved) as connection:
+        expect_equal(connection.call("SaslHandshake", 1, {"Mechanism": "PLAIN"})["Mechanisms"], ["PLAIN"], "mechanisms")
+    with contextlib.suppress(OSError), site.connect("alice", tls=True):
+        raise AssertionError("a client without a certificate has logged in")
+    old_port, site.tls_port = site.tls_port, processes.free_port()
+    with site.admin() as admin:
+        _alter(admin, {"listeners": whole["listeners"].replace(f":{old_port}", f":{site.tls_port}")})
+    await_log(site.broker, f"Listening on SASL_SSL://127.0.0.1:{site.tls_port}")
+    with contextlib.suppress(OSError), site.connect("alice", tls=True):
+        raise AssertionError("a client without a certificate has logged in on the new port")
 
 
 @case(brokers=("pelton",))

@@ -200,10 +200,11 @@ TEST(DynamicConfig, LimitsOfConnections) {
 TEST(DynamicConfig, AddressesAsSocketsShowThem) {
   EXPECT_EQ(parse_address_limits("0:0::1:5,::ffff:10.0.0.1:6,a-host.example:0"),
             (AddressLimits{{"10.0.0.1", 6}, {"::1", 5}, {"a-host.example", 0}}));
+  EXPECT_EQ(parse_address_limits("1.2.3.4 : 1,"), (AddressLimits{{"1.2.3.4", 1}}));
   EXPECT_EQ(plain_address("::ffff:127.0.0.1"), "127.0.0.1");
   EXPECT_EQ(plain_address("::ffff:1"), "::ffff:1");
   for (std::string_view bad : {"1.2.3.4", "1.2.3.4:", ":5", "1.2.3.4:-1", "1.2.3.4:x", "1.2.3.4:99999999999", "a b:1",
-                               "1.2.3.4:1,"})
+                               "1.2.3.4:1,x"})
     EXPECT_FALSE(parse_address_limits(bad)) << bad;
 }
 

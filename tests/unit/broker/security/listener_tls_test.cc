@@ -98,8 +98,8 @@ TEST_F(ListenerTlsTest, SaysWhatIsWrong) {
               HasSubstr("did you mean TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384?"));
   EXPECT_THAT(error_of(keystore + "ssl.cipher.suites=ECDHE-RSA-AES256-GCM-SHA384\n"),
               HasSubstr("an OpenSSL name; use the standard name TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"));
-  EXPECT_EQ(error_of(keystore + "ssl.enabled.protocols=TLSv1.1,TLSv1.2\n"),
-            "server.properties line 3: ssl.enabled.protocols=TLSv1.1,TLSv1.2: TLSv1.1 is not supported; use TLSv1.2 or "
+  EXPECT_EQ(error_of(keystore + "ssl.enabled.protocols=TLSv1.4,TLSv1.2\n"),
+            "server.properties line 3: ssl.enabled.protocols=TLSv1.4,TLSv1.2: TLSv1.4 is not supported; use TLSv1.2 or "
             "TLSv1.3");
   EXPECT_THAT(error_of(keystore + "ssl.client.auth=required\n"), HasSubstr("set ssl.truststore.location to"));
   EXPECT_THAT(error_of(keystore + "ssl.principal.mapping.rules=RULE:(/x/\n"), HasSubstr("cannot be used: missing )"));

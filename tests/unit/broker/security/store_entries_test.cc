@@ -278,7 +278,7 @@ TEST_F(StoreEntries, ListedDheSuitesWork) {
   if (SSL_set_cipher_list(new_client().get(), "DHE-RSA-AES128-GCM-SHA256") != 1)
     GTEST_SKIP() << "impossible here: OpenSSL has no DHE";
   auto tls = try_load(pem_of(rsa()), {{"ssl.cipher.suites", "TLS_DHE_RSA_WITH_AES_128_GCM_SHA256"}});
-  if (!tls && tls.error().why.contains("cipher suite TLS_DHE"))
+  if (!tls && tls.error().why.contains("cipher suites are obsolete"))
     GTEST_SKIP() << "impossible here: the machine's openssl.cnf disables DHE";
   ASSERT_TRUE(tls) << tls.error().why;
   EXPECT_EQ(presented(*tls, kRsaClient), pem_of(rsa().certificate));

@@ -5,16 +5,21 @@
 
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <stop_token>
 #include <string>
 
 #include "reactor/base/result.h"
+#include "reactor/tls/revocation.h"
 
-namespace pelton::broker::oauth {
+namespace pelton::broker {
 
 struct HttpRequest {
-  std::string url;          // It starts with "https://" or "http://". Redirects must keep that scheme.
-  std::string trusted_pem;  // These certificates replace the system's trust anchors, unless the text is empty.
+  std::string url;           // It starts with "https://" or "http://". Redirects must keep that scheme.
+  std::string proxy;         // The URL of a proxy, or an empty text for a direct connection.
+  std::string trusted_pem;   // These certificates replace the system's trust anchors, unless the text is empty.
+  std::string identity_pem;  // The client's certificate chain and private key, or an empty text.
+  std::shared_ptr<RevocationChecker> revocation;  // If it is not null, it checks the server's certificate.
   size_t max_bytes = 0;
   std::chrono::milliseconds timeout{0};  // It covers the whole download.
 };
@@ -24,4 +29,4 @@ Result<void, std::string> load_libcurl();
 // Returns the body of a response with status 200. A stop request ends the call at once.
 Result<std::string, std::string> http_get(const HttpRequest& request, const std::stop_token& stop);
 
-}  // namespace pelton::broker::oauth
+}  // namespace pelton::broker
