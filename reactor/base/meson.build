@@ -7,5 +7,6 @@ sources = files(
   'nearest_name.cc',
   'printable.cc',
   'result.cc',
+  'text_encoding.cc',
   'uuid.cc',
 )
