@@ -37,8 +37,14 @@ Expected<Admin> Admin::create(const Properties& properties, AdminOptions options
 
 Admin::Admin(std::shared_ptr<detail::AdminCore> core) : core_(std::move(core)) {}
 Admin::Admin(Admin&& other) noexcept = default;
-Admin& Admin::operator=(Admin&& other) noexcept = default;
-Admin::~Admin() = default;
+Admin::~Admin() { detail::leak_if_inherited(core_); }
+
+Admin& Admin::operator=(Admin&& other) noexcept {
+  if (this == &other) return *this;
+  detail::leak_if_inherited(core_);
+  core_ = std::move(other.core_);
+  return *this;
+}
 
 Expected<std::vector<int32_t>> Admin::list_brokers() {
   return core_->query<std::vector<int32_t>>([](detail::Call& call, std::vector<int32_t>& result) {

@@ -31,6 +31,7 @@ class AdminCore final : public ClusterListener {
     return result;
   }
   Caller& caller() { return caller_; }
+  [[nodiscard]] bool inherited() const { return caller_.inherited(); }
   [[nodiscard]] int64_t timeout_ms() const { return timeout_ms_; }
 
   void on_topic(const TopicMetadata&) override {}

@@ -1,6 +1,7 @@
 #include "client/config/client_config.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <atomic>
@@ -11,6 +12,7 @@
 #include "client/config/tls_config.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/cipher_names.h"
 
 namespace pelton::client::detail {
 namespace {
@@ -46,10 +48,26 @@ std::vector<Endpoint> read_bootstrap_servers(PropertyReader& reader) {
   return servers;
 }
 
+// read_tls_config() has accepted the lists, so an entry that cannot be used is obsolete.
+void warn_of_obsolete_tls(PropertyReader& reader, const ClientConfig& config) {
+  auto warn = [&](std::string_view property, const auto& is_used) {
+    std::vector<std::string> names = reader.list(property);
+    std::erase_if(names, is_used);
+    if (names.empty()) return;
+    config.log(LogLevel::kWarn, fmt::format("{}: ignoring the obsolete {}", property, fmt::join(names, ", ")));
+  };
+  warn("ssl.enabled.protocols", [](const std::string& name) { return name == "TLSv1.2" || name == "TLSv1.3"; });
+  if (!reader.is_set("ssl.cipher.suites")) return;
+  warn("ssl.cipher.suites", [known = known_cipher_suites()](const std::string& name) {
+    return std::ranges::count(known, name, &CipherSuite::standard) > 0;
+  });
+}
+
 void read_security(PropertyReader& reader, ClientConfig& config, TokenCallback token_callback) {
   size_t protocol = reader.choice("security.protocol", {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, 0);
   config.sasl = read_sasl_config(reader, protocol >= 2, std::move(token_callback));
   config.tls = read_tls_config(reader, protocol == 1 || protocol == 3);
+  if (config.tls) warn_of_obsolete_tls(reader, config);
   config.verify_host_name = reader.choice("ssl.endpoint.identification.algorithm", {"https", "", "none"}, 0) == 0;
 }
 

@@ -9,6 +9,7 @@
 
 #include "reactor/base/java_properties.h"
 #include "reactor/base/result.h"
+#include "reactor/base/text_encoding.h"
 
 namespace pelton::client {
 namespace {
@@ -35,8 +36,11 @@ Result<std::string> read_properties_file(const std::string& path) {
 }  // namespace
 
 Expected<Properties> Properties::load(const std::string& path) {
-  Result<std::string> text = read_properties_file(path);
-  if (!text) return Error(ErrorCode::kSystem, fmt::format("Cannot read {}: {}", path, pelton::to_string(text.error())));
+  Result<std::string> bytes = read_properties_file(path);
+  if (!bytes)
+    return Error(ErrorCode::kSystem, fmt::format("Cannot read {}: {}", path, pelton::to_string(bytes.error())));
+  Result<std::string, std::string> text = decode_text_file(*bytes, path);
+  if (!text) return Error(ErrorCode::kInvalidProperty, text.error());
   auto parsed = parse_java_properties(*text);
   if (!parsed) {
     return Error(ErrorCode::kInvalidProperty,

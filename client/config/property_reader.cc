@@ -45,7 +45,9 @@ int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t 
   std::optional<std::string_view> value = find(name);
   if (!value) return fallback;
   int64_t result = 0;
-  auto [end, error] = std::from_chars(value->data(), value->data() + value->size(), result);
+  // Java accepts a plus sign.
+  auto [end, error] =
+      std::from_chars(value->data() + (value->starts_with('+') ? 1 : 0), value->data() + value->size(), result);
   if (error == std::errc() && end == value->data() + value->size() && result >= min && result <= max) return result;
   reject(name, *value, fmt::format("an integer from {} to {}", min, max));
   return fallback;

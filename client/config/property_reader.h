@@ -37,6 +37,8 @@ class PropertyReader {
   void refuse(std::string_view name, std::string_view instead);
   void fail(std::string message);
 
+  // Returns the names that have been asked for or ignored.
+  [[nodiscard]] const std::set<std::string, std::less<>>& known() const { return known_; }
   // Returns the first error, or an error for the first property that was never asked for.
   [[nodiscard]] Error finish() const;
 

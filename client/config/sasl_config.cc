@@ -9,6 +9,7 @@
 
 #include "proto/sasl/jaas.h"
 #include "reactor/base/printable.h"
+#include "reactor/base/text_encoding.h"
 #include "reactor/tls/store_file.h"
 
 namespace pelton::client::detail {
@@ -42,10 +43,12 @@ Expected<OAuthToken> read_token_file(const std::string& path) {
   if (!file.error.empty()) {
     return Error(ErrorCode::kSystem, fmt::format("cannot read the token file {}: {}", printable(path), file.error));
   }
+  Result<std::string, std::string> token = decode_text_file(file.bytes, printable(path));
+  if (!token) return Error(ErrorCode::kSystem, token.error());
   constexpr std::string_view kBlanks = " \t\r\n";
-  file.bytes.erase(file.bytes.find_last_not_of(kBlanks) + 1);
-  file.bytes.erase(0, file.bytes.find_first_not_of(kBlanks));
-  return OAuthToken{std::move(file.bytes)};
+  token->erase(token->find_last_not_of(kBlanks) + 1);
+  token->erase(0, token->find_first_not_of(kBlanks));
+  return OAuthToken{std::move(*token)};
 }
 
 class SaslConfigLoader {

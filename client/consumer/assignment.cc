@@ -22,10 +22,10 @@ void Assignment::assign(const std::vector<TopicPartition>& wanted) {
   }
 }
 
-void Assignment::seek(AssignedPartition& partition, Lookup lookup, int64_t offset) {
+void Assignment::seek(AssignedPartition& partition, Lookup lookup, Position position) {
   drop_chunks(partition);
   partition.must_back_off = false;
-  jump(partition, lookup, {offset});
+  jump(partition, lookup, position);
 }
 
 void Assignment::set_paused(AssignedPartition& partition, bool paused) {
@@ -82,6 +82,7 @@ void Assignment::jump(AssignedPartition& partition, Lookup lookup, Position posi
   partition.lookup = lookup;
   partition.fetch_position = position;
   partition.topic_id = {};
+  partition.epoch_wait_end_ns = 0;
   partition.generation = ++generation_;
   if (partition.chunks.empty()) {
     partition.position = position;
@@ -115,6 +116,7 @@ void Assignment::drop_chunks(AssignedPartition& partition) {
   while (!partition.chunks.empty()) pop_chunk(partition);
   partition.unlink();
   partition.failed = false;
+  partition.replaced = {};
   partition.generation = ++generation_;
   note_change(partition);
 }

@@ -42,6 +42,12 @@ struct Chunk {
 // Where the fetch offset has to come from.
 enum class Lookup : uint8_t { kNone, kCommitted, kPolicy, kEarliest, kLatest };
 
+// A fetch position in a topic that the metadata has replaced with another topic of the same name.
+struct ReplacedTopic {
+  Uuid id;
+  Position position;
+};
+
 struct ReadyTag;
 struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<AssignedPartition> {
   // Polled records point to the topic's name, and may outlive the partition.
@@ -54,6 +60,8 @@ struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<Assi
   Position fetch_position;  // It is valid if `lookup` is kNone.
   Lookup lookup = Lookup::kCommitted;
   Uuid topic_id;  // The topic that fetch_position belongs to. It is zero until a broker has accepted the position.
+  ReplacedTopic replaced;
+  uint64_t epoch_wait_end_ns = 0;  // It is 0 unless the metadata is older than the epoch of fetch_position.
   int64_t end_offset = -1;
   uint64_t generation = 0;  // It changes with every seek, which outdates all requests in flight.
   bool failed = false;      // An error is queued, and nothing is fetched until poll() has returned it.
@@ -75,7 +83,7 @@ class Assignment {
   // The application uses these.
   void assign(const std::vector<TopicPartition>& wanted);
   [[nodiscard]] const std::map<TopicPartition, PartitionPtr>& partitions() const { return partitions_; }
-  void seek(AssignedPartition& partition, Lookup lookup, int64_t offset);
+  void seek(AssignedPartition& partition, Lookup lookup, Position position);
   void set_paused(AssignedPartition& partition, bool paused);
   // Returns the next partition that has a chunk and is not paused.
   AssignedPartition* next_ready() { return ready_.empty() ? nullptr : &ready_.front(); }

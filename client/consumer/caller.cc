@@ -74,9 +74,16 @@ void Call::fail(const Error& error) {
   if (unknown || !transient) finish(error);
 }
 
+void Call::set_deadline(uint64_t deadline_ns) {
+  deadline_ns_ = std::min(deadline_ns, caller_.latest_deadline_ns_);
+  caller_.runtime().loop().timers().start(deadline_, deadline_ns_);
+}
+
 void Call::on_deadline() {
-  const Error& cause = last_error_ ? last_error_ : caller_.cluster().last_connection_error();
-  std::string message = "the operation did not finish within " + std::to_string(options_.timeout_ms) + " ms";
+  const Error& cause = caller_.cluster().timeout_cause(last_error_);
+  std::string message = "the operation did not finish within ";
+  message += deadline_ns_ == caller_.latest_deadline_ns_ ? "the timeout of close()"
+                                                         : std::to_string(options_.timeout_ms) + " ms";
   finish({ErrorCode::kTimedOut, cause ? message + ": " + cause.message() : message});
 }
 
@@ -99,8 +106,7 @@ void Caller::start(CallOptions options, Attempt attempt, CallDone done) {
   Calls& calls = options.ordered ? ordered_calls_ : calls_;
   auto call = std::make_shared<Call>(*this, options, std::move(attempt), std::move(done));
   call->place_ = calls.insert(calls.end(), call);
-  call->deadline_ns_ = loop.now_ns() + ns_of_ms(options.timeout_ms);
-  loop.timers().start(call->deadline_, call->deadline_ns_);
+  call->set_deadline(loop.now_ns() + ns_of_ms(options.timeout_ms));
   if (!options.ordered || calls.size() == 1) loop.timers().start(call->next_attempt_, loop.now_ns());
 }
 
@@ -124,6 +130,7 @@ void Caller::post(CallOptions options, Attempt attempt, CallDone done) {
 }
 
 Error Caller::run(CallOptions options, Attempt attempt) {
+  if (inherited()) return inherited_error();
   if (!runtime_->may_wait()) return {ErrorCode::kWouldBlock, "the client's own thread cannot wait for a response"};
   std::promise<Error> promise;
   std::future<Error> result = promise.get_future();
@@ -133,6 +140,15 @@ Error Caller::run(CallOptions options, Attempt attempt) {
     runtime_->post([error, promise = std::move(promise)]() mutable { promise.set_value(error); });
   });
   return result.get();
+}
+
+void Caller::limit_deadlines(uint64_t deadline_ns) {
+  runtime_->post([this, deadline_ns] {
+    latest_deadline_ns_ = std::min(latest_deadline_ns_, deadline_ns);
+    for (Calls* calls : {&calls_, &ordered_calls_}) {
+      for (const auto& call : *calls) call->set_deadline(call->deadline_ns_);
+    }
+  });
 }
 
 void Caller::close(Task last) {

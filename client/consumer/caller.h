@@ -16,6 +16,7 @@
 
 #include "client/config/client_config.h"
 #include "client/net/cluster.h"
+#include "client/runtime/fork_guard.h"
 #include "client/runtime/runtime.h"
 #include "pelton/error.h"
 #include "reactor/base/duration.h"
@@ -82,6 +83,7 @@ class Call : public std::enable_shared_from_this<Call> {
   ResponseHandler expect(ResponseHandler handler);
   void attempt();
   void end_step();
+  void set_deadline(uint64_t deadline_ns);
   void on_deadline();
 
   Caller& caller_;
@@ -111,6 +113,10 @@ class Caller {
   Runtime& runtime() { return *runtime_; }
   Error run(CallOptions options, Attempt attempt);
   void post(CallOptions options, Attempt attempt, CallDone done);
+  // Makes all present and future calls time out by then at the latest.
+  void limit_deadlines(uint64_t deadline_ns);
+  // If this is true, run() fails, and the caller must not otherwise be used or destroyed.
+  [[nodiscard]] bool inherited() const { return fork_guard_.inherited(); }
   // Runs `last` on the loop thread, ends all calls with kClosed, closes the cluster and stops the thread.
   void close(Task last = {});
 
@@ -135,6 +141,8 @@ class Caller {
   Cluster cluster_;
   Calls calls_;
   Calls ordered_calls_;
+  uint64_t latest_deadline_ns_ = UINT64_MAX;
+  ForkGuard fork_guard_;
   std::mutex mutex_;
   bool closed_ = false;  // The mutex guards it.
 };

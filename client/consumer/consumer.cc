@@ -1,6 +1,7 @@
 // The public Consumer, which forwards to its ConsumerCore.
 #include "pelton/consumer.h"
 
+#include <algorithm>
 #include <string>
 
 #include "client/consumer/consumer_core.h"
@@ -21,71 +22,109 @@ Consumer::Consumer(Consumer&& other) noexcept = default;
 // Closing runs a rebalance callback, which may call this object. It therefore happens while `core_` is still set.
 Consumer& Consumer::operator=(Consumer&& other) noexcept {
   if (this == &other) return *this;
+  detail::leak_if_inherited(core_);
   if (core_) core_->close();
   core_ = std::move(other.core_);
   return *this;
 }
 
 Consumer::~Consumer() {
+  detail::leak_if_inherited(core_);
   if (core_) core_->close();
 }
 
 Error Consumer::subscribe(const std::vector<std::string>& topics, RebalanceListener listener) {
+  if (core_->inherited()) return detail::inherited_error();
   if (topics.empty()) return {ErrorCode::kInvalidArgument, "a subscription needs at least one topic"};
   return core_->subscribe({.topics = topics}, std::move(listener));
 }
 
 Error Consumer::subscribe_pattern(std::string_view pattern, RebalanceListener listener) {
+  if (core_->inherited()) return detail::inherited_error();
   if (Error error = detail::check_name("pattern", pattern)) return error;
   return core_->subscribe({.pattern = std::string(pattern)}, std::move(listener));
 }
 
-Error Consumer::unsubscribe() { return core_->unsubscribe(); }
+Error Consumer::unsubscribe() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->unsubscribe();
+}
 
-Subscription Consumer::subscription() const { return core_->subscription(); }
+Subscription Consumer::subscription() const { return core_->inherited() ? Subscription() : core_->subscription(); }
 
-GroupMetadata Consumer::group_metadata() const { return core_->group_metadata(); }
+GroupMetadata Consumer::group_metadata() const {
+  return core_->inherited() ? GroupMetadata() : core_->group_metadata();
+}
 
-Error Consumer::assign(const Partitions& partitions) { return core_->assign(partitions); }
+Error Consumer::assign(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->assign(partitions);
+}
 
-Consumer::Partitions Consumer::assignment() const { return core_->assignment(); }
+Consumer::Partitions Consumer::assignment() const { return core_->inherited() ? Partitions() : core_->assignment(); }
 
-Error Consumer::seek(const TopicPartition& partition, int64_t offset) {
+Error Consumer::seek(const TopicPartition& partition, int64_t offset) { return seek(partition, offset, -1); }
+
+Error Consumer::seek(const TopicPartition& partition, int64_t offset, int32_t leader_epoch) {
+  if (core_->inherited()) return detail::inherited_error();
   if (offset < 0) return {ErrorCode::kInvalidArgument, "an offset must not be negative"};
-  return core_->seek({partition}, detail::Lookup::kNone, offset);
+  return core_->seek({partition}, detail::Lookup::kNone, {offset, std::max(leader_epoch, -1)});
 }
 
 Error Consumer::seek_to_beginning(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
   return core_->seek(partitions.empty() ? assignment() : partitions, detail::Lookup::kEarliest);
 }
 
 Error Consumer::seek_to_end(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
   return core_->seek(partitions.empty() ? assignment() : partitions, detail::Lookup::kLatest);
 }
 
-Error Consumer::pause(const Partitions& partitions) { return core_->set_paused(partitions, true); }
+Error Consumer::pause(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->set_paused(partitions, true);
+}
 
-Error Consumer::resume(const Partitions& partitions) { return core_->set_paused(partitions, false); }
+Error Consumer::resume(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->set_paused(partitions, false);
+}
 
-Expected<int64_t> Consumer::position(const TopicPartition& partition) { return core_->position(partition); }
+Expected<int64_t> Consumer::position(const TopicPartition& partition) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->position(partition);
+}
 
 Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout) {
   std::optional<TopicPartition> failed;
-  return core_->poll(timeout, failed);
+  return poll(timeout, failed);
 }
 
 Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed) {
   failed.reset();
+  if (core_->inherited()) return detail::inherited_error();
   return core_->poll(timeout, failed);
 }
 
-void Consumer::wakeup() { core_->wakeup(); }
+void Consumer::wakeup() {
+  if (!core_->inherited()) core_->wakeup();
+}
 
-Error Consumer::commit() { return core_->commit_positions(); }
+Error Consumer::commit() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->commit_positions();
+}
 
-Error Consumer::commit(const Commits& offsets) { return core_->commit(offsets); }
+Error Consumer::commit(const Commits& offsets) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->commit(offsets);
+}
 
-Expected<Consumer::Commits> Consumer::committed(const Partitions& partitions) { return core_->committed(partitions); }
+Expected<Consumer::Commits> Consumer::committed(const Partitions& partitions) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->committed(partitions);
+}
 
 Expected<std::vector<PartitionInfo>> Consumer::partitions_for(std::string_view topic) {
   if (Error error = detail::check_name("topic name", topic)) return error;
@@ -118,8 +157,13 @@ Expected<Consumer::TimedOffsets> Consumer::offsets_for_times(const std::map<Topi
                               core_->config().read_committed);
 }
 
-Metrics Consumer::metrics() const { return core_->metrics(); }
+Metrics Consumer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
 
-Error Consumer::close() { return core_->close(); }
+Error Consumer::close() { return close(detail::ConsumerCore::kDefaultCloseTimeout); }
+
+Error Consumer::close(std::chrono::milliseconds timeout) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->close(timeout);
+}
 
 }  // namespace pelton::client

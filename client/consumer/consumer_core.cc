@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace pelton::client::detail {
@@ -98,8 +99,8 @@ Error ConsumerCore::change(const Partitions& partitions, Change apply) {
   return {};
 }
 
-Error ConsumerCore::seek(const Partitions& partitions, Lookup lookup, int64_t offset) {
-  return change(partitions, [&](AssignedPartition& partition) { assignment_.seek(partition, lookup, offset); });
+Error ConsumerCore::seek(const Partitions& partitions, Lookup lookup, Position position) {
+  return change(partitions, [&](AssignedPartition& partition) { assignment_.seek(partition, lookup, position); });
 }
 
 Error ConsumerCore::set_paused(const Partitions& partitions, bool paused) {
@@ -115,9 +116,11 @@ Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
     if (partition.position.offset >= 0) return partition.position.offset;
     if (partition.failed) return assignment_.take_error(partition);
     if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
+    std::string_view limit = close_deadline_ns_ <= deadline_ns ? "the timeout of close()" : "default.api.timeout.ms";
+    deadline_ns = std::min(deadline_ns, close_deadline_ns_);
     if (now_ns() >= deadline_ns) {
       return Error(ErrorCode::kTimedOut,
-                   "the position of " + partition_name(id) + " was not found within default.api.timeout.ms");
+                   "the position of " + partition_name(id) + " was not found within " + std::string(limit));
     }
   }
 }
@@ -302,13 +305,17 @@ Metrics ConsumerCore::metrics() {
           {"incoming-byte-total", network.incoming_bytes}};
 }
 
-Error ConsumerCore::close() {
+Error ConsumerCore::close(std::chrono::milliseconds timeout) {
   // A broker evicts an abandoned fetch session by itself, so closing one is not worth a long wait.
   constexpr int64_t kCloseSessionsMs = 1000;
   if (caller_.runtime().on_loop_thread()) return {ErrorCode::kWouldBlock, "a LogSink cannot close its consumer"};
   {
     std::lock_guard lock(assignment_.mutex);
     if (Error error = check_outside_callback()) return error;
+    // The limit also applies to what a rebalance callback or another thread is waiting for.
+    close_deadline_ns_ = std::min(close_deadline_ns_, now_ns() + ns_of_ms(timeout.count()));
+    caller_.limit_deadlines(close_deadline_ns_);
+    assignment_.progress.notify_all();
   }
   std::lock_guard closing(closing_);
   Error error;

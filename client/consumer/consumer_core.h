@@ -28,6 +28,8 @@ class ConsumerCore {
  public:
   using Partitions = std::vector<TopicPartition>;
 
+  static constexpr std::chrono::seconds kDefaultCloseTimeout{30};  // The Java consumer has the same default.
+
   ConsumerCore(ConsumerConfig config, std::unique_ptr<Runtime> runtime);
   ~ConsumerCore() { close(); }
 
@@ -37,7 +39,7 @@ class ConsumerCore {
   GroupMetadata group_metadata();
   Error assign(const Partitions& partitions);
   Partitions assignment();
-  Error seek(const Partitions& partitions, Lookup lookup, int64_t offset = -1);
+  Error seek(const Partitions& partitions, Lookup lookup, Position position = {});
   Error set_paused(const Partitions& partitions, bool paused);
   Expected<int64_t> position(const TopicPartition& id);
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
@@ -46,8 +48,10 @@ class ConsumerCore {
   Error commit(const CommitMap& offsets);
   Expected<CommitMap> committed(const Partitions& partitions);
   Metrics metrics();
-  Error close();
+  Error close(std::chrono::milliseconds timeout = kDefaultCloseTimeout);
 
+  // If this is true, the consumer must be neither used nor destroyed.
+  [[nodiscard]] bool inherited() const { return caller_.inherited(); }
   [[nodiscard]] const ConsumerConfig& config() const { return config_; }
   Caller& caller() { return caller_; }
 
@@ -117,6 +121,7 @@ class ConsumerCore {
   bool closed_ = false;
   bool wakeup_ = false;
   uint64_t next_commit_ns_ = UINT64_MAX;
+  uint64_t close_deadline_ns_ = UINT64_MAX;
   uint64_t records_consumed_ = 0;
 };
 

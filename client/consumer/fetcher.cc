@@ -79,16 +79,16 @@ void Fetcher::reconcile(AssignedPartition& partition) {
   }
   bool can_look_up = partition.lookup == Lookup::kCommitted || (partition.lookup != Lookup::kNone && info != nullptr);
   if (can_look_up && std::exchange(partition.lookup_generation, partition.generation) != partition.generation) {
-    int32_t broker = partition.lookup == Lookup::kCommitted ? kAnyBroker : info->leader;
-    lookups_[broker].push_back({partition.shared_from_this(), partition.generation});
+    if (partition.lookup == Lookup::kCommitted) {
+      lookups_[kAnyBroker].push_back({partition.shared_from_this(), partition.generation});
+    } else {
+      lookups_[info->leader].push_back(
+          {partition.shared_from_this(), partition.generation, topic->id, info->leader_epoch});
+    }
   }
 
   if (info == nullptr || partition.paused || partition.lookup != Lookup::kNone) return leave_session(partition);
-  // A leader rejects an epoch that it has not reached. A committed offset has one if it was copied from another
-  // cluster.
-  if (partition.topic_id.is_zero() && partition.fetch_position.epoch > info->leader_epoch) {
-    partition.fetch_position.epoch = -1;
-  }
+  if (awaits_leader_epoch(partition, info->leader_epoch)) return leave_session(partition);
   if (partition.broker != info->leader) leave_session(partition);
   partition.broker = info->leader;
   brokers_[info->leader].session.set(*partition.id,
@@ -108,10 +108,56 @@ const PartitionInfo* Fetcher::route(AssignedPartition& partition, const TopicMet
     caller_.cluster().request_refresh();
     return nullptr;
   }
-  if (!partition.topic_id.is_zero() && !topic->id.is_zero() && partition.topic_id != topic->id) {
+  if (!topic->id.is_zero() && partition.topic_id != topic->id) follow_topic_id(partition, topic->id);
+  return partition.failed ? nullptr : &topic->partitions[index];
+}
+
+// Topic ids have no order, so the id from a stale broker looks like that of a recreated topic. The position in the
+// previous topic is therefore kept, in case its id returns.
+void Fetcher::follow_topic_id(AssignedPartition& partition, const Uuid& topic_id) {
+  const ReplacedTopic current{partition.topic_id, partition.fetch_position};
+  if (partition.replaced.id == topic_id) {
+    assignment_.jump(partition, Lookup::kNone, std::exchange(partition.replaced, current).position);
+    partition.topic_id = topic_id;
+    positions_changed_ = true;
+  } else if (!current.id.is_zero()) {
+    partition.replaced = current;
     reset_position(partition, "the topic has been deleted and created again");
   }
-  return partition.failed ? nullptr : &topic->partitions[index];
+}
+
+// A position from a later epoch than the leader's shows that the metadata is stale (KIP-320). That leader may lack the
+// offset, and its response would reset the position. The wait is limited, because the epoch of an offset that was
+// copied from another cluster may never be reached.
+bool Fetcher::awaits_leader_epoch(AssignedPartition& partition, int32_t leader_epoch) {
+  const Position position = partition.fetch_position;
+  if (!partition.topic_id.is_zero() || position.epoch <= leader_epoch) return false;
+  if (leader_epoch >= 0) {
+    const ClientConfig& client = config_.client;
+    uint64_t& end_ns = partition.epoch_wait_end_ns;
+    if (end_ns == 0) end_ns = loop().now_ns() + ns_of_ms(client.request_timeout_ms);
+    // Only a Metadata response ends the wait, and each one leads here.
+    if (caller_.cluster().counters().metadata_refreshed_ns < end_ns) {
+      caller_.cluster().request_refresh();
+      return true;
+    }
+    client.log(LogLevel::kWarn, "offset " + std::to_string(position.offset) + " of " + partition_name(*partition.id) +
+                                    " has leader epoch " + std::to_string(position.epoch) +
+                                    ", but the brokers still report epoch " + std::to_string(leader_epoch) +
+                                    " after request.timeout.ms; the offset is used without its epoch");
+  }
+  // A leader rejects an epoch that it has not reached.
+  assignment_.jump(partition, Lookup::kNone, {position.offset});
+  return false;
+}
+
+// Returns whether the leader or the topic has changed since a request. The end of a former leader's log must not
+// become the position, and the epochs of a deleted topic must not enter the cache.
+bool Fetcher::is_outdated(const TopicPartition& id, const Uuid& topic_id, int32_t leader_epoch) {
+  const TopicMetadata* topic = caller_.cluster().topic(id.topic);
+  auto index = static_cast<size_t>(id.partition);
+  return topic == nullptr || topic->id != topic_id || index >= topic->partitions.size() ||
+         topic->partitions[index].leader_epoch != leader_epoch;
 }
 
 void Fetcher::leave_session(AssignedPartition& partition) {

@@ -38,6 +38,8 @@ class Fetcher final : public ClusterListener {
   void on_topic(const TopicMetadata& topic) override;
   void on_can_send(int32_t broker) override;
   void on_fatal_error(const Error& error) override;
+  // poll() has no deadline that would reveal revoked credentials.
+  void on_lasting_refusal(const Error& error) override { on_fatal_error(error); }
 
  private:
   using PartitionPtr = Assignment::PartitionPtr;
@@ -53,6 +55,8 @@ class Fetcher final : public ClusterListener {
   struct Asked {
     PartitionPtr partition;
     uint64_t generation = 0;
+    Uuid topic_id;
+    int32_t leader_epoch = -1;
     [[nodiscard]] bool current() const { return partition->generation == generation; }
   };
 
@@ -74,6 +78,9 @@ class Fetcher final : public ClusterListener {
   // Brings the fetch sessions and the lookups in line with the partition's state and metadata.
   void reconcile(AssignedPartition& partition);
   const PartitionInfo* route(AssignedPartition& partition, const TopicMetadata* topic);
+  void follow_topic_id(AssignedPartition& partition, const Uuid& topic_id);
+  bool awaits_leader_epoch(AssignedPartition& partition, int32_t leader_epoch);
+  bool is_outdated(const TopicPartition& id, const Uuid& topic_id, int32_t leader_epoch);
   void leave_session(AssignedPartition& partition);
   void fail(AssignedPartition& partition, Error error);
   void retry_or_fail(AssignedPartition& partition, const Error& error);

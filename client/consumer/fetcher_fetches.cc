@@ -115,6 +115,8 @@ void Fetcher::read_partitions(Broker& broker, const proto::FetchResponse& reply,
         continue;
       }
 
+      bool failed = data.error_code != 0 || data.diverging_epoch.end_offset >= 0;
+      if (failed && is_outdated(sent->partition, sent->target.topic_id, sent->target.leader_epoch)) continue;
       if (data.error_code != 0) {
         on_partition_error(partition, data);
       } else if (data.diverging_epoch.end_offset >= 0) {

@@ -46,7 +46,7 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
 }
 
 void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
-  OffsetMap timestamps;
+  OffsetQueries queries;
   for (const Asked& one : asked) {
     Lookup lookup = one.partition->lookup;
     int64_t timestamp = lookup == Lookup::kEarliest ? kEarliestOffset : kLatestOffset;
@@ -54,12 +54,12 @@ void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
     if (lookup == Lookup::kPolicy && config_.offset_reset == OffsetReset::kByDuration) {
       timestamp = std::max<int64_t>(loop().wall_ms() - config_.reset_duration_ms, 0);
     }
-    timestamps[*one.partition->id] = timestamp;
+    queries[*one.partition->id] = {timestamp, one.leader_epoch};
   }
   auto results = std::make_shared<std::map<TopicPartition, Expected<OffsetAndTimestamp>>>();
 
-  auto attempt = [this, leader, results, timestamps = std::move(timestamps)](Call& call) {
-    query_offsets(call, leader, timestamps, config_.read_committed,
+  auto attempt = [this, leader, results, queries = std::move(queries)](Call& call) {
+    query_offsets(call, leader, queries, config_.read_committed,
                   [results](const TopicPartition& id, const Expected<OffsetAndTimestamp>& offset) {
                     results->emplace(id, offset);
                   });
@@ -73,6 +73,8 @@ void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {
             error ? Expected<OffsetAndTimestamp>(error) : results->at(*one.partition->id);
         if (!offset) {
           retry_or_fail(*one.partition, offset.error());
+        } else if (is_outdated(*one.partition->id, one.topic_id, one.leader_epoch)) {
+          reconcile(*one.partition);
         } else {
           // With by_duration, a partition without recent records starts at its end.
           found_position(*one.partition, offset->offset < 0 ? Lookup::kLatest : Lookup::kNone, {offset->offset});

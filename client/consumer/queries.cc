@@ -67,24 +67,42 @@ void read_committed_offsets(Call& call, const std::string& group, int16_t error_
   }
 }
 
+struct Leader {
+  int32_t broker = -1;
+  int32_t epoch = -1;
+};
+
+// The cache of a consumer may know a later leader than the broker that has responded.
+Leader latest_leader(const TopicMetadata* cached, const TopicReply& topic,
+                     const proto::MetadataResponse::MetadataResponsePartition& entry) {
+  auto index = static_cast<size_t>(entry.partition_index);
+  if (cached != nullptr && cached->id == topic.topic_id && index < cached->partitions.size()) {
+    const PartitionInfo& known = cached->partitions[index];
+    if (known.leader_epoch > entry.leader_epoch) return {known.leader, known.leader_epoch};
+  }
+  return {entry.leader_id.value, std::max(entry.leader_epoch, -1)};
+}
+
 // Fails the attempt for each partition that has no leader.
-std::map<int32_t, OffsetMap> group_by_leader(Call& call, const proto::MetadataResponse& metadata,
-                                             const OffsetMap& timestamps) {
+std::map<int32_t, OffsetQueries> group_by_leader(Call& call, const proto::MetadataResponse& metadata,
+                                                 const OffsetMap& timestamps) {
   std::map<std::string_view, int16_t> errors;
-  std::map<std::pair<std::string_view, int32_t>, int32_t> leaders;
+  std::map<std::pair<std::string_view, int32_t>, Leader> leaders;
   for (const TopicReply& topic : metadata.topics) {
     std::string_view name = topic.name.value_or("");
     errors[name] = topic.error_code;
-    for (const auto& entry : topic.partitions) leaders[{name, entry.partition_index}] = entry.leader_id.value;
+    const TopicMetadata* cached = call.caller().cluster().topic(name);
+    for (const auto& entry : topic.partitions)
+      leaders[{name, entry.partition_index}] = latest_leader(cached, topic, entry);
   }
-  std::map<int32_t, OffsetMap> result;
+  std::map<int32_t, OffsetQueries> result;
   for (const auto& [partition, timestamp] : timestamps) {
     auto leader = leaders.find({partition.topic, partition.partition});
     int16_t code = errors[partition.topic];
     if (code == 0 && leader == leaders.end()) code = proto::wire(proto::ErrorCode::kUnknownTopicOrPartition);
-    if (code == 0 && leader->second < 0) code = proto::wire(proto::ErrorCode::kLeaderNotAvailable);
+    if (code == 0 && leader->second.broker < 0) code = proto::wire(proto::ErrorCode::kLeaderNotAvailable);
     if (code == 0) {
-      result[leader->second].emplace(partition, timestamp);
+      result[leader->second.broker][partition] = {timestamp, leader->second.epoch};
     } else {
       call.fail(broker_error(code, "finding the leader of " + partition_name(partition)));
     }
@@ -163,15 +181,17 @@ std::vector<PartitionInfo> partitions_of(const TopicReply& topic) {
   return result;
 }
 
-void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_committed,
+void query_offsets(Call& call, int32_t leader, OffsetQueries queries, bool read_committed,
                    std::move_only_function<void(const TopicPartition&, const Expected<OffsetAndTimestamp>&)> each) {
   using Request = proto::ListOffsetsRequest;
   using Topic = Request::ListOffsetsTopic;
-  auto wanted = std::make_shared<OffsetMap>(std::move(timestamps));
+  auto wanted = std::make_shared<OffsetQueries>(std::move(queries));
   auto write = [&call, wanted, read_committed](int16_t, auto send) {
     TopicArray<Topic, Request::ListOffsetsPartition, &Topic::partitions> array(wanted->size());
-    for (const auto& [partition, timestamp] : *wanted) {
-      array.add(partition.topic, {.partition_index = partition.partition, .timestamp = timestamp});
+    for (const auto& [partition, query] : *wanted) {
+      array.add(partition.topic, {.partition_index = partition.partition,
+                                  .current_leader_epoch = query.leader_epoch,
+                                  .timestamp = query.timestamp});
     }
     send(Request{.replica_id = proto::BrokerId{-1},
                  .isolation_level = static_cast<int8_t>(read_committed),
@@ -186,7 +206,7 @@ void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_c
         const TopicPartition& partition = asked.key();
         if (entry.error_code != 0) {
           each(partition, broker_error(entry.error_code, "listing the offsets of " + partition_name(partition)));
-        } else if (entry.offset < 0 && asked.mapped() < 0) {
+        } else if (entry.offset < 0 && asked.mapped().timestamp < 0) {
           each(partition, incomplete_response("ListOffsets"));
         } else {
           each(partition, OffsetAndTimestamp{std::max<int64_t>(entry.offset, -1), entry.timestamp, entry.leader_epoch});

@@ -41,9 +41,15 @@ void query_topic(Call& call, const std::string& topic, bool auto_create,
 // Returns the partitions in the order of their numbers.
 std::vector<PartitionInfo> partitions_of(const TopicReply& topic);
 
+struct OffsetQuery {
+  int64_t timestamp = kLatestOffset;
+  int32_t leader_epoch = -1;  // A broker that is in another epoch responds with a retriable error.
+};
+using OffsetQueries = std::map<TopicPartition, OffsetQuery>;
+
 // Sends ListOffsets to one leader. If it responds, `each` runs once for every partition. The offset is -1 if no record
 // has such a timestamp.
-void query_offsets(Call& call, int32_t leader, OffsetMap timestamps, bool read_committed,
+void query_offsets(Call& call, int32_t leader, OffsetQueries queries, bool read_committed,
                    std::move_only_function<void(const TopicPartition&, const Expected<OffsetAndTimestamp>&)> each);
 // Finds the leaders, asks them and waits. Partitions without a matching record are absent from the result.
 Expected<Consumer::TimedOffsets> list_offsets(Caller& caller, int64_t timeout_ms, OffsetMap timestamps,

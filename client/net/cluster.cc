@@ -27,6 +27,8 @@ constexpr size_t kMaxCachedPartitions = 1'000'000;
 constexpr int16_t kMinMetadataVersion = 4;
 // After this many refreshes in close succession, another broker is asked.
 constexpr int32_t kRefreshesPerBroker = 8;
+// Fewer refusals than this are separate incidents, however far apart they are.
+constexpr int64_t kMinLastingRefusals = 3;
 
 std::optional<Endpoint> advertised_endpoint(int32_t id, std::string_view host, int32_t port) {
   bool is_valid = id >= 0 && port > 0 && port <= UINT16_MAX && !host.empty() && host.size() <= 255 &&
@@ -56,6 +58,8 @@ struct Cluster::State {
     int32_t broker;
     std::optional<SaslAuthenticator> authenticator;
     Connection connection;
+    int64_t refusals = 0;  // This many attempts in a row have ended with kAuthentication.
+    uint64_t first_refusal_ns = 0;
   };
 
   struct Broker {
@@ -145,7 +149,14 @@ struct Cluster::State {
     return found->second.data.get() == &link || found->second.control.get() == &link ? &found->second : nullptr;
   }
 
+  void note_established(Link& link) {
+    link.refusals = 0;
+    if (!first_accepted) first_accepted = link.connection.endpoint();
+    reached_a_broker |= &link != &shared;
+  }
+
   void on_can_send(Link& link) {
+    note_established(link);
     if (last_error && link.broker == failed_broker) last_error = {};
     if (&link == &shared) untried.clear();
     Broker* broker = broker_of(link);
@@ -161,37 +172,41 @@ struct Cluster::State {
     Broker* broker = broker_of(link);
     if (broker == nullptr && &link != &shared) return;
     bool is_data = broker != nullptr && broker->data.get() == &link;
-    const bool login_failed = link.connection.login_failed();
+    if (link.connection.was_established()) note_established(link);
+    // A new attempt resets the state of the connection that this depends on.
+    const bool is_fatal = points_to_wrong_settings(link, error);
     if (is_data && broker->data_wanted) link.connection.connect();
     if (!error) return;
     if (error.message() != last_error.message()) config.log(LogLevel::kWarn, error.message());
     last_error = error;
     failed_broker = link.broker;
     if (broker != nullptr) request_refresh();
-    if (broker != nullptr && !is_data) fail_waiters(link.broker, error);
-
-    // All brokers have the same users, so the other addresses are not tried first.
-    if (login_failed) {
-      broker == nullptr ? report_fatal(error) : listener.on_fatal_error(error);
-      if (broker == nullptr || is_data) listener.on_login_failed(link.broker, error);
-      return;
+    if (broker != nullptr && !is_data) {
+      fail_waiters(link.broker, is_fatal || error.retriable() ? error : Error(ErrorCode::kNetwork, error.message()));
     }
-    if (broker != nullptr) {
-      if (error.code() == ErrorCode::kAuthentication && !reaches_a_broker()) listener.on_fatal_error(error);
-      return;
+    if (is_fatal) return broker == nullptr ? report_fatal(error) : listener.on_fatal_error(error);
+    if (error.code() != ErrorCode::kAuthentication) {
+      link.refusals = 0;
+    } else if (link.refusals++ == 0) {
+      link.first_refusal_ns = loop.now_ns();
+    } else if (link.refusals >= kMinLastingRefusals &&
+               loop.now_ns() >= link.first_refusal_ns + ns_of_ms(config.request_timeout_ms)) {
+      listener.on_lasting_refusal(error);
     }
-    // One bad address is not fatal while others remain to be tried.
-    bool is_last = untried.empty() && !link.connection.active();
-    bool is_wrong_peer = error.code() == ErrorCode::kMalformedResponse && !link.connection.was_established() &&
-                         brokers.empty() && config.bootstrap_servers.size() == 1;
-    if (is_last && (error.code() == ErrorCode::kAuthentication || is_wrong_peer)) report_fatal(error);
   }
 
-  // Returns whether an advertised address works. The shared connection may be using a bootstrap address instead.
-  [[nodiscard]] bool reaches_a_broker() const {
-    auto works = [](const std::unique_ptr<Link>& link) { return link && link->connection.was_established(); };
-    return std::ranges::any_of(
-        brokers, [&](const auto& entry) { return works(entry.second.data) || works(entry.second.control); });
+  // Settings that have worked once are not suspected again. A broker that has just restarted may lack its users or its
+  // signing keys for a moment, and an identity provider may be down.
+  [[nodiscard]] bool points_to_wrong_settings(const Link& link, const Error& error) const {
+    const Connection& connection = link.connection;
+    const bool refused = error.code() == ErrorCode::kAuthentication;
+    // All brokers have the same users, so the other addresses are not tried first.
+    if (connection.login_failed()) return !first_accepted;
+    // A certificate may be valid for a bootstrap address, but for none of the advertised ones.
+    if (&link != &shared) return refused && !reached_a_broker && connection.endpoint() != first_accepted;
+    // One bad address is not fatal while others remain to be tried.
+    if (first_accepted || !untried.empty() || connection.active()) return false;
+    return refused || (error.code() == ErrorCode::kMalformedResponse && config.bootstrap_servers.size() == 1);
   }
 
   void report_fatal(const Error& error) {
@@ -493,7 +508,9 @@ struct Cluster::State {
   std::vector<std::unique_ptr<Link>> retired;  // These links are destroyed once they are idle.
   std::list<Waiter> waiters;
   Error last_error;
-  std::optional<int32_t> failed_broker;  // A working connection to it clears last_error.
+  std::optional<int32_t> failed_broker;    // A working connection to it clears last_error.
+  std::optional<Endpoint> first_accepted;  // The first connection that completed its setup had this address.
+  bool reached_a_broker = false;           // A connection other than the shared one has completed its setup.
 
   std::string cluster_id;
   std::map<std::string, Topic, std::less<>> topics;
@@ -597,6 +614,12 @@ void Cluster::with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHa
 
 const std::string& Cluster::cluster_id() const { return state_->cluster_id; }
 const Error& Cluster::last_connection_error() const { return state_->last_error; }
+
+const Error& Cluster::timeout_cause(const Error& last_error) const {
+  // A lost connection says little if the broker has refused all new ones since.
+  return last_error && state_->last_error.code() != ErrorCode::kAuthentication ? last_error : state_->last_error;
+}
+
 const NetworkCounters& Cluster::counters() const { return state_->counters; }
 void Cluster::close() { state_->close(); }
 

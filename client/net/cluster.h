@@ -37,12 +37,12 @@ class ClusterListener {
   virtual void on_topic(const TopicMetadata& topic) = 0;
   // Reports that Cluster::data_connection(), having returned null for this broker, would now return a connection.
   virtual void on_can_send(int32_t broker) = 0;
-  // Reports an error that retrying is unlikely to cure, such as a failed TLS handshake, so that waiting callers can
-  // fail early. The cluster keeps trying anyway.
+  // Reports an error that points to a wrong setting, such as a failed first login, so that waiting callers can fail
+  // early. The cluster keeps trying anyway.
   virtual void on_fatal_error(const Error& error) = 0;
-  // Follows on_fatal_error() if the SASL login of a broker's data connection has failed, or with kAnyBroker that of the
-  // connection for metadata.
-  virtual void on_login_failed(int32_t /*broker*/, const Error& /*error*/) {}
+  // Reports that the logins or TLS handshakes of a connection have kept failing for request.timeout.ms, although the
+  // settings have worked before. Waiting callers continue to wait.
+  virtual void on_lasting_refusal(const Error& /*error*/) {}
 };
 
 class Cluster {
@@ -81,6 +81,8 @@ class Cluster {
 
   // Returns the most recent connection failure, which explains a timeout. A later success with that broker clears it.
   [[nodiscard]] const Error& last_connection_error() const;
+  // Returns the better explanation for a timeout: the last error of the operation, or else the connection failure.
+  [[nodiscard]] const Error& timeout_cause(const Error& last_error) const;
   [[nodiscard]] const NetworkCounters& counters() const;
 
   // Closes all connections. All outstanding handlers run with kClosed inside this call, so it must not be called from

@@ -69,7 +69,8 @@ bool update_topic(TopicMetadata& topic, const proto::MetadataResponse::MetadataR
     }
     cached.partition = partition.partition_index;
     cached.leader = partition.leader_id.value;
-    cached.leader_epoch = epoch;
+    // A partition without a leader may lack its epoch. Forgetting the cached one would let an old leader return.
+    if (epoch >= 0 || cached.leader >= 0) cached.leader_epoch = epoch;
     assign_broker_ids(cached.replicas, partition.replica_nodes);
     assign_broker_ids(cached.in_sync_replicas, partition.isr_nodes);
   }

@@ -1,11 +1,13 @@
 #include "pelton/delivery.h"
 
+#include <atomic>
 #include <condition_variable>
 #include <mutex>
 #include <string>
 
 #include "client/producer/reporter.h"
 #include "client/producer/wait_budget.h"
+#include "client/runtime/fork_guard.h"
 
 namespace pelton::client {
 
@@ -13,7 +15,8 @@ struct detail::DeliveryState {
   std::mutex mutex;
   std::condition_variable completed;
   bool may_wait = false;
-  bool done = false;  // The fields below do not change once it is set.
+  ForkGuard fork_guard;
+  std::atomic<bool> done{false};  // The fields below do not change once it is set.
   std::string topic;
   RecordMetadata metadata;
   Error error;
@@ -36,27 +39,26 @@ std::pair<DeliveryFuture, DeliveryCallback> detail::produce::make_future(bool ma
   return {DeliveryFuture(std::move(state)), std::move(complete)};
 }
 
-bool DeliveryFuture::ready() const {
-  std::lock_guard lock(state_->mutex);
-  return state_->done;
-}
+// In a forked child, the outcome of an outstanding record is the error that get() returns.
+bool DeliveryFuture::ready() const { return state_->done || state_->fork_guard.inherited(); }
 
 bool DeliveryFuture::wait_for(std::chrono::milliseconds timeout) const {
-  if (!state_->may_wait || detail::produce::inside_callback()) return ready();
+  if (ready() || !state_->may_wait || detail::produce::inside_callback()) return ready();
   std::unique_lock lock(state_->mutex);
-  return state_->completed.wait_for(lock, detail::produce::bounded(timeout), [&] { return state_->done; });
+  return state_->completed.wait_for(lock, detail::produce::bounded(timeout), [&] { return state_->done.load(); });
 }
 
 Expected<RecordMetadata> DeliveryFuture::get() const {
   if (!wait_for(std::chrono::milliseconds::max())) {
     return Error(ErrorCode::kWouldBlock, "The record is still outstanding, and this thread must not wait for it");
   }
+  if (!state_->done) return detail::inherited_error();
   if (state_->error) return state_->error;
   RecordMetadata metadata = state_->metadata;
   metadata.topic_owner = state_;
   return metadata;
 }
 
-bool DeliveryFuture::possibly_written() const { return !ready() || state_->metadata.possibly_written; }
+bool DeliveryFuture::possibly_written() const { return !state_->done || state_->metadata.possibly_written; }
 
 }  // namespace pelton::client

@@ -10,6 +10,18 @@ namespace pelton::client {
 
 using TransactionOperation = detail::produce::TransactionState::Operation;
 
+namespace {
+
+// The interceptors and the LogSink do not run, because another thread may have been inside them during the fork.
+[[gnu::cold]] Error reject_inherited(const ProducerRecord& record, DeliveryCallback& callback) {
+  static const detail::ClientConfig without_log;
+  Error error = detail::inherited_error();
+  detail::produce::Reporter(without_log, {}, [](const Error&) {}).report_failure(record, callback, error);
+  return error;
+}
+
+}  // namespace
+
 int32_t partition_for_key(std::string_view key, int32_t partition_count) {
   return (detail::produce::murmur2(key) & INT32_MAX) % partition_count;
 }
@@ -26,6 +38,7 @@ Producer::Producer(Producer&& other) noexcept = default;
 
 Producer& Producer::operator=(Producer&& other) noexcept {
   if (this != &other) {
+    detail::leak_if_inherited(core_);
     if (core_) core_->abandon();
     core_ = std::move(other.core_);
   }
@@ -33,35 +46,51 @@ Producer& Producer::operator=(Producer&& other) noexcept {
 }
 
 Producer::~Producer() {
+  detail::leak_if_inherited(core_);
   if (core_) core_->abandon();
 }
 
 Error Producer::send(const ProducerRecord& record, DeliveryCallback callback) {
+  if (core_->inherited()) return reject_inherited(record, callback);
   return core_->send(record, std::move(callback));
 }
 
-DeliveryFuture Producer::send(const ProducerRecord& record) { return core_->send(record); }
+DeliveryFuture Producer::send(const ProducerRecord& record) {
+  if (core_->inherited()) return reject(record, detail::inherited_error());
+  return core_->send(record);
+}
 
 Error Producer::reject(const ProducerRecord& record, const Error& error, DeliveryCallback callback) {
+  if (core_->inherited()) return reject_inherited(record, callback);
   core_->reject(record, error, callback);
   return error;
 }
 
 DeliveryFuture Producer::reject(const ProducerRecord& record, const Error& error) {
   auto [future, callback] = detail::produce::make_future(core_->has_thread());
-  core_->reject(record, error, callback);
+  reject(record, error, std::move(callback));
   return future;
 }
 
-Error Producer::flush() { return core_->flush(); }
+Error Producer::flush() { return flush(detail::ProducerCore::kForever); }
 
-Error Producer::flush(std::chrono::milliseconds timeout) { return core_->flush(timeout); }
+Error Producer::flush(std::chrono::milliseconds timeout) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->flush(timeout);
+}
 
-Error Producer::init_transactions() { return core_->run_transaction(TransactionOperation::kInit); }
+Error Producer::init_transactions() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->run_transaction(TransactionOperation::kInit);
+}
 
-Error Producer::begin_transaction() { return core_->begin_transaction(); }
+Error Producer::begin_transaction() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->begin_transaction();
+}
 
 Error Producer::send_offsets(const std::map<TopicPartition, CommittedOffset>& offsets, const GroupMetadata& group) {
+  if (core_->inherited()) return detail::inherited_error();
   auto too_long = [](std::string_view text) { return text.size() > INT16_MAX; };
   if (group.group_id.empty() || too_long(group.group_id) || too_long(group.member_id) ||
       too_long(group.instance_id.value_or(""))) {
@@ -77,23 +106,34 @@ Error Producer::send_offsets(const std::map<TopicPartition, CommittedOffset>& of
                                 std::make_shared<detail::produce::TransactionOffsets>(offsets, group));
 }
 
-Error Producer::commit_transaction() { return core_->run_transaction(TransactionOperation::kCommit); }
+Error Producer::commit_transaction() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->run_transaction(TransactionOperation::kCommit);
+}
 
-Error Producer::abort_transaction() { return core_->run_transaction(TransactionOperation::kAbort); }
+Error Producer::abort_transaction() {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->run_transaction(TransactionOperation::kAbort);
+}
 
-Error Producer::close() { return core_->close(); }
+Error Producer::close() { return close(detail::ProducerCore::kForever); }
 
-Error Producer::close(std::chrono::milliseconds timeout) { return core_->close(timeout); }
+Error Producer::close(std::chrono::milliseconds timeout) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->close(timeout);
+}
 
 Expected<std::vector<PartitionInfo>> Producer::partitions_for(std::string_view topic) {
+  if (core_->inherited()) return detail::inherited_error();
   return core_->partitions_for(topic);
 }
 
-Metrics Producer::metrics() const { return core_->metrics(); }
+Metrics Producer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
 
-int Producer::descriptor() const { return core_->descriptor(); }
+int Producer::descriptor() const { return core_->inherited() ? -1 : core_->descriptor(); }
 
 Error Producer::poll(std::chrono::milliseconds timeout) {
+  if (core_->inherited()) return detail::inherited_error();
   if (core_->has_thread())
     return {ErrorCode::kInvalidArgument, "poll() is only for a producer without a sender thread"};
   core_->poll(timeout);

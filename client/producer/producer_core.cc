@@ -68,7 +68,6 @@ struct ProducerCore::Parts final : ClusterListener {
     topics.fail_waiters(error);
     if (intake.has_parked_records()) signal.raise();
   }
-  void on_login_failed(int32_t broker, const Error& error) override { sender.on_login_failed(broker, error); }
 
   void on_signal() {
     if (finished) return;

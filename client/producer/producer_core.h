@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/producer/transaction_state.h"
+#include "client/runtime/fork_guard.h"
 #include "pelton/producer.h"
 #include "reactor/core/loop.h"
 
@@ -47,6 +48,8 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   // poll() completes the close.
   void abandon();
 
+  // If this is true, the producer must be neither used nor destroyed.
+  [[nodiscard]] bool inherited() const { return fork_guard_.inherited(); }
   [[nodiscard]] bool has_thread() const;
   [[nodiscard]] int descriptor() const;
   // Without a thread, runs the loop once and returns whether anything ran.
@@ -61,6 +64,7 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   Error send_slowly(const ProducerRecord& record, DeliveryCallback& callback);
 
   std::unique_ptr<Parts> parts_;
+  ForkGuard fork_guard_;
   std::atomic<bool> abandoned_{false};
 };
 

@@ -53,7 +53,8 @@ void Sender::on_topic(Topic& topic, bool recreated, const Error& error) {
     if (route == nullptr) continue;
     if (recreated) route->window.log_replaced();
     if (!route->busy) continue;
-    if (is_permanent(error)) {
+    // Any other error in the metadata, such as UNKNOWN_SERVER_ERROR, may end within delivery.timeout.ms.
+    if (error.code() == ErrorCode::kTopicAuthorizationFailed || error.code() == ErrorCode::kInvalidTopic) {
       fail_batches(*route, error, false);
     } else {
       schedule(*route);
@@ -78,12 +79,6 @@ void Sender::check_cluster_id() {
 }
 
 void Sender::on_can_send(int32_t broker) { wake(broker_queue(broker)); }
-
-void Sender::on_login_failed(int32_t broker, const Error& error) {
-  for (Route& route : routes_) {
-    if (route.busy && route.leader == broker) fail_batches(route, error, false);
-  }
-}
 
 void Sender::abort() {
   aborted_ = true;
@@ -199,7 +194,7 @@ Error Sender::expiry_error(Route& route, const Batch& batch) const {
                         std::to_string(config_.delivery_timeout_ms) + " ms) has passed since the batch was created";
   const Error* cause = &batch.progress.error;
   if (!*cause && topic.metadata != nullptr) cause = &topic.metadata->error;
-  if (!*cause) cause = &cluster_.last_connection_error();
+  cause = &cluster_.timeout_cause(*cause);
   if (!*cause) cause = &identities_.last_error();
   if (*cause) message += "; the last error was: " + cause->message();
   return {ErrorCode::kTimedOut, std::move(message)};

@@ -54,8 +54,6 @@ class Sender {
   void collect();
   void on_topic(Topic& topic, bool recreated, const Error& error);
   void on_can_send(int32_t broker);
-  // Fails the unsent batches for this broker, or with kAnyBroker those that wait for metadata.
-  void on_login_failed(int32_t broker, const Error& error);
   void on_partitions_added();
   // Fails the batches that are not in flight.
   void discard(const Error& error);

@@ -1,1 +1,1 @@
-sources = files('runtime.cc')
+sources = files('fork_guard.cc', 'runtime.cc')

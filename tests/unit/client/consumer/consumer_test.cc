@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -22,6 +23,7 @@
 #include "proto/messages/fetch.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/list_groups.h"
+#include "proto/messages/list_offsets.h"
 #include "proto/messages/offset_commit.h"
 #include "proto/messages/offset_fetch.h"
 #include "tests/unit/client/consumer/batches.h"
@@ -57,6 +59,56 @@ class ScriptedConsumer : public testing::Test {
       proto::FetchResponse::FetchableTopicResponse topic{"t", Uuid{{1}}, partitions};
       exchange.respond(proto::FetchResponse{.error_code = next_error_.exchange(0), .responses = {&topic, 1}});
     });
+  }
+
+  void serve_committed(int64_t offset, int32_t epoch) {
+    for (FakeBroker* broker : {&first_, &second_}) {
+      broker->on(proto::ApiKey::kFindCoordinator, [this](FakeExchange& exchange) {
+        proto::FindCoordinatorResponse::Coordinator found{"g", proto::BrokerId(0), "127.0.0.1", first_.port()};
+        exchange.respond(proto::FindCoordinatorResponse{.coordinators = {&found, 1}});
+      });
+    }
+    first_.on(proto::ApiKey::kOffsetFetch, [=](FakeExchange& exchange) {
+      using Reply = proto::OffsetFetchResponse;
+      Reply::OffsetFetchResponsePartitions partition{.committed_offset = offset, .committed_leader_epoch = epoch};
+      Reply::OffsetFetchResponseTopics topic{.name = "t", .partitions = {&partition, 1}};
+      Reply::OffsetFetchResponseGroup group{.group_id = "g", .topics = {&topic, 1}};
+      exchange.respond(Reply{.groups = {&group, 1}});
+    });
+  }
+
+  // Both brokers report this leader for partition 0.
+  void publish(int32_t leader, int32_t epoch, Uuid topic_id = Uuid{{1}}) {
+    FakeMetadata metadata{.brokers = {first_.entry(), second_.entry()}};
+    metadata.topics["t"] = {.partitions = {{0, leader, epoch}}, .id = topic_id};
+    first_.set_metadata(metadata);
+    second_.set_metadata(metadata);
+  }
+
+  // As a broker does, it checks the epoch of a ListOffsets request if there is one.
+  static void serve_end_offset(FakeBroker& broker, int32_t epoch, int64_t end) {
+    broker.on(proto::ApiKey::kListOffsets, [=](FakeExchange& exchange) {
+      using Reply = proto::ListOffsetsResponse;
+      int32_t asked = exchange.decode<proto::ListOffsetsRequest>().topics[0].partitions[0].current_leader_epoch;
+      Reply::ListOffsetsPartitionResponse partition{.offset = end};
+      if (asked >= 0 && asked != epoch) {
+        partition.error_code =
+            proto::wire(asked < epoch ? WireError::kFencedLeaderEpoch : WireError::kUnknownLeaderEpoch);
+      }
+      Reply::ListOffsetsTopicResponse topic{"t", {&partition, 1}};
+      exchange.respond(Reply{.topics = {&topic, 1}});
+    });
+  }
+
+  static void await(const std::function<bool()>& done) {
+    for (auto deadline = std::chrono::steady_clock::now() + 30s; !done(); std::this_thread::sleep_for(1ms)) {
+      ASSERT_TRUE(std::chrono::steady_clock::now() < deadline) << "the event did not happen";
+    }
+  }
+  // The consumer has applied at least one new Metadata response afterwards.
+  void await_refreshes() {
+    auto count = [&] { return first_.requests(proto::ApiKey::kMetadata) + second_.requests(proto::ApiKey::kMetadata); };
+    await([&, wanted = count() + 3] { return count() >= wanted; });
   }
 
   void open(Properties properties, int32_t partitions = 1) {
@@ -163,19 +215,7 @@ TEST_F(ScriptedConsumer, DetectsTruncation) {
 }
 
 TEST_F(ScriptedConsumer, DetectsTruncationBelowACommittedOffset) {
-  for (FakeBroker* broker : {&first_, &second_}) {
-    broker->on(proto::ApiKey::kFindCoordinator, [this](FakeExchange& exchange) {
-      proto::FindCoordinatorResponse::Coordinator found{"g", proto::BrokerId(0), "127.0.0.1", first_.port()};
-      exchange.respond(proto::FindCoordinatorResponse{.coordinators = {&found, 1}});
-    });
-  }
-  first_.on(proto::ApiKey::kOffsetFetch, [](FakeExchange& exchange) {
-    using Reply = proto::OffsetFetchResponse;
-    Reply::OffsetFetchResponsePartitions partition{.committed_offset = 3, .committed_leader_epoch = 0};
-    Reply::OffsetFetchResponseTopics topic{.name = "t", .partitions = {&partition, 1}};
-    Reply::OffsetFetchResponseGroup group{.group_id = "g", .topics = {&topic, 1}};
-    exchange.respond(Reply{.groups = {&group, 1}});
-  });
+  serve_committed(3, 0);
   serve(first_, [this](const Asked& asked, Data& data) {
     if (asked.fetch_offset == 1) data.records = proto::Records::of(log_);
     if (asked.fetch_offset == 3 && asked.last_fetched_epoch == 0) data.diverging_epoch = {0, 1};
@@ -184,6 +224,123 @@ TEST_F(ScriptedConsumer, DetectsTruncationBelowACommittedOffset) {
   ASSERT_FALSE(consumer_->assign({{"t", 0}}));
   poll_until([&] { return offsets_[0].size() >= 2; });
   EXPECT_EQ(offsets_[0], offset_range(1, 3));
+}
+
+// Broker 0 is the stale leader of epoch 4, whose log ends at 150. Broker 1 leads in epoch 5.
+class StaleLeader : public ScriptedConsumer {
+ protected:
+  StaleLeader() {
+    publish(0, 4);
+    add_batch(other_log_, {.base_offset = 200, .partition_leader_epoch = 5}, 2);
+    serve_end_offset(first_, 4, 150);
+    serve_end_offset(second_, 5, 202);
+    serve(first_, [](const Asked& asked, Data& data) {
+      if (asked.fetch_offset > 150) data.error_code = proto::wire(WireError::kOffsetOutOfRange);
+    });
+    serve(second_, [this](const Asked& asked, Data& data) {
+      if (asked.fetch_offset == 200) data.records = proto::Records::of(other_log_);
+    });
+  }
+
+  void expect_records_from_the_new_leader() {
+    poll_until([&] { return offsets_[0].size() >= 2; });
+    EXPECT_EQ(offsets_[0], offset_range(200, 202));
+    EXPECT_TRUE(errors_.empty());
+  }
+};
+
+TEST_F(StaleLeader, ACommittedOffsetWaitsForNewerMetadata) {
+  serve_committed(200, 5);
+  open({{"group.id", "g"}, {"enable.auto.commit", "false"}}, 0);
+  ASSERT_FALSE(consumer_->assign({{"t", 0}}));
+  await_refreshes();
+  publish(1, 5);
+  expect_records_from_the_new_leader();
+  EXPECT_EQ(first_.requests(proto::ApiKey::kFetch), 0);
+}
+
+TEST_F(StaleLeader, ASeekWithAnEpochWaitsForNewerMetadata) {
+  open({});
+  ASSERT_FALSE(consumer_->seek({"t", 0}, 200, 5));
+  await_refreshes();
+  publish(1, 5);
+  expect_records_from_the_new_leader();
+}
+
+TEST_F(StaleLeader, AnOffsetFromAnotherClusterIsUsedAfterTheWait) {
+  publish(1, 5);
+  serve_committed(200, 77);
+  open({{"group.id", "g"}, {"enable.auto.commit", "false"}, {"request.timeout.ms", "500"}}, 0);
+  ASSERT_FALSE(consumer_->assign({{"t", 0}}));
+  expect_records_from_the_new_leader();
+}
+
+TEST_F(StaleLeader, ALateErrorFromTheFormerLeaderIsIgnored) {
+  // Broker 0 responds only after the consumer has learnt of the new leader.
+  std::promise<void> release;
+  serve(first_, [this, released = release.get_future().share()](const Asked&, Data& data) {
+    ++count_;
+    released.wait();
+    data.error_code = proto::wire(WireError::kOffsetOutOfRange);
+  });
+  serve(second_, [](const Asked&, Data&) {});
+  auto consumer = Consumer::create({{"bootstrap.servers", second_.address()},
+                                    {"metadata.max.age.ms", "20"},
+                                    {"retry.backoff.max.ms", "1"},
+                                    {"auto.offset.reset", "none"}});
+  ASSERT_FALSE(consumer->assign({{"t", 0}}));
+  ASSERT_FALSE(consumer->seek({"t", 0}, 200));
+  await([&] { return count_ > 0; });
+  FakeMetadata metadata{.brokers = {first_.entry(), second_.entry()}};
+  metadata.topics["t"].partitions = {{0, 1, 5}};
+  second_.set_metadata(metadata);
+  // This request stays in flight, so the next Fetch response is that of broker 0.
+  second_.on(proto::ApiKey::kFetch, {});
+  await([&] { return second_.requests(proto::ApiKey::kFetch) > 0; });
+  release.set_value();
+  await([&] { return consumer->metrics().at("fetch-total") > 0; });
+  EXPECT_EQ(consumer->poll(0ms).error().message(), "");
+}
+
+TEST_F(StaleLeader, OffsetLookupsCarryTheLatestEpoch) {
+  // Broker 0 leads again in epoch 6, but has not learnt of that yet.
+  publish(0, 6);
+  open({});
+  ASSERT_FALSE(consumer_->seek_to_end({}));
+  await([&] { return first_.requests(proto::ApiKey::kListOffsets) >= 2; });
+  serve_end_offset(first_, 6, 202);
+  serve(first_, [](const Asked&, Data&) {});
+  EXPECT_EQ(*consumer_->position({"t", 0}), 202);
+
+  publish(1, 5);
+  serve_end_offset(second_, 5, 180);
+  EXPECT_EQ(consumer_->end_offsets({{"t", 0}})->at({"t", 0}), 202);
+}
+
+TEST_F(StaleLeader, AnEpochOutlastsMetadataWithoutALeader) {
+  publish(1, 5);
+  open({{"metadata.max.age.ms", "5"}, {"retry.backoff.max.ms", "5"}});
+  await_refreshes();
+  publish(-1, -1);
+  await_refreshes();
+  publish(0, 4);
+  ASSERT_FALSE(consumer_->seek({"t", 0}, 200));
+  await_refreshes();
+  publish(1, 5);
+  expect_records_from_the_new_leader();
+  EXPECT_EQ(first_.requests(proto::ApiKey::kFetch), 0);
+}
+
+TEST_F(StaleLeader, TheIdOfADeletedTopicDoesNotCostThePosition) {
+  publish(1, 5);
+  open({{"metadata.max.age.ms", "5"}, {"retry.backoff.max.ms", "5"}});
+  ASSERT_FALSE(consumer_->seek({"t", 0}, 200));
+  expect_records_from_the_new_leader();
+  serve_end_offset(second_, 5, 300);
+  publish(0, 4, Uuid{{9}});
+  await([&] { return *consumer_->position({"t", 0}) == 150; });
+  publish(1, 5);
+  await([&] { return *consumer_->position({"t", 0}) == 202; });
 }
 
 TEST(ConsumerRecords, AreEmptyAfterAMove) {

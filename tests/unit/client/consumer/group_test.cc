@@ -276,6 +276,25 @@ TEST_F(ScriptedGroup, JoinsAndCommitsBeforeItLeaves) {
   EXPECT_EQ(consumer_->poll(0ms).error().code(), ErrorCode::kClosed);
 }
 
+// Without the timeout of close(), each commit would wait for an hour.
+TEST_F(ScriptedGroup, CloseLimitsEveryWaitForAFrozenCoordinator) {
+  Error in_callback;
+  listener_.on_revoked = [&](const Consumer::Partitions&) { in_callback = consumer_->commit(); };
+  join({{"request.timeout.ms", "3600000"}, {"default.api.timeout.ms", "3600000"}});
+  for (auto key : {proto::ApiKey::kOffsetCommit, proto::ApiKey::kConsumerGroupHeartbeat})
+    second_.on(key, [](FakeExchange&) {});
+  Error on_other_thread;
+  std::thread other([&] { on_other_thread = consumer_->commit(); });
+  await([this] { return second_.requests(proto::ApiKey::kOffsetCommit) > 0; });
+  Error error = consumer_->close(50ms);
+  other.join();
+  for (const Error& each : {error, in_callback, on_other_thread}) {
+    EXPECT_EQ(each.code(), ErrorCode::kTimedOut);
+    EXPECT_TRUE(each.message().contains("the timeout of close()")) << each.message();
+  }
+  EXPECT_EQ(consumer_->poll(0ms).error().code(), ErrorCode::kClosed);
+}
+
 TEST_F(ScriptedGroup, StaticMemberSendsItsPropertiesAndKeepsItsPlace) {
   open({{"group.instance.id", "i"},
         {"client.rack", "r"},

@@ -95,6 +95,28 @@ TEST(Errors, NameTheCodeAndSanitizeTheBrokersText) {
   EXPECT_EQ(to_string(ErrorCode::kTimedOut), "TIMED_OUT");
 }
 
+TEST(ClientConfig, WarnsOfObsoleteTlsVersions) {
+  Properties properties{
+      {"bootstrap.servers", "a:1"}, {"security.protocol", "SSL"}, {"ssl.enabled.protocols", "TLSv1.2,TLSv1.1,TLSv1"}};
+  PropertyReader reader(properties);
+  std::string logged;
+  read_client_config(reader, "producer", [&](LogLevel, std::string_view text) { logged += text; });
+  EXPECT_FALSE(reader.finish());
+  EXPECT_EQ(logged, "ssl.enabled.protocols: ignoring the obsolete TLSv1.1, TLSv1");
+}
+
+TEST(PropertiesFile, IsDecodedFromCommonEncodings) {
+  using namespace std::string_literals;
+  pelton::test::TempDir dir;
+  std::string path = dir / "client.properties";
+  for (const std::string& bytes : {"k=\xE9\n"s, "\xEF\xBB\xBFk=\xC3\xA9\r\n"s, "\xFF\xFEk\0=\0\xE9\0"s}) {
+    std::ofstream(path) << bytes;
+    EXPECT_EQ(Properties::load(path)->entries(), (Properties::Map{{"k", "\xC3\xA9"}}));
+  }
+  std::ofstream(path) << "key=\0\0"s;
+  EXPECT_THAT(Properties::load(path).error().message(), HasSubstr("save it as UTF-8"));
+}
+
 TEST(PropertiesFile, HasJavasSyntax) {
   pelton::test::TempDir dir;
   std::string path = dir / "client.properties";

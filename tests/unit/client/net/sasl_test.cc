@@ -19,6 +19,10 @@
 #include "client/config/client_config.h"
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
+#include "proto/messages/add_partitions_to_txn.h"
+#include "proto/messages/consumer_group_heartbeat.h"
+#include "proto/messages/end_txn.h"
+#include "proto/messages/find_coordinator.h"
 #include "proto/messages/sasl_authenticate.h"
 #include "proto/messages/sasl_handshake.h"
 #include "proto/sasl/scram.h"
@@ -166,6 +170,18 @@ class SaslTest : public testing::Test {
       return verdict;
     });
   }
+  void restart_and_refuse(int logins) {
+    judge([logins](const std::string&) mutable { return Verdict{.failure = logins-- > 0 ? "no such user" : ""}; });
+    broker_.fake.drop_connections();
+  }
+  void serve_coordinator() {
+    broker_.fake.on(ApiKey::kFindCoordinator, [port = broker_.fake.port()](FakeExchange& exchange) {
+      using Reply = proto::FindCoordinatorResponse;
+      Reply::Coordinator found{"g", proto::BrokerId(0), "127.0.0.1", port};
+      exchange.respond(exchange.version() >= 4 ? Reply{.coordinators = {&found, 1}}
+                                               : Reply{.node_id = found.node_id, .host = found.host, .port = port});
+    });
+  }
   std::vector<std::string> messages() {
     std::lock_guard lock(mutex_);
     return messages_;
@@ -216,16 +232,99 @@ TEST_F(SaslTest, BacksOffAfterAFailedLoginAndRecovers) {
   EXPECT_TRUE(client.list_topics());
 }
 
-TEST_F(SaslTest, QueuedRecordsFailWhenALaterLoginFails) {
+TEST_F(SaslTest, QueuedRecordsOutlastRefusedLoginsAfterARestart) {
   Producer producer = broker_.producer(login("PLAIN"));
   ASSERT_TRUE(producer.send({"t", {}, "first"}).get());
-  judge([](const std::string&) { return Verdict{.failure = "the user is gone"}; });
+  restart_and_refuse(3);
+  DeliveryFuture second = producer.send({"t", {}, "second"});
+  EXPECT_EQ(second.get().error().message(), "");
+  EXPECT_THAT(broker_.log().values, ElementsAre("first", "second"));
+}
+
+TEST_F(SaslTest, QueuedRecordsOutlastARefusedReauthentication) {
+  // Both connections get a short session, and both of their re-authentications fail.
+  judge([logins = 0](const std::string&) mutable {
+    ++logins;
+    return Verdict{.failure = logins == 3 || logins == 4 ? "not now" : "", .lifetime_ms = logins <= 2 ? 200 : 0};
+  });
+  Producer producer = broker_.producer(login("PLAIN"));
+  EXPECT_TRUE(eventually([&] {
+    EXPECT_EQ(producer.send({"t", {}, "v"}).get().error().message(), "");
+    return messages().size() >= 5;
+  }));
+}
+
+TEST_F(SaslTest, QueuedRecordsOutlastAFailureOfTheTokenCallback) {
+  std::atomic<int> failures{0};
+  auto callback = [&]() -> Expected<OAuthToken> {
+    if (failures-- > 0) return Error(ErrorCode::kNetwork, "the provider is down");
+    return OAuthToken{"token"};
+  };
+  Producer producer = broker_.producer(login("OAUTHBEARER"), {.token_callback = callback});
+  ASSERT_TRUE(producer.send({"t", {}, "first"}).get());
+  failures = 2;
   broker_.fake.drop_connections();
+  EXPECT_EQ(producer.send({"t", {}, "second"}).get().error().message(), "");
+  EXPECT_LT(failures, 0);
+}
+
+TEST_F(SaslTest, AnAdminCallOutlastsRefusedLoginsAfterARestart) {
+  Admin client = admin(login("PLAIN"));
+  ASSERT_TRUE(client.list_topics());
+  restart_and_refuse(2);
+  EXPECT_EQ(client.list_topics().error().message(), "");
+}
+
+TEST_F(SaslTest, ATransactionOutlastsRefusedLoginsAfterARestart) {
+  serve_coordinator();
+  broker_.fake.on(ApiKey::kEndTxn, [](FakeExchange& exchange) { exchange.respond(proto::EndTxnResponse{}); });
+  broker_.fake.on(ApiKey::kAddPartitionsToTxn, [](FakeExchange& exchange) {
+    proto::AddPartitionsToTxnResponse::AddPartitionsToTxnPartitionResult partition{};
+    proto::AddPartitionsToTxnResponse::AddPartitionsToTxnTopicResult topic{"t", {&partition, 1}};
+    exchange.respond(proto::AddPartitionsToTxnResponse{.results_by_topic_v3_and_below = {&topic, 1}});
+  });
+  Producer producer = broker_.producer(login("PLAIN").set("transactional.id", "x"));
+  ASSERT_FALSE(producer.init_transactions());
+  ASSERT_FALSE(producer.begin_transaction());
+  ASSERT_TRUE(producer.send({"t", {}, "v"}).get());
+  restart_and_refuse(3);
+  EXPECT_EQ(producer.commit_transaction().message(), "");
+}
+
+TEST_F(SaslTest, AConsumerOutlastsRefusedLoginsAndStaysInItsGroup) {
+  serve_coordinator();
+  std::atomic<int> joins_and_leaves{0};
+  broker_.fake.on(ApiKey::kConsumerGroupHeartbeat, [&](FakeExchange& exchange) {
+    if (exchange.decode<proto::ConsumerGroupHeartbeatRequest>().member_epoch <= 0) ++joins_and_leaves;
+    exchange.respond(proto::ConsumerGroupHeartbeatResponse{.member_epoch = 1, .heartbeat_interval_ms = 10});
+  });
+  auto consumer =
+      Consumer::create(login("PLAIN").set("bootstrap.servers", broker_.fake.address()).set("group.id", "g"));
+  ASSERT_FALSE(consumer->subscribe({"t"}));
+  auto poll_for_heartbeats = [&] {
+    return eventually([&, wanted = broker_.fake.requests(ApiKey::kConsumerGroupHeartbeat) + 3] {
+      EXPECT_EQ(consumer->poll(1ms).error().message(), "");
+      return broker_.fake.requests(ApiKey::kConsumerGroupHeartbeat) >= wanted;
+    });
+  };
+  ASSERT_TRUE(poll_for_heartbeats());
+  restart_and_refuse(3);
+  ASSERT_TRUE(poll_for_heartbeats());
+  EXPECT_EQ(joins_and_leaves, 1);
+}
+
+TEST_F(SaslTest, RevokedCredentialsAreReportedAfterTheTimeouts) {
+  Properties properties = login("PLAIN").set("request.timeout.ms", "1000");
+  Producer producer = broker_.producer(Properties(properties).set("delivery.timeout.ms", "2000"));
+  ASSERT_TRUE(eventually([&] { return static_cast<bool>(producer.send({"t", {}, "first"}).get()); }));
+  auto consumer = Consumer::create(properties.set("bootstrap.servers", broker_.fake.address()));
+  ASSERT_TRUE(consumer->partitions_for("t"));
+  restart_and_refuse(INT32_MAX);
+  ASSERT_FALSE(consumer->assign({{"t", 0}}));
   Error error = producer.send({"t", {}, "second"}).get().error();
-  EXPECT_EQ(error.code(), ErrorCode::kAuthentication) << error.message();
-  judge([](const std::string&) { return Verdict{}; });
-  EXPECT_TRUE(eventually([&] { return static_cast<bool>(producer.send({"t", {}, "third"}).get()); }));
-  EXPECT_THAT(broker_.log().values, ElementsAre("first", "third"));
+  EXPECT_EQ(error.code(), ErrorCode::kTimedOut);
+  EXPECT_THAT(error.message(), HasSubstr("no such user"));
+  EXPECT_EQ(consumer->poll(60s).error().code(), ErrorCode::kAuthentication);
 }
 
 TEST_F(SaslTest, ExplainsAListenerThatDoesNotMatch) {
@@ -381,7 +480,7 @@ TEST_F(SaslTest, ReadsTheTokenFileForEveryLogin) {
   Admin client = admin(login("OAUTHBEARER").set(kTokenUrl, "file://" + stem + "%20token"));
   EXPECT_THAT(client.list_topics().error().message(), HasSubstr("does not exist"));
   for (std::string token : {"first", "second"}) {
-    std::ofstream(stem + " token") << token << "\n";
+    std::ofstream(stem + " token") << (token == "first" ? "" : "\xEF\xBB\xBF") << token << "\r\n";
     broker_.fake.drop_connections();
     ASSERT_TRUE(client.list_topics());
     EXPECT_EQ(messages().back(), "n,,\001auth=Bearer " + token + "\001\001");

@@ -45,6 +45,22 @@ TEST(Send, WaitsForMetadataAtMostMaxBlockMs) {
   EXPECT_EQ(producer.send({.topic = "t", .partition = 1}, {}).code(), ErrorCode::kTimedOut);
 }
 
+TEST(Send, QueuedRecordsOutlastAnUnknownServerErrorInTheMetadata) {
+  LogBroker broker;
+  Producer producer = broker.producer({{"retry.backoff.max.ms", "5"}});
+  ASSERT_TRUE(producer.send({.topic = "t"}).get());
+  FakeMetadata failing = broker.metadata;
+  failing.topics["t"].error_code = -1;
+  broker.fake.set_metadata(failing);
+  // The first refresh fails, and the second one succeeds.
+  broker.fake.on(proto::ApiKey::kMetadata, [&](FakeExchange& exchange) {
+    broker.fake.respond_with_metadata(exchange);
+    broker.fake.set_metadata(broker.metadata);
+  });
+  broker.inject(std::deque<Fault>(20, {Fault::kReject, proto::ErrorCode::kNotLeaderOrFollower}));
+  EXPECT_EQ(producer.send({.topic = "t"}).get().error().message(), "");
+}
+
 TEST(Send, AForbiddenTopicFailsAtOnceAndRecoversWhenItIsAllowed) {
   LogBroker broker(2);
   broker.metadata.topics["t"].error_code = 29;
