@@ -167,7 +167,7 @@ class ProviderResolver {
   ProviderResolver(Settings& settings, const std::vector<std::string>& environment, ConfigFindings& findings)
       : settings_(settings), environment_(environment), findings_(findings) {}
 
-  bool run() {
+  bool run(bool all_keys) {
     size_t earlier_errors = findings_.errors.size();
     if (const Setting* list = find_setting(settings_, kProvidersKey)) {
       for (const std::string& name : split_list(list->value))
@@ -178,8 +178,8 @@ class ProviderResolver {
       const BrokerKey* key = find_broker_key(without_listener(name));
       if (is_provider_key(name)) {
         warn_if_unused(setting);
-      } else if (key != nullptr && key->name != kProvidersKey) {
-        resolve(*key, setting);
+      } else if (all_keys ? name != kProvidersKey : key != nullptr && key->name != kProvidersKey) {
+        resolve(setting, all_keys || key->acts());
       }
     }
     return findings_.errors.size() == earlier_errors;
@@ -246,7 +246,7 @@ class ProviderResolver {
   }
 
   // A resolved value is not scanned for further references.
-  void resolve(const BrokerKey& key, Setting& setting) {
+  void resolve(Setting& setting, bool is_used) {
     std::string resolved;
     std::set<std::string_view> used;
     bool has_unlisted = false;
@@ -264,7 +264,7 @@ class ProviderResolver {
       ProvidedText value = value_of(provider->second, *reference);
       if (!value) {
         // Apache Kafka keeps such a reference as text. For a password, that text would become the password.
-        (key.acts() ? findings_.errors : findings_.notices)
+        (is_used ? findings_.errors : findings_.notices)
             .push_back(fmt::format("{}: {}: {}: {}", setting.place, setting.key, reference->text, value.error()));
         return;
       }
@@ -299,7 +299,12 @@ bool is_provider_key(std::string_view key) {
 }
 
 bool resolve_providers(Settings& settings, const std::vector<std::string>& environment, ConfigFindings& findings) {
-  return ProviderResolver(settings, environment, findings).run();
+  return ProviderResolver(settings, environment, findings).run(false);
+}
+
+bool resolve_client_providers(Settings& settings, const std::vector<std::string>& environment,
+                              ConfigFindings& findings) {
+  return ProviderResolver(settings, environment, findings).run(true);
 }
 
 }  // namespace pelton::broker

@@ -1,7 +1,7 @@
 // Apache Kafka's environment, file and directory config providers, which replace ${provider:[path:]key} in values.
 //
-// Only the loader of the static configuration may call this. Dynamic values come from clients, which must not be able
-// to read the broker's files or environment. It reads files, so it blocks.
+// In the broker, only the loader of the static configuration may call this. Dynamic values come from clients, which
+// must not be able to read the broker's files or environment. It reads files, so it blocks.
 #pragma once
 
 #include <string>
@@ -22,5 +22,8 @@ bool is_provider_key(std::string_view key);
 // A reference to a name that config.providers does not list stays as it is. Returns false after adding errors, which
 // never contain a resolved value.
 bool resolve_providers(Settings& settings, const std::vector<std::string>& environment, ConfigFindings& findings);
+// Does the same for every key, as a client's properties file needs it.
+bool resolve_client_providers(Settings& settings, const std::vector<std::string>& environment,
+                              ConfigFindings& findings);
 
 }  // namespace pelton::broker

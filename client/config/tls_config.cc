@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "reactor/base/text_encoding.h"
 #include "reactor/tls/certificate_info.h"
 #include "reactor/tls/cipher_names.h"
 #include "reactor/tls/key_entries.h"
@@ -148,6 +149,8 @@ class TlsConfigLoader {
                                            use == StoreUse::kKeystore ? keystore_.name : truststore_.name));
     StoreFile file = is_file(source) ? read_store_file(source.value) : StoreFile{.bytes = source.value, .error = {}};
     if (!file.error.empty()) return fail(describe(source), file.error);
+    // A PEM file may have been saved as UTF-16. A binary store does not decode as text.
+    if (auto text = decode_text_file(file.bytes, source.name); text && text->contains("-----BEGIN")) file.bytes = *text;
     const TlsProperty& password = use == StoreUse::kKeystore ? keystore_password_ : truststore_password_;
     StorePasswords passwords{password.value, key_password_.is_set() ? key_password_.value : password.value};
     auto read = read_key_store(file.bytes, passwords, is_file(source) ? source.value : "FILE", use);

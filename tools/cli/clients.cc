@@ -7,8 +7,8 @@
 #include <future>
 #include <memory>
 #include <mutex>
-#include <span>
 
+#include "tools/cli/client_properties.h"
 #include "tools/cli/password.h"
 #include "tools/cli/terminal.h"
 
@@ -17,69 +17,6 @@ namespace {
 
 constexpr const char* kDefaultAddress = "127.0.0.1:9092";
 constexpr const char* kFirstContactTimeoutMs = "5000";
-
-// A client rejects a property that it does not know. So that one file can serve all commands, a client does not receive
-// the properties of the other kinds of client. A misspelt name is in no list, and is still reported.
-constexpr std::string_view kProducerProperties[] = {
-    "acks",
-    "batch.size",
-    "buffer.memory",
-    "compression.gzip.level",
-    "compression.lz4.level",
-    "compression.type",
-    "compression.zstd.level",
-    "delivery.timeout.ms",
-    "enable.idempotence",
-    "linger.ms",
-    "max.block.ms",
-    "max.in.flight.requests.per.connection",
-    "max.request.size",
-    "metadata.max.idle.ms",
-    "partitioner.adaptive.partitioning.enable",
-    "partitioner.availability.timeout.ms",
-    "partitioner.ignore.keys",
-    "retries",
-    "transaction.timeout.ms",
-    "transactional.id",
-};
-constexpr std::string_view kConsumerProperties[] = {
-    "allow.auto.create.topics",
-    "auto.offset.reset",
-    "check.crcs",
-    "fetch.max.bytes",
-    "fetch.max.wait.ms",
-    "fetch.min.bytes",
-    "isolation.level",
-    "pelton.prefetch.bytes",
-    "max.partition.fetch.bytes",
-    "max.poll.records",
-    "pelton.max.decompressed.batch.bytes",
-};
-// Only `consume --group` joins a group and commits offsets.
-constexpr std::string_view kGroupProperties[] = {
-    "auto.commit.interval.ms", "enable.auto.commit", "group.id",
-    "group.instance.id",       "group.protocol",     "heartbeat.interval.ms",
-    "max.poll.interval.ms",    "session.timeout.ms", "partition.assignment.strategy",
-    "group.remote.assignor",
-};
-
-enum class ClientKind { kProducer, kConsumer, kGroupMember, kAdmin };
-
-bool applies_to(ClientKind kind, std::string_view name) {
-  auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
-  if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
-  if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer || kind == ClientKind::kGroupMember;
-  if (name == "default.api.timeout.ms") return kind != ClientKind::kProducer;
-  return kind == ClientKind::kGroupMember || !is_in(kGroupProperties);
-}
-
-client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) {
-  client::Properties properties;
-  for (const auto& [name, value] : all) {
-    if (applies_to(kind, name)) properties.set(name, value);
-  }
-  return properties;
-}
 
 // Prints the library's warnings, such as a lost connection, but at most one in 5 s.
 client::LogSink warning_printer() {
@@ -100,13 +37,8 @@ client::LogSink warning_printer() {
 }  // namespace
 
 Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(arguments.pairs("--command-property")) {
-  if (arguments.has("--command-config")) {
-    if (auto file = client::Properties::load(arguments.text("--command-config"))) {
-      properties_.insert(file->entries().begin(), file->entries().end());
-    } else {
-      arguments.fail(file.error().message());
-    }
-  }
+  set_from_option("bootstrap.servers", "--bootstrap-server");
+  if (arguments.has("--command-config")) ignored_classes_ = add_command_config(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
     set("sasl.password", line.substr(0, line.find('\0')));
@@ -115,7 +47,6 @@ Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(argu
       arguments.fail("--sasl-password-file needs sasl.username instead of sasl.jaas.config");
     }
   }
-  set_from_option("bootstrap.servers", "--bootstrap-server");
   set_default("bootstrap.servers", kDefaultAddress);
   set_default("client.id", "pelton-cli");
   set_default("allow.auto.create.topics", "false");
@@ -138,18 +69,28 @@ Expected<Client> Clients::create(const client::Properties& properties) {
   return created;
 }
 
+void Clients::warn_of_classes(std::initializer_list<const char*> names) {
+  for (const char* name : names) {
+    if (ignored_classes_.erase(name) > 0)
+      report(fmt::format("warning: {} is ignored, because Java classes cannot be loaded", name));
+  }
+}
+
 Expected<client::Producer> Clients::producer() {
   if (properties_.contains("transactional.id")) {
     arguments_.fail("this command does not write transactions; remove the property transactional.id");
   }
+  warn_of_classes({"interceptor.classes", "partitioner.class"});
   return create<client::Producer, client::ProducerOptions>(properties_for(ClientKind::kProducer, properties_));
 }
 
 Expected<client::Consumer> Clients::consumer() {
+  warn_of_classes({"interceptor.classes"});
   return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kConsumer, properties_));
 }
 
 Expected<client::Consumer> Clients::group_member() {
+  warn_of_classes({"interceptor.classes"});
   return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kGroupMember, properties_));
 }
 

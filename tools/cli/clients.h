@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstddef>
+#include <initializer_list>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -33,10 +35,12 @@ class Clients {
  private:
   template <class Client, class Options>
   Expected<Client> create(const client::Properties& properties);
+  void warn_of_classes(std::initializer_list<const char*> names);
   Error check_reachable();
 
   Arguments& arguments_;
   Arguments::Pairs properties_;
+  std::set<std::string> ignored_classes_;
   bool reachable_ = false;
 };
 

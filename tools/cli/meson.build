@@ -1,6 +1,7 @@
 sources = files(
   'acl.cc',
   'acl_options.cc',
+  'client_properties.cc',
   'clients.cc',
   'command.cc',
   'config.cc',

@@ -4,12 +4,14 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <fstream>
 #include <iostream>
 #include <optional>
 
 #include "reactor/base/printable.h"
+#include "reactor/base/text_encoding.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -17,14 +19,25 @@ namespace {
 
 constexpr size_t kMaxPasswordBytes = 4095;
 
-// Returns an empty string if the line is empty, too long or unreadable.
+// Returns an empty string if the line is empty, too long or unreadable. A byte order mark is not part of the line.
 std::string first_line_of(std::istream& input) {
+  constexpr size_t kMaxInputBytes = 64 * 1024;
   std::string line;
-  for (char next = 0; input.get(next) && next != '\n'; line += next) {
-    if (line.size() == kMaxPasswordBytes) return {};
+  bool is_wide = false;
+  // The writer of a pipe may keep it open. In UTF-16 and UTF-32, however, any character may contain a newline byte.
+  for (char next = 0; line.size() < kMaxInputBytes && input.get(next) && (is_wide || next != '\n');) {
+    line += next;
+    if (line.size() <= 4) is_wide |= line == "\xFF\xFE" || line == "\xFE\xFF" || std::ranges::count(line, '\0') >= 2;
   }
+  if (is_wide) line = decode_text_file(line, "").value_or("");
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  if (line.starts_with(kByteOrderMark)) line.erase(0, kByteOrderMark.size());
+  line = line.substr(0, line.find('\n'));
   if (line.ends_with('\r')) line.pop_back();
-  return input.bad() ? std::string() : line;
+  if (input.bad() || line.size() > kMaxPasswordBytes) return {};
+  if (line.ends_with(' ') || line.ends_with('\t'))
+    report("warning: the blank at the end of the line is part of the password");
+  return line;
 }
 
 // Turns the terminal's echo off, and catches SIGINT and SIGTERM so that the destructor can turn it on again.

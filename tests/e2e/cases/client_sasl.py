@@ -102,6 +102,51 @@ def _logins(site):
     expect("logins" in site.succeeds(properties, f"topic list --sasl-password-file {password}"), "no topic is listed")
 
 
+def _files_of_other_tools(site):
+    """The tool reads what Apache Kafka's tools and Windows editors leave in a file."""
+    admin, secret = site.login("admin", tls=True), secured.password("admin")
+    foreign = {
+        "key.deserializer": "org.apache.kafka.common.serialization.StringDeserializer",
+        "value.serializer": "io.confluent.kafka.serializers.KafkaAvroSerializer",
+        "schema.registry.url": "https://127.0.0.1:1",
+        "schema.registry.ssl.truststore.location": "/missing",
+        "basic.auth.user.info": f"admin:{secret}",
+        "application.id": "streams",
+        "group.protocol": "classic",
+        "ssl.engine.factory.class": f"{_PACKAGE}.ssl.DefaultSslEngineFactory",
+    }
+    site.succeeds(admin, "topic create files --partitions 1")
+    expect_equal(site.run(admin | foreign, "produce files", "record\n"), (0, "", ""), "the result of produce")
+    consume = "consume files --group files --from-beginning --max-messages 1"
+    expect_equal(site.succeeds(admin | foreign, consume), "record\n", "records")
+    warned = {"linger.sm": 1, "ssl.client.auth": "required", "partitioner.class": "a.B", "ssl.protocol": "TLSv1"}
+    warned |= {"ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1", "sasl.username": "nobody"}
+    code, _, errors = site.run(admin | warned, "produce files", "record\n")
+    expect(code == 0 and all(name in errors for name in warned), f"the exit code is {code}, after {errors!r}")
+
+    def renamed(old, new):
+        return {new if name == old else name: value for name, value in admin.items()}
+
+    for name in ("security.protocl", "SECURITY_PROTOCOL"):
+        site.fails(renamed("security.protocol", name), "topic list", "did you mean security.protocol", code=2)
+    # The invalid timeout keeps the tool away from the default broker, even if it misses the mistake.
+    misspelt = renamed("bootstrap.servers", "bootstrap.server") | {"request.timeout.ms": "x"}
+    site.fails(misspelt, "topic list", "did you mean bootstrap.servers", code=2)
+    site.fails(renamed("ssl.truststore.location", "ssl.ca.location"), "topic list", "system's CAs", code=2)
+    site.fails(admin | {"ssl.crl.location": "ca.crl"}, "topic list", "revocation", code=2)
+
+    by_name = admin | {"sasl.jaas.config": "", "sasl.username": "admin"}
+    provider = "org.apache.kafka.common.config.provider.FileConfigProvider"
+    provided = by_name | {"config.providers": "file", "config.providers.file.class": provider}
+    secrets = site.file(f"password={secret}\n")
+    site.succeeds(provided | {"sasl.password": f"${{file:{secrets}:password}}"}, "topic list")
+    site.fails(provided | {"sasl.password": f"${{file:{secrets}:other}}"}, "topic list", "no such key", code=2)
+    for encoding in ("utf-8-sig", "utf-16", "utf-16-be"):
+        password = site.file("")
+        password.write_bytes(f"{secret}\r\nsecond line\r\n".encode(encoding))
+        site.succeeds(by_name, f"topic list --sasl-password-file {password}")
+
+
 def _failed_logins(site):
     site.secrets.add("not-the-password")
     for mechanism in secured.MECHANISMS:
@@ -210,6 +255,7 @@ def logins_permissions_and_quotas(context):
     """The parts share one broker, because Apache Kafka starts slowly."""
     site = _Site(context)
     _logins(site)
+    _files_of_other_tools(site)
     _failed_logins(site)
     _denials(site)
     _throttling(site)
