@@ -192,6 +192,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
       return ErrorCode::kKafkaStorageError;
     }
     if (*completed) producers->await_commit(**completed);
+    if (*completed && (*completed)->first.offset < segment.base_offset()) note_late_marker(**completed);
   }
   note_appended(batch, position);
   if (origin != AppendOrigin::kClient) write.internal.push_back(write.pieces.size());

@@ -52,7 +52,35 @@ bool stops_compaction(Log::Parts& log, Segment& segment) {
   return true;
 }
 
+// Returns the first offset of the oldest transaction whose outcome a power loss could still change, and has its marker
+// synced for a later plan. If the marker were lost, the transaction would be aborted without the values it replaced.
+int64_t durable_outcomes_end(Log::Parts& log) {
+  log.forget_durable_markers();
+  int64_t end = log.next_offset;
+  for (const Log::Parts::LateMarkers& markers : log.late_markers) {
+    end = std::min(end, markers.first_offset);
+    log.storage.syncs->want(log, std::min(markers.end_offset, log.written_end.offset));
+    log.storage.appends->mark_dirty(log);  // The end of the iteration starts the sync.
+  }
+  return end;
+}
+
 }  // namespace
+
+void Log::Parts::note_late_marker(const CompletedTransaction& completed) {
+  forget_durable_markers();
+  if (late_markers.empty() || late_markers.back().end_offset <= tail().base_offset())
+    late_markers.push_back({.first_offset = completed.first.offset});
+  LateMarkers& markers = late_markers.back();
+  markers.first_offset = std::min(markers.first_offset, completed.first.offset);
+  markers.end_offset = completed.last_offset + 1;
+}
+
+// A rollback or a truncation may have removed a marker, so the log can end before it.
+void Log::Parts::forget_durable_markers() {
+  const int64_t durable = later_of(synced_end, journal.durable).offset;
+  std::erase_if(late_markers, [&](const LateMarkers& it) { return std::min(it.end_offset, next_offset) <= durable; });
+}
 
 // A removed segment may be put back, so the tombstones after it have to stay.
 std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
@@ -77,7 +105,7 @@ std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const 
   uint64_t clean = 0, dirty = 0;
   bool late = false;
   // What a crash has recovery look at is not touched: transaction indexes are not on stable storage before.
-  int64_t limit = std::min(stable.offset, recovery_point());
+  int64_t limit = std::min({stable.offset, recovery_point(), durable_outcomes_end(*this)});
   for (size_t i = 0; i + 1 < segments.size(); ++i) {
     Segment& segment = *segments[i];
     int64_t end = segments[i + 1]->base_offset();

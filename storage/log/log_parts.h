@@ -151,6 +151,9 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   std::optional<CompactionPlan> plan_compaction(int64_t now_ms, const LogPosition& stable);
   Status find_aborted_behind(int64_t end, std::vector<AbortedTransaction>& aborted);
   Status put_in_place(int64_t base_offset, uint64_t size);
+  // Call for the marker of a transaction that began in an earlier segment than tail().
+  void note_late_marker(const CompletedTransaction& completed);
+  void forget_durable_markers();
 
   int64_t recovery_point() const;
   Segment& active() { return *segments.back(); }
@@ -181,6 +184,12 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   int64_t snapshot_offset = -1;              // of the one that was read or written last
 
   int64_t clean_end = 0;  // compaction: before it each key is there once
+  // Markers in one segment that end transactions of earlier segments, and that a power loss may still remove.
+  struct LateMarkers {
+    int64_t first_offset = 0;  // The oldest of the transactions begins here.
+    int64_t end_offset = 0;    // The newest marker ends here.
+  };
+  std::vector<LateMarkers> late_markers;
   int64_t merged_end = 0;  // Below this offset, no segments are left to merge.
   std::shared_ptr<SegmentSwap> unfinished_swap;
   std::shared_ptr<LogTruncation> truncation;  // While it is set, the segments must not be read.

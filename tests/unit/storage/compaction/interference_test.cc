@@ -47,6 +47,23 @@ TEST_F(InterferenceTest, ARemovedCleanedFileIsNotTakenForRetention) {
   EXPECT_EQ(placed.error().code, ECANCELED);
 }
 
+// If a power loss took the marker, the transaction would be aborted, and the key would have neither value.
+TEST_F(InterferenceTest, AValueStaysUntilTheCommitThatReplacesItIsDurable) {
+  h.config.flush_messages = kFlushNever;
+  h.log->set_config(h.config);
+  put("last", "replacement", test::in_transaction(7, 0));
+  end_transaction(7, proto::ControlType::kCommit);
+  ASSERT_EQ(h.log->recovery_point(), 5);
+  h.io.auto_complete = false;
+  EXPECT_EQ(plan().value().end, 4);
+  h.settle();
+  EXPECT_EQ(plan().value().end, 4);
+  h.io.auto_complete = true;
+  h.settle();
+  EXPECT_EQ(h.log->durable_end().offset, 6);
+  EXPECT_EQ(plan().value().end, 5);
+}
+
 TEST_F(InterferenceTest, ThePlanStopsAtARemovedSegmentUntilItIsBack) {
   fs::rename(file(1), h.dir / "aside");
   EXPECT_EQ(plan().value().end, 1);
