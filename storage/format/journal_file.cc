@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <limits>
+#include <unordered_map>
 #include <utility>
 
 #include "proto/records/batch.h"
@@ -20,6 +21,8 @@ constexpr size_t kJournalNameDigits = 16;
 constexpr uint32_t kControlMagic = 0x504a4342;  // "PJCB"
 constexpr uint32_t kRoundMagic = 0x504a5244;    // "PJRD"
 constexpr uint16_t kJournalVersion = 1;
+constexpr uint16_t kKeptListVersion = 2;
+constexpr size_t kKeptLogBytes = 16;
 constexpr size_t kEntryFixedBytes = 33;
 constexpr size_t kJournalCrcBytes = sizeof(uint32_t);
 
@@ -51,17 +54,33 @@ struct JournalIn {
 
 uint32_t journal_crc(Bytes block) { return proto::crc32c(block.subspan(kJournalCrcBytes)); }
 
-Result<std::optional<JournalControl>> parse_journal_control(Bytes block) {
+// A control block whose kept list is damaged counts as damaged itself.
+bool parse_kept_list(Bytes file, JournalIn in, JournalControl& control) {
+  const auto position = in.get<uint64_t>();
+  const size_t count = in.get<uint32_t>();
+  const size_t length = padded_round_size(count * kKeptLogBytes);
+  if (position % kJournalBlock != 0 || position > file.size() || length > file.size() - position) return false;
+  if (in.get<uint32_t>() != proto::crc32c(file.subspan(position, length))) return false;
+  control.kept_list = {.position = position, .length = length};
+  JournalIn list{file.data() + position};
+  for (size_t i = 0; i < count; ++i) control.kept.push_back({list.get<uint64_t>(), list.get<uint64_t>()});
+  return true;
+}
+
+Result<std::optional<JournalControl>> parse_journal_control(Bytes file, size_t position) {
+  const Bytes block = file.subspan(position, kJournalBlock);
   JournalIn in{block.data()};
   if (in.get<uint32_t>() != journal_crc(block) || in.get<uint32_t>() != kControlMagic) return std::nullopt;
-  if (in.get<uint16_t>() != kJournalVersion) return sys_error(ENOTSUP);
+  const auto version = in.get<uint16_t>();
+  if (version != kJournalVersion && version != kKeptListVersion) return sys_error(ENOTSUP);
   JournalControl control;
   control.id = in.get_id();
   control.generation = in.get<uint64_t>();
   control.kafka_epoch = in.get<int64_t>();
   control.live_from = in.get<uint64_t>();
   const size_t count = in.get<uint16_t>();
-  if (count > kMaxKeptLogs) return std::nullopt;
+  if (version == kKeptListVersion) return parse_kept_list(file, in, control) ? std::optional(control) : std::nullopt;
+  if (count > kMaxKeptLogsInControl) return std::nullopt;
   for (size_t i = 0; i < count; ++i) control.kept.push_back({in.get<uint64_t>(), in.get<uint64_t>()});
   return control;
 }
@@ -102,17 +121,23 @@ std::optional<JournalEntry> take_journal_entry(Bytes& rest) {
   return plain_name && check_entry_batches(entry) ? std::optional(entry) : std::nullopt;
 }
 
-bool is_live(const JournalControl& control, const JournalEntry& entry) {
+using KeptSequences = std::unordered_map<uint64_t, uint64_t>;  // It maps the key of a log to its first live sequence.
+
+bool is_live(const JournalControl& control, const KeptSequences& kept, const JournalEntry& entry) {
   if (entry.sequence >= control.live_from) return true;
-  const uint64_t key = journal_key(entry.target.topic_id, entry.target.directory_name);
-  return std::ranges::any_of(control.kept,
-                             [&](const KeptLog& log) { return log.key == key && entry.sequence >= log.live_from; });
+  const auto log = kept.find(journal_key(entry.target.topic_id, entry.target.directory_name));
+  return log != kept.end() && entry.sequence >= log->second;
 }
 
 void parse_journal_rounds(Bytes file, JournalContents& found) {
   const JournalControl& control = *found.control;
   uint64_t oldest = found.next_sequence = control.live_from;
-  for (const KeptLog& log : control.kept) oldest = std::min(oldest, log.live_from);
+  KeptSequences kept;
+  for (const KeptLog& log : control.kept) {
+    oldest = std::min(oldest, log.live_from);
+    uint64_t& live_from = kept.try_emplace(log.key, log.live_from).first->second;
+    live_from = std::min(live_from, log.live_from);
+  }
   uint64_t live_rounds = 0;
   for (size_t at = kJournalRingStart; at + kJournalRoundHeader <= file.size(); at += kJournalBlock) {
     JournalIn in{file.data() + at};
@@ -134,9 +159,10 @@ void parse_journal_rounds(Bytes file, JournalContents& found) {
         break;
       }
       entry->sequence = sequence;
-      if (is_live(control, *entry)) found.entries.push_back(*entry);
+      if (is_live(control, kept, *entry)) found.entries.push_back(*entry);
     }
-    at += padded_round_size(length) - kJournalBlock;
+    found.rounds_end = at + padded_round_size(length);
+    at = found.rounds_end - kJournalBlock;
   }
   // Only one round is written at a time, so a crash cannot leave a gap.
   if (live_rounds != found.next_sequence - control.live_from) found.damaged = true;
@@ -160,20 +186,44 @@ uint64_t journal_key(Uuid topic_id, std::string_view directory_name) {
   return hash;
 }
 
+JournalExtent place_kept_list(size_t kept_logs, JournalExtent current, uint64_t rounds_end) {
+  if (kept_logs <= kMaxKeptLogsInControl) return {};
+  const uint64_t length = padded_round_size(kept_logs * kKeptLogBytes);
+  const bool fits_before = rounds_end + length <= current.position;
+  return {.position = fits_before ? rounds_end : std::max(rounds_end, current.position + current.length),
+          .length = length};
+}
+
+void encode_kept_list(const std::vector<KeptLog>& kept, MutableBytes into) {
+  CHECK(kept.size() * kKeptLogBytes <= into.size());
+  std::ranges::fill(into, 0);
+  JournalOut out{into.data()};
+  for (const KeptLog& log : kept) {
+    out.put(log.key);
+    out.put(log.live_from);
+  }
+}
+
 void encode_journal_control(const JournalControl& control, MutableBytes block) {
-  CHECK(block.size() == kJournalBlock && control.kept.size() <= kMaxKeptLogs);
+  const bool has_list = control.kept_list.length > 0;
+  CHECK(block.size() == kJournalBlock && has_list == (control.kept.size() > kMaxKeptLogsInControl));
   std::ranges::fill(block, 0);
   JournalOut out{block.data() + kJournalCrcBytes};
   out.put(kControlMagic);
-  out.put(kJournalVersion);
+  out.put(has_list ? kKeptListVersion : kJournalVersion);
   out.put(control.id);
   out.put(control.generation);
   out.put(control.kafka_epoch);
   out.put(control.live_from);
-  out.put(static_cast<uint16_t>(control.kept.size()));
-  for (const KeptLog& log : control.kept) {
-    out.put(log.key);
-    out.put(log.live_from);
+  out.put(static_cast<uint16_t>(has_list ? 0 : control.kept.size()));
+  if (has_list) {
+    std::vector<uint8_t> list(control.kept_list.length);
+    encode_kept_list(control.kept, list);
+    out.put(control.kept_list.position);
+    out.put(static_cast<uint32_t>(control.kept.size()));
+    out.put(proto::crc32c(list));
+  } else {
+    encode_kept_list(control.kept, block.subspan(static_cast<size_t>(out.at - block.data())));
   }
   store_be(block.data(), journal_crc(block));
 }
@@ -203,7 +253,7 @@ void seal_journal_round(Uuid id, uint64_t sequence, uint8_t* round, size_t lengt
 Result<JournalContents> parse_journal(Bytes file) {
   JournalContents found;
   for (size_t at = 0; at < kJournalRingStart && at + kJournalBlock <= file.size(); at += kJournalBlock) {
-    auto control = parse_journal_control(file.subspan(at, kJournalBlock));
+    auto control = parse_journal_control(file, at);
     if (!control) return std::unexpected(control.error());
     if (*control && (!found.control || (*control)->generation > found.control->generation)) found.control = *control;
   }

@@ -7,6 +7,10 @@
 //   Control block  uint32 CRC-32C of the rest of the block, "PJCB", uint16 version (1), journal ID (16 bytes),
 //                  uint64 generation, int64 Apache Kafka's broker epoch, uint64 first live sequence, uint16 count,
 //                  and for each kept log: uint64 log key, uint64 the first live sequence of that log.
+//                  Version 2 is written only for more than 250 kept logs. Its count is 0, and is followed by the uint64
+//                  position, the uint32 count and the uint32 CRC-32C of a kept list.
+//   Kept list      The two fields of each kept log, padded with zeros. It starts at a block boundary after the live
+//                  rounds, and is durable before a control block refers to it.
 //   Round          uint32 CRC-32C of the rest without the padding, "PJRD", journal ID, uint64 sequence,
 //                  uint32 length including this header, and entries.
 //   Entry          Topic ID (16 bytes), int64 base offset of the segment, uint32 position in the segment,
@@ -33,9 +37,11 @@ namespace pelton::storage {
 inline constexpr size_t kJournalBlock = kDirectAlignment;
 inline constexpr size_t kJournalRingStart = 2 * kJournalBlock;
 inline constexpr size_t kJournalRoundHeader = 36;
-inline constexpr size_t kMaxKeptLogs = 250;
+inline constexpr size_t kMaxKeptLogsInControl = 250;
 inline constexpr uint64_t kMinJournalBytes = uint64_t{32} << 10;
 inline constexpr uint64_t kMaxJournalBytes = uint64_t{1} << 30;
+// The rest of the largest file is left to the kept lists.
+inline constexpr uint64_t kMaxJournalRingEnd = kMaxJournalBytes - (uint64_t{64} << 20);
 inline constexpr const char* kUnreplayedSuffix = ".unreplayed";
 
 // The name does not end in "-<number>", so no partition directory can have it.
@@ -51,12 +57,19 @@ struct KeptLog {
   uint64_t live_from = 0;
 };
 
+// A range of blocks in the file.
+struct JournalExtent {
+  uint64_t position = 0;
+  uint64_t length = 0;
+};
+
 struct JournalControl {
   Uuid id;
   uint64_t generation = 0;   // The control block with the higher generation applies.
   int64_t kafka_epoch = -1;  // The epoch of Apache Kafka's registration at the writer's startup, or -1.
   uint64_t live_from = 0;
-  std::vector<KeptLog> kept;  // It has at most kMaxKeptLogs elements.
+  std::vector<KeptLog> kept;
+  JournalExtent kept_list;  // It is empty if the kept logs fit into the control block.
 
   uint64_t position() const { return generation % 2 * kJournalBlock; }
 };
@@ -69,6 +82,11 @@ struct JournalTarget {
   uint32_t position = 0;
 };
 
+// Returns the place for the kept list of the control block that follows one with the list `current`. The two lists do
+// not overlap, so a torn write leaves the current one intact. No live round may lie after `rounds_end`.
+JournalExtent place_kept_list(size_t kept_logs, JournalExtent current, uint64_t rounds_end);
+// `into` must have the length that place_kept_list() has returned.
+void encode_kept_list(const std::vector<KeptLog>& kept, MutableBytes into);
 void encode_journal_control(const JournalControl& control, MutableBytes block);
 size_t journal_entry_header_size(std::string_view directory_name);
 // Returns the place for the batches, which follows the header.
@@ -91,7 +109,8 @@ struct JournalContents {
   std::optional<JournalControl> control;  // It is missing if the creation of the file never finished.
   std::vector<JournalEntry> entries;      // The live entries point into the parsed bytes.
   uint64_t next_sequence = 0;
-  bool damaged = false;  // Something other than the newest round is unreadable.
+  uint64_t rounds_end = kJournalRingStart;  // No round that has a live entry lies after this position.
+  bool damaged = false;                     // Something other than the newest round is unreadable.
 };
 
 // Fails with ENOTSUP if a newer release has written the file.

@@ -264,10 +264,8 @@ void Journal::release_entries() {
     want_checkpoint();
   } else if (retires && kept.empty()) {
     ring_.remove();
-  } else if (kept.size() <= kMaxKeptLogs) {
-    ring_.release(std::move(kept));
   } else {
-    on_release_done(false);
+    ring_.release(std::move(kept));
   }
 }
 

@@ -42,6 +42,13 @@ Status write_journal_control(FileSystem& files, const std::string& path, const J
   encode_journal_control(control, block);
   const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kReadWrite);
   if (!file) return std::unexpected(file.error());
+  if (control.kept_list.length > 0) {
+    std::vector<uint8_t> list(control.kept_list.length);
+    encode_kept_list(control.kept, list);
+    const iovec whole{list.data(), list.size()};
+    if (const Status wrote = files.pwritev(file->fd(), &whole, 1, control.kept_list.position); !wrote) return wrote;
+    if (const Status synced = files.sync(file->fd()); !synced) return synced;
+  }
   const iovec piece{block.data(), block.size()};
   const Status wrote = files.pwritev(file->fd(), &piece, 1, control.position());
   return wrote ? files.sync(file->fd()) : wrote;
@@ -108,6 +115,8 @@ Result<void, std::string> JournalReplay::read_journal(Pass& pass, const std::str
         fmt::format("a newer release wrote the commit journal {}; start that release and stop it cleanly first", path));
   }
   File file{.path = path, .control = contents->control.value_or(JournalControl{}), .damaged = contents->damaged};
+  // The unused blocks of the ring need no free space. Those of a damaged file may hold records, so they stay.
+  file.rounds_end = file.damaged ? padded_round_size(bytes->size()) : contents->rounds_end;
   file.control.live_from = contents->next_sequence;
   file.control.kept.clear();
   const int64_t kafka_epoch = pass.context.kafka_epoch;
@@ -169,7 +178,7 @@ bool JournalReplay::restore(Pass& pass, Partition& partition) {
 Status JournalReplay::retire(FileSystem& files, File& file, const Partitions& waiting) {
   JournalControl control = file.control;
   std::erase_if(control.kept, [&](const KeptLog& log) { return !waiting.contains(log.key); });
-  if (control.kept.size() > kMaxKeptLogs) return sys_error(E2BIG);
+  control.kept_list = place_kept_list(control.kept.size(), file.control.kept_list, file.rounds_end);
   ++control.generation;
   Status retired = control.kept.empty() ? drop_journal(files, file.path, file.damaged)
                                         : write_journal_control(files, file.path, control);
@@ -198,12 +207,6 @@ Result<void, std::string> JournalReplay::replay(FileSystem& files, const std::st
   if (!pass.marks.empty()) write_replay_marks(files, directory, pass.marks);
   for (File& file : pass.journals) {
     const Status retired = retire(files, file, pass.partitions);
-    if (!retired && retired.error().code == E2BIG) {
-      return std::unexpected(
-          fmt::format("the commit journal {} cannot be replayed into more than {} partitions, such "
-                      "as {}. Free disk space or restore their files, then restart the broker",
-                      file.path, kMaxKeptLogs, printable(pass.partitions.begin()->second.name)));
-    }
     if (!retired) return std::unexpected(sentence(file.path, retired.error()));
     if (!file.control.kept.empty()) files_.push_back(std::move(file));
   }

@@ -56,6 +56,7 @@ class JournalReplay {
     std::string path;
     JournalControl control;  // Its kept logs are all the logs that have live entries in the file.
     bool damaged = false;
+    uint64_t rounds_end = 0;  // A kept list may be written from here on.
   };
   struct Pass;
 

@@ -58,7 +58,7 @@ JournalRing::~JournalRing() {
 
 bool JournalRing::busy() const {
   return state_ == State::kCreating || removing_ || round_.in_flight() || control_write_.in_flight() ||
-         growth_.in_flight();
+         list_write_.in_flight() || growth_.in_flight();
 }
 
 void JournalRing::create() {
@@ -77,7 +77,7 @@ void JournalRing::create() {
 int32_t JournalRing::create_file(FileSystem& files) {
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space) return -space.error().code;
-  const uint64_t wanted = std::clamp(options_.max_bytes, kMinJournalBytes, kMaxJournalBytes);
+  const uint64_t wanted = std::clamp(options_.max_bytes, kMinJournalBytes, kMaxJournalRingEnd);
   size_ = std::min<uint64_t>(wanted, kGrowthStep) / kJournalBlock * kJournalBlock;
   limit_ = std::min(wanted, space->usable_bytes / kFreeSpaceShare) / kJournalBlock * kJournalBlock;
   if (limit_ < size_) return -ENOSPC;
@@ -120,6 +120,7 @@ void JournalRing::on_created(int32_t result) {
     next_sequence_ = bytes_since_cut_ = 0;
     head_ = kJournalRingStart;
     tail_ = cut_ = {};
+    durable_list_ = {};
   } else {
     state_ = State::kAbsent;
     const bool unsupported = result == -EINVAL;
@@ -195,11 +196,29 @@ void JournalRing::release(std::vector<KeptLog> kept) {
   ++control_.generation;
   control_.live_from = cut_.sequence;
   control_.kept = std::move(kept);
+  control_.kept_list = place_kept_list(control_.kept.size(), durable_list_, limit_);
+  if (control_.kept_list.length == 0) {
+    on_list_written({});
+    return;
+  }
+  list_blocks_.resize(control_.kept_list.length / kJournalBlock);
+  const MutableBytes list(reinterpret_cast<uint8_t*>(list_blocks_.data()), control_.kept_list.length);
+  encode_kept_list(control_.kept, list);
+  list_write_.start(list.data(), list.size(), control_.kept_list.position);
+}
+
+void JournalRing::on_list_written(Status wrote) {
+  list_blocks_ = std::vector<JournalBlock>();
+  if (!wrote) {
+    on_control_written(wrote);
+    return;
+  }
   encode_journal_control(control_, control_block_->bytes);
   control_write_.start(control_block_->bytes.data(), kJournalBlock, control_.position());
 }
 
 void JournalRing::on_control_written(Status wrote) {
+  if (wrote) durable_list_ = control_.kept_list;
   if (!wrote) {
     --control_.generation;  // The next attempt must not overwrite the only intact control block.
     note_failed_write(wrote.error());

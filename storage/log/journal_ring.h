@@ -112,6 +112,7 @@ class JournalRing {
   void grow();
   void on_grown(Status wrote);
   void on_round_written(Status wrote);
+  void on_list_written(Status wrote);
   void on_control_written(Status wrote);
   void note_failed_write(SysError error);
 
@@ -142,8 +143,11 @@ class JournalRing {
   Point tail_;         // This is the oldest round that must not be overwritten.
   Point cut_;
   uint64_t bytes_since_cut_ = 0;
+  JournalExtent durable_list_;  // The newest durable control block refers to this kept list.
+  std::vector<JournalBlock> list_blocks_;
 
   Write round_{*this, &JournalRing::on_round_written};
+  Write list_write_{*this, &JournalRing::on_list_written};
   Write control_write_{*this, &JournalRing::on_control_written};
   Write growth_{*this, &JournalRing::on_grown};
   FileTask creation_ = FileTask::bind<&JournalRing::create_file, &JournalRing::on_created>(this);

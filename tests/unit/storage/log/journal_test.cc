@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <memory>
 #include <random>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/log/append_queue.h"
 #include "storage/log/journal_replay.h"
+#include "storage/segment/descriptor_cache.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::test {
@@ -239,6 +241,53 @@ TEST_F(JournalTest, AFailedSegmentSyncKeepsOnlyItsOwnEntries) {
   lose_power();
   ASSERT_TRUE(replay());
   EXPECT_EQ(read_all(segment()), written);
+}
+
+TEST_F(JournalTest, AnyNumberOfFailedLogsKeepsOnlyItsOwnEntries) {
+  constexpr int32_t kFailed = 300;
+  h.storage->descriptors->set_limit(2 * size_t{kFailed});
+  for (int32_t i = 1; i <= kFailed; ++i) add_log(i);
+  for (auto& log : others) append_to(*log);
+  run();
+  for (auto& log : others) log->fail({EIO});
+  std::set<uint64_t> positions;
+  for (int checkpoint = 0; checkpoint < 4; ++checkpoint) {
+    commit();
+    ASSERT_EQ(live_entries(), kFailed + 1);
+    idle();
+    ASSERT_EQ(live_entries(), kFailed);
+    positions.insert(parse_journal(as_bytes(read_all(journal())))->control->kept_list.position);
+  }
+  EXPECT_EQ(positions.size(), 2U) << "the lists alternate between two places";
+
+  std::string torn = read_all(journal());
+  const JournalControl newest = *parse_journal(as_bytes(torn))->control;
+  torn[newest.kept_list.position] ^= 1;
+  EXPECT_EQ(parse_journal(as_bytes(torn))->control->generation, newest.generation - 1);
+  EXPECT_EQ(parse_journal(as_bytes(torn))->control->kept.size(), kFailed);
+}
+
+TEST_F(JournalTest, AnyNumberOfPartitionsCanBePostponed) {
+  constexpr int32_t kPostponed = 252;
+  h.storage->descriptors->set_limit(2 * size_t{kPostponed});
+  for (int32_t i = 1; i <= kPostponed; ++i) add_log(i);
+  for (auto& log : others) append_to(*log);
+  commit();
+  lose_power();
+  const auto directory = [&](int32_t i) { return h.dir / ("data/t-" + std::to_string(i)); };
+  for (int32_t i = 1; i <= kPostponed; ++i) std::filesystem::rename(directory(i), directory(i) + ".away");
+  const uint64_t size = std::filesystem::file_size(journal());
+  for (int start = 0; start < 3; ++start) {
+    ASSERT_TRUE(replay());
+    EXPECT_EQ(live_entries(), kPostponed);
+  }
+  EXPECT_EQ(std::filesystem::file_size(journal()), size) << "the list needs no free space";
+  EXPECT_EQ((*load())->next_offset(), 2);
+  for (int32_t i = 1; i <= 3; ++i) {
+    std::filesystem::rename(directory(i) + ".away", directory(i));
+    EXPECT_EQ(replayed->finish(h.io.fs, directory(i), h.topic_id, /*accept_loss=*/false).value(), 2);
+    EXPECT_EQ(live_entries(), kPostponed - i);
+  }
 }
 
 TEST_F(JournalTest, CheckpointsAndCongestedSyncsWriteTheirMarksInTheBackground) {
