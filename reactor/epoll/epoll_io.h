@@ -27,8 +27,8 @@ struct EpollOptions {
   // A request with one batch of 128 KiB fits, however its records are laid out.
   uint32_t receive_buffer_size = 136 * 1024;
   // The most threads for blocking file operations. With 0 they block the caller, and complete in the next poll().
-  uint32_t max_file_workers = 12;
-  // How many of those threads reads may occupy.
+  uint32_t max_file_workers = 64;
+  // How many of those threads the reads of one disk may occupy.
   uint32_t max_cold_reads = 8;
   // Probes the page cache with mincore even where cachestat exists.
   bool force_cache_probe = false;

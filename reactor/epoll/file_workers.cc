@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "reactor/base/check.h"
+#include "reactor/linux/disk_id.h"
 #include "reactor/linux/pipe_pool.h"
 #include "reactor/linux/posix_files.h"
 #include "reactor/linux/task_threads.h"
@@ -24,6 +25,12 @@ bool is_read(const FileJob& job) {
   return job.kind == JobKind::kRead || job.kind == JobKind::kReadAhead || job.kind == JobKind::kFill ||
          job.kind == JobKind::kLookUp;
 }
+
+uint64_t disk_id_of_read(const FileJob& job) {
+  return job.kind == JobKind::kLookUp ? disk_id_of_path(job.path) : disk_id_of_file(job.range.file);
+}
+
+size_t threads_for_reads(size_t threads) { return std::max<size_t>(threads, 2) - 1; }
 
 void prefetch(const FileRange& range) {
   (void)::posix_fadvise(range.file, static_cast<off_t>(range.position), static_cast<off_t>(range.length),
@@ -72,7 +79,10 @@ int64_t perform(const FileJob& job) {
 }  // namespace
 
 FileWorkers::FileWorkers(uint32_t most_threads, uint32_t most_reads, const int& wake_fd)
-    : most_threads_(most_threads), most_reads_(most_reads), wake_fd_(wake_fd), read_limit_(most_reads) {
+    : most_threads_(most_threads),
+      most_reads_(most_reads),
+      wake_fd_(wake_fd),
+      read_limit_(threads_for_reads(most_threads)) {
   CHECK(most_reads > 0, "reads need a thread");
   (void)::sched_getaffinity(0, sizeof cores_, &cores_);
 }
@@ -95,11 +105,14 @@ bool FileWorkers::submit(const FileJob& job) {
   entry.unlink();
   entry.job = job;
   if (is_read(job)) ++unfinished_reads_;
+  const uint64_t disk_id = is_read(job) ? disk_id_of_read(job) : 0;
 
   std::unique_lock lock(mutex_);
-  (job.kind == JobKind::kReadAhead ? hints_ : is_read(job) ? reads_ : writes_).push_back(entry);
-  ++(is_read(job) ? active_reads_ : active_writes_);
-  size_t useful_threads = active_writes_ + std::min<size_t>(active_reads_, most_reads_);
+  entry.disk = is_read(job) ? &disks_[disk_id] : nullptr;
+  (job.kind == JobKind::kReadAhead ? entry.disk->hints : is_read(job) ? entry.disk->reads : writes_).push_back(entry);
+  ++(is_read(job) ? entry.disk->active : active_writes_);
+  size_t useful_threads = active_writes_;
+  for (const auto& [id, disk] : disks_) useful_threads += std::min<size_t>(disk.active, most_reads_);
   lock.unlock();
   has_work_.notify_one();
   if (threads_.size() < std::min<size_t>(useful_threads, most_threads_)) start_thread();
@@ -133,7 +146,7 @@ void FileWorkers::start_thread() {
   bool started = start_thread_without_signals(thread, body, this);
   if (started) threads_.push_back(thread);
   // At the limit on processes, one of the existing threads is kept for syncs.
-  read_limit_ = started ? most_reads_ : std::min<size_t>(std::max<size_t>(threads_.size(), 2) - 1, most_reads_);
+  read_limit_ = threads_for_reads(started ? most_threads_ : threads_.size());
 }
 
 void FileWorkers::work() {
@@ -151,13 +164,18 @@ void FileWorkers::work() {
 // Writes go first, except that one read may always run, so that a steady stream of syncs cannot starve the readers.
 // A hint serves a later fetch, so it runs only when no other read is waiting.
 FileWorkers::Entry* FileWorkers::take_next() {
-  IntrusiveList<Entry>& reads = reads_.empty() ? hints_ : reads_;
-  bool takes_read = !reads.empty() && running_reads_ < (writes_.empty() ? read_limit_ : 1);
-  IntrusiveList<Entry>& queue = takes_read ? reads : writes_;
-  if (queue.empty()) return nullptr;
-  if (takes_read) ++running_reads_;
-  Entry& entry = queue.front();
-  queue.pop_front();
+  IntrusiveList<Entry>* queue = &writes_;
+  for (auto& [id, disk] : disks_) {
+    if (running_reads_ >= (writes_.empty() ? read_limit_ : 1)) break;
+    if (disk.running == disk.active || disk.running >= most_reads_) continue;
+    queue = disk.reads.empty() ? &disk.hints : &disk.reads;
+    ++disk.running;
+    ++running_reads_;
+    break;
+  }
+  if (queue->empty()) return nullptr;
+  Entry& entry = queue->front();
+  queue->pop_front();
   return &entry;
 }
 
@@ -168,8 +186,11 @@ void FileWorkers::run(Entry& entry, std::unique_lock<std::mutex>& lock) {
   while (result == -EINTR);
   lock.lock();
   entry.result = static_cast<int32_t>(result);
-  if (is_read(entry.job)) --running_reads_;
-  --(is_read(entry.job) ? active_reads_ : active_writes_);
+  if (entry.disk != nullptr) {
+    --running_reads_;
+    --entry.disk->running;
+  }
+  --(entry.disk != nullptr ? entry.disk->active : active_writes_);
   bool is_first = finished_.empty();
   finished_.push_back(entry);
   if (!is_first) return;

@@ -1,6 +1,6 @@
 // FileWorkers runs the blocking file operations of one EpollIo on threads. A thread is started only when a job finds no
-// idle one, and it blocks all signals. Reads may occupy only some of the threads, so that a sync never waits behind the
-// readers of a slow disk. If no thread can be started, jobs run on the owner's thread.
+// idle one, and it blocks all signals. The reads of one disk may occupy only some of the threads, so that neither a
+// sync nor a read of another disk waits behind them. If no thread can be started, jobs run on the owner's thread.
 //
 // Only the Io's thread calls this class. Each job belongs to a pending operation, except for read-ahead hints, which
 // are dropped beyond kMostWaitingReads, and for one write-back at a time.
@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <vector>
 
@@ -59,13 +60,22 @@ class FileWorkers {
   // Returns false if the job was a hint and has been dropped.
   bool submit(const FileJob& job);
   void collect(ReadyList& ended);
-  // Returns whether another read would have to wait for a thread.
+  // Returns whether another read might have to wait for a thread.
   bool reads_are_full() const { return unfinished_reads_ >= most_reads_; }
 
  private:
+  struct Disk;
   struct Entry : ListHook<> {
     FileJob job;
+    Disk* disk = nullptr;  // It is set only for reads.
     int32_t result = 0;
+  };
+
+  struct Disk {
+    IntrusiveList<Entry> reads;
+    IntrusiveList<Entry> hints;
+    size_t active = 0;  // It counts queued and running reads.
+    size_t running = 0;
   };
 
   void start_thread();
@@ -88,14 +98,12 @@ class FileWorkers {
   // The mutex guards these.
   std::mutex mutex_;
   std::condition_variable has_work_;
-  IntrusiveList<Entry> reads_;
-  IntrusiveList<Entry> hints_;
+  std::map<uint64_t, Disk> disks_;  // The key comes from disk_id.h.
   IntrusiveList<Entry> writes_;
   IntrusiveList<Entry> finished_;
-  size_t active_reads_ = 0;  // These two count queued and running jobs.
-  size_t active_writes_ = 0;
+  size_t active_writes_ = 0;  // It counts queued and running jobs.
   size_t running_reads_ = 0;
-  size_t read_limit_;  // It is below most_reads_ while no further thread can be started.
+  size_t read_limit_;  // It applies to all disks together, and leaves a thread for syncs.
   bool stopping_ = false;
 };
 

@@ -1,6 +1,7 @@
 sources = files(
   'bulk_sync.cc',
   'cgroup.cc',
+  'disk_id.cc',
   'doorbell.cc',
   'file_lock.cc',
   'held_receives.cc',

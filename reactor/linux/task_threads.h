@@ -21,7 +21,8 @@ namespace pelton {
 
 class TaskThreads {
  public:
-  static constexpr size_t kMaxThreads = 16;
+  // The tasks of one disk take about 20 threads at most, so a disk that hangs leaves enough for the others.
+  static constexpr size_t kMaxThreads = 48;
 
   // A worker calls io.wake() when collect() has something to do. Without `use_threads`, submit() runs each task itself.
   TaskThreads(Io& io, bool use_threads);

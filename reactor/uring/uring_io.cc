@@ -101,8 +101,7 @@ void UringIo::on_entry(const io_uring_cqe& entry) {
       writes_back_ = false;
       return;
     case UringKind::kRead:
-      reads_.ended();
-      if ((entry.user_data & ~kUringKindMask) != 0) end(uring_target<Completion>(entry.user_data), entry.res);
+      if (Completion* done = reads_.ended(entry.user_data)) end(*done, entry.res);
       return;
   }
   CHECK(false, "an entry of unknown kind");

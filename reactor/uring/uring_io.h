@@ -34,8 +34,9 @@ struct UringOptions {
   // A request with one batch of 128 KiB fits, however its records are laid out.
   uint32_t receive_buffer_size = 136 * 1024;
   // Kernel worker threads: for files (sync, cold reads, unlink), and for everything else.
-  uint32_t max_file_workers = 12;
-  // Of those, what cold reads may take (uring_reads.h).
+  // One disk takes about half of the file workers at most, so a disk that hangs leaves enough for the others.
+  uint32_t max_file_workers = 64;
+  // Of those, what the cold reads of one disk may take (uring_reads.h).
   uint32_t max_cold_reads = 8;
   uint32_t max_other_workers = 2;
   // Ask the page cache by mincore even where cachestat exists.

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "reactor/linux/disk_id.h"
 #include "reactor/uring/uring_entry.h"
 
 namespace pelton {
@@ -12,7 +13,7 @@ void UringReads::read(FileRange around, uint64_t position, ReadOp& op) {
 }
 
 void UringReads::read_ahead(FileFd file, uint64_t position, uint64_t length) {
-  if (waiting_.size() < kMostWaiting) add({.range = {file, position, length}});
+  add({.range = {file, position, length}});
 }
 
 void UringReads::look_up(const char* path, Op& op) {
@@ -21,14 +22,28 @@ void UringReads::look_up(const char* path, Op& op) {
 }
 
 void UringReads::add(const Read& read) {
-  if (full()) return waiting_.push_back(read);
-  start(read);
+  Disk& disk = disks_[read.path != nullptr ? disk_id_of_path(read.path) : disk_id_of_file(read.range.file)];
+  if (read.done == nullptr && disk.waiting.size() >= kMostWaiting) return;
+  ++unfinished_;
+  if (disk.running >= most_ || !disk.waiting.empty()) return disk.waiting.push_back(read);
+  start(disk, read);
+}
+
+Completion* UringReads::ended(uint64_t user_data) {
+  Running& slot = uring_target<Running>(user_data);
+  --slot.disk->running;
+  --unfinished_;
+  free_slots_.push_back(&slot);
+  return slot.done;
 }
 
 void UringReads::start_waiting() {
-  while (running_ < most_ && !waiting_.empty()) {
-    start(waiting_.front());
-    waiting_.pop_front();
+  if (unfinished_ == 0) return;
+  for (auto& [id, disk] : disks_) {
+    while (disk.running < most_ && !disk.waiting.empty()) {
+      start(disk, disk.waiting.front());
+      disk.waiting.pop_front();
+    }
   }
 }
 
@@ -39,9 +54,13 @@ io_uring_sqe& UringReads::ask_for(const FileRange& range) {
   return sqe;
 }
 
-void UringReads::start(const Read& read) {
-  ++running_;
-  uint64_t data = uring_data(read.done, UringKind::kRead);
+void UringReads::start(Disk& disk, const Read& read) {
+  ++disk.running;
+  if (free_slots_.empty()) free_slots_.push_back(&slots_.emplace_back());
+  Running* slot = free_slots_.back();
+  free_slots_.pop_back();
+  *slot = {&disk, read.done};
+  uint64_t data = uring_data(slot, UringKind::kRead);
   if (read.done == nullptr) return io_uring_sqe_set_data64(&ask_for(read.range), data);
   if (read.range.length > 0) {
     // The read begins when that has ended, however it has. A link holds within one submission.

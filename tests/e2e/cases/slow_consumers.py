@@ -116,7 +116,7 @@ def _most_in_kernel(broker):
 
 
 def _threads(broker):
-    """Counts the threads other than file workers, of which a shard has at most 12 + 2 (uring_io.h, epoll_io.h)."""
+    """Counts the threads other than file workers, of which the readers of one disk need at most 12 + 2 per shard."""
     names = broker.thread_names()
     workers = [name for name in names if name.startswith(brokers.FILE_WORKERS)]
     expect(len(workers) <= 2 * (12 + 2), f"{len(workers)} kernel workers")

@@ -90,7 +90,7 @@ TEST_F(UringReadsTest, WriteBackTakesOneWorkerAtMost) {
   turn_until([&] { return io_->write_back({file_, 50'000, 50'000}); });
 }
 
-TEST_F(UringReadsTest, WhatIsNotCachedWaitsForItsTurn) {
+TEST_F(UringReadsTest, AColdReadDoesNotWaitBehindAnotherDisk) {
   ASSERT_EQ(::fsync(file_), 0);
   ASSERT_EQ(::posix_fadvise(file_, 0, 0, POSIX_FADV_DONTNEED), 0);
   if (io_->cached(file_, 0, 100'000)) GTEST_SKIP() << "impossible here: this file system keeps files in memory";
@@ -102,12 +102,10 @@ TEST_F(UringReadsTest, WhatIsNotCachedWaitsForItsTurn) {
   cold.into = {&byte, 1};
   io_->read_ahead(file_, 50'000, 4096);
   io_->read(file_, 5, cold);
-  for (int i = 0; i < 10; ++i) turn(kSecond / 100);
-  EXPECT_TRUE(got.empty());
-  disk_gives("a");
   turn_until([&] { return !got.empty(); });
   EXPECT_EQ(byte, 'x');
-  disk_gives("b");
+  EXPECT_TRUE(waited_.empty());
+  disk_gives("ab");
   turn_until([&] { return waited_.list.size() == 2; });
 }
 
