@@ -29,6 +29,10 @@ TimestampLookup::TimestampLookup(BrokerShard& here, Partition& partition, const 
       job_(HelperJob::bind<&TimestampLookup::work, &TimestampLookup::worked>(this)),
       later_turn_(Message::bind<&TimestampLookup::on_later_turn>(this)) {}
 
+TimestampLookup::~TimestampLookup() {
+  if (prefetching_) here_.storage.files->work().cancel(queue_, this);
+}
+
 bool TimestampLookup::start(int64_t timestamp, const storage::LogPosition& upper) {
   timestamp_ = timestamp;
   upper_ = upper;
@@ -49,7 +53,7 @@ bool TimestampLookup::go_on() {
     searching_ = false;
     if (take_step()) return true;
   }
-  hand_over();
+  prefetch();
   return false;
 }
 
@@ -75,6 +79,8 @@ TimestampLookup::Next TimestampLookup::find_segment() {
     return Next::kEnd;
   }
   search_ = std::move(**next);
+  // The prefix gives the searches of each log directory a lane of their own, so that no roll waits behind them.
+  queue_ = "search:" + log.directory();
   return Next::kSegment;
 }
 
@@ -114,24 +120,39 @@ ErrorCode TimestampLookup::refused(SysError error) {
   return ErrorCode::kKafkaStorageError;
 }
 
-// A helper may wait for the disk, and has no part in what lookups of this shard share.
-void TimestampLookup::hand_over() {
+// Other threads have no part in what lookups of this shard share.
+void TimestampLookup::prefetch() {
   search_->files = &here_.shard.io().files();
-  if (here_.helpers->submit(here_.shard, job_, turn_)) return;
-  search_->files = here_.storage.files.get();
-  here_.shard.send(here_.shard.id(), later_turn_);
+  prefetching_ = true;
+  here_.storage.files->work().run(
+      queue_, this, [this](FileSystem&) { return search_->prefetch(); },
+      [this](Status outcome) { on_prefetched(outcome); });
 }
 
-void TimestampLookup::on_later_turn(Shard&) { resume(); }
+void TimestampLookup::on_prefetched(Status outcome) {
+  prefetching_ = false;
+  if (outcome && search_->prefetched_bytes > 0) return hand_over();
+  step_ = outcome ? Step(TimestampOffset{}) : std::unexpected(outcome.error());
+  continue_off_shard();
+}
+
+void TimestampLookup::hand_over() {
+  if (!here_.helpers->submit(here_.shard, job_, turn_)) here_.shard.send(here_.shard.id(), later_turn_);
+}
+
+void TimestampLookup::on_later_turn(Shard&) { hand_over(); }
 
 void TimestampLookup::work(HelperContext& context) {
-  step_ = search_->run(TimestampSearch::kNoLimits, &static_cast<BrokerHelperContext&>(context).codecs);
+  step_ = search_->run_prefetched(&static_cast<BrokerHelperContext&>(context).codecs);
 }
 
-void TimestampLookup::worked(Shard&) {
+void TimestampLookup::worked(Shard&) { continue_off_shard(); }
+
+void TimestampLookup::continue_off_shard() {
   cold_.reset();
-  searching_ = false;
   if (take_step()) return done_(owner_);
+  if (search_->position < search_->end) return prefetch();
+  searching_ = false;
   resume();
 }
 

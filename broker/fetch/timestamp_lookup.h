@@ -2,13 +2,16 @@
 // hold the shard too long on a helper thread; segment after segment until the record is found. What is not in the page
 // cache is read first, off the shard's path.
 //
+// A long search reads the file on a file thread, and gives a helper only a batch that is in the page cache.
+//
 // Owner shard: the partition's. Lifetime: state of a request. While a job is under way its search belongs to
-// the helper.
+// the thread of that job.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "broker/partition/partition.h"
 #include "broker/shard/broker_shard.h"
@@ -26,6 +29,7 @@ class TimestampLookup {
   // done: called on this shard when start() has returned false.
   // turn: of the connection that asks.
   TimestampLookup(BrokerShard& here, Partition& partition, const HelperTurn& turn, void* owner, Done done);
+  ~TimestampLookup();
 
   // The first record at or after `timestamp` that lies before `upper`; with kLargest the one with the largest
   // timestamp. True: found() is there.
@@ -47,7 +51,10 @@ class TimestampLookup {
   void resume();
   bool take_step();
   proto::ErrorCode refused(SysError error);
+  void prefetch();
+  void on_prefetched(Status outcome);
   void hand_over();
+  void continue_off_shard();
   void work(HelperContext& context);
   void worked(Shard&);
   void on_later_turn(Shard&);
@@ -64,6 +71,8 @@ class TimestampLookup {
   Step step_;
   std::unique_ptr<storage::ColdRead> cold_;
   bool searching_ = false;  // what waits for the disk is the search in search_, not that for a segment
+  std::string queue_;       // The prefetches of this partition run in this queue of DirectoryWork.
+  bool prefetching_ = false;
   Found found_;
   HelperJob job_;
   Message later_turn_;

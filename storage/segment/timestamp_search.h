@@ -27,12 +27,20 @@ struct TimestampSearch {
   // batches; others are the disk's.
   Result<std::optional<TimestampOffset>> run(const Limits& limits, proto::CodecContexts* contexts) const;
 
+  // A worker of the pool must not wait for the disk, so a long search alternates between these two calls.
+  // prefetch() blocks. It moves `position` past a bounded number of batches. If the next batch may hold the record, it
+  // brings that batch into the page cache and sets `prefetched_bytes`. Errors are those of run().
+  Status prefetch();
+  // Searches that batch like run(), and moves `position` past it.
+  Result<std::optional<TimestampOffset>> run_prefetched(proto::CodecContexts* contexts);
+
   FileSystem* files = nullptr;
   FileFd file = -1;
   SegmentPin pin;
   int64_t segment_end = -1;  // The lookup resumes at this offset, because a merge may change the segments meanwhile.
   uint64_t position = 0;
   uint64_t end = 0;
+  uint32_t prefetched_bytes = 0;
   int64_t timestamp = 0;    // the first record at or after it,
   int64_t from_offset = 0;  // and not before this offset
 };

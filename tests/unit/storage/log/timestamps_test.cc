@@ -134,6 +134,20 @@ TEST(Timestamps, WhatIsTooMuchIsNotStarted) {
   EXPECT_FALSE(run(kTime + 1000, {1, 1 << 20, 1 << 20}).has_value()) << "batches looked at";
 }
 
+TEST(Timestamps, APrefetchSkipsBoundedStepsUpToTheBatchWithTheRecord) {
+  Harness h({.index_interval_bytes = 1 << 20});
+  for (int i = 0; i < 5000; ++i) h.append({.timestamp = kTime});
+  h.append({.records = 3, .timestamp = kTime + 1, .timestamp_step = 1});
+  h.settle();
+  TimestampSearch search = std::move(**h.log->search_timestamp(kTime + 2, h.log->written_end()));
+  ASSERT_TRUE(search.prefetch());
+  EXPECT_EQ(search.prefetched_bytes, 0U);
+  ASSERT_TRUE(search.prefetch());
+  EXPECT_EQ(search.position, h.log->position_of(5000)->position);
+  EXPECT_EQ(search.run_prefetched(nullptr).value()->offset, 5001);
+  EXPECT_EQ(search.position, search.end);
+}
+
 TEST(Timestamps, ASearchSaysWhatTheDiskSaid) {
   Harness h;
   h.append({.records = 3, .timestamp = kTime});
