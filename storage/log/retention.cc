@@ -242,10 +242,10 @@ void Log::Parts::look_at_retention(int64_t now_ms, int64_t high_watermark) {
   size_t count = find_expired(now_ms, high_watermark, budget).size();
   for (size_t i = count; i < segments.size() && count == 0; ++i) {
     Status checked = segments[i]->check_indexes(budget);
-    // A worker writes the indexes of closed segments. It would compete with appends for the active segment.
-    if (checked && i + 1 == segments.size()) checked = active().save_rebuilt_indexes();
     if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.
   }
+  // The append queue has a worker save the indexes of the active segment, in order with its other index writes.
+  if (active().has_rebuilt_indexes()) storage.appends->mark_dirty(*this);
   retention_unfinished = budget == 0;
 }
 

@@ -228,7 +228,7 @@ Status Segment::finish() {
 
 bool Segment::has_indexes_to_write(const Standing* queued) const {
   const Standing end = queued != nullptr ? *queued : standing();
-  return transaction_index_.file().unwritten_bytes(end.transaction_entries) > 0 ||
+  return transaction_index_.file().unwritten_bytes(end.transaction_entries) > 0 || has_rebuilt_indexes() ||
          offset_index_.file().wants_flush(end.offset_entries) || time_index_.file().wants_flush(end.time_entries);
 }
 
@@ -240,7 +240,8 @@ Segment::IndexWrites Segment::begin_index_writes(const Standing* queued, bool la
   if (IndexFile& index = transaction_index_.file(); index.unwritten_bytes(end.transaction_entries) > 0)
     writes[kTransactionIndexWrite] = index.begin_write(path(kTransactionIndexSuffix), end.transaction_entries, false);
   // Both files are written when either has a full block, which saves jobs.
-  if (all || offset_index_.file().wants_flush(end.offset_entries) || time_index_.file().wants_flush(end.time_entries)) {
+  if (all || has_rebuilt_indexes() || offset_index_.file().wants_flush(end.offset_entries) ||
+      time_index_.file().wants_flush(end.time_entries)) {
     writes[1] = offset_index_.file().begin_write(path(kOffsetIndexSuffix), end.offset_entries, all);
     writes[2] = time_index_.file().begin_write(path(kTimeIndexSuffix), end.time_entries, all);
   }
@@ -254,7 +255,7 @@ void Segment::end_index_writes(const IndexWrites& writes) {
 }
 
 // Indexes that were rebuilt during the writes are still to be written.
-void Segment::set_finished() { touched_ = offset_index_.file().stale() || time_index_.file().stale(); }
+void Segment::set_finished() { touched_ = has_rebuilt_indexes(); }
 
 Status Segment::reset_for_scan(bool transactions) {
   if (transactions) {

@@ -156,8 +156,8 @@ class Segment : public ListHook<DescriptorTag> {
   Result<std::optional<int64_t>> indexed_newest_ms(uint64_t& budget);
   // The same time according to all batch headers. Use this one to decide that records may be removed.
   Result<std::optional<int64_t>> confirmed_newest_ms(uint64_t& budget);
-  // Writes rebuilt indexes that are still only in memory.
-  Status save_rebuilt_indexes();
+  // Returns whether rebuilt indexes are still only in memory.
+  bool has_rebuilt_indexes() const { return offset_index_.file().stale() || time_index_.file().stale(); }
   // Whether the batches agree with an index entry. If they do not, the next check_indexes() rebuilds the indexes.
   Result<bool> verify(const OffsetIndexEntry& entry);
   Result<bool> verify(const TimeIndexEntry& entry);

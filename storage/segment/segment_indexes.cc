@@ -204,12 +204,6 @@ Status Segment::stop_at_damage(const Walk& walk) {
   return {};
 }
 
-Status Segment::save_rebuilt_indexes() {
-  if (size_ > written_ || offset_index_.file().writing() || time_index_.file().writing()) return {};
-  Status saved = offset_index_.file().stale() ? offset_index_.file().flush(offset_index_path()) : Status();
-  return saved && time_index_.file().stale() ? time_index_.file().flush(path(kTimeIndexSuffix)) : saved;
-}
-
 // The file's modification time stands in for timestamps that are absent or that damage hides.
 Result<std::optional<int64_t>> Segment::newest_ms() const {
   if (largest_.timestamp >= 0 && !has_damage_) return largest_.timestamp;

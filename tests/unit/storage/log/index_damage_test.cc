@@ -119,6 +119,24 @@ TEST(IndexDamage, RetentionConfirmsAPlausibleIndexInBoundedSteps) {
   EXPECT_EQ(h.log->log_start_offset(), 3001);
 }
 
+TEST(IndexDamage, AWorkerSavesTheRebuiltIndexesOfTheActiveSegment) {
+  Harness h({.index_interval_bytes = 1});
+  for (int i = 0; i < 5; ++i) h.append({.timestamp = kFirstTimestamp + i});
+  h.settle();
+  h.stop();
+  const std::string path = file_of(h, 0, ".timeindex");
+  const std::string good = read_all(path);
+  write_all(path, good.substr(0, 12));
+  h.start();
+  h.io.holds_tasks = true;
+  h.log->look_at_retention(kFirstTimestamp, 5);
+  h.turn();
+  EXPECT_EQ(fs::file_size(path), 12U);
+  h.io.holds_tasks = false;
+  h.settle();
+  EXPECT_EQ(read_all(path), good);
+}
+
 TEST(IndexDamage, CompactionLagIsConfirmedToo) {
   Harness h({.delete_policy = false, .compact_policy = true, .min_compaction_lag_ms = 60'000});
   hide_a_new_record(h);
