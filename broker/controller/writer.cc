@@ -264,8 +264,20 @@ void CatalogWriter::wake_when_idle() {
   if (started_ && !busy_ && !waiting_.empty() && !turn_.pending()) here_.shard.loop().post(turn_);
 }
 
+// Returns whether the files that check_log() reads are in memory. Otherwise on_turn() runs again when more of them is.
+bool CatalogWriter::prefetch_checked_files() {
+  if (round_reading_) return false;
+  const auto resume = [](void* self) {
+    static_cast<CatalogWriter*>(self)->round_reading_ = false;
+    static_cast<CatalogWriter*>(self)->wake_when_idle();
+  };
+  round_reading_ = !storage::run_lookup(here_.storage, round_read_, this, resume,
+                                        [&] { (void)find_foreign_write(*here_.storage.files, *log_); });
+  return !round_reading_;
+}
+
 void CatalogWriter::on_turn(int32_t) {
-  if (busy_ || waiting_.empty()) return;
+  if (busy_ || waiting_.empty() || !prefetch_checked_files()) return;
   bool frees_space = std::ranges::any_of(waiting_, [](const CatalogChange& change) { return change.frees_space(); });
   if (!frees_space || here_.disk_space == nullptr) return plan_round();
   busy_ = true;

@@ -112,6 +112,7 @@ class CatalogWriter final : public ProducerIdSource {
 
   void wake_when_idle();
   void on_turn(int32_t);
+  bool prefetch_checked_files();
   void plan_round();
   bool take(CatalogChange& change);
   bool refuse(CatalogChange& change, proto::ErrorCode error);
@@ -153,6 +154,8 @@ class CatalogWriter final : public ProducerIdSource {
   int watches_left_ = 0;
   std::unique_ptr<storage::ColdRead> watch_read_;
   bool watch_reading_ = false;
+  std::unique_ptr<storage::ColdRead> round_read_;
+  bool round_reading_ = false;
   bool needs_repair_ = false;  // Nothing may be appended until repair_log() succeeds.
   bool refused_ = false;  // the metadata log did not take a batch of this round, or a shard did not follow
   bool removes_topics_ = false;  // this round

@@ -27,6 +27,7 @@ class LogReplay final : public BatchVisitor {
   // After kFailed: why, for the log.
   const std::string& failure() const { return failure_; }
   // Records, and whole batches, that were passed over, and what was wrong with the first.
+  int64_t next_offset() const { return next_; }
   uint64_t passed_over() const { return passed_over_; }
   const std::string& first_passed_over() const { return first_passed_over_; }
 
