@@ -70,6 +70,8 @@ class CoordinatorPartition final : public RecordWriter {
   // Replays up to `budget` bytes of the log (at least a batch) and takes them off it. Returns
   // whether loading is over, then active or failed.
   bool load_slice(size_t& budget);
+  // Returns the offset at which the next slice of a load begins.
+  int64_t load_offset() const { return replay_ ? replay_->next_offset() : log_->start_offset(); }
   const std::string& failure() const { return failure_; }
   // Of the last load: records and batches that nobody can read, and what was wrong with the first.
   uint64_t passed_over() const { return passed_over_; }

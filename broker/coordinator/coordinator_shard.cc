@@ -1,6 +1,7 @@
 #include "broker/coordinator/coordinator_shard.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "broker/coordinator/coordinator_lookup.h"
@@ -202,9 +203,35 @@ void CoordinatorShard::load_some(Shard& /*shard*/) {
   load_sent_ = false;
   size_t budget = std::clamp(options_.load_buffer_bytes, size_t{1}, kMaxLoadBytesPerIteration);
   while (budget > 0 && !to_load_.empty()) {
+    if (!prefetch_slice(*to_load_.front(), budget)) return;
     if (load_slice(*to_load_.front(), budget)) to_load_.erase(to_load_.begin());
   }
   load_more();
+}
+
+// Returns whether the next slice, and what the first append needs, are in memory. Otherwise load_some() runs again when
+// more of that is. The load itself reports errors.
+bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, size_t budget) {
+  const int32_t index = partition.partition_index();
+  Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index);
+  if (source == nullptr) return true;
+  const auto resume = [](void* owner) {
+    auto& self = *static_cast<CoordinatorShard*>(owner);
+    self.load_sent_ = false;
+    self.load_more();
+  };
+  const bool in_memory = storage::run_lookup(here_.storage, cold_, this, resume, [&] {
+    storage::Log& log = source->log();
+    if (!log.ready_for_append()) log.look_at_end();
+    size_t bytes = 0;
+    if (partition.load_offset() >= log.next_offset()) return;
+    std::ignore = log.for_each_batch(partition.load_offset(), [&](Bytes batch) {
+      bytes += batch.size();
+      return bytes < budget;
+    });
+  });
+  if (!in_memory) load_sent_ = true;
+  return in_memory;
 }
 
 bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t& budget) {

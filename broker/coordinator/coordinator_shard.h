@@ -18,6 +18,7 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/loop.h"
 #include "reactor/core/shard.h"
+#include "storage/log/cold_read.h"
 
 namespace pelton::broker::coordinator {
 
@@ -109,6 +110,7 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   void flush_all();
   void load_more();
   void load_some(Shard& shard);
+  bool prefetch_slice(const CoordinatorPartition& partition, size_t budget);
   // Returns whether the partition leaves the queue of loads.
   bool load_slice(CoordinatorPartition& partition, size_t& budget);
   void report_load(const CoordinatorPartition& partition);
@@ -124,7 +126,8 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   Timer retry_ = Timer::bind<&CoordinatorShard::retry_failed>(this);
   uint64_t retry_delay_ns_ = 0;
   std::map<int32_t, std::string> logged_failures_;  // It holds the last failure of each partition that is not loaded.
-  bool load_sent_ = false;
+  std::unique_ptr<storage::ColdRead> cold_;
+  bool load_sent_ = false;  // load_some() is due, as a message or after a cold read.
   bool stopped_ = false;
   std::map<int32_t, Hosted> coordinators_;  // The key is the partition index.
   // These coordinators are unloaded, but their logs may still read the bytes of their batches.

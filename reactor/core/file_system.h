@@ -49,6 +49,7 @@ struct SyncPath {
 struct FileSystemSpace {
   uint64_t total_bytes = 0;
   uint64_t usable_bytes = 0;  // by this process
+  bool write_through = false;  // Even a buffered write may wait for a server, as it does on FUSE.
 };
 
 class FileSystem {

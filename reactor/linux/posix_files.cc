@@ -7,9 +7,10 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -220,9 +221,10 @@ Result<int64_t> PosixFiles::modified_ms(const std::string& path) {
 }
 
 Result<FileSystemSpace> PosixFiles::space(const std::string& path) {
-  struct statvfs info;
-  if (::statvfs(path.c_str(), &info) != 0) return last_sys_error();
-  return FileSystemSpace{uint64_t{info.f_blocks} * info.f_frsize, uint64_t{info.f_bavail} * info.f_frsize};
+  struct statfs info;
+  if (::statfs(path.c_str(), &info) != 0) return last_sys_error();
+  const auto block = static_cast<uint64_t>(info.f_frsize != 0 ? info.f_frsize : info.f_bsize);
+  return FileSystemSpace{info.f_blocks * block, info.f_bavail * block, info.f_type == FUSE_SUPER_MAGIC};
 }
 
 Result<FileFd> PosixFiles::lock(const std::string& path) { return posix::lock_file(*this, path); }

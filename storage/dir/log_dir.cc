@@ -178,7 +178,9 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
   parts->begin_empty(0);
   parts->draw_roll_jitter();
   if (when == MakeFiles::kOnRequest) return std::make_unique<Log>(std::move(parts));
-  if (when == MakeFiles::kLater && !parts->files.exists(*parts->directory)) {
+  // A disk that has stalled would block the shard even in exists(). The worker finds what is in the way instead.
+  const bool stalled = (*sync)->congestion.stalled(storage.loop.now_ns());
+  if (stalled || (when == MakeFiles::kLater && !parts->files.exists(*parts->directory))) {
     storage.creations->make_later(*parts);
   } else if (Status made = parts->make_files(); !made) {
     return std::unexpected(made.error());

@@ -27,12 +27,21 @@ struct DirectoryWork::Job {
 };
 
 DirectoryWork::~DirectoryWork() {
-  startable_.clear();
-  for (const Runner& runner : runners_) {
-    if (runner.job) runner.job->completed = true;
+  for (auto& [name, lane] : lanes_) {
+    lane.startable.clear();
+    for (const Runner& runner : lane.runners) {
+      if (runner.job) runner.job->completed = true;
+    }
   }
   queues_.clear();
-  drain(io_, [this] { return std::ranges::any_of(runners_, [](const Runner& each) { return each.job != nullptr; }); });
+  const auto is_running = [](const auto& lane) {
+    return std::ranges::any_of(lane.second.runners, [](const Runner& each) { return each.job != nullptr; });
+  };
+  drain(io_, [&] { return std::ranges::any_of(lanes_, is_running); });
+}
+
+DirectoryWork::Lane& DirectoryWork::lane_of(const std::string& directory) {
+  return lanes_[directory.substr(0, directory.rfind('/'))];
 }
 
 void DirectoryWork::run(const std::string& directory, const void* owner, Work work, Done done) {
@@ -42,9 +51,10 @@ void DirectoryWork::run(const std::string& directory, const void* owner, Work wo
   job->work = std::move(work);
   job->done = std::move(done);
   auto& queue = queues_[directory];
-  if (queue.empty()) startable_.push_back(job);
+  Lane& lane = lane_of(directory);
+  if (queue.empty()) lane.startable.push_back(job);
   queue.push_back(std::move(job));
-  start_jobs();
+  start_jobs(lane);
 }
 
 void DirectoryWork::detach(const std::string& directory, const void* owner) {
@@ -68,30 +78,33 @@ void DirectoryWork::cancel(const std::string& directory, const void* owner) {
 
 void DirectoryWork::prioritize(const std::string& directory) {
   const auto queue = queues_.find(directory);
-  if (queue != queues_.end() && !queue->second.front()->started) startable_.push_front(queue->second.front());
+  if (queue == queues_.end() || queue->second.front()->started) return;
+  lane_of(directory).startable.push_front(queue->second.front());
 }
 
 void DirectoryWork::finish(const std::string& directory) {
+  Lane& lane = lane_of(directory);
   for (auto queue = queues_.find(directory); queue != queues_.end(); queue = queues_.find(directory)) {
     const std::shared_ptr<Job> job = queue->second.front();
     job->started = true;
     job->perform(io_.files());
     complete(job);
   }
-  start_jobs();
+  start_jobs(lane);
 }
 
 void DirectoryWork::finish_all() {
   while (!queues_.empty()) finish(std::string(queues_.begin()->first));
 }
 
-void DirectoryWork::start_jobs() {
-  for (Runner& runner : runners_) {
-    while (!runner.job && !startable_.empty()) {
-      std::shared_ptr<Job> job = std::move(startable_.front());
-      startable_.pop_front();
+void DirectoryWork::start_jobs(Lane& lane) {
+  for (Runner& runner : lane.runners) {
+    while (!runner.job && !lane.startable.empty()) {
+      std::shared_ptr<Job> job = std::move(lane.startable.front());
+      lane.startable.pop_front();
       if (std::exchange(job->started, true)) continue;
       runner.parent = this;
+      runner.lane = &lane;
       runner.job = std::move(job);
       io_.run_task(runner.task);
     }
@@ -105,7 +118,7 @@ void DirectoryWork::complete(const std::shared_ptr<Job>& job) {
   if (queue->second.empty()) {
     queues_.erase(queue);
   } else {
-    startable_.push_back(queue->second.front());
+    lane_of(job->directory).startable.push_back(queue->second.front());
   }
   if (job->done) std::exchange(job->done, nullptr)(job->outcome);
 }
@@ -120,7 +133,7 @@ void DirectoryWork::Runner::on_done(int32_t result) {
   const std::shared_ptr<Job> ended = std::exchange(job, nullptr);
   if (result < 0) ended->outcome = sys_error(-result);
   parent->complete(ended);
-  parent->start_jobs();
+  parent->start_jobs(*lane);
 }
 
 }  // namespace pelton::storage

@@ -1,8 +1,9 @@
 // DirectoryWork runs blocking file system calls, such as renames, on the threads behind Io::run_task.
 //
 // Jobs are queued by directory. The jobs of one directory run one at a time and in order, so the rename of a deleted
-// partition cannot overtake a change inside it. A few directories are served in parallel, which leaves the other task
-// threads to other users.
+// partition cannot overtake a change inside it. The directories with the same parent form a lane, which serves a few of
+// them in parallel. A disk that hangs therefore delays no other log directory, and leaves task threads to other users.
+// A job may also be queued under a name without a slash, which is a lane of its own.
 //
 // One shard owns the object. Each caller bounds its own jobs, usually to one per log.
 #pragma once
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -54,23 +56,30 @@ class DirectoryWork {
   static constexpr size_t kMaxParallelJobs = 4;
 
   struct Job;
+  struct Lane;
   struct Runner {
     int32_t work(FileSystem& files);
     void on_done(int32_t result);
 
     DirectoryWork* parent = nullptr;
+    Lane* lane = nullptr;
     std::shared_ptr<Job> job;  // It is null while the runner is free.
     FileTask task = FileTask::bind<&Runner::work, &Runner::on_done>(this);
   };
 
-  void start_jobs();
+  struct Lane {
+    // Holds the first jobs of their queues. A job that has started or finished meanwhile is skipped.
+    std::list<std::shared_ptr<Job>> startable;
+    std::array<Runner, kMaxParallelJobs> runners;
+  };
+
+  Lane& lane_of(const std::string& directory);
+  void start_jobs(Lane& lane);
   void complete(const std::shared_ptr<Job>& job);
 
   Io& io_;
   std::unordered_map<std::string, std::list<std::shared_ptr<Job>>> queues_;  // No queue is empty.
-  // Holds the first jobs of their queues. A job that has started or finished meanwhile is skipped.
-  std::list<std::shared_ptr<Job>> startable_;
-  std::array<Runner, kMaxParallelJobs> runners_;
+  std::map<std::string, Lane> lanes_;  // A lane is never removed. There are a few for each log directory.
 };
 
 }  // namespace pelton::storage

@@ -50,10 +50,18 @@ Status create_empty_file(FileSystem& files, const std::string& path) {
   return file ? Status() : std::unexpected(file.error());
 }
 
-void note_files_created(Log::Parts& log) {
+void note_files_created(Log::Parts& log, bool may_block) {
   log.storage.files->unsynced().forget(*log.directory);  // directory_durable stands for these files.
   if (log.active().size() == 0) log.active().start_empty();
-  log.add_mark(log.unmade->partition, 0);
+  // The mark of an empty log protects no record, so the shard does not wait for its write.
+  if (DurableMarks* marks = log.directory_sync->marks.get(); marks != nullptr && !log.topic_id.is_zero()) {
+    log.mark = marks->reserve({log.topic_id, log.unmade->partition, 0});
+    if (may_block) {
+      marks->flush();
+    } else {
+      marks->flush_in_background(log.storage.loop.io());
+    }
+  }
   log.unmade.reset();
 }
 
@@ -164,7 +172,7 @@ void end_creation(Log::Parts& log, Status created) {
   pending.preparing = false;
   pending.creation.reset();
   log.storage.appends->mark_dirty(log);
-  if (created) note_files_created(log);
+  if (created) note_files_created(log, /*may_block=*/false);
   if (log.failed) return;
   const bool awaited = static_cast<bool>(pending.done);
   if (awaited) pending.outcome = created;
@@ -198,7 +206,7 @@ Status Log::Parts::make_files() {
   storage.files->work().finish(*directory);
   if (const Status cleared = storage.deletions->make_way(*directory); !cleared) return cleared;
   const Status created = LogFiles(*this).create(files);
-  if (created) note_files_created(*this);
+  if (created) note_files_created(*this, /*may_block=*/true);
   return created;
 }
 

@@ -145,13 +145,13 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
     if (!active.is_open() && !prefetched && !end_is_in_memory(log)) return start_prefetch_job(log);
-    if (workers_.must_defer(batches.bytes)) return workers_.add(pending);
+    if (workers_.must_defer(log.directory_sync->congestion, batches.bytes)) return workers_.add(pending);
   }
   const Result<FileFd> file = active.file();
   if (!file) return log.take_back(file.error());
   const uint64_t started_ns = loop_.io().now_ns();
   const WriteOutcome outcome = write_batches(log.files, *file, active.written(), batches.pieces);
-  workers_.note_direct_write(batches.bytes, loop_.io().now_ns() - started_ns);
+  workers_.note_direct_write(log.directory_sync->congestion, batches.bytes, loop_.io().now_ns() - started_ns);
   end_write(log, batches, *file, outcome);
 }
 

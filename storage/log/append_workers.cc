@@ -71,35 +71,42 @@ bool AppendWorkers::busy() const {
   return std::ranges::any_of(lanes_, [&](const Lane& lane) { return std::ranges::any_of(lane.workers, in_use); });
 }
 
-bool AppendWorkers::must_defer(uint64_t bytes) {
+bool AppendWorkers::must_defer(const DiskCongestion& disk, uint64_t bytes) {
   const uint64_t now_ns = loop_.now_ns();
   bytes_to_next_sample_ -= std::min(bytes_to_next_sample_, std::max(bytes, kMinWriteWeight));
   const uint64_t age_ns = now_ns - sampled_ns_;
   // The first write after a congested period samples too, because the congestion may have outlasted a pause.
-  const bool was_congested = sampled_ns_ < congested_until_ns_;
+  const bool was_congested = sampled_ns_ < any_congested_until_ns_;
   if ((bytes_to_next_sample_ == 0 && age_ns >= kMinSampleIntervalNs) ||
       (was_congested && age_ns >= kCongestedSampleIntervalNs)) {
     sampled_ns_ = now_ns;
     bytes_to_next_sample_ = kSampleBytes;
     if (loop_.io().writeback_pressure()) expect_congestion();
   }
-  return now_ns < congested_until_ns_;
+  return congested(disk);
 }
 
-void AppendWorkers::note_direct_write(uint64_t bytes, uint64_t took_ns) {
-  if (was_slow(bytes, took_ns)) expect_congestion();
+void AppendWorkers::note_direct_write(DiskCongestion& disk, uint64_t bytes, uint64_t took_ns) {
+  if (was_slow(bytes, took_ns)) expect_congestion(disk);
 }
 
 // The loop's time is that of the start of the iteration, which a blocked write leaves far behind.
-void AppendWorkers::expect_congestion() { congested_until_ns_ = loop_.io().now_ns() + kCongestedNs; }
+void AppendWorkers::expect_congestion(DiskCongestion& disk) {
+  any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
+  disk.expect_until(any_congested_until_ns_);
+}
+
+void AppendWorkers::expect_congestion() {
+  all_congested_until_ns_ = any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
+}
 
 void AppendWorkers::add(PendingAppends& pending) {
-  const LogHome* home = pending.log->home;
+  DiskCongestion* disk = &pending.log->directory_sync->congestion;
   const bool large = pending.oldest().bytes >= kLargeWriteBytes;
-  auto lane = std::ranges::find_if(lanes_, [&](const Lane& each) { return each.home == home && each.large == large; });
+  auto lane = std::ranges::find_if(lanes_, [&](const Lane& each) { return each.disk == disk && each.large == large; });
   if (lane == lanes_.end()) {
     lane = lanes_.emplace(lane);
-    lane->home = home;
+    lane->disk = disk;
     lane->large = large;
   }
   lane->waiting.push_back(pending);
@@ -139,7 +146,8 @@ void AppendWorkers::fill(Worker& worker, Lane& lane) {
   }
   if (worker.writes.empty()) return;
   worker.parent = this;
-  worker.started_ns = loop_.io().now_ns();
+  worker.disk = lane.disk;
+  lane.disk->track(worker.operation, loop_.io().now_ns());
   loop_.io().run_task(worker.task);
 }
 
@@ -167,8 +175,9 @@ int32_t AppendWorkers::Worker::work(FileSystem& files) {
 // A negative result means that the task has not run.
 void AppendWorkers::Worker::on_done(int32_t result) {
   const std::vector<std::unique_ptr<DeferredWrite>> ended = std::exchange(writes, {});
+  operation.unlink();
   if (parent->stopping_) return;
-  if (was_slow(bytes, parent->loop_.io().now_ns() - started_ns)) parent->expect_congestion();
+  if (was_slow(bytes, parent->loop_.io().now_ns() - operation.started_ns)) parent->expect_congestion(*disk);
   for (const std::unique_ptr<DeferredWrite>& write : ended) {
     if (result < 0 && write->log != nullptr) write->outcome.wrote = sys_error(-result);
     deliver(*write);

@@ -1,4 +1,4 @@
-// AppendWorkers decides when the disk is congested, and then writes the batches of a shard's logs on worker threads.
+// AppendWorkers decides when a disk is congested, and then writes the batches of a shard's logs on worker threads.
 //
 // The threads are those of Io::run_task, so blocked writes never occupy a thread that a sync needs. Each log
 // directory has its own queues and workers, for large and for small writes, so that a producer waits neither behind
@@ -22,11 +22,10 @@
 
 #include "reactor/core/loop.h"
 #include "storage/file/file_slice.h"
+#include "storage/log/disk_congestion.h"
 #include "storage/log/pending_appends.h"
 
 namespace pelton::storage {
-
-class LogHome;
 
 struct WriteOutcome {
   Status wrote;
@@ -65,12 +64,17 @@ class AppendWorkers {
   AppendWorkers& operator=(const AppendWorkers&) = delete;
 
   // Returns whether a write of this size, which follows now, has to leave the shard.
-  bool must_defer(uint64_t bytes);
+  bool must_defer(const DiskCongestion& disk, uint64_t bytes);
   // Reports how long a write on the shard took.
-  void note_direct_write(uint64_t bytes, uint64_t took_ns);
-  // Treats the disk as congested for the next second.
+  void note_direct_write(DiskCongestion& disk, uint64_t bytes, uint64_t took_ns);
+  // These treat one disk, or all disks, as congested for the next second.
+  void expect_congestion(DiskCongestion& disk);
   void expect_congestion();
-  bool congested() const { return loop_.now_ns() < congested_until_ns_; }
+  bool congested(const DiskCongestion& disk) const {
+    return loop_.now_ns() < all_congested_until_ns_ || disk.congested(loop_.now_ns());
+  }
+  // Returns whether expect_congestion() has been called for any disk within the last second.
+  bool congested() const { return loop_.now_ns() < any_congested_until_ns_; }
 
   // Queues the log for a worker, which takes the oldest batches that the log has then.
   void add(PendingAppends& pending);
@@ -88,11 +92,12 @@ class AppendWorkers {
     AppendWorkers* parent = nullptr;
     std::vector<std::unique_ptr<DeferredWrite>> writes;  // It is empty while the worker is free.
     uint64_t bytes = 0;
-    uint64_t started_ns = 0;
+    DiskCongestion* disk = nullptr;
+    DiskCongestion::Operation operation;
     FileTask task = FileTask::bind<&Worker::work, &Worker::on_done>(this);
   };
   struct Lane {
-    const LogHome* home = nullptr;
+    DiskCongestion* disk = nullptr;
     bool large = false;
     IntrusiveList<PendingAppends> waiting;
     std::array<Worker, 2> workers;
@@ -103,7 +108,8 @@ class AppendWorkers {
 
   Loop& loop_;
   std::list<Lane> lanes_;
-  uint64_t congested_until_ns_ = 0;
+  uint64_t all_congested_until_ns_ = 0;
+  uint64_t any_congested_until_ns_ = 0;
   uint64_t sampled_ns_ = 0;
   uint64_t bytes_to_next_sample_ = 0;
   bool stopping_ = false;

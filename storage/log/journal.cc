@@ -141,11 +141,13 @@ void Journal::write_round() {
   std::swap(staging_, writing_);
   ++counters_.journal_writes;
   counters_.journal_bytes += padded_round_size(writing_.length);
+  directory_.congestion.track(round_write_, loop_.now_ns());
   ring_.write_round(writing_.bytes(), writing_.length);
 }
 
 // An observer may destroy any log, which clears its entries in the round.
 void Journal::on_round_done(bool durable) {
+  round_write_.unlink();
   if (abandoned_) return;
   loop_.at_turn_end(run_);
   if (!durable) {

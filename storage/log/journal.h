@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "reactor/core/loop.h"
+#include "storage/log/disk_congestion.h"
 #include "storage/log/journal_ring.h"
 #include "storage/log/log.h"
 
@@ -108,6 +109,7 @@ class Journal final : JournalRing::Listener {
   JournalRing ring_;
   Round staging_;
   Round writing_;
+  DiskCongestion::Operation round_write_;
   std::vector<Member> members_;
 
   Phase phase_ = Phase::kNone;

@@ -46,12 +46,21 @@ AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin 
   return parts_->append(batch, leader_epoch, origin, now_ms, transaction_version);
 }
 
+// An abort marker adds an entry to the transaction index, which most logs do not have.
+static bool needs_transaction_index(Log::Parts& log) {
+  return !log.active().transaction_index().file().opened() && log.producers->first_open_transaction();
+}
+
 bool Log::ready_for_append() const {
-  return parts_->failed || parts_->closed || parts_->unmade || parts_->active().ready_for_append();
+  if (parts_->failed || parts_->closed || parts_->unmade) return true;
+  return parts_->active().ready_for_append() && !needs_transaction_index(*parts_);
 }
 void Log::look_at_end() {
   if (parts_->failed || parts_->closed || parts_->unmade) return;
-  (void)parts_->active().look_at_end();  // an error is the append's to find
+  Segment& active = parts_->active();
+  (void)active.look_at_end();  // an error is the append's to find
+  if (needs_transaction_index(*parts_))
+    (void)active.transaction_index().file().open(active.path(kTransactionIndexSuffix));
 }
 
 Result<FileSlice, proto::ErrorCode> Log::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,

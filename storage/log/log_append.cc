@@ -254,7 +254,8 @@ void Log::Parts::start_roll_to_delete(std::function<void(Status)> done) {
 void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   const int64_t base_offset = segment->base_offset();
   // The sync of a large segment of a page-cache topic fills the disk's queue at once.
-  if (!config.synced() && active().size() >= kLongSyncBytes) storage.appends->workers().expect_congestion();
+  if (!config.synced() && active().size() >= kLongSyncBytes)
+    storage.appends->workers().expect_congestion(directory_sync->congestion);
   // The recovery point stays at the old segment until its indexes and the producer snapshot are durable.
   if (unsynced_roll_from < 0) unsynced_roll_from = active().base_offset();
   segments.push_back(std::move(segment));

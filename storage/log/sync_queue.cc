@@ -1,6 +1,7 @@
 #include "storage/log/sync_queue.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "storage/file/drain.h"
@@ -10,7 +11,7 @@
 namespace pelton::storage {
 namespace {
 
-// The upper limit is the number of kernel workers that a ring has for files.
+// These limits apply to one log directory. A ring has several times as many kernel workers for files.
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
 constexpr uint64_t kPostponeNs = 100'000'000;
@@ -21,6 +22,8 @@ size_t first_unsynced(Log::Parts& log) {
   size_t at = log.segment_index(log.synced_end.offset);
   return std::min(at, log.segments.size() - 1);
 }
+
+OpenMode open_mode_of(const SyncPath& path) { return path.is_directory ? OpenMode::kDirectory : OpenMode::kRead; }
 
 Journal* journal_of(const Log::Parts& log) {
   return log.directory_sync != nullptr ? log.directory_sync->journal.get() : nullptr;
@@ -56,7 +59,7 @@ SyncQueue::SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& count
       io_(loop.io()),
       unsynced_(unsynced),
       counters_(counters),
-      max_running_(std::clamp(max_open_files / 4, kMinRunning, kMaxRunning)),
+      max_open_files_(max_open_files),
       retry_(Timer::bind<&SyncQueue::on_retry_due>(this)) {}
 
 SyncQueue::~SyncQueue() {
@@ -76,8 +79,8 @@ bool SyncQueue::busy() const {
 }
 
 bool SyncQueue::idle() const {
-  auto journal_idle = [](const auto& directory) { return !directory->journal || directory->journal->idle(); };
-  return wanted_.empty() && postponed_.empty() && !busy() && std::ranges::all_of(directories_, journal_idle);
+  auto is_idle = [](const auto& each) { return each->wanted.empty() && (!each->journal || each->journal->idle()); };
+  return postponed_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
 }
 
 Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
@@ -88,19 +91,21 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
   if (!fd) return std::unexpected(fd.error());
   directories_.push_back(std::make_unique<DirectorySync>(*this, path));
   directories_.back()->directory = *fd;
+  if (io_.files().space(path).value_or(FileSystemSpace{}).write_through)
+    directories_.back()->congestion.set_write_through();
   return directories_.back().get();
 }
 
 void SyncQueue::want(Log::Parts& log, int64_t offset) {
   if (log.failed || log.closed || log.unmade) return;
   log.sync_goal = std::max(log.sync_goal, offset);
-  if (!log.sync_in_flight && !log.ListHook<SyncTag>::is_linked()) wanted_.push_back(log);
+  if (!log.sync_in_flight && !log.ListHook<SyncTag>::is_linked()) log.directory_sync->wanted.push_back(log);
 }
 
 void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter) {
   waiter.within = &within;
   waiter.paths = std::move(paths);
-  waiters_.push_back(waiter);
+  within.waiters.push_back(waiter);
 }
 
 bool SyncQueue::has_new_files(Log::Parts& log) {
@@ -169,15 +174,15 @@ std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
 // A sync can end before it has started an operation, and its observer may then call start() again.
 void SyncQueue::start() {
   if (std::exchange(starting_, true)) return;
-  while (running_file_syncs_.size() < max_running_ && !(waiters_.empty() && wanted_.empty())) {
-    if (!waiters_.empty()) {
-      SyncWaiter& waiter = waiters_.front();
-      waiters_.pop_front();
-      start_waiter(waiter);
+  // An observer may also add a directory, or queue a log in one that has been served already.
+  for (size_t served = 0; served < directories_.size();) {
+    DirectorySync& within = *directories_[served];
+    const size_t limit = std::clamp(max_open_files_ / 4 / directories_.size(), kMinRunning, kMaxRunning);
+    if (within.file_syncs < limit && !(within.waiters.empty() && within.wanted.empty())) {
+      start_next(within);
+      served = 0;
     } else {
-      Log::Parts& log = wanted_.front();
-      wanted_.pop_front();
-      start_log(log);
+      ++served;
     }
   }
   for (auto& directory : directories_) {
@@ -187,12 +192,24 @@ void SyncQueue::start() {
   starting_ = false;
 }
 
+void SyncQueue::start_next(DirectorySync& within) {
+  if (!within.waiters.empty()) {
+    SyncWaiter& waiter = within.waiters.front();
+    within.waiters.pop_front();
+    return start_waiter(waiter);
+  }
+  Log::Parts& log = within.wanted.front();
+  within.wanted.pop_front();
+  start_log(log);
+}
+
 FileSync& SyncQueue::take_slot(DirectorySync& within) {
   if (idle_file_syncs_.empty()) idle_file_syncs_.push_back(std::make_unique<FileSync>(*this));
   running_file_syncs_.push_back(std::move(idle_file_syncs_.back()));
   idle_file_syncs_.pop_back();
   FileSync& sync = *running_file_syncs_.back();
   sync.within = &within;
+  ++within.file_syncs;
   return sync;
 }
 
@@ -201,6 +218,9 @@ void SyncQueue::release_slot(FileSync& sync) {
   sync.waiter.clear();
   sync.paths.clear();
   sync.next_path = 0;
+  sync.inode_loaded = false;
+  sync.operation.unlink();
+  --sync.within->file_syncs;
   auto slot = std::ranges::find(running_file_syncs_, &sync, &std::unique_ptr<FileSync>::get);
   idle_file_syncs_.push_back(std::move(*slot));
   running_file_syncs_.erase(slot);
@@ -243,6 +263,7 @@ void SyncQueue::start_waiter(SyncWaiter& waiter) {
 void SyncQueue::step(FileSync& sync) {
   bool wanted = sync.log != nullptr ? !sync.log->failed && !sync.log->closed : !sync.waiter.empty();
   if (!wanted) return end(sync, -ECANCELED);
+  sync.within->congestion.track(sync.operation, io_.now_ns());
   Result<bool> started = sync_next_segment(sync);
   if (started && !*started) started = sync_next_path(sync);
   if (!started) return is_transient(started.error()) ? postpone(sync) : end(sync, -started.error().code);
@@ -254,6 +275,29 @@ void SyncQueue::step(FileSync& sync) {
   end(sync, result);
 }
 
+// Where the file system cannot tell what is in memory, the shard opens the path after the task has.
+bool SyncQueue::load_if_cold(FileSync& sync, const SyncPath& path) {
+  if (std::exchange(sync.inode_loaded, false)) return false;
+  const int64_t file = io_.try_open(path.path, open_mode_of(path));
+  if (file >= 0) io_.files().close(static_cast<FileFd>(file));
+  if (file != -EAGAIN) return false;
+  sync.cold = path;
+  io_.run_task(sync.task);
+  return true;
+}
+
+// The open that follows on the shard finds any error.
+int32_t FileSync::load_inode(FileSystem& files) {
+  std::ignore = OpenFile::open(files, cold.path, open_mode_of(cold));
+  return 0;
+}
+
+void FileSync::on_inode_loaded(int32_t) {
+  inode_loaded = true;
+  queue.step(*this);
+  queue.start();
+}
+
 // Retention may delete segments between two steps, so each one is looked up by its offset.
 Result<bool> SyncQueue::sync_next_segment(FileSync& sync) {
   if (sync.log == nullptr) return false;
@@ -261,12 +305,12 @@ Result<bool> SyncQueue::sync_next_segment(FileSync& sync) {
   auto next = std::ranges::lower_bound(segments, sync.next_segment, {}, &Segment::base_offset);
   if (next == segments.end() || (*next)->base_offset() > sync.last_segment) return false;
   Segment& segment = **next;
+  if (!segment.is_open() && load_if_cold(sync, {.path = segment.path(kLogSuffix)})) return true;
   Result<FileFd> fd = segment.file();
   if (!fd) return std::unexpected(fd.error());
   sync.next_segment = segment.base_offset() + 1;
   sync.pin = SegmentPin(&segment);
   ++counters_.syncs;
-  sync.begun_ns = io_.now_ns();
   io_.sync(*fd, sync.op);
   return true;
 }
@@ -274,8 +318,8 @@ Result<bool> SyncQueue::sync_next_segment(FileSync& sync) {
 Result<bool> SyncQueue::sync_next_path(FileSync& sync) {
   for (; sync.next_path < sync.paths.size(); ++sync.next_path) {
     const SyncPath& next = sync.paths[sync.next_path];
-    Result<OpenFile> file =
-        OpenFile::open(io_.files(), next.path, next.is_directory ? OpenMode::kDirectory : OpenMode::kRead);
+    if (load_if_cold(sync, next)) return true;
+    Result<OpenFile> file = OpenFile::open(io_.files(), next.path, open_mode_of(next));
     // A file that has been deleted needs no sync, but the records of a log are lost with its directory.
     if (!file && file.error().code == ENOENT && (!next.is_directory || sync.log == nullptr)) continue;
     if (!file) return std::unexpected(file.error());
@@ -297,7 +341,7 @@ void FileSync::on_done(int32_t result) {
     if (result < 0 && synced.is_directory) queue.unsynced_.note_failed_sync(synced.path, result);
   } else {
     pin.reset();
-    queue.counters_.sync_times.add(queue.io_.now_ns() - begun_ns);
+    queue.counters_.sync_times.add(queue.io_.now_ns() - operation.started_ns);
   }
   if (result < 0) {
     if (within->marks) within->marks->note_failed_sync();
@@ -320,8 +364,16 @@ void SyncQueue::postpone(FileSync& sync) {
 }
 
 void SyncQueue::on_retry_due() {
-  wanted_.splice(wanted_.begin(), postponed_);
-  waiters_.splice(waiters_.begin(), postponed_waiters_);
+  while (!postponed_.empty()) {
+    Log::Parts& log = postponed_.back();
+    postponed_.pop_back();
+    log.directory_sync->wanted.push_front(log);
+  }
+  while (!postponed_waiters_.empty()) {
+    SyncWaiter& waiter = postponed_waiters_.back();
+    postponed_waiters_.pop_back();
+    waiter.within->waiters.push_front(waiter);
+  }
   start();
 }
 
@@ -350,17 +402,23 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
 void SyncQueue::write_marks(Log::Parts& log) {
   DurableMarks* marks = log.directory_sync->marks.get();
   if (marks == nullptr) return;
-  if (log.storage.appends->workers().congested()) return marks->flush_in_background(io_);
+  AppendWorkers& workers = log.storage.appends->workers();
+  DiskCongestion& disk = log.directory_sync->congestion;
+  if (workers.congested(disk)) return marks->flush_in_background(io_);
+  const uint64_t started_ns = io_.now_ns();
   marks->flush();
+  workers.note_direct_write(disk, 0, io_.now_ns() - started_ns);
 }
 
 void SyncQueue::start_directory_sync(DirectorySync& directory) {
   directory.covered.swap(directory.waiting);
   directory.running = true;
+  directory.congestion.track(directory.operation, io_.now_ns());
   io_.sync_directory(directory.directory, directory.op);
 }
 
 void DirectorySync::on_done(int32_t result) {
+  operation.unlink();
   if (result < 0) queue.unsynced_.note_failed_sync(path, result);
   result = queue.unsynced_.failure_of(path);
   if (result < 0 && marks) marks->note_failed_sync();

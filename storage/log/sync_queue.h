@@ -7,7 +7,8 @@
 //
 // Small appends usually become durable through the commit journal (journal.h), whose checkpoints use these syncs.
 //
-// A bounded number of syncs run in parallel, and the others wait in order of arrival. A failed sync is never retried.
+// Each log directory has its own bounded number of parallel syncs and its own queue, so a disk that hangs delays no
+// other. A failed sync is never retried.
 // A sync that finds no free descriptor has not reached the disk, so it starts again after a pause.
 //
 // Owner shard: one. Lifetime: outlives the logs; a log may be destroyed while its sync is in flight.
@@ -27,6 +28,7 @@
 #include "storage/file/open_file.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/durable_marks.h"
+#include "storage/log/disk_congestion.h"
 #include "storage/log/journal.h"
 #include "storage/log/log.h"
 
@@ -54,6 +56,8 @@ using SyncWaiters = IntrusiveList<SyncWaiter, SyncWaiterTag>;
 struct FileSync {
   explicit FileSync(SyncQueue& queue);
   void on_done(int32_t result);
+  int32_t load_inode(FileSystem& files);
+  void on_inode_loaded(int32_t result);
 
   SyncQueue& queue;
   DirectorySync* within = nullptr;
@@ -66,8 +70,12 @@ struct FileSync {
   size_t next_path = 0;
   SegmentPin pin;                // Set while a segment is being synced.
   std::optional<OpenFile> file;  // Set while a path is being synced.
-  uint64_t begun_ns = 0;
+  DiskCongestion::Operation operation;
   Op op;
+
+  SyncPath cold;  // The task brings this path into memory, so that the shard can open it without the disk.
+  bool inode_loaded = false;
+  FileTask task = FileTask::bind<&FileSync::load_inode, &FileSync::on_inode_loaded>(this);
 };
 
 // What the logs of one shard share of a log directory. One fsync of it makes the names of many new logs durable.
@@ -84,7 +92,13 @@ struct DirectorySync {
   bool running = false;
   SyncList covered;  // by the one in flight
   SyncList waiting;  // for the next one
+  DiskCongestion::Operation operation;
   Op op;
+
+  DiskCongestion congestion;
+  SyncList wanted;      // These logs wait for a FileSync.
+  SyncWaiters waiters;  // They go before `wanted`.
+  size_t file_syncs = 0;
 };
 
 class SyncQueue {
@@ -133,10 +147,12 @@ class SyncQueue {
   FileSync& take_slot(DirectorySync& within);
   void release_slot(FileSync& sync);
   void pursue_goal(Log::Parts& log);
+  void start_next(DirectorySync& within);
   void start_log(Log::Parts& log);
   void start_waiter(SyncWaiter& waiter);
   void step(FileSync& sync);
-  // These two return whether they have started an operation.
+  // These three return whether they have started an operation.
+  bool load_if_cold(FileSync& sync, const SyncPath& path);
   Result<bool> sync_next_segment(FileSync& sync);
   Result<bool> sync_next_path(FileSync& sync);
   void postpone(FileSync& sync);
@@ -152,11 +168,9 @@ class SyncQueue {
   Io& io_;
   UnsyncedFiles& unsynced_;
   StorageCounters& counters_;
-  size_t max_running_;
+  size_t max_open_files_;
   JournalOptions journal_options_;
   bool starting_ = false;  // start() is on the stack.
-  SyncList wanted_;
-  SyncWaiters waiters_;
   SyncList postponed_;
   SyncWaiters postponed_waiters_;
   Timer retry_;

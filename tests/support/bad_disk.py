@@ -3,8 +3,9 @@ on to a folder below. As a program it serves one mount; BadDisk starts it and gi
 
 Orders are words of the control file: `eio-read`, `eio-write`, `eio-sync` let those fail with EIO, `slow-read=MS`
 makes every read of file data wait, and the first look at each name: what the kernel knew of names before is forgotten.
-`held-read`, `held-sync` and `held-rename` let no read of file data, no sync, and no rename end until they are taken
-back. Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
+`held-read`, `held-write`, `held-sync` and `held-rename` let no read of file data, no write, no sync, and no rename end
+until they are taken back.
+Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
 them. `eio-sync=PATTERN` fails only the syncs of the files and directories whose paths match that glob pattern.
 `write-rate=BYTES` limits writes to that many bytes per second. `enospc-write=PATTERN` fails the writes to matching
 paths with ENOSPC, and `no-direct-io` fails every open with O_DIRECT with EINVAL."""
@@ -60,7 +61,7 @@ class _Server:
             if opcode in (_FORGET, _BATCH_FORGET, _INTERRUPT):
                 continue
             waits_by = {_READ: {"slow-read", "held-read"}, _LOOKUP: {"slow-read"}, _FSYNC: {"held-sync"},
-                        _RENAME: {"held-rename"}}.get(opcode)
+                        _RENAME: {"held-rename"}, _WRITE: {"held-write"}}.get(opcode)
             if waits_by and waits_by & self.orders().keys():
                 threading.Thread(target=self.answer, args=(opcode, unique, node, request[40:]),
                                  daemon=True).start()
@@ -194,6 +195,7 @@ class _Server:
         return os.pread(handle, size, offset)
 
     def write(self, node, body):
+        self.hold("held-write")
         self.fail("eio-write")
         if (pattern := self.orders().get("enospc-write")) and fnmatch.fnmatch(self.path(node), pattern):
             raise OSError(errno.ENOSPC, pattern)

@@ -21,6 +21,7 @@ unit_programs += {
     'log/directory_work_test.cc',
     'log/few_files_test.cc',
     'log/full_disk_test.cc',
+    'log/hung_disk_test.cc',
     'log/index_damage_test.cc',
     'log/log_creation_test.cc',
     'log/log_model_test.cc',
