@@ -4,6 +4,9 @@
 // requests of a connection one by one. It never repeats a request: when the connection or an attempt fails, every
 // queued call fails. A caller may call again at once, since the next attempt waits for a backoff.
 //
+// A firewall or a failed host can drop an unused connection without notice. A call after a pause therefore follows an
+// ApiVersions request, and moves to a new connection if that probe gets no prompt response.
+//
 // A Peer may be destroyed at any time except inside a `build` function. Its remaining callbacks are then dropped.
 #pragma once
 
@@ -15,6 +18,7 @@
 
 #include "client/net/connection.h"
 #include "proto/wire/arena.h"
+#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
 
@@ -64,8 +68,8 @@ class Peer {
   // inside this call. The result is false, and nothing runs, if kMaxQueuedCalls are queued.
   template <class Request, class Response, class Build, class Done>
   bool call(Build build, Done done, int16_t max_version = Request::kMaxVersion) {
-    return enqueue(
-        std::make_unique<Call<Request, Response, Build, Done>>(std::move(build), std::move(done), max_version));
+    probe_if_unused();
+    return enqueue<Request, Response>(std::move(build), std::move(done), max_version);
   }
 
   // Returns the number of calls that are queued or in flight.
@@ -103,9 +107,25 @@ class Peer {
     int16_t max_version_;
   };
 
+  template <class Request, class Response, class Build, class Done>
+  bool enqueue(Build build, Done done, int16_t max_version) {
+    auto finish = [this, done = std::move(done)](PeerResult<Response>& result) mutable {
+      on_call_ended();
+      done(result);
+    };
+    return enqueue(std::make_unique<Call<Request, Response, Build, decltype(finish)>>(std::move(build),
+                                                                                      std::move(finish), max_version));
+  }
   bool enqueue(std::unique_ptr<PeerCall> call);
+  void probe_if_unused();
+  void on_call_ended();
+  void on_probe_timeout();
 
+  Loop& loop_;
   PeerLink& link_;
+  const int32_t timeout_ms_;
+  uint64_t last_used_ns_ = 0;
+  Timer probe_timeout_ = Timer::bind<&Peer::on_probe_timeout>(this);
 };
 
 }  // namespace pelton::broker

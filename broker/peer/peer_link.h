@@ -24,6 +24,9 @@ class PeerLink final : private client::detail::ConnectionListener {
   [[nodiscard]] size_t pending() const { return queue_.size() + (in_flight_ ? 1 : 0); }
   // Drops the connection if the target has restarted, or has another address now, or none.
   void follow_target();
+  [[nodiscard]] bool connected() const { return connection_.active() && !connecting_; }
+  // Drops the connection. The call in flight fails, and the queued calls use a new connection.
+  void reconnect() { connection_.disconnect({client::ErrorCode::kClosed, "The connection does not respond"}); }
   // The Peer is gone.
   void abandon();
   [[nodiscard]] bool abandoned() const { return abandoned_; }

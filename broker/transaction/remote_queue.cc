@@ -30,12 +30,12 @@ RemoteBatch RemoteQueue::take() {
   for (size_t left = routes_.size(); left > 0 && bytes < kMaxBatchBytes; --left, ++at) {
     if (at == routes_.end()) at = routes_.begin();
     Route& route = at->second;
-    if (route.in_flight || route.queued.empty() || (route.slow && slow_in_flight_)) continue;
+    if (route.in_flight || !route.can_send() || (route.slow && slow_in_flight_)) continue;
     if (batch.entries.empty()) {
       batch.slow = route.slow;
       last_taken_ = at->first;
     }
-    for (; route.slow == batch.slow && !route.queued.empty() && bytes < kMaxBatchBytes; route.queued.pop_front()) {
+    for (; route.slow == batch.slow && route.can_send() && bytes < kMaxBatchBytes; route.queued.pop_front()) {
       bytes += kBytesPerCall + route.queued.front().header.transactional_id.size();
       if (!join_batch(batch, route.queued.front())) break;
       route.in_flight = true;
@@ -51,9 +51,27 @@ void RemoteQueue::finish(const RemoteBatch& batch, bool late) {
   for (const auto& [key, entry] : batch.entries) {
     for (const auto& [partition, call] : entry) {
       Route& route = routes_[call.route];
+      if (call.blocks_producer) route.blocked_producers.erase(call.header.marker.producer_id);
+      if (!batch.overdue) {
+        route.in_flight = false;
+        route.slow = call.error != proto::ErrorCode::kNone && (late || batch.slow);
+      }
+      if (route.queued.empty() && route.blocked_producers.empty() && !route.in_flight && !route.slow) {
+        routes_.erase(call.route);
+      }
+    }
+  }
+}
+
+void RemoteQueue::mark_overdue(RemoteBatch& batch) {
+  batch.overdue = true;
+  for (auto& [key, entry] : batch.entries) {
+    for (auto& [partition, call] : entry) {
+      Route& route = routes_[call.route];
       route.in_flight = false;
-      route.slow = call.error != proto::ErrorCode::kNone && (late || batch.slow);
-      if (route.queued.empty() && !route.slow) routes_.erase(call.route);
+      route.slow = true;
+      call.blocks_producer = call.done != nullptr;
+      if (call.blocks_producer) route.blocked_producers.insert(call.header.marker.producer_id);
     }
   }
 }
@@ -64,7 +82,7 @@ std::vector<coordinator::ErrorCallback> RemoteQueue::remove(const RouteFilter& m
     auto route = at++;
     if (!moved(route->first)) continue;
     for (RemoteCall& call : std::exchange(route->second.queued, {})) removed.push_back(std::move(call.done));
-    if (!route->second.in_flight) routes_.erase(route);
+    if (!route->second.in_flight && route->second.blocked_producers.empty()) routes_.erase(route);
   }
   return removed;
 }

@@ -2,8 +2,8 @@
 // the batches in which they are sent. It does no I/O.
 //
 // Each call has a route: the partition whose commit it waits for on the other broker. A route is in at most one batch
-// at a time, so its calls keep their order and a stuck partition occupies at most one connection. Each call belongs to
-// a request or to a transaction, whose memory limits bound the queue.
+// at a time, unless that batch is overdue. A producer's calls therefore keep their order, and a stuck partition cannot
+// occupy every connection. Each call belongs to a request or to a transaction, whose memory limits bound the queue.
 #pragma once
 
 #include <cstddef>
@@ -11,6 +11,7 @@
 #include <functional>
 #include <list>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,6 +36,7 @@ struct RemoteCall {
   coordinator::ErrorCallback done;  // It is null once it has been taken to be called.
   // A call keeps this retriable error unless a response has a result for it.
   proto::ErrorCode error = proto::ErrorCode::kCoordinatorNotAvailable;
+  bool blocks_producer = false;  // The call is overdue, and later calls of its producer on its route wait for it.
 };
 
 struct RemoteBatch {
@@ -44,6 +46,7 @@ struct RemoteBatch {
 
   std::map<Key, Entry> entries;
   bool slow = false;
+  bool overdue = false;
 };
 
 class RemoteQueue {
@@ -60,12 +63,20 @@ class RemoteQueue {
   // Releases the routes of a batch that has its results. If the response was late, the routes with an error count as
   // slow until a call succeeds. Slow routes are batched only with each other, and one such batch is sent at a time.
   void finish(const RemoteBatch& batch, bool late);
+  // Lets other calls pass a batch that is still in flight. Its routes count as slow. The calls that still have their
+  // callbacks keep their producers waiting until finish().
+  void mark_overdue(RemoteBatch& batch);
   // Removes the queued calls of these routes and returns their callbacks.
   std::vector<coordinator::ErrorCallback> remove(const RouteFilter& moved);
 
  private:
   struct Route {
+    [[nodiscard]] bool can_send() const {
+      return !queued.empty() && !blocked_producers.contains(queued.front().header.marker.producer_id);
+    }
+
     std::list<RemoteCall> queued;
+    std::set<int64_t> blocked_producers;
     bool in_flight = false;
     bool slow = false;
   };

@@ -11,6 +11,7 @@
 
 #include "broker/peer/peer.h"
 #include "broker/transaction/remote_queue.h"
+#include "reactor/base/log.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker::transaction {
@@ -31,21 +32,29 @@ class RemoteSender {
   static constexpr size_t kMaxConnections = 3;
 
   struct Lane {
+    void on_deadline() { owner.on_overdue(*this); }
+
+    RemoteSender& owner;
     std::optional<Peer> peer;
     RemoteBatch batch;                // It has no entries while the lane is free.
     std::optional<uint64_t> sent_ns;  // It has no value until the request has been built.
+    int16_t version = 0;              // This is the version of that request.
+    Timer deadline = Timer::bind<&Lane::on_deadline>(this);
   };
 
   void dispatch();
   template <class Request, class Response>
   void start(Lane& lane);
   void finish(Lane& lane);
+  void on_overdue(Lane& lane);
+  [[nodiscard]] bool may_repeat(const Lane& lane, const RemoteCall& call) const;
 
   BrokerShard& here_;
   int32_t broker_;
   Kind kind_;
   RemoteQueue queue_;
-  std::array<Lane, kMaxConnections> lanes_;
+  std::array<Lane, kMaxConnections> lanes_{{{*this}, {*this}, {*this}}};
+  LogLimiter overdue_log_;
   TurnEnd dispatch_ = TurnEnd::bind<&RemoteSender::dispatch>(this, kPhaseAnswer);
 };
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/transaction/remote_requests.h"
@@ -74,6 +75,25 @@ TEST(RemoteQueue, APartitionThatTimedOutTravelsAloneUntilItSucceeds) {
   queue.finish(healthy, false);
   queue.finish(slow, true);
   EXPECT_EQ(indexes(take_both()), (Indexes{0, 1}));
+}
+
+TEST(RemoteQueue, OnlyTheProducersThatStillWaitStayBehindAnOverdueBatch) {
+  RemoteQueue queue;
+  RemoteCall waiting = marker(1, 0);
+  waiting.done = [](ErrorCode) {};
+  queue.push(std::move(waiting));
+  queue.push(marker(2, 0));
+  RemoteBatch overdue = queue.take();
+  queue.mark_overdue(overdue);
+  for (int64_t producer : {2, 3, 1}) queue.push(marker(producer, 0));
+  RemoteBatch passing = queue.take();
+  EXPECT_EQ(indexes(passing), (Indexes{0, 0}));
+  EXPECT_FALSE(passing.entries.contains({"", 1}));
+  for (int64_t producer : {2, 3}) succeed(passing, producer, 0);
+  queue.finish(passing, false);
+  EXPECT_EQ(indexes(queue.take()), Indexes{});
+  queue.finish(overdue, true);
+  EXPECT_TRUE(queue.take().entries.contains({"", 1}));
 }
 
 TEST(RemoteQueue, FullBatchesStarveNoPartition) {
