@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -33,6 +34,7 @@ using Asked = MetadataRequest::MetadataRequestTopic;
 using Topic = MetadataResponse::MetadataResponseTopic;
 using PartitionAnswer = MetadataResponse::MetadataResponsePartition;
 
+constexpr int16_t kUnavailableReplicasFrom = 1;
 constexpr int16_t kListenerErrorFrom = 6;
 constexpr int16_t kTopicIdsFrom = 12;  // as what is asked for; answers carry them from 10 on
 
@@ -189,6 +191,21 @@ class Answer {
     answer.replica_nodes = topology_.replicas(info, request_.arena());
     answer.isr_nodes = topology_.in_sync(info, request_.arena());
     answer.offline_replicas = topology_.offline(info, request_.arena());
+    if (request_.version() >= kUnavailableReplicasFrom) return;
+    answer.replica_nodes = only_listed(answer.replica_nodes);
+    answer.isr_nodes = only_listed(answer.isr_nodes);
+    bool complete = answer.replica_nodes.size() == info.replicas.size() && answer.isr_nodes.size() == info.isr.size();
+    if (leader.value >= 0 && !complete) answer.error_code = proto::wire(ErrorCode::kReplicaNotAvailable);
+  }
+
+  // Omits the brokers that the response does not list. Other partitions may share `ids`, so it stays unchanged.
+  std::span<proto::BrokerId> only_listed(std::span<proto::BrokerId> ids) {
+    auto is_listed = [this](proto::BrokerId id) { return topology_.find(id.value) != nullptr; };
+    auto count = static_cast<size_t>(std::ranges::count_if(ids, is_listed));
+    if (count == ids.size()) return ids;
+    auto listed = request_.arena().array<proto::BrokerId>(count);
+    std::ranges::copy_if(ids, listed.begin(), is_listed);
+    return listed;
   }
 
   BrokerShard& here_;

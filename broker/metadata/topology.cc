@@ -111,6 +111,7 @@ bool Topology::is_online(const PartitionInfo& partition, size_t replica) const {
   if (partition.extra != nullptr && replica < partition.extra->directories.size()) {
     directory = partition.extra->directories[replica];
   }
+  if (directory == kLostDirectoryId) return false;
   const std::vector<Uuid>& online = snapshot_.find_broker(id)->directories;
   return is_unassigned_directory(directory) || online.empty() || std::ranges::count(online, directory) > 0;
 }
