@@ -135,10 +135,11 @@ Result<bool, std::string> CatalogReplay::apply_some(OpenBatch& batch, size_t lim
   if (view.control()) {
     apply_control(view);
   } else {
-    for (proto::RecordView record; limit > 0 && batch.records.next(record); --limit) {
-      int64_t offset = view.offset_of(record);
-      if (!record.value) return at(offset, "the record has no value");
-      if (auto done = apply(*record.value, offset); !done) return std::unexpected(std::move(done.error()));
+    for (proto::RecordView record; limit > 0 && (has_ended_transaction() || batch.records.next(record)); --limit) {
+      if (!has_ended_transaction() && !record.value) return at(view.offset_of(record), "the record has no value");
+      Outcome done =
+          has_ended_transaction() ? apply_from_transaction() : apply_one(*record.value, view.offset_of(record));
+      if (!done) return std::unexpected(std::move(done.error()));
     }
     if (limit == 0) return false;
     if (auto status = batch.records.status(); !status) return at(view.base_offset(), proto::to_string(status.error()));
@@ -165,6 +166,20 @@ void CatalogReplay::apply_control(const proto::BatchView& batch) {
 }
 
 CatalogReplay::Outcome CatalogReplay::apply(Bytes value, int64_t offset) {
+  Outcome applied = apply_one(value, offset);
+  while (applied && has_ended_transaction()) applied = apply_from_transaction();
+  return applied;
+}
+
+CatalogReplay::Outcome CatalogReplay::apply_from_transaction() {
+  auto [offset, bytes] = std::move(transaction_.front());
+  transaction_.pop_front();
+  Outcome applied = apply_one(bytes, offset);
+  if (!applied) transaction_.clear();
+  return applied;
+}
+
+CatalogReplay::Outcome CatalogReplay::apply_one(Bytes value, int64_t offset) {
   Outcome applied = apply_value(value, offset);
   if (applied || !on_skipped_) return applied;
   on_skipped_(applied.error());
@@ -183,11 +198,7 @@ CatalogReplay::Outcome CatalogReplay::apply_value(Bytes value, int64_t offset) {
   if (ends || is<proto::AbortTransactionRecord>(*frame)) {
     if (!in_transaction_) return at(offset, "a transaction ends without having begun");
     in_transaction_ = false;
-    auto records = std::exchange(transaction_, {});
-    if (!ends) return {};
-    for (const auto& [inner_offset, bytes] : records) {
-      if (auto done = apply(bytes, inner_offset); !done) return done;
-    }
+    if (!ends) transaction_.clear();
     return {};
   }
   if (!in_transaction_) return apply_frame(*frame, offset);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -88,7 +89,8 @@ class CatalogReplay {
     proto::RecordIterator records;
   };
   Result<OpenBatch, std::string> open_batch(Bytes batch) const;
-  // Applies at most `limit` further records. Returns whether the batch is complete.
+  // Applies at most `limit` further records, counting those of a transaction that ends in the batch.
+  // Returns whether the batch is complete.
   Result<bool, std::string> apply_some(OpenBatch& batch, size_t limit);
   // Applies one record's value. `offset` is for the error.
   Outcome apply(Bytes value, int64_t offset);
@@ -154,6 +156,10 @@ class CatalogReplay {
   void note_name(const TopicInfo& topic);
   void forget_name(const TopicInfo& topic);
   void apply_control(const proto::BatchView& batch);
+  // Returns whether the records of a transaction that has ended are still to be applied.
+  bool has_ended_transaction() const { return !in_transaction_ && !transaction_.empty(); }
+  Outcome apply_from_transaction();
+  Outcome apply_one(Bytes value, int64_t offset);
   Outcome apply_value(Bytes value, int64_t offset);
   Outcome apply_frame(const MetadataFrame& frame, int64_t offset);
   // A broker's configuration changed: the topics whose log runs differently now count as changed.
@@ -196,7 +202,7 @@ class CatalogReplay {
   int32_t last_leader_epoch_ = 0;
   int64_t last_timestamp_ = 0;
   bool in_transaction_ = false;
-  std::vector<std::pair<int64_t, std::vector<uint8_t>>> transaction_;
+  std::deque<std::pair<int64_t, std::vector<uint8_t>>> transaction_;
   proto::Arena arena_;
 };
 

@@ -95,6 +95,17 @@ TEST_F(ObservedLogTest, NoOpsAndUnfinishedTransactionsChangeNothing) {
   EXPECT_EQ(topics(), "b");
 }
 
+TEST_F(ObservedLogTest, AppliesATransactionInSteps) {
+  receive(batch({0, 1}, proto::BeginTransactionRecord(), topic("a"), topic("b"), topic("c"), topic("d")), 5);
+  ASSERT_TRUE(log.append(batch({5, 1}, proto::EndTransactionRecord()), 6));
+  for (int step = 0; step < 2; ++step) {
+    EXPECT_FALSE(log.apply_some(2).value());
+    EXPECT_EQ(log.state(), nullptr);
+  }
+  ASSERT_TRUE(log.apply_some(2).value());
+  EXPECT_EQ(topics(), "abcd");
+}
+
 TEST_F(ObservedLogTest, SkipsARecordThatContradictsTheState) {
   receive(batch({0, 1}, proto::RemoveTopicRecord{.topic_id = id_of('x')}, topic("a")), 2);
   EXPECT_EQ(skipped, 1);
