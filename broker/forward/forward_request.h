@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/forward/forwarder.h"
+#include "broker/net/connection.h"
 #include "broker/net/large_answers.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
@@ -36,8 +37,10 @@ void forward_request(Request& request, Bytes body, int32_t timeout_ms, Respond r
     if constexpr (requires { response.throttle_time_ms; }) request.throttle(response.throttle_time_ms);
     respond(&response, outcome);
   };
+  // Any shard may poll the socket, because it stays open until the request has ended.
+  auto has_gone = [&request] { return Connection::of(request).peer_has_finished(); };
   request.here().forwarder->forward(
-      {client_of(request), request.api_key(), request.version(), body, timeout_ms, std::move(done)});
+      {client_of(request), request.api_key(), request.version(), body, timeout_ms, std::move(done), has_gone});
 }
 
 }  // namespace pelton::broker

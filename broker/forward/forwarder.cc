@@ -1,6 +1,7 @@
 #include "broker/forward/forwarder.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "broker/shard/broker_shard.h"
 #include "proto/messages/frame.h"
@@ -15,9 +16,13 @@ using proto::ErrorCode;
 // This is the default of a controller's socket.request.max.bytes.
 constexpr size_t kMaxForwardedBytes = size_t{100} << 20;
 constexpr int64_t kRetryBackoffMs = 50;
+// A request that takes longer than this no longer delays the next one.
+constexpr int64_t kHeadStartMs = 200;
+// A waiting request's connection is not read, so the end of that connection has to be polled.
+constexpr int64_t kClientCheckMs = 1'000;
 // The controller enforces shorter timeouts itself.
 constexpr int32_t kMinTimeoutMs = 2'000;
-// A request at which the controller closes the connection must not block the queue until its deadline.
+// A request at which the controller closes the connection must not be repeated until its deadline.
 constexpr int kMaxLostResponses = 3;
 constexpr ForwardOutcome kShuttingDown{ErrorCode::kRequestTimedOut, "the broker is shutting down"};
 
@@ -45,50 +50,68 @@ void Forwarder::forward(ForwardedCall call) {
   }
   int32_t timeout_ms = here_.config.cluster.controller_timeout_ms;
   if (call.timeout_ms > 0) timeout_ms = std::min(timeout_ms, std::max(call.timeout_ms, kMinTimeoutMs));
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(jobs_.emplace_back(*this, std::move(call)).deadline, loop.now_ns() + ns_of_ms(timeout_ms));
-  send_oldest();
+  Job& job = jobs_.emplace_back(*this, std::move(call));
+  start_timer(job.deadline, timeout_ms);
+  if (job.call.client_has_gone) start_timer(job.client_check, kClientCheckMs);
+  start_next();
 }
 
 void Forwarder::stop() {
   stopped_ = true;
-  peer_.reset();
+  spare_peer_.reset();
   while (!jobs_.empty()) finish(jobs_.front(), kShuttingDown);
 }
 
+void Forwarder::start_timer(Timer& timer, int64_t delay_ms) {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(timer, loop.now_ns() + ns_of_ms(delay_ms));
+}
+
 void Forwarder::Job::expire() {
-  // Closing the connection is the only way to withdraw a call.
-  if (this == &owner.jobs_.front() && owner.peer_ && owner.peer_->pending() > 0) owner.peer_.reset();
   owner.finish(*this, {ErrorCode::kRequestTimedOut,
                        "no active controller responded in time; a requested change may still take effect"});
 }
 
-void Forwarder::send_oldest() {
-  if (stopped_ || jobs_.empty() || backoff_.active()) return;
-  if (!peer_) peer_.emplace(here_, Peer::kActiveController, here_.config.cluster.controller_timeout_ms);
-  if (peer_->pending() > 0) return;
-  const ForwardedCall& call = jobs_.front().call;
+// A request in flight is awaited anyway, because the audit log needs its result.
+void Forwarder::Job::check_client() {
+  if (!in_flight && call.client_has_gone()) return expire();
+  owner.start_timer(client_check, kClientCheckMs);
+}
+
+void Forwarder::start_next() {
+  if (stopped_ || head_start_.active() || started_ == std::min(jobs_.size(), kMaxConnections)) return;
+  Job& job = *std::next(jobs_.begin(), static_cast<std::ptrdiff_t>(started_++));
+  job.peer = std::move(spare_peer_);
+  if (!job.peer) {
+    job.peer = std::make_unique<Peer>(here_, Peer::kActiveController, here_.config.cluster.controller_timeout_ms);
+  }
+  start_timer(head_start_, kHeadStartMs);
+  job.send();
+}
+
+void Forwarder::Job::send() {
   if (call.client) {
-    peer_->call<proto::EnvelopeRequest, proto::EnvelopeResponse>(
-        [&call](proto::EnvelopeRequest& envelope, proto::Arena& arena, int16_t /*version*/) {
+    peer->call<proto::EnvelopeRequest, proto::EnvelopeResponse>(
+        [this](proto::EnvelopeRequest& envelope, proto::Arena& arena, int16_t /*version*/) {
+          in_flight = true;
           envelope = make_envelope(*call.client, call.key, call.version, call.body, arena);
         },
-        [this](const auto& result) { on_envelope(result); });
+        [this](const auto& result) { owner.on_envelope(*this, result); });
     return;
   }
-  peer_->call<EncodedCreateTopics, proto::CreateTopicsResponse>(
-      [&call](EncodedCreateTopics& request, proto::Arena& /*arena*/, int16_t /*version*/) { request.body = call.body; },
+  peer->call<EncodedCreateTopics, proto::CreateTopicsResponse>(
+      [this](EncodedCreateTopics& request, proto::Arena& /*arena*/, int16_t /*version*/) { request.body = call.body; },
       [this](const auto& result) {
-        if (result.error) return retry(result.sent);
-        finish(jobs_.front(), {.body = result.response->body()});
+        if (result.error) return owner.retry(*this, result.sent);
+        owner.finish(*this, {.body = result.response->body()});
       });
 }
 
-void Forwarder::on_envelope(const PeerResult<proto::EnvelopeResponse>& result) {
-  if (result.error) return retry(result.sent);
-  Job& job = jobs_.front();
+void Forwarder::on_envelope(Job& job, const PeerResult<proto::EnvelopeResponse>& result) {
+  job.in_flight = false;
+  if (result.error) return retry(job, result.sent);
   auto error = static_cast<ErrorCode>(result.message.error_code);
-  if (error == ErrorCode::kNotController) return retry(false);
+  if (error == ErrorCode::kNotController) return retry(job, false);
   if (error == ErrorCode::kUnsupportedVersion) {
     return finish(job, {error, "the controller does not support this version of the request"});
   }
@@ -106,18 +129,25 @@ void Forwarder::on_envelope(const PeerResult<proto::EnvelopeResponse>& result) {
   finish(job, {.body = in.rest()});
 }
 
-void Forwarder::retry(bool response_lost) {
+void Forwarder::retry(Job& job, bool response_lost) {
   if (here_.stopping) return stop();
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(backoff_, loop.now_ns() + ns_of_ms(kRetryBackoffMs));
-  if (response_lost && ++jobs_.front().lost_responses == kMaxLostResponses) jobs_.front().expire();
+  if (response_lost && ++job.lost_responses == kMaxLostResponses) return job.expire();
+  start_timer(job.backoff, kRetryBackoffMs);
 }
 
 void Forwarder::finish(Job& job, ForwardOutcome outcome) {
   auto done = std::move(job.call.done);
-  jobs_.erase(std::ranges::find(jobs_, &job, [](Job& each) { return &each; }));
+  auto place = std::ranges::find(jobs_, &job, [](Job& each) { return &each; });
+  // The outcome points into the connection's buffer, so the connection outlasts the callback.
+  std::unique_ptr<Peer> peer = std::move(job.peer);
+  if (peer && std::cmp_equal(std::distance(jobs_.begin(), place), --started_)) {
+    here_.shard.loop().timers().cancel(head_start_);
+  }
+  // Closing the connection is the only way to withdraw a call.
+  if (peer && peer->pending() == 0 && !spare_peer_ && !stopped_) spare_peer_ = std::move(peer);
+  jobs_.erase(place);
   done(outcome);
-  send_oldest();
+  start_next();
 }
 
 void Forwarder::create_topics(std::vector<proto::CreateTopicsRequest::CreatableTopic> topics,

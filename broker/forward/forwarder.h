@@ -1,13 +1,14 @@
 // Forwarder: one shard's requests to the active controller on behalf of clients.
 //
-// It sends them in order and one at a time, on a connection of its own. While no active controller responds, it repeats
-// the oldest request until that request's deadline.
+// It starts them in order, each when the previous one has ended or turns out to be slow. A request in progress has a
+// connection to itself. While no active controller responds, it is repeated until its deadline.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -49,6 +50,7 @@ struct ForwardedCall {
   Bytes body;              // It must stay valid until `done` runs.
   int32_t timeout_ms = 0;  // If it is positive, it can shorten controller.socket.timeout.ms.
   std::move_only_function<void(ForwardOutcome)> done;
+  std::function<bool()> client_has_gone;  // It may be null.
 };
 
 class Forwarder final : public ClusterService {
@@ -56,6 +58,7 @@ class Forwarder final : public ClusterService {
   static constexpr size_t kMaxQueued = 1024;
   // Automatic creation can fill only a part of the queue.
   static constexpr size_t kMaxTopicsInCreation = 256;
+  static constexpr size_t kMaxConnections = 16;
 
   explicit Forwarder(BrokerShard& here) : here_(here) {}
 
@@ -72,25 +75,33 @@ class Forwarder final : public ClusterService {
   struct Job {
     Job(Forwarder& its_owner, ForwardedCall its_call) : owner(its_owner), call(std::move(its_call)) {}
     void expire();
+    void check_client();
+    void send();
 
     Forwarder& owner;
     ForwardedCall call;
+    std::unique_ptr<Peer> peer;  // It is null until the job starts.
+    bool in_flight = false;
     int lost_responses = 0;
     Timer deadline = Timer::bind<&Job::expire>(this);
+    Timer client_check = Timer::bind<&Job::check_client>(this);
+    Timer backoff = Timer::bind<&Job::send>(this);
   };
 
-  void send_oldest();
-  void on_envelope(const PeerResult<proto::EnvelopeResponse>& result);
-  void retry(bool response_lost);
+  void start_next();
+  void start_timer(Timer& timer, int64_t delay_ms);
+  void on_envelope(Job& job, const PeerResult<proto::EnvelopeResponse>& result);
+  void retry(Job& job, bool response_lost);
   void finish(Job& job, ForwardOutcome outcome);
   void log_creation_failure(ForwardOutcome outcome, std::string_view first_topic);
 
   BrokerShard& here_;
-  std::optional<Peer> peer_;  // Its only call belongs to the oldest job.
+  std::unique_ptr<Peer> spare_peer_;
   std::list<Job> jobs_;
+  size_t started_ = 0;  // The jobs that have started are at the front.
   std::set<std::string, std::less<>> in_creation_;
   bool stopped_ = false;
-  Timer backoff_ = Timer::bind<&Forwarder::send_oldest>(this);
+  Timer head_start_ = Timer::bind<&Forwarder::start_next>(this);  // It is active while the newest started job is young.
 };
 
 }  // namespace pelton::broker

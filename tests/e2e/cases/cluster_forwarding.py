@@ -185,7 +185,7 @@ def without_a_controller(context):
 
 class _Proxy(socketserver.ThreadingTCPServer):
     """Relays requests to a controller, and makes it look older. Each element of `envelopes` replaces the body of one
-    Envelope response, or closes the connection if it is None."""
+    Envelope response, closes the connection if it is None, or delays the request if it is an event."""
 
     daemon_threads = True
 
@@ -205,7 +205,9 @@ class _Proxy(socketserver.ThreadingTCPServer):
 
     def _respond(self, request, server):
         key = int.from_bytes(request[:2])
-        if key == _ENVELOPE and self.envelopes:
+        if key == _ENVELOPE and self.envelopes and isinstance(self.envelopes[0], threading.Event):
+            self.envelopes.pop(0).wait(120)
+        elif key == _ENVELOPE and self.envelopes:
             body = self.envelopes.pop(0)
             return body and request[4:8] + b"\0" + body
         server.sendall(struct.pack(">i", len(request)) + request)
@@ -221,6 +223,30 @@ class _Proxy(socketserver.ThreadingTCPServer):
 
 def _envelope(error=0, data=None):
     return (b"\0" if data is None else bytes([len(data) + 1]) + data) + struct.pack(">hb", error, 0)
+
+
+def _check_slow_request(cluster, broker, proxy):
+    """Configuration changes all use the forwarder of one shard."""
+    body = {"Resources": [_resource(BROKER, "", "log.cleaner.backoff.ms", "1000")]}
+    release = threading.Event()
+    proxy.envelopes.append(release)
+    with broker.connect() as slow:
+        slow.send("IncrementalAlterConfigs", 1, body)
+        cluster.until(lambda: proxy.envelopes, lambda left: not left, "the slow request")
+        _succeeds(broker, "IncrementalAlterConfigs", 1, body)
+        release.set()
+        expect_equal(error_codes(slow.receive()), set(), "errors of the slow request")
+
+
+def _check_abandoned_request(cluster, broker, proxy):
+    """The broker stops retrying, long before the request's timeout, when the client has closed its side."""
+    proxy.envelopes += [_envelope(_NOT_CONTROLLER)] * 200
+    with broker.connect() as connection:
+        connection.send("CreateTopics", 6, _creation("abandoned"))
+        connection.socket.shutdown(socket.SHUT_WR)
+        expect_equal(error_codes(connection.receive()), {_TIMED_OUT}, "errors of the abandoned request")
+    proxy.envelopes.clear()
+    expect_equal(cluster.partitions("abandoned"), [], "partitions of the abandoned request")
 
 
 @case(long=True, brokers=_PELTON)
@@ -249,6 +275,8 @@ def unusual_controller_responses(context):
             proxy.envelopes += envelopes
             response = broker.call("CreateTopics", 6, _creation(context.topic()))
             expect_equal((error_codes(response), proxy.envelopes), (errors, []), f"the result of {envelopes}")
+        _check_slow_request(cluster, broker, proxy)
+        _check_abandoned_request(cluster, broker, proxy)
         proxy.envelopes.append(_envelope(_UNSUPPORTED_VERSION))
         with broker.connect() as connection:
             connection.send("CreateTopics", 7, _creation("unsupported"))
