@@ -83,6 +83,9 @@ void ConsumerGroups::cancel_timeout(Member& member, Timeout timeout) {
 }
 
 void ConsumerGroups::timed_out(Member& member, Timeout timeout) {
+  // A removal that cannot be committed would make the other members' heartbeats wait for it.
+  constexpr int32_t kRetryMs = 1'000;
+  if (writer_.write_error() != proto::ErrorCode::kNone) return start_timeout(member, timeout, kRetryMs);
   const std::string_view reason = timeout == Timeout::kSession       ? "session_timeout"
                                   : timeout == Timeout::kClassicSync ? "sync_timeout"
                                                                      : "rebalance_timeout";

@@ -1,7 +1,7 @@
 // The consumer groups (KIP-848) of one partition of __consumer_offsets.
 //
 // The group coordinator owns it, on one shard. Every step writes its records and replays them before it returns, so
-// the next step sees the new state. The caller sends its response from RecordWriter::after_pending(). The log is a
+// the next step sees the new state. The caller responds when the group's records are committed. The log is a
 // valid state after each step, so a crash between two steps is harmless.
 #pragma once
 
@@ -135,6 +135,8 @@ class ConsumerGroups final : private GroupListener {
   using Request = proto::ConsumerGroupHeartbeatRequest;
 
   // heartbeat.cc
+  // Serves a heartbeat while no record can be written. A heartbeat that needs one gets `refusal`.
+  Status keep_alive(const Request& request, const Client& client, proto::ErrorCode refusal);
   Status leave(const Request& request);
   Status join(const Request& request, std::string_view member_id, const Client& client, bool& subscription_changed);
   Status refresh(const Request& request, const Client& client, bool& subscription_changed);

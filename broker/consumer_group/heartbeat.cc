@@ -93,6 +93,15 @@ bool is_full_request(const HeartbeatRequest& request) {
 
 HeartbeatResult ConsumerGroups::heartbeat(const Request& request, const Client& client) {
   HeartbeatResult result{.member_id = std::string(request.member_id), .member_epoch = request.member_epoch};
+  if (ErrorCode refusal = writer_.write_error(); refusal != ErrorCode::kNone) {
+    result.status = keep_alive(request, client, refusal);
+    if (!result.status.ok()) return result;
+    const CurrentAssignment& current = find(request.group_id)->find(request.member_id)->current;
+    result.member_epoch = current.epoch;
+    result.heartbeat_interval_ms = settings_of(catalog(), request.group_id).heartbeat_interval_ms;
+    if (is_full_request(request)) result.assignment = current.assigned;
+    return result;
+  }
   if (request.member_epoch < 0) {
     result.status = leave(request);
     return result;
@@ -119,6 +128,21 @@ HeartbeatResult ConsumerGroups::heartbeat(const Request& request, const Client& 
   result.heartbeat_interval_ms = settings_of(catalog(), group.id()).heartbeat_interval_ms;
   if (send_assignment) result.assignment = member.current.assigned;
   return result;
+}
+
+Status ConsumerGroups::keep_alive(const Request& request, const Client& client, ErrorCode refusal) {
+  if (request.member_epoch <= kJoinEpoch) return {.error = refusal};
+  Group* group = find(request.group_id);
+  if (group == nullptr) return group_not_found(request.group_id);
+  auto found = find_sender(*group, request);
+  if (!found) return found.error();
+  Member& member = **found;
+  if (Status status = check_epoch(member, request); !status.ok()) return status;
+  restart_session(member);
+  bool changes = may_change(member.metadata, request, client) &&
+                 updated_metadata(member.metadata, request, client) != member.metadata;
+  bool advances = !is_reconciled(member) && next_assignment(member, catalog(), request.topic_partitions, false);
+  return {.error = changes || advances ? refusal : ErrorCode::kNone};
 }
 
 Status ConsumerGroups::join(const Request& request, std::string_view member_id, const Client& client,

@@ -35,6 +35,9 @@ class CoordinatorLog {
   virtual size_t max_batch_bytes() const = 0;
   // Returns whether the ISR is below min.insync.replicas, so that nothing can be committed now.
   virtual bool under_min_isr() const = 0;
+  // Returns whether kKafkaStorageError is temporary, as for a full disk. The log then holds nothing of the batches that
+  // got this error, and they may be appended again.
+  virtual bool intact() const = 0;
   // Whole batches from `offset` on; blocking.
   virtual Status read(int64_t offset, BatchVisitor& visitor) = 0;
   // The bytes stay in place until the waiter for their last offset has been called.

@@ -57,18 +57,25 @@ ErrorCode CoordinatorPartition::load_error() const {
   return ErrorCode::kNone;
 }
 
-ErrorCode CoordinatorPartition::error() const {
-  // Overload: the error that makes clients wait and try again here.
-  bool full = std::max(pending_, writes_.size()) >= kMaxPending || uncommitted_bytes_ >= kMaxUncommittedBytes;
-  if (state_ == State::kActive && full) {
-    log_limit(Limit::kCoordinatorQueue, "for a coordinator");
-    return ErrorCode::kCoordinatorLoadInProgress;
-  }
-  return load_error();
+// The error makes clients wait and try again here.
+ErrorCode CoordinatorPartition::overload_error() const {
+  if (std::max(pending_, writes_.size()) < kMaxPending && uncommitted_bytes_ < kMaxUncommittedBytes)
+    return ErrorCode::kNone;
+  log_limit(Limit::kCoordinatorQueue, "for a coordinator");
+  return ErrorCode::kCoordinatorLoadInProgress;
 }
 
+ErrorCode CoordinatorPartition::error() const { return state_ == State::kActive ? overload_error() : load_error(); }
+
 ErrorCode CoordinatorPartition::write_error() const {
-  return log_->under_min_isr() ? client_error(ErrorCode::kNotEnoughReplicas) : ErrorCode::kNone;
+  if (log_->under_min_isr()) return client_error(ErrorCode::kNotEnoughReplicas);
+  if (refused_end_ > committed_end_) return client_error(ErrorCode::kKafkaStorageError);
+  return overload_error();
+}
+
+bool CoordinatorPartition::stalled() const {
+  if (log_->under_min_isr() || refused_end_ > committed_end_) return true;
+  return !writes_.empty() && environment_.now_ns() >= writes_.front()->written_ns + ns_of_ms(options_.timeout_ms);
 }
 
 bool CoordinatorPartition::start_loading() {
@@ -97,6 +104,7 @@ bool CoordinatorPartition::load_slice(size_t& budget) {
     machine_.reset();
   } else {
     state_ = State::kActive;
+    next_position_ = committed_end_ = refused_end_ = log_->next_offset();
     machine_->loaded();
   }
   replay_.reset();
@@ -130,25 +138,28 @@ void CoordinatorPartition::write_transactional(const RecordBuffer& records, Prod
     log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a coordinator", records.payload_bytes()));
     return reject(then, ErrorCode::kUnknownServerError);
   }
-  abort_earlier_transaction(producer);
+  if (!abort_earlier_transaction(producer)) return reject(then, ErrorCode::kNotCoordinator);
   if (!append_alone(std::move(write), 0, then)) return;
-  int64_t offset = log_->next_offset() - static_cast<int64_t>(records.count());
+  int64_t offset = next_position_ - static_cast<int64_t>(records.count());
   for (size_t i = 0; i < records.count(); ++i, ++offset) {
     ReplayedRecord record{
         .offset = offset, .producer_id = producer.id, .key = records.key(i), .value = records.value(i)};
+    machine_->before_write(record);
     CHECK(machine_->replay(record), "its own record can be replayed");
   }
 }
 
 // The transaction coordinator has moved on to a later epoch, so no marker will come for an open transaction of an
-// earlier one. Its records must not become part of the new transaction. If the marker fails, so does the next write.
-void CoordinatorPartition::abort_earlier_transaction(Producer producer) {
+// earlier one. Its records must not become part of the new transaction.
+bool CoordinatorPartition::abort_earlier_transaction(Producer producer) {
   std::optional<storage::ActiveProducer> known = log_->find_producer(producer.id);
-  if (!known || known->transaction_first_offset < 0 || known->epoch >= producer.epoch) return;
+  if (!known || known->transaction_first_offset < 0 || known->epoch >= producer.epoch) return true;
   Marker marker{.producer_id = producer.id,
                 .producer_epoch = known->epoch,
                 .coordinator_epoch = known->coordinator_epoch};
   write_marker(marker, continue_with([](ErrorCode) {}));
+  known = log_->find_producer(producer.id);
+  return !known || known->transaction_first_offset < 0;
 }
 
 void CoordinatorPartition::write_marker(const Marker& marker, Continuation& then) {
@@ -161,6 +172,7 @@ void CoordinatorPartition::write_marker(const Marker& marker, Continuation& then
                                       marker.commit ? proto::ControlType::kCommit : proto::ControlType::kAbort,
                                       marker.coordinator_epoch, write->bytes);
   if (append_alone(std::move(write), marker.transaction_version, then)) {
+    machine_->before_marker(marker.producer_id, next_position_ - 1);
     machine_->replay_transaction_end(marker.producer_id, marker.commit);
   }
 }
@@ -169,16 +181,20 @@ void CoordinatorPartition::write_marker(const Marker& marker, Continuation& then
 bool CoordinatorPartition::append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then) {
   if (batch_) append_to_log();
   ErrorCode error = append_error_;
+  if (error == ErrorCode::kNone && retry_.active()) error = ErrorCode::kKafkaStorageError;
+  int64_t base_offset = log_->next_offset();
   if (error == ErrorCode::kNone) error = log_->append(write->bytes, environment_.wall_ms(), transaction_version);
   if (error != ErrorCode::kNone) {
     bool stale = error == ErrorCode::kInvalidProducerEpoch || error == ErrorCode::kTransactionCoordinatorFenced;
-    if (!stale) append_error_ = error;
-    reject(then, error);
+    if (!stale && !is_temporary(error)) append_error_ = error;
+    reject(then, client_error(error));
     return false;
   }
+  next_position_ = std::max(next_position_, base_offset) + (log_->next_offset() - base_offset);
   ++pending_;
   write->waiting.push_back(&then);
-  await_commit(std::move(write));
+  write->transaction_version = transaction_version;
+  await_commit(track(std::move(write)));
   return true;
 }
 
@@ -252,27 +268,29 @@ void CoordinatorPartition::make_room(size_t bytes) {
     append_to_log();
   if (batch_) return;
   batch_.emplace(proto::BatchOptions{.codec = options_.codec});
-  batch_base_offset_ = log_->next_offset();
+  next_position_ = std::max(next_position_, log_->next_offset());
 }
 
 void CoordinatorPartition::put(const RecordBuffer& records, size_t index, Replay replay) {
-  ReplayedRecord record{.offset = batch_base_offset_ + batch_->count(),
-                        .key = records.key(index),
-                        .value = records.value(index)};
+  ReplayedRecord record{.offset = next_position_++, .key = records.key(index), .value = records.value(index)};
   batch_->append(environment_.wall_ms(), record.key, record.value);
+  machine_->before_write(record);
   if (replay == Replay::kYes) CHECK(machine_->replay(record), "its own record can be replayed");
 }
 
-void CoordinatorPartition::after_pending(Continuation& then) {
+void CoordinatorPartition::after_pending(Continuation& then) { after_commit(next_position_ - 1, then); }
+
+void CoordinatorPartition::after_commit(int64_t position, Continuation& then) {
+  if (position < committed_end_) return then.done(ErrorCode::kNone);
   // The state shows records that the log has refused, and flush() is going to drop it.
   if (append_error_ != ErrorCode::kNone) return reject(then, append_error_);
-  if (!batch_ && writes_.empty()) return then.done(ErrorCode::kNone);
   ++pending_;
-  if (batch_) return batch_waiting_.push_back(&then);
-  Write& last = *writes_.back();
+  auto found = std::ranges::upper_bound(writes_, position, {}, [](const auto& write) { return write->end; });
+  if (found == writes_.end()) return batch_waiting_.push_back(&then);
+  Write& write = **found;
   // Nobody waited for it, or those who did were told already: its time begins now.
-  if (last.waiting.empty()) last.deadline_ns = timeout_from_now();
-  last.waiting.push_back(&then);
+  if (write.waiting.empty()) write.deadline_ns = timeout_from_now();
+  write.waiting.push_back(&then);
   watch_for_timeout();
 }
 
@@ -295,22 +313,58 @@ void CoordinatorPartition::append_to_log() {
   batch_.reset();
   // After a failure nothing more goes to this log; flush() answers what waits and drops the state.
   // Not here: the machine may be the caller.
-  if (append_error_ == ErrorCode::kNone) {
-    append_error_ = log_->append(write->bytes, environment_.wall_ms(), 0);
-  }
   if (append_error_ != ErrorCode::kNone) return;
+  ErrorCode error =
+      retry_.active() ? ErrorCode::kKafkaStorageError : log_->append(write->bytes, environment_.wall_ms(), 0);
+  if (error != ErrorCode::kNone && !is_temporary(error)) {
+    append_error_ = error;
+    return;
+  }
   std::swap(write->waiting, batch_waiting_);
-  await_commit(std::move(write));
+  write->transaction_version = 0;
+  Write& tracked = track(std::move(write));
+  error == ErrorCode::kNone ? await_commit(tracked) : hold(tracked);
 }
 
-void CoordinatorPartition::await_commit(std::unique_ptr<Write> write) {
-  write->waiter.offset = log_->next_offset();
+CoordinatorPartition::Write& CoordinatorPartition::track(std::unique_ptr<Write> write) {
+  write->end = next_position_;
+  write->written_ns = environment_.now_ns();
   write->deadline_ns = timeout_from_now();
   uncommitted_bytes_ += write->bytes.size();
-  Write* waiting = write.get();
-  writes_.push_back(std::move(write));
-  log_->wait_committed(waiting->waiter);
+  return *writes_.emplace_back(std::move(write));
+}
+
+void CoordinatorPartition::await_commit(Write& write) {
+  write.held = false;
+  write.waiter.offset = log_->next_offset();
+  log_->wait_committed(write.waiter);
   watch_for_timeout();
+}
+
+bool CoordinatorPartition::is_temporary(ErrorCode error) const {
+  return error == ErrorCode::kKafkaStorageError && state_ == State::kActive && log_->intact();
+}
+
+// The waiters get an error, although the records may still be committed, as after a timeout.
+void CoordinatorPartition::hold(Write& write) {
+  constexpr int64_t kRetryMs = 200;
+  write.held = true;
+  refused_end_ = std::max(refused_end_, write.end);
+  for (Continuation* then : write.waiting) rejected_.emplace_back(then, client_error(ErrorCode::kKafkaStorageError));
+  write.waiting.clear();
+  if (!rejected_.empty()) host_.wants_flush(*this);
+  if (!retry_.active()) environment_.timers().start(retry_, environment_.now_ns() + ns_of_ms(kRetryMs));
+}
+
+void CoordinatorPartition::append_held() {
+  for (size_t i = 0; i < writes_.size() && append_error_ == ErrorCode::kNone; ++i) {
+    Write& write = *writes_[i];
+    if (!write.held) continue;
+    ErrorCode error = log_->append(write.bytes, environment_.wall_ms(), write.transaction_version);
+    if (is_temporary(error)) return hold(write);
+    if (error != ErrorCode::kNone) return fail(error, nullptr);
+    await_commit(write);
+  }
 }
 
 void CoordinatorPartition::build(proto::BatchBuilder& batch, std::vector<uint8_t>& bytes) const {
@@ -326,17 +380,20 @@ uint64_t CoordinatorPartition::timeout_from_now() const {
   return environment_.now_ns() + ns_of_ms(options_.timeout_ms);
 }
 
-// For the oldest write that something waits for.
+// A deadline that is set later is never earlier than those set before, so an active timer stays valid.
 void CoordinatorPartition::watch_for_timeout() {
   if (timeout_.active()) return;
-  auto oldest = std::ranges::find_if(writes_, [](const auto& write) { return !write->waiting.empty(); });
-  if (oldest != writes_.end()) environment_.timers().start(timeout_, (*oldest)->deadline_ns);
+  uint64_t earliest_ns = UINT64_MAX;
+  for (const auto& write : writes_) {
+    if (!write->waiting.empty()) earliest_ns = std::min(earliest_ns, write->deadline_ns);
+  }
+  if (earliest_ns != UINT64_MAX) environment_.timers().start(timeout_, earliest_ns);
 }
 
 void CoordinatorPartition::on_timeout() {
   std::vector<Continuation*> late;
   for (const auto& write : writes_) {
-    if (write->deadline_ns > environment_.now_ns()) break;
+    if (write->deadline_ns > environment_.now_ns()) continue;
     late.insert(late.end(), write->waiting.begin(), write->waiting.end());
     write->waiting.clear();
   }
@@ -361,6 +418,7 @@ std::unique_ptr<CoordinatorPartition::Write> CoordinatorPartition::take_write() 
 }
 
 void CoordinatorPartition::on_committed(Write& write, ErrorCode error) {
+  if (is_temporary(error)) return hold(write);
   auto at = std::find_if(writes_.begin(), writes_.end(),
                          [&](const auto& one) { return one.get() == &write; });
   CHECK(at != writes_.end());
@@ -370,6 +428,10 @@ void CoordinatorPartition::on_committed(Write& write, ErrorCode error) {
   if (error != ErrorCode::kNone) {
     fail(error, &done->waiting);
     return;
+  }
+  if (state_ == State::kActive) {
+    committed_end_ = done->end;
+    machine_->committed(committed_end_);
   }
   call_all(done->waiting, ErrorCode::kNone);
   constexpr size_t kSpareWrites = 2;
@@ -399,12 +461,15 @@ void CoordinatorPartition::unload_with(ErrorCode error, std::vector<Continuation
   batch_.reset();
   built_batch_ = {};
   environment_.timers().cancel(timeout_);
+  environment_.timers().cancel(retry_);
   append_error_ = ErrorCode::kNone;
   // The machine forgets first: what the continuations look for in it is gone.
   machine_->unloaded(error);
   if (first != nullptr) call_all(*first, error);
   // The bytes are the log's until it has called each waiter; nobody waits for them any more.
   for (auto& write : writes_) call_all(write->waiting, error);
+  for (const auto& write : writes_) uncommitted_bytes_ -= write->held ? write->bytes.size() : 0;
+  std::erase_if(writes_, [](const auto& write) { return write->held; });
   call_all(batch_waiting_, error);
   call_rejected(error);
   machine_.reset();

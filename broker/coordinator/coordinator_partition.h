@@ -9,7 +9,8 @@
 // Owner shard: the partition's. Lifetime: the log outlives it.
 // Invariants: records reach the log in the order of write(). While a batch is not committed its
 // bytes stay. All events of a turn share a batch as far as they fit. What waits is bounded, in
-// number (see error()) and in time (see WriteOptions).
+// number (see error()) and in time (see WriteOptions). A batch that the log refuses for lack of space is held, with all
+// later ones, and appended again, because dropping the state would interrupt every other group or producer.
 #pragma once
 
 #include <cstdint>
@@ -78,12 +79,14 @@ class CoordinatorPartition final : public RecordWriter {
   const std::string& first_passed_over() const { return first_passed_over_; }
 
   // --- RecordWriter ---
-  using RecordWriter::after_pending;
+  using RecordWriter::after_commit;
   using RecordWriter::write;
   void write(const RecordBuffer& records, Replay replay, Continuation* then) override;
   proto::ErrorCode write_error() const override;
   bool fits(const RecordBuffer& records) const override;
   void after_pending(Continuation& then) override;
+  void after_commit(int64_t position, Continuation& then) override;
+  bool stalled() const override;
   bool write_each(const RecordBuffer& records) override;
   void write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) override;
   void write_marker(const Marker& marker, Continuation& then) override;
@@ -104,13 +107,17 @@ class CoordinatorPartition final : public RecordWriter {
   static constexpr size_t kMaxUncommittedBytes = size_t{32} << 20;
 
  private:
-  // A batch in the log that is not committed yet, and what waits for it.
+  // A batch that is not committed yet, and what waits for it.
   struct Write {
     CoordinatorPartition* owner;
     CommitWaiter waiter;
     std::vector<uint8_t> bytes;
     std::vector<Continuation*> waiting;
     uint64_t deadline_ns = 0;
+    uint64_t written_ns = 0;
+    int64_t end = 0;  // This is the position after its last record.
+    int16_t transaction_version = 0;
+    bool held = false;  // The log has refused the batch.
   };
 
   // The shard compresses the records of one event itself, and loading has to decompress them.
@@ -123,8 +130,14 @@ class CoordinatorPartition final : public RecordWriter {
                    Producer producer = {}) const;
   // Appends a batch of a transaction behind everything written so far. Returns whether the log accepted it.
   bool append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then);
-  void abort_earlier_transaction(Producer producer);
-  void await_commit(std::unique_ptr<Write> write);
+  // Returns false if the transaction is still open.
+  bool abort_earlier_transaction(Producer producer);
+  Write& track(std::unique_ptr<Write> write);
+  void await_commit(Write& write);
+  bool is_temporary(proto::ErrorCode error) const;
+  void hold(Write& write);
+  void append_held();
+  proto::ErrorCode overload_error() const;
   // Reports the error at the end of the iteration.
   void reject(Continuation& then, proto::ErrorCode error);
   void call_rejected(std::optional<proto::ErrorCode> instead);
@@ -158,7 +171,6 @@ class CoordinatorPartition final : public RecordWriter {
   // The batch being filled in this turn.
   std::optional<proto::BatchBuilder> batch_;
   std::vector<uint8_t> built_batch_;  // The encoding of batch_, if it was built to check its size. It takes no more.
-  int64_t batch_base_offset_ = 0;
   std::vector<Continuation*> batch_waiting_;
   proto::ErrorCode append_error_ = proto::ErrorCode::kNone;  // of this turn
   std::vector<std::pair<Continuation*, proto::ErrorCode>> rejected_;
@@ -167,7 +179,12 @@ class CoordinatorPartition final : public RecordWriter {
   std::vector<std::unique_ptr<Write>> spare_writes_;
   size_t pending_ = 0;  // continuations that wait
   size_t uncommitted_bytes_ = 0;
+  // Positions number the written records. They equal the log's offsets unless a client has written to the log too.
+  int64_t next_position_ = 0;
+  int64_t committed_end_ = 0;
+  int64_t refused_end_ = 0;  // New writes are rejected until the batches that were held are committed.
   bool reload_wanted_ = false;
+  Timer retry_ = Timer::bind<&CoordinatorPartition::append_held>(this);  // It is active while batches are held.
   Timer timeout_ = Timer::bind<&CoordinatorPartition::on_timeout>(this);
 };
 

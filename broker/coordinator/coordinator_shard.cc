@@ -155,7 +155,7 @@ CoordinatorShard::Listed CoordinatorShard::list_from(int32_t index) {
   if (found == coordinators_.end()) return {};
   CoordinatorPartition& runtime = found->second.runtime;
   bool active = runtime.state() == CoordinatorPartition::State::kActive;
-  return {.index = found->first, .error = runtime.error(), .machine = active ? &runtime.machine() : nullptr};
+  return {.index = found->first, .error = runtime.load_error(), .machine = active ? &runtime.machine() : nullptr};
 }
 
 void CoordinatorShard::wants_flush(CoordinatorPartition& partition) {

@@ -30,7 +30,7 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
     WriteOptions write;
     size_t load_buffer_bytes = 0;
     // The pause between a failed write and the next load. Without it, a state machine that writes as soon as it is
-    // loaded would keep the shard busy for as long as the disk is full.
+    // loaded would keep the shard busy for as long as its writes fail.
     int32_t reload_delay_ms = 500;
     // These three appear in log messages about loading.
     std::string_view keys;      // For example "groups".
@@ -69,7 +69,7 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
 
   // The error says that the coordinator is elsewhere, loading or overloaded.
   Found find(std::string_view key);
-  // Ignores overload. It is for requests that do not wait for a write.
+  // Ignores overload. It is for reads, and for requests that check RecordWriter::write_error() before they write.
   Found find_loaded(std::string_view key);
   Found find_partition(int32_t index);
   // Returns the first coordinator whose partition index is at least `index`.

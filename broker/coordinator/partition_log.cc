@@ -7,7 +7,14 @@
 namespace pelton::broker::coordinator {
 
 PartitionLog::PartitionLog(Partition& partition, int32_t leader_epoch)
-    : partition_(partition), index_(partition.id().partition), leader_epoch_(leader_epoch) {}
+    : partition_(partition),
+      index_(partition.id().partition),
+      leader_epoch_(leader_epoch),
+      generation_(partition.log_generation()) {}
+
+bool PartitionLog::intact() const {
+  return !partition_.retired() && partition_.log_generation() == generation_ && !partition_.log().failed();
+}
 
 int64_t PartitionLog::start_offset() const { return partition_.log().log_start_offset(); }
 

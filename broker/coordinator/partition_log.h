@@ -16,6 +16,7 @@ class PartitionLog final : public CoordinatorLog {
   int64_t next_offset() const override;
   size_t max_batch_bytes() const override;
   bool under_min_isr() const override { return partition_.under_min_isr(); }
+  bool intact() const override;
   Status read(int64_t offset, BatchVisitor& visitor) override;
   proto::ErrorCode append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) override;
   storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const override;
@@ -26,6 +27,7 @@ class PartitionLog final : public CoordinatorLog {
   Partition& partition_;
   const int32_t index_;
   const int32_t leader_epoch_;
+  const uint32_t generation_;
 };
 
 }  // namespace pelton::broker::coordinator

@@ -55,14 +55,19 @@ class RecordWriter {
   // `then` may be nullptr; it is not called from inside write() when there are records. Records too
   // large for one batch are not written and not replayed; `then` gets kUnknownServerError.
   virtual void write(const RecordBuffer& records, Replay replay, Continuation* then) = 0;
-  // Returns kCoordinatorNotAvailable while the partition has too few in-sync replicas. A write with a continuation
-  // then gets this error and is neither appended nor replayed. Other writes are appended and wait for the replicas.
+  // Returns an error while the partition has too few in-sync replicas, no disk space, or too many uncommitted writes.
+  // A write with a continuation then gets this error and is neither appended nor replayed. Other writes are accepted
+  // and wait.
   virtual proto::ErrorCode write_error() const = 0;
   // Returns false if the records are certainly too large. It is cheap, and write() makes the exact check.
   virtual bool fits(const RecordBuffer& records) const = 0;
   // Calls `then` when everything written so far is committed: at once if nothing is pending.
   virtual void after_pending(Continuation& then) = 0;
-  // The same for records that need not be in one batch; replayed at once. Whoever waits for them calls
+  // Calls `then` when the written record with this ReplayedRecord::offset is committed: at once if it is, or for -1.
+  virtual void after_commit(int64_t position, Continuation& then) = 0;
+  // Returns true if uncommitted records cannot be expected to be committed soon, so that a read should not wait.
+  virtual bool stalled() const = 0;
+  // Like write(), for records that need not be in one batch; replayed at once. Whoever waits for them calls
   // after_pending(). False: some are too large for any batch, and were left out.
   virtual bool write_each(const RecordBuffer& records) = 0;
 
@@ -71,7 +76,7 @@ class RecordWriter {
   void write(const RecordBuffer& records, Replay replay, ErrorCallback then) {
     write(records, replay, &continue_with(std::move(then)));
   }
-  void after_pending(ErrorCallback then) { after_pending(continue_with(std::move(then))); }
+  void after_commit(int64_t position, ErrorCallback then) { after_commit(position, continue_with(std::move(then))); }
 
   // Writes at least one record in a batch of the producer's transaction, and replays the records. If the log knows a
   // later epoch of the producer, nothing is written and `then` gets kInvalidProducerEpoch.
@@ -119,6 +124,11 @@ class StateMachine {
   virtual bool replay(const ReplayedRecord& record) = 0;
   // The marker that ends a transaction's records.
   virtual void replay_transaction_end(int64_t producer_id, bool committed) = 0;
+  // These two announce a record or a marker that is being written, before it is replayed. A load does not call them.
+  virtual void before_write(const ReplayedRecord& /*record*/) {}
+  virtual void before_marker(int64_t /*producer_id*/, int64_t /*position*/) {}
+  // The records before this position are committed. Their waiters are called afterwards.
+  virtual void committed(int64_t /*end*/) {}
   // The whole log was replayed: timers may start.
   virtual void loaded() = 0;
   // Answers everything that waits, with `error`, and forgets its state. Continuations that it gave

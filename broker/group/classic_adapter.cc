@@ -83,8 +83,9 @@ void ClassicAdapter::join(consumer_group::Group& group, const JoinContext& conte
 
   auto generation = admit(group, context, request, member_id);
   if (!generation) return waiter.reject(generation.error());
-  writer_.after_pending([&waiter, member_id = std::move(member_id), generation = *generation,
-                         protocol = std::string(request.protocols.front().name)](ErrorCode error) {
+  int64_t position = changes_.last_position(request.group_id);
+  writer_.after_commit(position, [&waiter, member_id = std::move(member_id), generation = *generation,
+                                  protocol = std::string(request.protocols.front().name)](ErrorCode error) {
     if (error != ErrorCode::kNone) return waiter.reject(error);
     proto::JoinGroupResponse response;
     response.member_id = member_id;
@@ -169,16 +170,17 @@ void ClassicAdapter::sync(consumer_group::Group& group, const proto::SyncGroupRe
   groups_.cancel_timeout(member, Timeout::kClassicSync);
   groups_.restart_session(member);
   // The member must not see an assignment that a crash can undo.
-  writer_.after_pending([&waiter, assignment = std::move(*bytes),
-                         type = std::optional<std::string>(request.protocol_type),
-                         name = std::optional<std::string>(request.protocol_name)](ErrorCode error) {
-    if (error != ErrorCode::kNone) return waiter.reject(error);
-    proto::SyncGroupResponse response;
-    response.protocol_type = type;
-    response.protocol_name = name;
-    response.assignment = assignment;
-    waiter.answer(response);
-  });
+  int64_t position = changes_.last_position(request.group_id);
+  writer_.after_commit(
+      position, [&waiter, assignment = std::move(*bytes), type = std::optional<std::string>(request.protocol_type),
+                 name = std::optional<std::string>(request.protocol_name)](ErrorCode error) {
+        if (error != ErrorCode::kNone) return waiter.reject(error);
+        proto::SyncGroupResponse response;
+        response.protocol_type = type;
+        response.protocol_name = name;
+        response.assignment = assignment;
+        waiter.answer(response);
+      });
 }
 
 ErrorCode ClassicAdapter::check_sync(Member& member, const proto::SyncGroupRequest& request) {
@@ -200,7 +202,7 @@ ErrorCode ClassicAdapter::heartbeat(consumer_group::Group& group, const proto::H
   groups_.restart_session(member);
   // Without members of the consumer protocol, no other request would react to a departed member or a changed topic. If
   // an update fails, the next heartbeat repeats it.
-  if (group.classic_member_count() == group.members().size()) {
+  if (group.classic_member_count() == group.members().size() && writer_.write_error() == ErrorCode::kNone) {
     if (group.transient.hash_is_stale)
       groups_.update_member(group, member.id, consumer_group::MemberMetadata(member.metadata));
     groups_.update_target(group);

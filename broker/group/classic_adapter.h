@@ -13,6 +13,7 @@
 
 #include "broker/consumer_group/consumer_groups.h"
 #include "broker/group/classic_groups.h"
+#include "broker/group/group.h"
 #include "broker/group/group_migration.h"
 
 namespace pelton::broker::group {
@@ -21,8 +22,8 @@ class ClassicAdapter {
  public:
   // All arguments outlive it.
   ClassicAdapter(coordinator::Environment& environment, coordinator::RecordWriter& writer,
-                 consumer_group::ConsumerGroups& groups, GroupMigration& migration)
-      : environment_(environment), writer_(writer), groups_(groups), migration_(migration) {}
+                 consumer_group::ConsumerGroups& groups, GroupMigration& migration, const GroupChanges& changes)
+      : environment_(environment), writer_(writer), groups_(groups), migration_(migration), changes_(changes) {}
 
   // join() and leave() may downgrade the group, which destroys it.
   void join(consumer_group::Group& group, const JoinContext& context, const proto::JoinGroupRequest& request,
@@ -46,6 +47,7 @@ class ClassicAdapter {
   coordinator::RecordWriter& writer_;
   consumer_group::ConsumerGroups& groups_;
   GroupMigration& migration_;
+  const GroupChanges& changes_;
 };
 
 }  // namespace pelton::broker::group

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "broker/coordinator/record_buffer.h"
+#include "broker/coordinator/undo_log.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
 
@@ -31,6 +32,14 @@ struct GroupStatus {
 };
 // Returns every status that a group can have.
 std::span<const GroupStatus> all_group_statuses();
+
+// What ListGroups reports of a group.
+struct GroupSummary {
+  GroupStatus status;
+  std::string protocol_type;
+};
+// It holds the uncommitted records of each group id, except those of offsets. No value means that there was no group.
+using GroupChanges = coordinator::UndoLog<std::string, std::optional<GroupSummary>>;
 
 // The sender of an OffsetCommit or TxnOffsetCommit request.
 struct Committer {

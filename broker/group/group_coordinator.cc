@@ -16,7 +16,7 @@ GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Envir
       offsets_(memory),
       migration_(config, environment, writer, memory, directory, groups_, consumer_groups_),
       consumer_groups_(migration_, environment, writer, memory),
-      adapter_(environment, writer, consumer_groups_, migration_) {}
+      adapter_(environment, writer, consumer_groups_, migration_, group_changes_) {}
 
 void GroupCoordinator::topics_changed(const TopicChanges& changes) {
   consumer_groups_.topics_changed(changes);

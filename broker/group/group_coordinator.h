@@ -1,6 +1,7 @@
 // The state machine of one partition of __consumer_offsets: classic groups, consumer groups and committed offsets. A
 // group id names at most one group. It can be tested without a network and a log.
-// group_routing.cc, group_replay.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the parts.
+// group_routing.cc, group_replay.cc, group_reads.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the
+// parts.
 //
 // Owner: the coordinator partition, on its shard.
 #pragma once
@@ -18,6 +19,7 @@
 #include "broker/coordinator/state_machine.h"
 #include "broker/group/classic_adapter.h"
 #include "broker/group/classic_groups.h"
+#include "broker/group/committed_offsets.h"
 #include "broker/group/group.h"
 #include "broker/group/group_config.h"
 #include "broker/coordinator/memory_gauge.h"
@@ -82,6 +84,23 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   const OffsetStore& offsets() const { return offsets_; }
   OffsetVerifier& verifier() { return verifier_; }
 
+  // --- The functions above also show uncommitted records. These are for responses ---
+  const CommittedOffsets& committed_offsets() const { return committed_offsets_; }
+  // Returns the position of the group's last uncommitted record that is not an offset, or -1.
+  int64_t last_group_change(std::string_view group_id) const { return group_changes_.last_position(group_id); }
+  // Returns false while the creation, deletion or conversion of the group is not committed.
+  bool type_is_committed(std::string_view group_id) const;
+  // Calls `then` when the group's present state is committed, or at once with an error if that will take long.
+  void confirm_description(std::string_view group_id, coordinator::Continuation& then);
+  // The views are valid until the next record is written or committed.
+  struct ListEntry {
+    std::string_view id;
+    std::optional<GroupStatus> status;  // It has no value if the group's creation is not committed.
+    std::string_view protocol_type;
+  };
+  // Returns the committed state of the first group id after `after`.
+  std::optional<ListEntry> next_list_entry(std::optional<std::string_view> after) const;
+
   // An error of the whole commit is returned, `then` is not called. Otherwise each partition has
   // its error code, and `then` is told when what could be committed is.
   proto::ErrorCode commit_offsets(const OffsetCommit& commit, coordinator::Continuation& then);
@@ -92,9 +111,9 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
   void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
   proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
-  // Fills one response for each member. The caller waits for pending writes before it responds.
-  void leave(std::string_view group_id, std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
-             std::span<proto::LeaveGroupResponse::MemberResponse> responses);
+  // Fills one response for each member, or returns an error. The caller then waits for the group's records.
+  proto::ErrorCode leave(std::string_view group_id, std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
+                         std::span<proto::LeaveGroupResponse::MemberResponse> responses);
 
   // --- deletion. With kNone tombstones are written; whoever answers waits for what is pending ---
   // kGroupIdNotFound, kNonEmptyGroup.
@@ -116,6 +135,9 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // --- coordinator::StateMachine ---
   bool replay(const coordinator::ReplayedRecord& record) override;
   void replay_transaction_end(int64_t producer_id, bool committed) override;
+  void before_write(const coordinator::ReplayedRecord& record) override;
+  void before_marker(int64_t producer_id, int64_t position) override;
+  void committed(int64_t end) override;
   void loaded() override;
   void unloaded(proto::ErrorCode error) override;
 
@@ -133,6 +155,9 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   bool replay_group(const coordinator::ReplayedRecord& record);
   bool replay_consumer_group(const coordinator::ReplayedRecord& record, int16_t type);
   void note_foreign_record(const coordinator::ReplayedRecord& record);
+
+  // group_reads.cc
+  void before_group_change(std::string_view group_id, int64_t position);
 
   // group_offsets.cc
   proto::ErrorCode check_commit(const OffsetCommit& commit) const;
@@ -158,6 +183,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   const TopicDirectory& directory_;
   ClassicGroups groups_;
   OffsetStore offsets_;
+  CommittedOffsets committed_offsets_{offsets_};
+  GroupChanges group_changes_;
   GroupMigration migration_;
   consumer_group::ConsumerGroups consumer_groups_;
   ClassicAdapter adapter_;

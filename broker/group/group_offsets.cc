@@ -56,7 +56,7 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
   // A transactional commit comes from a producer, so it does not show that the member is alive.
   if (ClassicGroup* group = commit.producer ? nullptr : groups_.find(commit.group_id))
     groups_.keep_alive(*group, commit.member_id);
-  if (!memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
+  if (committed_offsets_.full() || !memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
   if (!add_commit_records(commit)) {
     records_.clear();
     log_limit(Limit::kCoordinatorBatch, commit.group_id);

@@ -62,6 +62,22 @@ bool GroupCoordinator::replay(const coordinator::ReplayedRecord& record) {
   }
 }
 
+void GroupCoordinator::before_write(const coordinator::ReplayedRecord& record) {
+  proto::Arena arena(arena_limit(record));
+  proto::WireReader in(record.key, arena);
+  int16_t type = in.read_i16();
+  if (type != proto::OffsetCommitKey::kRecordType && type != proto::LegacyOffsetCommitKey::kRecordType) {
+    proto::GroupMetadataKey key;  // Every key starts with the group id, which is the only field of this one.
+    if (read(key, in, 0)) before_group_change(key.group, record.offset);
+    return;
+  }
+  proto::OffsetCommitKey key;
+  if (!read(key, in, 0)) return;
+  if (record.value && !find_group(key.group)) before_group_change(key.group, record.offset);
+  // An offset of a transaction changes nothing before its marker.
+  if (record.producer_id < 0) committed_offsets_.before_change(key.group, key.topic, key.partition, record.offset);
+}
+
 void GroupCoordinator::note_foreign_record(const coordinator::ReplayedRecord& record) {
   proto::Arena arena(arena_limit(record));
   proto::WireReader in(record.key.subspan(sizeof(int16_t)), arena);

@@ -20,6 +20,11 @@ std::optional<Group> GroupCoordinator::next_group(std::optional<std::string_view
 }
 
 void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter) {
+  // Only a classic group that exists can be joined without a record.
+  if (proto::ErrorCode error = writer_.write_error();
+      error != proto::ErrorCode::kNone && groups_.find(request.group_id) == nullptr) {
+    return waiter.reject(error, request.member_id);
+  }
   consumer_group::Group* group = consumer_groups_.find(request.group_id);
   if (group == nullptr) return groups_.join(context, request, waiter);
   if (!group->empty()) return adapter_.join(*group, context, request, waiter);
@@ -49,14 +54,14 @@ proto::ErrorCode GroupCoordinator::heartbeat(const proto::HeartbeatRequest& requ
   return group != nullptr ? adapter_.heartbeat(*group, request) : groups_.heartbeat(request);
 }
 
-void GroupCoordinator::leave(std::string_view group_id,
-                             std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
-                             std::span<proto::LeaveGroupResponse::MemberResponse> responses) {
-  if (consumer_group::Group* group = consumer_groups_.find(group_id)) {
-    adapter_.leave(*group, members, responses);
-  } else {
-    groups_.leave(group_id, members, responses);
-  }
+proto::ErrorCode GroupCoordinator::leave(std::string_view group_id,
+                                         std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
+                                         std::span<proto::LeaveGroupResponse::MemberResponse> responses) {
+  consumer_group::Group* group = consumer_groups_.find(group_id);
+  if (group == nullptr) return groups_.leave(group_id, members, responses);
+  proto::ErrorCode error = writer_.write_error();
+  if (error == proto::ErrorCode::kNone) adapter_.leave(*group, members, responses);
+  return error;
 }
 
 }  // namespace pelton::broker::group

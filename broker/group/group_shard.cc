@@ -25,7 +25,7 @@ coordinator::CoordinatorShard::Options group_shard_options(const BrokerConfig& c
           .write = {.codec = static_cast<proto::Codec>(config.offsets_topic_compression_codec),
                     .timeout_ms = config.offsets_commit_timeout_ms},
           .load_buffer_bytes = static_cast<size_t>(config.offsets_load_buffer_size),
-          // Consumers can then fetch their offsets while a full disk rejects commits.
+          // Consumers can then fetch their offsets while a failed log rejects commits.
           .reload_delay_ms = 0,
           .keys = "groups",
           .state = "group state",

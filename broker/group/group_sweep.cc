@@ -36,6 +36,9 @@ void GroupCoordinator::start_sweep(Sweep what) {
 }
 
 void GroupCoordinator::sweep_slice() {
+  constexpr int64_t kPauseMs = 1'000;
+  if (writer_.write_error() != proto::ErrorCode::kNone)
+    return environment_.timers().start(sweep_timer_, environment_.now_ns() + ns_of_ms(kPauseMs));
   if (sweeping_ == 0) {
     sweeping_ = std::exchange(wanted_, 0);
     swept_to_.reset();

@@ -71,6 +71,10 @@ void GroupWalk::walk(BrokerShard& here) {
     spent_ += kLooksPerVisit;
     Step step = turn_over ? Step::kAgain : visit(here, item);
     if (step == Step::kAgain) return request_.hop(here.shard.id(), &walk_on);
+    if (step == Step::kWait) {
+      if (all_committed(here)) request_.hop(here.shard.id(), &walk_on);
+      return;
+    }
     if (step == Step::kTooLarge) {
       if (all_committed(here)) large_->begin(&walk_on);
       return;

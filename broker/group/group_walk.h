@@ -21,7 +21,7 @@ class GroupWalk {
   class Item final : public coordinator::Continuation {
    public:
     size_t index() const { return index_; }
-    // For a writer's after_pending(): the walk stays on this shard until it is told.
+    // For a writer's after_pending() or after_commit(): the walk stays on this shard until it is told.
     coordinator::Continuation& wait();
     void done(proto::ErrorCode error) override;
 
@@ -49,6 +49,7 @@ class GroupWalk {
   enum class Step {
     kDone,
     kAgain,    // there is more to do for this group, in a later turn
+    kWait,     // The group is visited again when what item.wait() was given to has ended.
     kTooLarge  // of an answer that has to stand in line before it grows further: visits the group again
   };
   virtual Step visit(BrokerShard& here, Item& item) = 0;

@@ -49,6 +49,11 @@ class OffsetStore {
   const GroupOffsets& all() const { return offsets_; }
   bool has_pending(std::string_view group, std::string_view topic, int32_t partition) const;
   bool has_pending(std::string_view group) const;
+  // Returns null if the producer's transaction has no offsets here.
+  const GroupOffsets* pending_of(int64_t producer_id) const {
+    auto found = pending_.find(producer_id);
+    return found == pending_.end() ? nullptr : &found->second;
+  }
   // Returns whether any group has a committed or pending offset for the topic.
   bool has_topic(std::string_view topic) const { return topic_uses_.contains(topic); }
   // visit(const TopicOffsets&) for each open transaction's offsets of the group.

@@ -152,7 +152,7 @@ class DescribeWalk final : public group::GroupWalk {
  private:
   Step visit(BrokerShard& here, Item& item) override {
     DescribedGroup& described = groups_[item.index()];
-    auto found = here.groups->find(described.group_id);
+    auto found = here.groups->find_loaded(described.group_id);
     if (found.error != ErrorCode::kNone || full_) {
       set_error(described, full_ ? ErrorCode::kInvalidRequest : found.error);
       return Step::kDone;
@@ -169,12 +169,14 @@ class DescribeWalk final : public group::GroupWalk {
       set_error(described, status.error);
       described.error_message = request().arena().copy(std::string_view(status.message));
       grow(status.message.size());
+      if (!found.coordinator->type_is_committed(described.group_id))
+        found.coordinator->confirm_description(described.group_id, item.wait());
     } else {
       spend(2 * group->members().size());
       grow(bytes);
       describe_group(*group, *here.catalog, request().arena(), described);
       add_permissions(described);
-      found.writer->after_pending(item.wait());
+      found.coordinator->confirm_description(described.group_id, item.wait());
     }
     return Step::kDone;
   }

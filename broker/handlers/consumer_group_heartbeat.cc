@@ -28,7 +28,7 @@ void respond_error(Request& request, ErrorCode error, std::string_view message =
   request.respond(response);
 }
 
-// The response is sent when all earlier writes are committed, so no member acts on a state that a crash can undo.
+// The response is sent when the group's records are committed, so no member acts on a state that a crash can undo.
 struct PendingHeartbeat final : coordinator::Continuation {
   PendingHeartbeat(Request& its_request, const ConsumerGroupHeartbeatRequest& its_body)
       : request(its_request), body(its_body), client_host(group::client_host(its_request)) {}
@@ -58,7 +58,7 @@ struct PendingHeartbeat final : coordinator::Continuation {
 
 void run_on_coordinator(BrokerShard& here, Request& request) {
   auto& pending = *static_cast<PendingHeartbeat*>(request.state);
-  auto found = here.groups->find(pending.body.group_id);
+  auto found = here.groups->find_loaded(pending.body.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   consumer_group::Client client{
       .id = request.client_id(), .host = pending.client_host, .make_topic_filter = [&request] {
@@ -67,7 +67,7 @@ void run_on_coordinator(BrokerShard& here, Request& request) {
   pending.result = found.coordinator->consumer_groups().heartbeat(pending.body, client);
   const consumer_group::Status& status = pending.result.status;
   if (!status.ok()) return respond_error(request, status.error, status.message);
-  found.writer->after_pending(pending);
+  found.writer->after_commit(found.coordinator->last_group_change(pending.body.group_id), pending);
 }
 
 bool may_describe_topics(const Request& request, const ConsumerGroupHeartbeatRequest& body) {

@@ -94,7 +94,7 @@ class Describing final : public group::GroupWalk {
  private:
   Step visit(BrokerShard& here, Item& item) override {
     DescribedGroup& answer = answers[item.index()];
-    auto found = here.groups->find(answer.group_id);
+    auto found = here.groups->find_loaded(answer.group_id);
     if (found.error != ErrorCode::kNone) {
       answer.error_code = proto::wire(found.error);
       return Step::kDone;
@@ -112,7 +112,13 @@ class Describing final : public group::GroupWalk {
     } else {
       describe(request(), asked, group, found.coordinator->find_group(answer.group_id).has_value(), answer);
     }
+    if (!found.coordinator->type_is_committed(answer.group_id))
+      found.coordinator->confirm_description(answer.group_id, item.wait());
     return Step::kDone;
+  }
+  void committed(size_t index, ErrorCode error) override {
+    if (error == ErrorCode::kNone) return;
+    answers[index] = {.error_code = proto::wire(error), .group_id = answers[index].group_id};
   }
   void finish() override {
     DescribeGroupsResponse response;

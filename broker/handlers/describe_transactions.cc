@@ -29,6 +29,7 @@ struct Progress {
   LargeAnswer size;
   std::span<Description> descriptions;
   size_t at = 0;
+  bool has_waited = false;  // This refers to the id at `at`.
 };
 
 Progress& progress_of(Request& request) { return *static_cast<Progress*>(request.state); }
@@ -70,6 +71,7 @@ void finish_id(BrokerShard& here, Request& request, ErrorCode error) {
   Progress& progress = progress_of(request);
   if (error != ErrorCode::kNone) set_error(progress.descriptions[progress.at], error);
   ++progress.at;
+  progress.has_waited = false;
   describe_next(here, request);
 }
 
@@ -78,7 +80,13 @@ void on_coordinator(BrokerShard& here, Request& request) {
   Description& description = progress.descriptions[progress.at];
   auto found = here.transactions->find(description.transactional_id);
   if (found.error != ErrorCode::kNone) return finish_id(here, request, found.error);
-  if (const TransactionMetadata* metadata = found.coordinator->find(description.transactional_id)) {
+  // The client may have sent a change directly before this request, and must then see it.
+  if (!progress.has_waited && found.coordinator->is_about_to_change(description.transactional_id)) {
+    progress.has_waited = true;
+    return found.coordinator->when_committed(description.transactional_id,
+                                             [&here, &request](ErrorCode) { describe_next(here, request); });
+  }
+  if (const TransactionMetadata* metadata = found.coordinator->find_committed(description.transactional_id)) {
     size_t bytes = topic_bytes(*metadata);
     if (progress.size.must_begin(bytes)) return progress.size.begin(&describe_next);
     if (!progress.size.has_room(bytes)) return finish_id(here, request, ErrorCode::kInvalidRequest);
@@ -87,8 +95,7 @@ void on_coordinator(BrokerShard& here, Request& request) {
   } else {
     set_error(description, ErrorCode::kTransactionalIdNotFound);
   }
-  found.coordinator->when_committed(description.transactional_id,
-                                    [&here, &request](ErrorCode error) { finish_id(here, request, error); });
+  finish_id(here, request, ErrorCode::kNone);
 }
 
 void describe_next(BrokerShard& here, Request& request) {

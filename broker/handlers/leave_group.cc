@@ -49,8 +49,9 @@ void leave(BrokerShard& here, Request& request) {
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   leaving.answers =
       request.arena().array<LeaveGroupResponse::MemberResponse>(leaving.asked.members.size());
-  found.coordinator->leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
-  found.writer->after_pending(leaving);
+  ErrorCode error = found.coordinator->leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
+  if (error != ErrorCode::kNone) return respond_error(request, error);
+  found.writer->after_commit(found.coordinator->last_group_change(leaving.asked.group_id), leaving);
 }
 
 }  // namespace

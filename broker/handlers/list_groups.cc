@@ -1,4 +1,4 @@
-// ListGroups: the groups of all shards, visited one after another, some of them in each turn.
+// ListGroups: the committed groups of all shards, visited one after another, some of them in each turn.
 
 #include "proto/messages/list_groups.h"
 
@@ -22,6 +22,7 @@ namespace {
 using proto::ErrorCode;
 using proto::ListGroupsRequest;
 using proto::ListGroupsResponse;
+using ListEntry = group::GroupCoordinator::ListEntry;
 
 constexpr size_t kGroupsPerTurn = 2'000;
 
@@ -61,20 +62,20 @@ struct Listing {
   std::optional<std::string> after;  // in it, after this group
 };
 
-void list_one(Request& request, Listing& listing, const group::Group& group) {
-  group::GroupStatus status = group.status();
+void list_one(Request& request, Listing& listing, const ListEntry& group) {
+  group::GroupStatus status = *group.status;
   if (std::ranges::find(listing.wanted, status) == listing.wanted.end()) return;
   if (!listing.sees_all &&
-      !authorize_quietly(request, Operation::kDescribe, ResourceType::kGroup, group.id()))
+      !authorize_quietly(request, Operation::kDescribe, ResourceType::kGroup, group.id))
     return;
   proto::Arena& arena = request.arena();
-  std::string_view type = group.protocol_type();
-  if (!listing.answer.has_room(group.id().size() + type.size())) {
+  std::string_view type = group.protocol_type;
+  if (!listing.answer.has_room(group.id.size() + type.size())) {
     listing.error = ErrorCode::kInvalidRequest;
     return;
   }
-  listing.answer.grow(sizeof(ListGroupsResponse::ListedGroup) + group.id().size() + type.size());
-  listing.groups.push_back({.group_id = arena.copy(std::string_view(group.id())),
+  listing.answer.grow(sizeof(ListGroupsResponse::ListedGroup) + group.id.size() + type.size());
+  listing.groups.push_back({.group_id = arena.copy(group.id),
                             .protocol_type = arena.copy(type),
                             .group_state = status.state,
                             .group_type = to_string(status.type)});
@@ -97,11 +98,12 @@ bool list_some(BrokerShard& here, Request& request, Listing& listing) {
     if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;
     std::optional<std::string> last;
     if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
-      std::vector<std::pair<uint64_t, group::Group>> slice;
-      last = listed.coordinator->visit_after(listing.after, left, [&](const group::Group& group) {
-        slice.emplace_back(kafka_hash_order(group.id()), group);
-      });
-      left -= slice.size();
+      std::vector<std::pair<uint64_t, ListEntry>> slice;
+      for (auto entry = listed.coordinator->next_list_entry(listing.after); entry && !last;
+           entry = listed.coordinator->next_list_entry(entry->id)) {
+        if (entry->status) slice.emplace_back(kafka_hash_order(entry->id), *entry);
+        if (--left == 0) last = entry->id;
+      }
       std::ranges::sort(slice, {}, [](const auto& entry) { return entry.first; });
       for (const auto& [order, group] : slice) list_one(request, listing, group);
     }

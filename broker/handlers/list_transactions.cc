@@ -1,7 +1,7 @@
 // ListTransactions: the transactional ids of all shards that pass the request's filters.
 //
-// The coordinators are read in slices. Each slice waits until its state is committed, is matched against the pattern on
-// the worker pool, and is then appended to the response.
+// The committed state of the coordinators is read in slices. Each slice is matched against the pattern on the worker
+// pool, and is then appended to the response.
 
 #include "proto/messages/list_transactions.h"
 
@@ -150,11 +150,8 @@ void read_slice(BrokerShard& here, Request& request) {
   std::optional<std::string> next = found.coordinator->visit_from(listing.first_id, visit);
   listing.partition = next ? found.index : found.index + 1;
   listing.first_id = next.value_or("");
-  found.coordinator->when_committed([&here, &request](ErrorCode error) {
-    if (error != ErrorCode::kNone) return respond(request, ErrorCode::kCoordinatorNotAvailable);
-    if (listing_of(request).slice->candidates.empty()) return request.hop(here.shard.id(), &read_slice);
-    match_slice(here, request);
-  });
+  if (listing.slice->candidates.empty()) return request.hop(here.shard.id(), &read_slice);
+  match_slice(here, request);
 }
 
 }  // namespace

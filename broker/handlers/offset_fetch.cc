@@ -1,10 +1,10 @@
 // OffsetFetch: the committed offsets of one group (before version 8) or several, each visited on the shard
-// that coordinates it. A group is answered when everything that was written before the answer is committed:
-// nobody sees an offset that a crash takes back.
+// that coordinates it. It returns only offsets whose records are committed, and never waits for other groups.
 
 #include "proto/messages/offset_fetch.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/auth/authorize.h"
 #include "broker/common/answer_limit.h"
@@ -48,20 +48,16 @@ class Fetching final : public group::GroupWalk {
 
  private:
   Step visit(BrokerShard& here, Item& item) override;
-  void committed(size_t index, ErrorCode error) override {
-    // Java consumers before 3.9 end at any other error here than this one and "loading".
-    if (error == ErrorCode::kCoordinatorNotAvailable) error = ErrorCode::kNotCoordinator;
-    if (error != ErrorCode::kNone) set_error(answers[index], error);
-  }
   void finish() override;
 
-  Step fetch_asked(BrokerShard& here, const group::OffsetStore& offsets, ResponseGroup& answer);
-  Step fetch_all(BrokerShard& here, const group::OffsetStore& offsets, ResponseGroup& answer);
-  void fetch_partition(const group::OffsetStore& offsets, std::string_view group_id,
+  Step fetch_asked(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer);
+  Step fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer);
+  void fetch_partition(const group::CommittedOffsets& offsets, std::string_view group_id,
                        std::string_view topic, Uuid topic_id, ResponsePartition& answer);
 
   size_t topic_at_ = 0;      // in the group that is being visited
   size_t partition_at_ = 0;
+  const Item* waited_for_ = nullptr;  // Only the first visit of a group waits.
 };
 
 void fill(ResponsePartition& answer, const group::CommittedOffset* offset, proto::Arena& arena) {
@@ -104,7 +100,7 @@ void Fetching::set_error(ResponseGroup& answer, ErrorCode error) {
   }
 }
 
-void Fetching::fetch_partition(const group::OffsetStore& offsets, std::string_view group_id,
+void Fetching::fetch_partition(const group::CommittedOffsets& offsets, std::string_view group_id,
                                std::string_view topic, Uuid topic_id, ResponsePartition& answer) {
   const group::CommittedOffset* offset = offsets.find(group_id, topic, answer.partition_index);
   if (offset != nullptr && !same_topic(offset->topic_id, topic_id)) offset = nullptr;
@@ -116,12 +112,13 @@ void Fetching::fetch_partition(const group::OffsetStore& offsets, std::string_vi
     fill(answer, nullptr, request().arena());
     answer.error_code = proto::wire(ErrorCode::kInvalidRequest);
   }
-  if (!asked.require_stable || !offsets.has_pending(group_id, topic, answer.partition_index)) return;
+  if (!asked.require_stable || !offsets.is_unstable(group_id, topic, answer.partition_index)) return;
   fill(answer, nullptr, request().arena());
   answer.error_code = proto::wire(ErrorCode::kUnstableOffsetCommit);
 }
 
-Fetching::Step Fetching::fetch_asked(BrokerShard& here, const group::OffsetStore& offsets, ResponseGroup& answer) {
+Fetching::Step Fetching::fetch_asked(BrokerShard& here, const group::CommittedOffsets& offsets,
+                                     ResponseGroup& answer) {
   size_t left = kPartitionsPerTurn;
   for (; topic_at_ < answer.topics.size(); ++topic_at_, partition_at_ = 0) {
     ResponseTopic& topic = answer.topics[topic_at_];
@@ -148,8 +145,9 @@ size_t answer_bytes(const group::TopicOffsets& topics) {
   return bytes;
 }
 
-Fetching::Step Fetching::fetch_all(BrokerShard& here, const group::OffsetStore& offsets, ResponseGroup& answer) {
-  const group::TopicOffsets* topics = offsets.find(answer.group_id);
+Fetching::Step Fetching::fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer) {
+  group::TopicOffsets copy;
+  const group::TopicOffsets* topics = offsets.find(answer.group_id, copy);
   if (topics == nullptr) return Step::kDone;
   size_t bytes = answer_bytes(*topics);
   if (its_answer().must_begin(bytes)) return Step::kTooLarge;
@@ -212,22 +210,31 @@ ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic&
 
 Fetching::Step Fetching::visit(BrokerShard& here, Item& item) {
   ResponseGroup& answer = answers[item.index()];
-  auto found = here.groups->find(answer.group_id);
+  auto found = here.groups->find_loaded(answer.group_id);
   ErrorCode error = found.error;
-  if (auto group = error == ErrorCode::kNone ? found.coordinator->find_group(answer.group_id) : std::nullopt) {
+  if (error == ErrorCode::kNone) {
     const RequestGroup& requested = asked.groups[item.index()];
-    error = group->validate_offset_fetch(requested.member_id, requested.member_epoch);
+    if (auto group = found.coordinator->find_group(answer.group_id))
+      error = group->validate_offset_fetch(requested.member_id, requested.member_epoch);
+    // An uncommitted change of the group is no reason to reject a member.
+    int64_t position = error != ErrorCode::kNone ? found.coordinator->last_group_change(answer.group_id) : -1;
+    if (position >= 0) error = ErrorCode::kNone;
+    // The client may have sent a commit directly before this request, and must then see it.
+    position = std::max(position, found.coordinator->committed_offsets().last_position(answer.group_id));
+    if (std::exchange(waited_for_, &item) != &item && position >= 0 && !found.writer->stalled()) {
+      found.writer->after_commit(position, item.wait());
+      return Step::kWait;
+    }
   }
   if (error != ErrorCode::kNone) {
     set_error(answer, error);
     topic_at_ = partition_at_ = 0;
     return Step::kDone;
   }
-  const group::OffsetStore& offsets = found.coordinator->offsets();
+  const group::CommittedOffsets& offsets = found.coordinator->committed_offsets();
   Step step = asked.groups[item.index()].topics ? fetch_asked(here, offsets, answer) : fetch_all(here, offsets, answer);
   if (step != Step::kDone) return step;
   topic_at_ = partition_at_ = 0;
-  found.writer->after_pending(item.wait());
   return Step::kDone;
 }
 

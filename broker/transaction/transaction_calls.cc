@@ -97,7 +97,7 @@ void TransactionCoordinator::after_store(Entry& entry, const Call& call) {
   if (entry.metadata.ending()) return send_markers_when_prepared(entry);
   if (entry.metadata.partitions.size() < kBatchAdditionsFrom) return;
   entry.batching = true;
-  when_written(entry.last_write, [this, &entry, active = std::weak_ptr(active_)](ErrorCode) {
+  when_committed(entry.id, [this, &entry, active = std::weak_ptr(active_)](ErrorCode) {
     if (active.expired()) return;
     entry.batching = false;
     run_parked(entry);

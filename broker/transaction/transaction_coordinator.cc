@@ -65,19 +65,20 @@ std::optional<TransactionStatus> TransactionCoordinator::status_of(int64_t produ
 }
 
 void TransactionCoordinator::when_committed(std::string_view id, ErrorCallback done) {
-  const Entry* entry = find_entry(id);
-  // An unknown id may have a tombstone that is not committed yet.
-  when_written(entry != nullptr ? entry->last_write : writes_, std::move(done));
+  writer_.after_commit(undo_.last_position(id), std::move(done));
 }
 
-void TransactionCoordinator::when_committed(ErrorCallback done) { when_written(writes_, std::move(done)); }
+const TransactionMetadata* TransactionCoordinator::find_committed(std::string_view id) const {
+  const std::optional<TransactionMetadata>* before = undo_.committed_value(id);
+  if (before == nullptr) return find(id);
+  return *before ? &**before : nullptr;
+}
 
-void TransactionCoordinator::when_written(uint64_t write, ErrorCallback done) {
-  if (write <= committed_writes_) return done(ErrorCode::kNone);
-  writer_.after_pending([this, writes = writes_, done = std::move(done)](ErrorCode error) mutable {
-    if (error == ErrorCode::kNone) committed_writes_ = std::max(committed_writes_, writes);
-    done(error);
-  });
+void TransactionCoordinator::before_write(const coordinator::ReplayedRecord& record) {
+  std::optional<std::string_view> id = read_transaction_key(record.key);
+  if (!id) return;
+  const TransactionMetadata* current = find(*id);
+  undo_.add(std::string(*id), record.offset, current != nullptr ? std::optional(*current) : std::nullopt);
 }
 
 TransactionCoordinator::Entry* TransactionCoordinator::store(std::string_view id, const TransactionMetadata& next) {
@@ -85,7 +86,6 @@ TransactionCoordinator::Entry* TransactionCoordinator::store(std::string_view id
   add_transaction_record(records_, id, next, context_.feature_level());
   if (!writer_.write_each(records_)) return nullptr;
   Entry& entry = *find_entry(id);
-  entry.last_write = ++writes_;
   // No version of the record holds the last epoch, and version 0 holds none of these fields.
   detach(entry);
   entry.metadata.last_epoch = next.last_epoch;
@@ -185,9 +185,10 @@ void TransactionCoordinator::on_timer(Entry& entry) {
   start_timer(entry.timer, kTimerRetryMs);
   if (entry.metadata.ongoing())
     return submit(entry.id, TimeoutCall{entry.metadata.producer, entry.metadata.start_ms}, [](ErrorCode, Producer) {});
+  if (writer_.write_error() != ErrorCode::kNone) return;
   records_.clear();
   add_transaction_tombstone(records_, entry.id);
-  if (writer_.write_each(records_)) ++writes_;
+  writer_.write_each(records_);
 }
 
 }  // namespace pelton::broker::transaction

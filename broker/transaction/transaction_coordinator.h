@@ -21,6 +21,7 @@
 #include "broker/coordinator/memory_gauge.h"
 #include "broker/coordinator/state_machine.h"
 #include "broker/coordinator/transaction_channel.h"
+#include "broker/coordinator/undo_log.h"
 #include "broker/transaction/transitions.h"
 #include "reactor/base/log.h"
 
@@ -68,24 +69,40 @@ class TransactionCoordinator final : public coordinator::StateMachine {
   const TransactionMetadata* find(std::string_view id) const;
   // Returns the error of a verify-only AddPartitionsToTxn for one partition.
   proto::ErrorCode verify(std::string_view id, Producer producer, const TransactionPartition& partition) const;
+  // Calls `done` when the present state of the id is committed. The records of other ids do not delay it.
+  void when_committed(std::string_view id, coordinator::ErrorCallback done);
+
+  // These read committed state only.
+  const TransactionMetadata* find_committed(std::string_view id) const;
   // Calls visit(id, metadata) in the order of the ids, from `first` on, until it returns false. Returns the id for
   // which it returned false.
   template <class Visit>
   std::optional<std::string> visit_from(std::string_view first, Visit visit) const {
-    for (auto at = entries_.lower_bound(first); at != entries_.end(); ++at) {
-      if (!visit(std::string_view(at->first), at->second.metadata)) return at->first;
+    auto current = entries_.lower_bound(first);
+    auto changed = undo_.changes().lower_bound(first);
+    while (current != entries_.end() || changed != undo_.changes().end()) {
+      if (changed == undo_.changes().end() || (current != entries_.end() && current->first < changed->first)) {
+        if (!visit(std::string_view(current->first), current->second.metadata)) return current->first;
+        ++current;
+        continue;
+      }
+      const std::optional<TransactionMetadata>& before = changed->second.front().before;
+      if (before && !visit(std::string_view(changed->first), *before)) return changed->first;
+      if (current != entries_.end() && current->first == changed->first) ++current;
+      ++changed;
     }
     return std::nullopt;
   }
-  // Calls `done` when the present state of the id, or of all ids, is committed.
-  void when_committed(std::string_view id, coordinator::ErrorCallback done);
-  void when_committed(coordinator::ErrorCallback done);
+  // Returns true if the id has an uncommitted record that is likely to be committed soon.
+  bool is_about_to_change(std::string_view id) const { return undo_.last_position(id) >= 0 && !writer_.stalled(); }
 
   // It reports an outcome only if that is committed, because a Complete record follows a committed Prepare record.
   std::optional<coordinator::TransactionStatus> status_of(int64_t producer_id) const;
 
   bool replay(const coordinator::ReplayedRecord& record) override;
   void replay_transaction_end(int64_t, bool) override {}
+  void before_write(const coordinator::ReplayedRecord& record) override;
+  void committed(int64_t end) override { undo_.commit(end); }
   void loaded() override;
   void unloaded(proto::ErrorCode error) override;
 
@@ -105,7 +122,6 @@ class TransactionCoordinator final : public coordinator::StateMachine {
     TransactionCoordinator& owner;
     std::string_view id;  // It is a view of the map's key.
     TransactionMetadata metadata;
-    uint64_t last_write = 0;                     // It is the value of writes_ after the entry's latest record.
     bool batching = false;                       // Calls are parked until the latest addition is committed.
     uint32_t marker_attempts = 0;                // It counts the first failed attempts of a transaction.
     std::vector<TransactionPartition> unmarked;  // These partitions still need the marker.
@@ -137,7 +153,6 @@ class TransactionCoordinator final : public coordinator::StateMachine {
   Entry* find_entry(std::string_view id);
   // Writes and replays the record. Returns null, and changes nothing, if it exceeds max.message.bytes.
   Entry* store(std::string_view id, const TransactionMetadata& next);
-  void when_written(uint64_t write, coordinator::ErrorCallback done);
   void attach(Entry& entry);
   void detach(Entry& entry);
   uint64_t deadline_of(const Entry& entry);
@@ -153,9 +168,8 @@ class TransactionCoordinator final : public coordinator::StateMachine {
   std::map<std::string, Entry, std::less<>> entries_;
   boost::unordered_flat_map<int64_t, Entry*> by_producer_id_;
   coordinator::RecordBuffer records_;
-  uint64_t writes_ = 0;
-  uint64_t committed_writes_ = 0;  // It is a lower bound.
-  size_t waiting_calls_ = 0;       // These calls are parked or wait for a producer id.
+  coordinator::UndoLog<std::string, std::optional<TransactionMetadata>> undo_;
+  size_t waiting_calls_ = 0;  // These calls are parked or wait for a producer id.
   LogLimiter marker_log_;
   // It exists between loaded() and unloaded(). Callbacks that can outlive the state hold a weak pointer to it.
   std::shared_ptr<void> active_;

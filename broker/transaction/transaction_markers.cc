@@ -27,7 +27,7 @@ bool rejects_marker_for_good(ErrorCode error) {
 }  // namespace
 
 void TransactionCoordinator::send_markers_when_prepared(Entry& entry) {
-  when_written(entry.last_write, [this, &entry, active = std::weak_ptr(active_)](ErrorCode error) {
+  when_committed(entry.id, [this, &entry, active = std::weak_ptr(active_)](ErrorCode error) {
     if (active.expired()) return;
     // The wait has timed out, but the record is in the log and can still be committed.
     if (error != ErrorCode::kNone) return send_markers_when_prepared(entry);
@@ -81,6 +81,7 @@ void TransactionCoordinator::retry_markers(Entry& entry) {
 
 // Parked calls run without waiting for the Complete record, so that their records share its sync.
 void TransactionCoordinator::complete(Entry& entry) {
+  if (writer_.write_error() != ErrorCode::kNone) return retry_markers(entry);
   if (store(entry.id, completed(entry.metadata, environment_.wall_ms())) == nullptr) return retry_markers(entry);
   ++(entry.metadata.state == TransactionState::kCompleteCommit ? counters_.commits : counters_.aborts);
   entry.marker_attempts = 0;

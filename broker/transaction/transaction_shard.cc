@@ -42,7 +42,7 @@ void TransactionShard::on_catalog_applied(BrokerShard&) { coordinators_.follow_c
 void TransactionShard::stop() { coordinators_.stop(); }
 
 TransactionShard::Found TransactionShard::find(std::string_view id) {
-  auto found = coordinators_.find(id);
+  auto found = coordinators_.find_loaded(id);
   return {.error = found.error, .coordinator = static_cast<TransactionCoordinator*>(found.machine)};
 }
 

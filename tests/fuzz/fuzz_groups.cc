@@ -30,6 +30,8 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
   proto::ErrorCode write_error() const override { return proto::ErrorCode::kNone; }
   bool fits(const RecordBuffer&) const override { return true; }
   void after_pending(Continuation& then) override { waiting.push_back(&then); }
+  void after_commit(int64_t, Continuation& then) override { waiting.push_back(&then); }
+  bool stalled() const override { return false; }
   bool write_each(const RecordBuffer&) override { return true; }
   void write_transactional(const RecordBuffer&, coordinator::Producer, Continuation& then) override {
     waiting.push_back(&then);

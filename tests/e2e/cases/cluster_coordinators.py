@@ -9,7 +9,7 @@ from tests.support.transactional import error_codes
 
 _OFFSETS, _STATE = "__consumer_offsets", "__transaction_state"
 _NOT_LEADER, _TIMED_OUT, _LOADING, _NOT_AVAILABLE, _NOT_COORDINATOR, _NOT_ENOUGH_REPLICAS = 6, 7, 14, 15, 16, 19
-_ABORTABLE = 120
+_REPLICA_NOT_AVAILABLE, _ABORTABLE = 9, 120
 _RETRIABLE = {3, _NOT_LEADER, _NOT_ENOUGH_REPLICAS, transactional.CONCURRENT_TRANSACTIONS, *transactional.NOT_READY}
 _SETTINGS = {
     "offsets.topic.num.partitions": 1,
@@ -91,13 +91,16 @@ class _Members:
 
         self._heartbeat(TopicPartitions=client.cluster.until(assigned, bool, "an assignment"))
 
-    def expect_no_rebalance(self, topic, offset):
+    def expect_heartbeats(self):
         group, epoch = self._consumer["GroupId"], self._consumer["MemberEpoch"]
         expect_equal(self._heartbeat()["MemberEpoch"], epoch, f"the member epoch in {group}")
         described = self._client.cluster.coordinator(group).call("ConsumerGroupDescribe", 0, {"GroupIds": [group]})
         expect_equal(described["Groups"][0]["GroupEpoch"], epoch, f"the epoch of {group}")
         self._client.call("Heartbeat", 4, self._classic)
-        for member, generation in ((self._classic, 1), (self._consumer, epoch)):
+
+    def expect_no_rebalance(self, topic, offset):
+        self.expect_heartbeats()
+        for member, generation in ((self._classic, 1), (self._consumer, self._consumer["MemberEpoch"])):
             body = _offset_commit(member["GroupId"], topic, offset)
             body |= {"MemberId": member["MemberId"], "GenerationIdOrMemberEpoch": generation}
             self._client.call("OffsetCommit", 9, body)
@@ -218,6 +221,60 @@ def stalled_commits(context):
     expect_equal(error_codes(second.call("OffsetCommit", 9, _offset_commit("g", "t", 3))), {_NOT_AVAILABLE}, "min ISR")
     expect_equal(_markers(second, _OFFSETS), {_OFFSETS: _NOT_ENOUGH_REPLICAS}, "a marker below the minimum ISR")
     expect_equal((client.offset("g", "t"), cluster.offsets(_OFFSETS)), (2, end), "the state below the minimum ISR")
+
+
+@case(long=True, brokers=("pelton",))
+def reads_while_writes_stall(context):
+    """Reads show committed state while a follower is paused and below the minimum ISR, whatever others have written."""
+    cluster = own_cluster(context, 2, **_PATIENT)
+    client, (leader, follower) = _place_coordinators(cluster, [1, 2], [1, 2]), cluster.brokers.values()
+    cluster.create_topic("t", [[1]])
+    for topic in (_OFFSETS, _STATE):
+        cluster.configure(TOPIC, topic, {"min.insync.replicas": 2})
+    members = _Members(client, "g", "t")
+    members.expect_no_rebalance("t", 1)
+    status.commit(client, "plain", "t", {0: 1})
+    idle, ending = client.producer("idle"), client.producer("ending")
+    ending.produce("t", 0, b"value")
+
+    def read(api, version, body):
+        response = leader.call(api, version, body)
+        expect_equal(error_codes(response), set(), f"errors of {api}")
+        return response
+
+    def expect_committed_state():
+        groups = ["g-classic", "g-consumer", "plain"]
+        for group in groups:
+            for body in (_offset_fetch(group, "t"), {"GroupId": group, "Topics": None}):
+                (topic,) = read("OffsetFetch", 7, body)["Topics"]
+                expect_equal(topic["Partitions"][0]["CommittedOffset"], 1, f"the offset of {group}")
+        expect_equal(sorted(row["GroupId"] for row in read("ListGroups", 5, {})["Groups"]), groups, "groups")
+        read("DescribeGroups", 6, {"Groups": ["g-classic"]})
+        members.expect_heartbeats()
+        states = {idle.name: "Empty", ending.name: "Ongoing"}
+        for api, body in (("ListTransactions", {}), ("DescribeTransactions", {"TransactionalIds": list(states)})):
+            rows = read(api, 0, body)["TransactionStates"]
+            expect_equal({row["TransactionalId"]: row["TransactionState"] for row in rows}, states, api)
+
+    def join(group):
+        body = {"GroupId": group, "MemberId": "m", "RebalanceTimeoutMs": 60_000, "SubscribedTopicNames": ["t"]}
+        return "ConsumerGroupHeartbeat", 1, body | {"TopicPartitions": []}
+
+    follower.pause()
+    end = ("EndTxn", 5, {"Committed": True} | ending.identity())
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        writes = (join("waiting"), ("OffsetCommit", 9, _offset_commit("plain", "t", 2)), end)
+        for response in pool.map(lambda write: leader.call(*write), writes):
+            expect_equal(error_codes(response), {_NOT_AVAILABLE}, "a write that is not replicated")
+    expect_committed_state()
+    follower.kill9()
+    leader.call("UnregisterBroker", 0, {"BrokerId": follower.id})
+    cluster.await_isr(_OFFSETS, {1})
+    expect_equal(error_codes(leader.call(*join("refused"))), {_NOT_AVAILABLE}, "a join below the minimum ISR")
+    expect_committed_state()
+    for version, expected in ((0, (_REPLICA_NOT_AVAILABLE, [1])), (1, (0, [1, 2]))):
+        (row,) = leader.call("Metadata", version, {"Topics": [{"Name": _OFFSETS}]})["Topics"][0]["Partitions"]
+        expect_equal((row["ErrorCode"], row["ReplicaNodes"]), expected, f"a missing replica in Metadata v{version}")
 
 
 @case(long=True, brokers=("pelton",))

@@ -358,6 +358,36 @@ void late_markers_and_batches(Script& s) {
   s.require_log("a+b+c-");
 }
 
+// Broker 2 coordinates and broker 1 leads, so additions and markers each have a connection between them.
+void silent_connections(Script& s) {
+  ScriptedTransactions producer(s);
+  auto transact = [&](const char* letter, uint64_t limit_ns, const char* what) {
+    const uint64_t began_ns = s.world.now_ns();
+    s.caller.call_leader(s.route, producer.write(letter));
+    producer.finish(producer.end(true));
+    do {
+      s.run_for(100 * kMilli);
+      s.require(s.world.now_ns() - began_ns < limit_ns, what);
+    } while (!s.stored(1).ends_with(std::string(letter) + "+"));
+  };
+  auto silence = [&] {
+    for (int i = 0; i < 1'000; ++i) {
+      const SimNetwork::ConnectionPtr connection = s.network.any_dialed();
+      const uint16_t port = connection->address(Side::kServer).port;
+      if (port == broker_port(1) || port == broker_port(2)) connection->cut();
+    }
+  };
+  transact("a", 30 * kSecond, "the first transaction opens the connections");
+  s.run_for(2 * kSecond);
+  silence();
+  transact("b", 15 * kSecond, "a probe replaces each unused connection");
+  s.await_healthy();
+  transact("c", 15 * kSecond, "the new connections work");
+  silence();
+  transact("d", 25 * kSecond, "a request that gets no response is repeated");
+  s.require_log("a+b+c+d+");
+}
+
 void throttled_reassignment(Script& s, int32_t partitions) {
   constexpr int32_t kFilled = 12;
   const std::string& topic = s.route.topic;
@@ -416,6 +446,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"follower_of_compacted_log", follower_of_compacted_log},
     {"coordinator_failover", coordinator_failover},
     {"late_markers_and_batches", late_markers_and_batches},
+    {"silent_connections", silent_connections},
     {"throttled_reassignment", [](Script& s) { throttled_reassignment(s, 100); }},
     {"reassignment_of_10000_partitions", [](Script& s) { throttled_reassignment(s, 10'000); }},
 };

@@ -42,6 +42,7 @@ foreach name : [
   'follower_of_compacted_log',
   'coordinator_failover',
   'late_markers_and_batches',
+  'silent_connections',
   'throttled_reassignment',
   'unmounted_disk',
   'restored_backup',

@@ -239,5 +239,25 @@ TEST_F(HeartbeatTest, MemberThatExceedsABatchChangesNothing) {
   EXPECT_EQ(disk.next_offset, 0);
 }
 
+TEST_F(HeartbeatTest, WithTooFewReplicasOnlyHeartbeatsThatWriteNothingSucceed) {
+  const int32_t epoch = join("a").member_epoch;
+  log->too_few_replicas = true;
+  const int64_t end = log->next_offset();
+  EXPECT_EQ(join("b").status.error, ErrorCode::kCoordinatorNotAvailable);
+  EXPECT_EQ(send({.member = "a", .epoch = kLeaveEpoch}).status.error, ErrorCode::kCoordinatorNotAvailable);
+  EXPECT_EQ(send({.member = "a", .epoch = epoch, .topics = Names{"u"}}).status.error,
+            ErrorCode::kCoordinatorNotAvailable);
+  grow_topic("t", 5);
+  pass_ms(100'000);
+  HeartbeatResult full = send({.member = "a", .epoch = epoch, .topics = Names{"t"}, .owned = assigned("a")});
+  ASSERT_TRUE(full.status.ok());
+  EXPECT_EQ(partitions_in(full.assignment.value()).size(), 4U);
+  pass_ms(100'000);
+  EXPECT_EQ(log->next_offset(), end);
+  log->too_few_replicas = false;
+  pass_ms(1'010);
+  EXPECT_TRUE(group().empty());
+}
+
 }  // namespace
 }  // namespace pelton::broker::consumer_group::heartbeat_test

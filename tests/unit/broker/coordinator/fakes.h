@@ -34,6 +34,7 @@ class FakeLog final : public CoordinatorLog {
   int64_t next_offset() const override { return next_; }
   size_t max_batch_bytes() const override { return max_batch; }
   bool under_min_isr() const override { return too_few_replicas; }
+  bool intact() const override { return errors_are_temporary; }
   Status read(int64_t offset, BatchVisitor& visitor) override {
     if (fail_reads) return sys_error(EIO);
     for (const auto& batch : disk_.batches) {
@@ -94,6 +95,7 @@ class FakeLog final : public CoordinatorLog {
   ErrorCode next_append = ErrorCode::kNone;
   bool fail_reads = false;
   bool too_few_replicas = false;
+  bool errors_are_temporary = false;
 
  private:
   void recover_producers() {

@@ -47,6 +47,17 @@ class OffsetsTest : public GroupTest {
     const CommittedOffset* found = coordinator->offsets().find("g", topic, partition);
     return found == nullptr ? std::nullopt : std::optional(found->offset);
   }
+  std::optional<int64_t> visible(std::string_view group = "g") {
+    const CommittedOffset* found = coordinator->committed_offsets().find(group, "t", 0);
+    return found == nullptr ? std::nullopt : std::optional(found->offset);
+  }
+  std::string listed() {
+    std::string ids;
+    for (auto entry = coordinator->next_list_entry({}); entry; entry = coordinator->next_list_entry(entry->id)) {
+      if (entry->status) ids += entry->id;
+    }
+    return ids;
+  }
   void expire() {
     coordinator->expire_offsets();
     pass_ms(3);
@@ -183,6 +194,104 @@ TEST_F(OffsetsTest, TooFewReplicasRejectWritesAndKeepTheState) {
   EXPECT_EQ(coordinator->delete_group("g"), ErrorCode::kCoordinatorNotAvailable);
   EXPECT_EQ(offset(), 1);
   EXPECT_EQ(log->uncommitted(), 0u);
+}
+
+TEST_F(OffsetsTest, TooFewReplicasRejectANewGroupAndPauseExpiry) {
+  commit_and_store({.retention_ms = 1});
+  log->too_few_replicas = true;
+  EXPECT_EQ(join({.group = "new"}).error, ErrorCode::kCoordinatorNotAvailable);
+  pass_ms(2);
+  expire();
+  EXPECT_EQ(log->uncommitted(), 0u);
+  EXPECT_EQ(listed(), "g");
+  log->too_few_replicas = false;
+  pass_ms(1'010);
+  EXPECT_EQ(offset(), std::nullopt);
+}
+
+TEST_F(OffsetsTest, ReadsSeeOnlyCommittedRecords) {
+  for (const char* group : {"a", "g", "z"}) commit_and_store({.group = group, .offset = 1});
+  Done replaced, added, created, other;
+  commit_offset({.offset = 2}, replaced);
+  commit_offset({.topic = "u"}, added);
+  commit_offset({.group = "new"}, created);
+  ASSERT_EQ(coordinator->delete_group("z"), ErrorCode::kNone);
+  end_turn();
+  EXPECT_EQ(listed(), "agz");
+  for (const char* group : {"a", "g", "z"}) {
+    EXPECT_EQ(visible(group), 1);
+    TopicOffsets copy;
+    const TopicOffsets& all = *coordinator->committed_offsets().find(group, copy);
+    EXPECT_EQ(all.size(), 1u);
+    EXPECT_EQ(all.at("t").at(0).offset, 1);
+  }
+  EXPECT_EQ(visible("new"), std::nullopt);
+  EXPECT_FALSE(coordinator->type_is_committed("z"));
+  EXPECT_EQ(coordinator->committed_offsets().last_position("a"), -1);
+  coordinator->confirm_description("a", other);
+  EXPECT_EQ(other.result, ErrorCode::kNone);
+  EXPECT_FALSE(runtime->stalled());
+  pass_ms(5'010);
+  EXPECT_TRUE(runtime->stalled());
+  log->commit();
+  EXPECT_EQ(listed(), "agnew");
+  EXPECT_EQ(visible(), 2);
+  EXPECT_EQ(visible("z"), std::nullopt);
+}
+
+TEST_F(OffsetsTest, AnOffsetIsUnstableUntilItsMarkerIsCommitted) {
+  commit_and_store({.offset = 1});
+  OffsetCommitPartition partition{.topic = "t", .offset = 2, .error_code = &partition_error};
+  Done written, marked;
+  coordinator->commit_offsets({.group_id = "g", .partitions = {&partition, 1}, .producer = {{7, 0}}}, written);
+  commit();
+  coordinator->complete_transaction({.producer_id = 7, .producer_epoch = 0, .commit = true}, marked);
+  EXPECT_EQ(visible(), 1);
+  EXPECT_TRUE(coordinator->committed_offsets().is_unstable("g", "t", 0));
+  commit();
+  EXPECT_EQ(visible(), 2);
+  EXPECT_FALSE(coordinator->committed_offsets().is_unstable("g", "t", 0));
+}
+
+TEST_F(OffsetsTest, AFullDiskKeepsTheStateAndTheOrderOfRecords) {
+  std::string member = stable_group();
+  commit_and_store({.group = "a", .offset = 1});
+  log->errors_are_temporary = true;
+  Done rolled_back, behind, rejected;
+  commit_offset({.group = "a", .offset = 2}, rolled_back);
+  end_turn();
+  commit_offset({.group = "a", .offset = 3}, behind);
+  log->fail(ErrorCode::kKafkaStorageError);
+  commit_offset({.group = "a", .offset = 4}, rejected);
+  log->next_append = ErrorCode::kKafkaStorageError;
+  pass_ms(300);
+  for (const Done* done : {&rolled_back, &behind, &rejected}) EXPECT_EQ(done->result, ErrorCode::kNotCoordinator);
+  EXPECT_FALSE(reload_wanted);
+  EXPECT_EQ(log->uncommitted(), 0u);
+  EXPECT_EQ(visible("a"), 1);
+  EXPECT_EQ(heartbeat(member, 1), ErrorCode::kNone);
+  pass_ms(300);
+  log->commit();
+  EXPECT_EQ(visible("a"), 3);
+  EXPECT_EQ(runtime->write_error(), ErrorCode::kNone);
+  start();
+  EXPECT_EQ(visible("a"), 3);
+}
+
+TEST_F(OffsetsTest, HeldBatchesEndWithAFailedLog) {
+  commit_and_store({.offset = 1});
+  log->errors_are_temporary = true;
+  log->next_append = ErrorCode::kKafkaStorageError;
+  Done done;
+  commit_offset({.offset = 2}, done);
+  end_turn();
+  log->errors_are_temporary = false;
+  log->next_append = ErrorCode::kKafkaStorageError;
+  pass_ms(300);
+  ASSERT_TRUE(reload_wanted);
+  load();
+  EXPECT_EQ(offset(), 1);
+  EXPECT_EQ(runtime->write_error(), ErrorCode::kNone);
 }
 
 TEST_F(OffsetsTest, BatchesOfStalledReplicationAreBounded) {

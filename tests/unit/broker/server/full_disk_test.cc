@@ -167,7 +167,9 @@ TEST_F(FullDiskTest, EverythingThatWritesComesBack) {
     broker_.disk.room = 0;
     EXPECT_EQ(produce("t"), ErrorCode::kKafkaStorageError);
     EXPECT_NE(create("full"), ErrorCode::kNone);
+    int64_t before = committed();
     EXPECT_NE(commit(50), 0);
+    EXPECT_EQ(committed(), before) << "the coordinator stays loaded";
     EXPECT_EQ(high_watermark("t"), 1 + round) << "reading goes on";
     EXPECT_EQ(create("full"), ErrorCode::kKafkaStorageError) << "and again, not as a topic that is there";
     broker_.disk.room.reset();

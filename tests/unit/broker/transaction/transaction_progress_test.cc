@@ -219,5 +219,47 @@ TEST_F(TransactionProgress, ManySingleAdditionsShareRecords) {
   EXPECT_EQ(state().partitions.size(), 1'000u);
 }
 
+TEST_F(TransactionProgress, ReadsNeitherShowNorAwaitUncommittedRecords) {
+  const Producer producer = open();
+  run(InitCall{kTimeoutMs}, "other");
+  auto ended = begin(EndCall{producer, 2, true});
+  auto created = begin(InitCall{kTimeoutMs}, "new");
+  remote.provide_ids();
+  runtime->flush();
+  auto listed = [&] {
+    std::vector<std::pair<std::string, TransactionState>> all;
+    machine().visit_from("", [&](std::string_view id, const TransactionMetadata& metadata) {
+      all.emplace_back(id, metadata.state);
+      return true;
+    });
+    return all;
+  };
+  using Listed = decltype(listed());
+  EXPECT_EQ(listed(), (Listed{{"id", kOngoing}, {"other", kEmpty}}));
+  EXPECT_EQ(machine().find_committed(kId)->state, kOngoing);
+  EXPECT_EQ(machine().find_committed("new"), nullptr);
+  int unrelated = 0;
+  for (const char* id : {"other", "unknown"}) {
+    machine().when_committed(id, [&](ErrorCode error) { unrelated += error == ErrorCode::kNone ? 1 : 0; });
+  }
+  EXPECT_EQ(unrelated, 2);
+  commit();
+  EXPECT_EQ(listed(), (Listed{{"id", kPrepareCommit}, {"new", kEmpty}, {"other", kEmpty}}));
+}
+
+TEST_F(TransactionProgress, ACommitThatFindsAFullDiskEndsWhenThereIsSpace) {
+  const Producer producer = open();
+  log->errors_are_temporary = true;
+  log->next_append = ErrorCode::kKafkaStorageError;
+  auto ended = begin(EndCall{producer, 2, true});
+  commit();
+  EXPECT_EQ(ended->error, ErrorCode::kNotCoordinator);
+  EXPECT_EQ(machine().find_committed(kId)->state, kOngoing);
+  EXPECT_TRUE(remote.markers.empty());
+  advance(300);
+  settle();
+  EXPECT_EQ(machine().find_committed(kId)->state, kCompleteCommit);
+}
+
 }  // namespace
 }  // namespace pelton::broker::transaction::progress_test
