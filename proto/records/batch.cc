@@ -19,23 +19,14 @@ constexpr int32_t kMinOldLength = 14;
 
 using Failure = std::optional<BatchError>;
 
-Failure check_counts(const BatchView& batch, BatchOrigin origin) {
-  int64_t offsets = int64_t{batch.last_offset_delta()} + 1;
-  if (offsets <= 0) return BatchError::kNegativeLastOffsetDelta;
-  bool client = origin == BatchOrigin::kClient;
-  if (batch.count() < (client ? 1 : 0)) return BatchError::kBadCount;
-  bool fits = client ? batch.count() == offsets : batch.count() <= offsets;
-  if (!fits) return BatchError::kCountMismatch;
-  return std::nullopt;
-}
-
-Failure check_producer(const BatchView& batch, BatchOrigin origin) {
-  bool client = origin == BatchOrigin::kClient;
-  if (client && batch.control()) return BatchError::kControlFromClient;
+Failure check_client_fields(const BatchView& batch) {
+  if (batch.count() < 1) return BatchError::kBadCount;
+  if (batch.count() != int64_t{batch.last_offset_delta()} + 1) return BatchError::kCountMismatch;
+  if (batch.control()) return BatchError::kControlFromClient;
   if (!batch.has_producer_id())
     return batch.transactional() ? Failure(BatchError::kTransactionalWithoutProducerId) : std::nullopt;
   if (batch.producer_epoch() < 0) return BatchError::kBadProducerEpoch;
-  if (client && batch.base_sequence() < 0) return BatchError::kBadSequence;
+  if (batch.base_sequence() < 0) return BatchError::kBadSequence;
   return std::nullopt;
 }
 
@@ -94,8 +85,9 @@ Result<BatchView, BatchError> validate(Bytes bytes, ValidateOptions options) {
     return std::unexpected(BatchError::kCrcMismatch);
   if (static_cast<uint8_t>(batch.codec()) >= kCodecCount)
     return std::unexpected(BatchError::kUnknownCodec);
-  if (Failure failure = check_counts(batch, options.origin)) return std::unexpected(*failure);
-  if (Failure failure = check_producer(batch, options.origin)) return std::unexpected(*failure);
+  if (batch.last_offset_delta() < 0) return std::unexpected(BatchError::kNegativeLastOffsetDelta);
+  if (options.origin == BatchOrigin::kLog) return batch;
+  if (Failure failure = check_client_fields(batch)) return std::unexpected(*failure);
   return batch;
 }
 
@@ -104,10 +96,8 @@ Result<void, BatchError> check_records(const BatchView& batch, BatchOrigin origi
   ScannedRecord record;
   int64_t previous = -1;
   while (records.next(record)) {
-    bool follows = origin == BatchOrigin::kClient ? record.offset_delta == previous + 1
-                                                  : record.offset_delta > previous;
-    if (!follows || record.offset_delta > batch.last_offset_delta())
-      return std::unexpected(BatchError::kBadRecords);
+    bool follows = record.offset_delta == previous + 1 && record.offset_delta <= batch.last_offset_delta();
+    if (!follows && origin == BatchOrigin::kClient) return std::unexpected(BatchError::kBadRecords);
     previous = record.offset_delta;
   }
   if (!records.status()) return std::unexpected(BatchError::kBadRecords);

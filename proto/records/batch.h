@@ -117,18 +117,19 @@ enum class BatchError : uint8_t {
   kCrcMismatch,
   kUnknownCodec,
   kNegativeLastOffsetDelta,
-  kBadCount,                 // negative, or zero from a client
-  kCountMismatch,            // more records than offsets, or not one per offset from a client
+  kBadCount,                 // client: negative or zero
+  kCountMismatch,            // client: not one record per offset
   kControlFromClient,
   kTransactionalWithoutProducerId,
-  kBadProducerEpoch,         // a producer id with a negative epoch
+  kBadProducerEpoch,         // client: a producer id with a negative epoch
   kBadSequence,              // client: a producer id with a negative sequence
   kBadRecords,               // check_records: the records do not parse, or their offsets do not follow
 };
 std::string_view to_string(BatchError error);
 
 // Who made the batch. Logs hold what clients may not send: control batches, batches thinned out by
-// compaction, any base offset.
+// compaction, any base offset. They also hold whatever an Apache Kafka leader has accepted, so only the CRC, the codec
+// and the offset range of their batches are checked.
 enum class BatchOrigin : uint8_t { kClient, kLog };
 
 struct ValidateOptions {
@@ -139,8 +140,8 @@ struct ValidateOptions {
 // Checks that `batch` is exactly one sound batch, header only: the records are not looked into.
 Result<BatchView, BatchError> validate(Bytes batch, ValidateOptions options = {});
 
-// Walks the records, through the codec, in bounded memory: count and bounds agree, and the offset
-// deltas ascend within the header's (client: 0, 1, 2, ...). `batch` is validated. At most max_output
+// Walks the records, through the codec, in bounded memory: count and bounds agree, and a client's offset
+// deltas are 0, 1, 2, ... within the header's. `batch` is validated. At most max_output
 // bytes are decompressed.
 Result<void, BatchError> check_records(const BatchView& batch, BatchOrigin origin, size_t max_output);
 

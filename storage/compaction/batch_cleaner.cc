@@ -39,7 +39,8 @@ Result<bool> BatchCleaner::index(const proto::BatchView& batch) {
   for (proto::RecordView record; walk.next(record);) {
     int64_t offset = batch.offset_of(record);
     if (!record.key || offset < plan_.dirty_from || keys_.put(*record.key, offset)) continue;
-    clean_end_ = offset;
+    // Apache Kafka stores uncompressed records whatever their offsets are.
+    clean_end_ = offset <= batch.last_offset() ? offset : std::max(batch.base_offset(), plan_.dirty_from);
     return false;
   }
   return true;

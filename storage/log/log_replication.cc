@@ -48,7 +48,10 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
     if (result.error != proto::ErrorCode::kNone) return result;
     result.bytes = each.position();
   }
-  if (each.error()) result.error = proto::ErrorCode::kCorruptMessage;
+  if (each.error()) {
+    const bool old_format = each.error() == proto::BatchError::kOldMagic;
+    result.error = old_format ? proto::ErrorCode::kUnsupportedForMessageFormat : proto::ErrorCode::kCorruptMessage;
+  }
   return result;
 }
 

@@ -163,17 +163,17 @@ TEST(Batch, EachHeaderErrorHasItsName) {
       {kNegativeLastOffsetDelta, [](Buffer& b) { put<int32_t>(b, 23, INT32_MIN); },
        kNegativeLastOffsetDelta},
       {kBadCount, [](Buffer& b) { put<int32_t>(b, 57, 0); }, std::nullopt},
-      {kBadCount, [](Buffer& b) { put<int32_t>(b, 57, -1); }, kBadCount},
+      {kBadCount, [](Buffer& b) { put<int32_t>(b, 57, -1); }, std::nullopt},
       {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 57, 2); }, std::nullopt},
-      {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 57, 4); }, kCountMismatch},
-      {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 57, INT32_MAX); }, kCountMismatch},
+      {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 57, 4); }, std::nullopt},
+      {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 57, INT32_MAX); }, std::nullopt},
       {kCountMismatch, [](Buffer& b) { put<int32_t>(b, 23, INT32_MAX); }, std::nullopt},
       {kControlFromClient, [](Buffer& b) { put<int16_t>(b, 21, 0x20); }, std::nullopt},
       {kTransactionalWithoutProducerId, [](Buffer& b) {
          put<int16_t>(b, 21, 0x10);
          put<int64_t>(b, 43, -1);
-       }, kTransactionalWithoutProducerId},
-      {kBadProducerEpoch, [](Buffer& b) { put<int16_t>(b, 51, -1); }, kBadProducerEpoch},
+       }, std::nullopt},
+      {kBadProducerEpoch, [](Buffer& b) { put<int16_t>(b, 51, -1); }, std::nullopt},
       {kBadSequence, [](Buffer& b) { put<int32_t>(b, 53, -1); }, std::nullopt},
   };
   const Buffer good = build({.producer_id = 1, .producer_epoch = 0, .base_sequence = 0}, 3);
@@ -277,11 +277,12 @@ TEST(Batch, CheckRecordsFindsOffsetsThatDoNotFollow) {
   put<int32_t>(out, 57, 3);
   seal(out);
   EXPECT_EQ(check_records(*validate(out), BatchOrigin::kClient, kNoLimit).error(), BatchError::kBadRecords);
-  // The last record's offset lies beyond the header's range.
+  // The last record's offset lies beyond the header's range, which Apache Kafka accepts in an uncompressed batch.
   put<int32_t>(out, 57, 2);
   put<int32_t>(out, 23, 1);
   seal(out);
-  EXPECT_FALSE(check_records(*validate(out), BatchOrigin::kLog, kNoLimit));
+  EXPECT_FALSE(check_records(*validate(out), BatchOrigin::kClient, kNoLimit));
+  EXPECT_TRUE(check_records(*validate(out), BatchOrigin::kLog, kNoLimit));
 }
 
 TEST(Batch, CheckRecordsIsBounded) {
