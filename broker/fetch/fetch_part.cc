@@ -270,13 +270,19 @@ void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::
   // What is read keeps its file open until the client has it. When many are, an answer has less than was asked for: at
   // least one partition's records, so that a client that reads gets on.
   bool first = bytes_ == 0 && !paused;
-  auto slice = log.read(slot.fetch_offset, static_cast<uint32_t>(most), limit, /*first_batch_whole=*/first,
-                        /*needed=*/first && !fetch_.limits_.behind_others);
+  bool needed = first && !fetch_.limits_.behind_others;
+  bool follower = fetch_.limits_.follower >= 0;
+  auto slice = follower ? log.read_for_follower(slot.fetch_offset, static_cast<uint32_t>(most), first, needed)
+                        : log.read(slot.fetch_offset, static_cast<uint32_t>(most), limit, first, needed);
   if (!slice) return refuse(slot, slice.error());
+  if (follower && ends_inside_batch(slot, *slice)) {
+    slot.diverging = {slot.last_fetched_epoch, slice->first_batch_offset};
+    *slice = {};
+  }
   slot.slice = std::move(*slice);
   // Only of an answer that leaves at once: it would pin its windows behind others, and a large one has to take turns.
   bool leaves_at_once = !fetch_.limits_.behind_others && bytes_ + slot.slice.length <= kSmallRange;
-  if (leaves_at_once && here_->connections->send_options().path == SendPath::kAuto)
+  if (leaves_at_once && !slot.slice.copy && here_->connections->send_options().path == SendPath::kAuto)
     here_->storage.windows->copy(slot.slice);
   slot.start = start_of(slot, log);
   if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;

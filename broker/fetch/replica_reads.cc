@@ -28,6 +28,14 @@ void note_follower(BrokerShard& here, Partition& partition, const FetchSlot& slo
                                  .log_start_offset = slot.follower_log_start});
 }
 
+// An empty follower goes back to the start of the batch by itself.
+bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice) {
+  const bool has_records =
+      slot.last_fetched_epoch >= 0 && slot.follower_log_start >= 0 && slot.follower_log_start < slot.fetch_offset;
+  return has_records && slice.length > 0 && slice.first_batch_offset >= 0 &&
+         slice.first_batch_offset < slot.fetch_offset;
+}
+
 FetchSlot::Throttle throttle_for(const BrokerShard& here, const Partition& partition, int32_t follower) {
   using enum FetchSlot::Throttle;
   if (!partition.replica()->leader_throttled()) return kNone;

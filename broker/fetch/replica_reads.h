@@ -16,6 +16,10 @@ proto::ErrorCode check_reader(const BrokerShard& here, const Partition& partitio
 // Takes the slot's offset as the follower's progress. The slot must have passed all checks.
 void note_follower(BrokerShard& here, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits);
 
+// Returns whether the follower's log ends inside the first batch that was read for it, for example because it holds a
+// part of the records that a repair has replaced. Apache Kafka's followers give up unless they are told to truncate.
+bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice);
+
 FetchSlot::Throttle throttle_for(const BrokerShard& here, const Partition& partition, int32_t follower);
 
 // Returns whether a follower should get a response without records, to learn of a new high watermark or log start.

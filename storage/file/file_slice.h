@@ -34,12 +34,15 @@ class SegmentPin {
   Segment* segment_ = nullptr;
 };
 
-// Bytes in a window (read_windows.h), which this pins; released on any shard.
-struct UnpinWindow {
-  void operator()(const uint8_t*) const { pins->fetch_sub(1, std::memory_order_release); }
+// Bytes in a window (read_windows.h), which this pins; released on any shard. Without `pins`, the slice owns its bytes.
+struct ReleaseCopy {
+  void operator()(const uint8_t* bytes) const {
+    if (pins == nullptr) return delete[] bytes;
+    pins->fetch_sub(1, std::memory_order_release);
+  }
   std::atomic<uint32_t>* pins = nullptr;
 };
-using SliceCopy = std::unique_ptr<const uint8_t, UnpinWindow>;
+using SliceCopy = std::unique_ptr<const uint8_t, ReleaseCopy>;
 
 struct FileSlice {
   FileFd file = -1;
@@ -48,6 +51,7 @@ struct FileSlice {
   uint64_t position = 0;
   uint32_t length = 0;  // 0 = nothing to give; file is -1 then
   uint32_t first_batch_bytes = 0;  // size of the first batch, which may be more than length holds
+  int64_t first_batch_offset = 0;  // This is the base offset of the first batch.
   SegmentPin pin;
   SliceCopy copy;  // its `length` bytes; null: they are in the file alone
 };

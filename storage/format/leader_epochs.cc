@@ -7,10 +7,13 @@ namespace pelton::storage {
 void LeaderEpochs::load(const std::vector<LeaderEpochEntry>& entries) {
   entries_.clear();
   for (const LeaderEpochEntry& entry : entries) assign(entry.epoch, entry.start_offset);
+  assigned_from_ = INT64_MAX;
 }
 
 bool LeaderEpochs::assign(int32_t epoch, int64_t start_offset) {
+  if (epoch < 0 || epoch < latest()) assigned_from_ = INT64_MAX;
   if (epoch < 0 || start_offset < 0) return false;
+  assigned_from_ = std::min(assigned_from_, start_offset);
   if (!entries_.empty()) {
     const LeaderEpochEntry& last = entries_.back();
     if (last.epoch == epoch && start_offset >= last.start_offset) return false;

@@ -27,6 +27,10 @@ class LeaderEpochs {
   // whether anything changed.
   bool assign(int32_t epoch, int64_t start_offset);
 
+  // The log calls assign() for every batch that it appends or recovers. The batches from this offset on are therefore
+  // known to agree with the entries, and earlier ones may not.
+  int64_t assigned_from() const { return assigned_from_; }
+
   int32_t latest() const { return entries_.empty() ? -1 : entries_.back().epoch; }
   // The largest epoch at or below the one asked and where it ends; (-1, -1) when the epoch asked for is
   // above all known. An epoch below all known ends where the first known begins.
@@ -44,6 +48,7 @@ class LeaderEpochs {
 
  private:
   std::vector<LeaderEpochEntry> entries_;
+  int64_t assigned_from_ = INT64_MAX;
 };
 
 }  // namespace pelton::storage

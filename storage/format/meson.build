@@ -6,6 +6,7 @@ sources = files(
   'leader_epochs.cc',
   'meta_properties.cc',
   'offset_index.cc',
+  'placeholders.cc',
   'time_index.cc',
   'transaction_index.cc',
 )

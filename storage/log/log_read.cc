@@ -83,6 +83,7 @@ Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes
   slice.position = first.position;
   slice.length = static_cast<uint32_t>(std::min(limit, end - first.position));
   slice.first_batch_bytes = first.size;
+  slice.first_batch_offset = first.base_offset;
   slice.pin = SegmentPin(&segment);
   return slice;
 }

@@ -3,6 +3,7 @@ sources = files(
   'append_queue.cc',
   'append_workers.cc',
   'cold_read.cc',
+  'follower_read.cc',
   'journal.cc',
   'journal_replay.cc',
   'journal_restore.cc',

@@ -1,17 +1,17 @@
 #include "storage/log/segment_scan.h"
 
+#include <optional>
 #include <vector>
 
+#include "reactor/base/log.h"
+#include "storage/format/checkpoint.h"
 #include "storage/log/transaction_check.h"
 
 namespace pelton::storage {
 namespace {
 
 Status take(Log::Parts& parts, const proto::BatchView& batch, Segment& segment, uint64_t position) {
-  int32_t epoch = batch.partition_leader_epoch();
-  if (epoch > parts.epochs.latest() && parts.epochs.assign(epoch, batch.base_offset())) {
-    parts.epochs_dirty = true;
-  }
+  if (parts.epochs.assign(batch.partition_leader_epoch(), batch.base_offset())) parts.epochs_dirty = true;
   if (batch.has_producer_id()) {
     auto completed = parts.apply_to_producers(batch, segment, position);
     if (completed && *completed && parts.config.replicated) parts.producers->await_commit(**completed);
@@ -30,6 +30,20 @@ bool tells_newest(FileSystem& files, FileFd file, Segment& segment, const TimeIn
   ReadStep step = headers.next();
   while (step == ReadStep::kBatch && headers.header().max_timestamp() <= last.timestamp) step = headers.next();
   return step == ReadStep::kEnd;
+}
+
+// Returns the base offset of the batch that holds `offset`, if the batch has another leader epoch than the listed one.
+std::optional<int64_t> batch_with_unlisted_epoch(Log::Parts& parts, int64_t offset) {
+  if (offset < parts.log_start_offset) return std::nullopt;
+  Result<Log::Parts::Found> found = parts.find_batch(offset);
+  if (!found || found->segment == nullptr) return std::nullopt;
+  Result<FileFd> file = found->segment->file();
+  if (!file) return std::nullopt;
+  HeaderReader headers(parts.files, *file, found->place.position, found->segment->written());
+  if (headers.just_next() != ReadStep::kBatch) return std::nullopt;
+  const int32_t epoch = headers.header().partition_leader_epoch();
+  if (epoch < 0 || epoch == parts.epochs.epoch_of(found->place.last_offset)) return std::nullopt;
+  return found->place.base_offset;
 }
 
 }  // namespace
@@ -76,10 +90,23 @@ Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpoch
   HeaderReader headers(files, *file, 0, segment.size());
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    int32_t epoch = headers.header().partition_leader_epoch();
-    if (epoch > epochs.latest()) epochs.assign(epoch, headers.header().base_offset());
+    epochs.assign(headers.header().partition_leader_epoch(), headers.header().base_offset());
   }
   return step == ReadStep::kFailed ? Status(std::unexpected(headers.error())) : Status();
+}
+
+Status correct_leader_epochs(Log::Parts& parts) {
+  // Recovery has taken the last epochs from the batches.
+  if (parts.epochs.assigned_from() < parts.next_offset) return {};
+  const std::optional<int64_t> last = batch_with_unlisted_epoch(parts, parts.next_offset - 1);
+  if (!last || (*last > parts.log_start_offset && !batch_with_unlisted_epoch(parts, *last - 1))) return {};
+  parts.epochs.load({});
+  for (const auto& segment : parts.segments) {
+    if (Status taken = take_epochs_from_headers(parts.files, *segment, parts.epochs); !taken) return taken;
+  }
+  parts.epochs_dirty = true;
+  log_warn("Rebuilt {}, which did not match the batches", parts.path(kLeaderEpochCheckpoint));
+  return {};
 }
 
 }  // namespace pelton::storage

@@ -20,4 +20,8 @@ bool indexes_sound(FileSystem& files, Segment& segment);
 
 Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpochs& epochs);
 
+// Rebuilds the leader epochs of a loaded log from all batch headers if its last two batches contradict them. Followers
+// that are in sync would otherwise be made to truncate. One batch is not enough, because no CRC covers its epoch.
+Status correct_leader_epochs(Log::Parts& parts);
+
 }  // namespace pelton::storage

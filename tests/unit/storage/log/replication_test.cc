@@ -1,18 +1,43 @@
-// Tests the follower's operations on a log in the cases that the random model does not reach.
+// Tests the follower's operations on a log, and a leader's reads for followers, in the cases that the random model does
+// not reach.
 #include <gtest/gtest.h>
 
 #include <cstdint>
 #include <filesystem>
 #include <limits>
+#include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "proto/records/batch_header.h"
+#include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::replication_test {
 namespace {
 
 using proto::ErrorCode;
+
+// A batch's base offset, last offset and leader epoch.
+using Spans = std::vector<std::tuple<int64_t, int64_t, int32_t>>;
+
+std::vector<uint8_t> placeholder(int32_t offsets) {
+  std::vector<uint8_t> batch(proto::kBatchHeaderSize);
+  proto::write_batch_header(batch, {.last_offset_delta = offsets - 1});
+  return batch;
+}
+
+// Returns a batch of two records with distinct keys, whatever `fields` claims.
+std::vector<uint8_t> batch_with(const proto::BatchHeaderFields& fields, const std::string& key) {
+  proto::BatchBuilder builder(proto::BatchOptions{});
+  builder.append(0, as_bytes(key), as_bytes("value"));
+  builder.append(0, as_bytes(key + "'"), as_bytes("value"));
+  std::vector<uint8_t> batch;
+  EXPECT_TRUE(builder.build(batch));
+  proto::write_batch_header(batch, fields);
+  return batch;
+}
 
 class Replication : public testing::Test {
  protected:
@@ -31,6 +56,31 @@ class Replication : public testing::Test {
     ASSERT_EQ(h_.load_error, "");
     EXPECT_EQ(h_.log->next_offset(), end);
   }
+  void restart_with_epochs(const std::string& checkpoint) {
+    h_.settle();
+    h_.stop();
+    test::write_all(h_.partition("leader-epoch-checkpoint"), checkpoint);
+    h_.start();
+    ASSERT_EQ(h_.load_error, "");
+  }
+  // Reads to the end as a follower that takes only one batch per fetch, and checks that it never has to truncate.
+  Spans follow(int64_t offset = 0) {
+    Spans spans;
+    while (offset < h_.log->next_offset()) {
+      const auto slice = h_.log->read_for_follower(offset, 1000, /*first_batch_whole=*/true, /*needed=*/true);
+      if (!slice || slice->length == 0) break;
+      const std::string stored = h_.read_bytes(offset, 1000);
+      const Bytes bytes = slice->copy ? Bytes(slice->copy.get(), slice->length) : as_bytes(stored);
+      const auto batch = proto::validate(bytes.first(slice->first_batch_bytes), {.origin = proto::BatchOrigin::kLog});
+      if (!batch || batch->next_offset() <= offset) break;
+      offset = batch->next_offset();
+      const EpochEnd end = h_.log->end_of_epoch(batch->partition_leader_epoch());
+      EXPECT_EQ(end.leader_epoch, batch->partition_leader_epoch());
+      EXPECT_GE(end.end_offset, offset);
+      spans.emplace_back(batch->base_offset(), batch->last_offset(), batch->partition_leader_epoch());
+    }
+    return spans;
+  }
 
   test::Harness h_{{.segment_bytes = 250, .replicated = true}};
 };
@@ -45,6 +95,110 @@ TEST_F(Replication, InvalidBatchesAreNotAppended) {
   EXPECT_EQ(replicate(1).error, ErrorCode::kOffsetOutOfRange);
   EXPECT_EQ(replicate(2, /*epoch=*/6).error, ErrorCode::kNone);
   EXPECT_EQ(h_.log->next_offset(), 2);
+}
+
+TEST_F(Replication, BatchesThatOnlyClientsMayNotSendAreKept) {
+  constexpr int16_t kUnknownAttribute = 0x4000;
+  h_.config.compact_policy = true;
+  h_.restart();
+  const std::vector<proto::BatchHeaderFields> headers = {
+      {.last_offset_delta = 1, .producer_id = 7, .producer_epoch = -1, .base_sequence = 0, .count = 2},
+      {.last_offset_delta = 1, .producer_id = 8, .producer_epoch = INT16_MIN, .base_sequence = INT32_MIN, .count = 2},
+      {.attributes = proto::kAttributeTransactional, .last_offset_delta = 1, .count = 2},
+      {.attributes = proto::kAttributeControl, .last_offset_delta = 1, .producer_id = 9, .count = 2},
+      {.attributes = kUnknownAttribute, .last_offset_delta = 1, .max_timestamp = INT64_MIN, .count = 2},
+      {.count = 2},
+      {.count = -1}};
+  for (const proto::BatchHeaderFields& header : headers) {
+    const int64_t offset = h_.log->next_offset();
+    ASSERT_EQ(replicate(offset, 1, batch_with(header, std::to_string(offset))).error, ErrorCode::kNone) << offset;
+  }
+  const int64_t end = h_.log->next_offset();
+  fill(end + 5);
+  h_.lose_power();
+  expect_end_after_crash(end + 5);
+  h_.log->truncate(end);
+  h_.run_truncation();
+  EXPECT_EQ(test::compact(h_, h_.io.wall_ms()), end);
+  h_.restart();
+  EXPECT_EQ(follow().size(), headers.size());
+  EXPECT_FALSE(h_.log->first_unstable(end));
+}
+
+TEST_F(Replication, AnOldMessageFormatIsNotReportedAsDamage) {
+  std::vector<uint8_t> message = test::make_batch({});
+  message[proto::kBatchMagicEnd - 1] = 1;
+  EXPECT_EQ(replicate(0, 1, message).error, ErrorCode::kUnsupportedForMessageFormat);
+  EXPECT_EQ(h_.log->next_offset(), 0);
+}
+
+TEST_F(Replication, FollowersGetANormalLogFromItsFile) {
+  fill(2);
+  EXPECT_EQ(h_.log->read_for_follower(0, 1000, true, true)->copy, nullptr);
+  const int reads = h_.io.fs.reads;
+  EXPECT_GT(h_.log->read_for_follower(1, 1000, true, true)->length, 0U);
+  EXPECT_EQ(h_.io.fs.reads, reads);
+  h_.restart();
+  EXPECT_EQ(h_.log->read_for_follower(0, 1000, true, true)->copy, nullptr);
+}
+
+TEST_F(Replication, FollowersGetAPlaceholderForEachLostEpoch) {
+  replicate(0, -1, placeholder(2));
+  replicate(2, 1);
+  replicate(3, -1, placeholder(6));
+  restart_with_epochs("0\n3\n1 2\n2 5\n4 7\n");
+  const std::string stored = h_.read_bytes(0, 1000);
+  h_.log->begin_leader_epoch(5);
+  EXPECT_EQ(follow(), (Spans{{0, 1, 0}, {2, 2, 1}, {3, 4, 1}, {5, 6, 2}, {7, 8, 4}}));
+  EXPECT_EQ(h_.log->read_for_follower(6, 1000, true, true)->first_batch_offset, 3);
+  EXPECT_EQ(h_.read_bytes(0, 1000), stored);
+}
+
+TEST_F(Replication, ACopiedBatchWithoutAnEpochIsPassedOnWithOne) {
+  replicate(0, 1);
+  replicate(1, -1, test::make_marker(7, 0, proto::ControlType::kAbort, 0));
+  replicate(2, 1);
+  h_.settle();
+  h_.log->begin_leader_epoch(2);
+  EXPECT_EQ(follow(), (Spans{{0, 0, 1}, {1, 1, 1}, {2, 2, 1}}));
+}
+
+TEST_F(Replication, FollowersGetNoEpochAboveTheCurrentOne) {
+  replicate(0, 4);
+  replicate(1, 5);
+  h_.settle();
+  h_.log->begin_leader_epoch(2);
+  h_.append({}, 2);
+  h_.settle();
+  const Spans expected{{0, 0, 0}, {1, 1, 0}, {2, 2, 2}};
+  EXPECT_EQ(follow(), expected);
+  h_.lose_power();
+  h_.start();
+  h_.log->begin_leader_epoch(3);
+  EXPECT_EQ(follow(), expected);
+}
+
+TEST_F(Replication, FollowersReachTheEndOfALogThatEndsInAGap) {
+  fill(2);
+  h_.stop();
+  test::write_all(h_.partition("00000000000000000009.log"), "");
+  test::write_all(h_.partition("00000000000000000009.accepted-gap"), "");
+  h_.start();
+  h_.log->begin_leader_epoch(2);
+  EXPECT_EQ(follow(), (Spans{{0, 0, 1}, {1, 1, 1}, {2, 8, 1}}));
+  EXPECT_EQ(h_.log->read_for_follower(2, 0, /*first_batch_whole=*/false, true)->length, 0U);
+  h_.append({}, 2);
+  h_.settle();
+  EXPECT_EQ(follow(2), (Spans{{9, 9, 2}}));
+}
+
+TEST_F(Replication, AnOutdatedEpochFileIsRebuiltAfterACleanShutdown) {
+  for (int64_t offset = 0; offset < 4; ++offset) replicate(offset, offset < 2 ? 1 : 3);
+  restart_with_epochs("0\n1\n1 0\n");
+  EXPECT_EQ(follow(), (Spans{{0, 0, 1}, {1, 1, 1}, {2, 2, 3}, {3, 3, 3}}));
+  // The load does not notice an error before the last batches, so followers get the epochs of the file.
+  restart_with_epochs("0\n2\n1 0\n3 1\n");
+  EXPECT_EQ(follow(), (Spans{{0, 0, 1}, {1, 1, 3}, {2, 2, 3}, {3, 3, 3}}));
 }
 
 TEST_F(Replication, AWrongEpochBelowTheFirstSegmentDoesNotSurviveRecovery) {

@@ -1,0 +1,118 @@
+// The read path for followers, which can copy a log only if its batches agree with its leader epochs and reach its end.
+//
+// A follower sends the epoch of its last batch with each fetch, and truncates its log if the leader's epochs contradict
+// that. Apache Kafka also refuses a batch without an epoch, and both kinds stop at an epoch above the current one. A
+// response with such a batch is therefore a corrected copy. The CRC does not cover the epoch, and no file changes.
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "storage/format/placeholders.h"
+#include "storage/log/log_parts.h"
+
+namespace pelton::storage {
+namespace {
+
+// This bounds the time for which one read checks headers, and the size of a corrected copy.
+constexpr uint32_t kMaxCheckedBytes = uint32_t{4} << 20;
+
+bool contradicts_epochs(const proto::BatchView& batch, const LeaderEpochs& epochs) {
+  const int32_t own = batch.partition_leader_epoch();
+  if (is_placeholder(batch) && epochs.epoch_of(batch.base_offset()) != epochs.epoch_of(batch.last_offset()))
+    return true;
+  if (const int32_t listed = epochs.epoch_of(batch.last_offset()); listed >= 0) return own != listed;
+  // The leader reports that any epoch below its first one ends where that one begins.
+  return own < 0 || (own > 0 && !epochs.entries().empty() && own >= epochs.entries().front().epoch);
+}
+
+Result<bool> needs_correction(Log::Parts& log, const FileSlice& slice) {
+  HeaderReader headers(log.files, slice.file, slice.position, slice.position + slice.length);
+  ReadStep step = headers.next();
+  for (; step == ReadStep::kBatch; step = headers.next()) {
+    if (contradicts_epochs(headers.header(), log.epochs)) return true;
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  return false;
+}
+
+// Returns the whole batches of the slice, which was read for `offset`, with the leader epochs of the log.
+Result<std::vector<uint8_t>> corrected_batches(Log::Parts& log, const FileSlice& slice, int64_t offset) {
+  std::vector<uint8_t> out;
+  BatchReader batches(log.files, slice.file, slice.position, slice.position + slice.length);
+  ReadStep step = batches.next();
+  for (; step == ReadStep::kBatch; step = batches.next()) {
+    const proto::BatchView batch(batches.batch());
+    if (contradicts_epochs(batch, log.epochs)) {
+      if (is_placeholder(batch) && batch.base_offset() >= 0 && batch.next_offset() <= log.written_end.offset) {
+        // The follower may have received the placeholders for the earlier epochs already.
+        const bool resumes = out.empty() && log.epochs.epoch_of(offset - 1) != log.epochs.epoch_of(offset);
+        append_placeholders(resumes ? offset : batch.base_offset(), batch.next_offset(), log.epochs, out);
+        continue;
+      }
+      proto::set_partition_leader_epoch(batches.batch(), epoch_to_stamp(log.epochs, batch.last_offset()));
+    }
+    out.insert(out.end(), batch.bytes().begin(), batch.bytes().end());
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
+  if (out.empty()) return sys_error(EBADMSG);
+  return out;
+}
+
+// `batches` is not empty. The slice has no file, and keeps `place` only for counting the bytes that follow it.
+FileSlice slice_in_memory(const std::vector<uint8_t>& batches, const LogPosition& place) {
+  auto bytes = std::make_unique_for_overwrite<uint8_t[]>(batches.size());
+  std::ranges::copy(batches, bytes.get());
+  const proto::BatchView first(batches);
+  FileSlice slice;
+  slice.segment_base = place.segment_base;
+  slice.position = place.position;
+  slice.length = static_cast<uint32_t>(batches.size());
+  slice.first_batch_bytes = static_cast<uint32_t>(first.size());
+  slice.first_batch_offset = first.base_offset();
+  slice.copy = SliceCopy(bytes.release());
+  return slice;
+}
+
+// A follower advances only by batches, so it would never reach the end of a log whose last offsets are lost.
+Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset) {
+  const Result<Log::Parts::Found> found = log.find_batch(offset);
+  if (!found) return std::unexpected(found.error());
+  if (found->segment != nullptr) return FileSlice();
+  std::vector<uint8_t> placeholders;
+  append_placeholders(offset, offset + std::min(log.written_end.offset - offset, kMaxPlaceholderOffsets), log.epochs,
+                      placeholders);
+  return slice_in_memory(placeholders, log.written_end);
+}
+
+Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset) {
+  const Result<bool> needed = needs_correction(log, slice);
+  if (!needed) return std::unexpected(needed.error());
+  if (!*needed) return slice;
+  const Result<std::vector<uint8_t>> batches = corrected_batches(log, slice, offset);
+  if (!batches) return std::unexpected(batches.error());
+  return slice_in_memory(*batches, {offset, slice.segment_base, slice.position});
+}
+
+}  // namespace
+
+Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
+                                                           bool needed) {
+  Parts& log = *parts_;
+  const bool unchecked = offset < log.epochs.assigned_from();
+  // Apache Kafka's followers refuse more than segment.bytes at once, and a segment may be older than that limit.
+  max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
+  if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);
+  Result<FileSlice, proto::ErrorCode> read = log.read(offset, max_bytes, log.written_end, first_batch_whole, needed);
+  if (!read) return read;
+  const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
+  const bool may_be_gap = read->length == 0 && has_room && offset < log.written_end.offset;
+  if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
+  Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);
+  if (!slice) return log.unreadable(slice.error());
+  return std::move(*slice);
+}
+
+}  // namespace pelton::storage
