@@ -327,11 +327,14 @@ void FollowedPartition::back_off(proto::ErrorCode error) {
   }
   backoff_ms_ = std::clamp(backoff_ms_ * 3 / 2, kFirstPartitionBackoffMs, longest_partition_backoff_ms(here));
   const bool corrupt = error == proto::ErrorCode::kCorruptMessage;
-  if ((corrupt || now_ns - failing_since_ns_ >= ns_of_ms(kReportFailureAfterMs)) &&
+  const bool old_format = error == proto::ErrorCode::kUnsupportedForMessageFormat;
+  if ((corrupt || old_format || now_ns - failing_since_ns_ >= ns_of_ms(kReportFailureAfterMs)) &&
       !std::exchange(failure_logged_, true)) {
     shard_.failures_.tell("Cannot replicate {} from broker {} at offset {}: {}. Retrying; check {}",
                           partition_.id().directory_name(), partition_.leader_id(), offered_end_, proto::name(error),
-                          corrupt ? "the leader's copy for damage" : "the logs and disks of both brokers");
+                          old_format ? "the leader's copy for messages in format v0 or v1, which Pelton cannot store"
+                          : corrupt  ? "the leader's copy for damage"
+                                     : "the logs and disks of both brokers");
   }
   pause(ns_of_ms(backoff_ms_));
 }

@@ -120,7 +120,8 @@ class Log {
 
   // Appends a leader's batches unchanged. They may have gaps, be empty and have any size. It stops without an error at
   // an incomplete batch or one with a leader epoch above `max_leader_epoch`. The bytes must stay as for append().
-  // Errors: kCorruptMessage, kOffsetOutOfRange (a batch begins below next_offset()) and kKafkaStorageError.
+  // Errors: kCorruptMessage, kOffsetOutOfRange (a batch begins below next_offset()), kKafkaStorageError and
+  // kUnsupportedForMessageFormat (a message in format v0 or v1).
   ReplicatedAppend append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms);
   // Removes every batch with an offset at or above `offset`, and the leader epochs that begin there or later. If no
   // batch is affected, that is done on return. Otherwise truncating() is true until the change is durable and
@@ -148,6 +149,10 @@ class Log {
   // needed: the reader gets on only with this slice. Any other is empty too when slices pin many files already.
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed = true);
+  // Like read() up to the written end, but with batches that every follower can append (follower_read.cc). If these
+  // differ from the stored ones, the slice has only its `copy`, and may be slightly longer than max_bytes.
+  Result<FileSlice, proto::ErrorCode> read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
+                                                        bool needed);
   // Where `offset`'s batch begins; for counting the bytes between two offsets without reading them.
   // nullopt when it is not in the log.
   std::optional<LogPosition> position_of(int64_t offset);

@@ -443,6 +443,9 @@ class Loader {
     parts_.log_start_offset = start;
     parts_.written_end = {parts_.next_offset, parts_.active().base_offset(), parts_.active().size()};
     parts_.synced_end = parts_.written_end;
+    if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
+      return failed(done.error());
+    }
     if (parts_.epochs.truncate_from_end(parts_.next_offset)) parts_.epochs_dirty = true;
     if (parts_.epochs.truncate_from_start(start)) parts_.epochs_dirty = true;
     if (!parts_.producers) {

@@ -48,7 +48,7 @@ void append_number(std::string& out, T value) {
 
 std::optional<storage::AbortedTransaction> IndexChecker::follow_transaction(
     const proto::BatchView& batch, const storage::AbortedTransaction* indexed) {
-  if (!batch.transactional() || batch.count() == 0) return std::nullopt;
+  if (!batch.transactional() || !batch.has_producer_id() || batch.count() == 0) return std::nullopt;
   Producer& producer = producers_[batch.producer_id()];
   if (!batch.control()) {
     if (producer.first_offset < 0) producer.first_offset = *open_.insert(batch.base_offset()).first;
@@ -107,8 +107,7 @@ Outcome<IndexFaults> IndexChecker::check(const SegmentPlan& segment, SegmentByte
         times->advance();
       }
     }
-    const int32_t epoch = batch.partition_leader_epoch();
-    if (epoch > epochs_.latest()) epochs_.assign(epoch, batch.base_offset());
+    epochs_.add(batch.partition_leader_epoch(), batch.base_offset(), batch.last_offset());
     const auto known = batch.control() ? indexed.find(batch.base_offset()) : indexed.end();
     if (auto entry = follow_transaction(batch, known == indexed.end() ? nullptr : known->second)) {
       aborts.push_back(*entry);

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
+#include "tools/cli/log_epochs.h"
 #include "tools/cli/log_plan.h"
 
 namespace pelton::cli::logs {
@@ -28,7 +28,7 @@ class IndexChecker {
   // `bytes` must consist of valid batches.
   Outcome<IndexFaults> check(const SegmentPlan& segment, SegmentBytes& bytes);
   // Returns the leader epochs of the batches so far.
-  [[nodiscard]] const storage::LeaderEpochs& epochs() const { return epochs_; }
+  [[nodiscard]] const EpochRuns& epochs() const { return epochs_; }
 
  private:
   struct Producer {
@@ -41,7 +41,7 @@ class IndexChecker {
                                                                 const storage::AbortedTransaction* indexed);
 
   const PartitionPlan* plan_;
-  storage::LeaderEpochs epochs_;
+  EpochRuns epochs_;
   std::map<int64_t, Producer> producers_;
   std::set<int64_t> open_;  // These are the first offsets of the open transactions.
 };

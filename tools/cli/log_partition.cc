@@ -78,7 +78,7 @@ class PartitionChecker {
       index_faults_.clear();
       for (const SegmentPlan& segment : plan_.segments) {
         if (segment.removed) continue;
-        Outcome<SegmentBytes> bytes = segment.repaired(plan_.markers);
+        Outcome<SegmentBytes> bytes = segment.repaired(plan_.markers, plan_.epochs);
         Outcome<> checked = bytes ? check_indexes(*indexes, segment, *bytes) : std::unexpected(bytes.error());
         if (!checked) return checked;
       }
@@ -158,6 +158,7 @@ class PartitionChecker {
   Outcome<> scan_segments(IndexChecker& indexes) {
     std::vector<SegmentScan> scans;
     std::vector<uint64_t> sizes;
+    EpochRuns runs;
     bool intact = true;
     for (size_t i = 0; i < plan_.segments.size(); ++i) {
       const SegmentPlan& segment = plan_.segments[i];
@@ -179,9 +180,12 @@ class PartitionChecker {
       intact = intact && scan->holes.empty() && scan->fixes.empty();
       if (Outcome<> checked = intact ? check_indexes(indexes, segment, *bytes) : Outcome<>(); !checked) return checked;
       compacted_ = compacted_ || scan->compacted;
+      runs.add(scan->epochs);
       sizes.push_back(bytes->size());
       scans.push_back(std::move(*scan));
     }
+    // Only the checkpoint knows where an epoch began among lost offsets.
+    plan_.epochs = epochs_ && runs.agree_with(*epochs_, log_start_) ? *epochs_ : runs.epochs();
     for (size_t i = 0; i < scans.size() && !plan_.segments[i].removed; ++i) judge(i, std::move(scans[i]), sizes);
     return {};
   }
@@ -276,6 +280,8 @@ class PartitionChecker {
       if (deleted || durable_end_ <= log_start_) return;
       const Loss loss{durable_end_ - log_start_, durable_end_ - log_start_, 0, false};
       plan_.segments.push_back({.base_offset = durable_end_});
+      // A log that begins after its checkpointed start would look like a new loss.
+      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
       plan_.loss.add(loss);
       plan_.note(Kind::kDamage, plan_.path, "there are no segment files",
                  fmt::format("give up offsets {} to {} ({})", log_start_, durable_end_ - 1, loss.text()));
@@ -355,16 +361,10 @@ class PartitionChecker {
     return {};
   }
 
-  void check_epochs(const storage::LeaderEpochs& actual) {
-    const auto is_listed = [&](const storage::LeaderEpochEntry& entry) {
-      return entry.start_offset < log_start_ || epochs_->epoch_of(entry.start_offset) == entry.epoch;
-    };
-    if (epochs_ && std::ranges::all_of(actual.entries(), is_listed) &&
-        (!epochs_->entries().empty() || actual.entries().empty() || end_ <= log_start_)) {
-      return;
-    }
+  void check_epochs(const EpochRuns& actual) {
+    if (epochs_ && actual.agree_with(*epochs_, log_start_)) return;
     const std::string path = path_of(storage::kLeaderEpochCheckpoint);
-    plan_.replacements[path] = storage::format_leader_epochs(actual.entries());
+    plan_.replacements[path] = storage::format_leader_epochs(actual.epochs().entries());
     plan_.note(clean_ ? Kind::kDamage : Kind::kLeftover, path, "the file is missing or does not match the batches",
                "rebuild it");
   }

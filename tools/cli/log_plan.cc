@@ -4,25 +4,10 @@
 
 #include <algorithm>
 
-#include "proto/records/batch_builder.h"
-#include "proto/records/thinned_batch.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/placeholders.h"
 
 namespace pelton::cli::logs {
-namespace {
-
-// Appends a batch without records, as compaction leaves them. It has no leader epoch, because an epoch may have begun
-// within its offsets, and a consumer would take a wrong one for a truncation.
-void append_placeholder(int64_t first_offset, int64_t end_offset, std::vector<uint8_t>& out) {
-  if (first_offset >= end_offset) return;
-  proto::BatchBuilder builder({.base_offset = first_offset});
-  builder.append_at(static_cast<int32_t>(end_offset - first_offset - 1), proto::kNoTimestamp, {}, {});
-  std::vector<uint8_t> batch;
-  const bool built = builder.build(batch) && proto::ThinnedBatch(proto::BatchView(batch), std::nullopt).finish(out);
-  CHECK(built, "a batch without compression cannot fail");
-}
-
-}  // namespace
 
 void Loss::add(const Loss& other) {
   offsets += other.offsets;
@@ -41,7 +26,7 @@ Outcome<SegmentBytes> SegmentPlan::replayed() const {
   return bytes;
 }
 
-Outcome<SegmentBytes> SegmentPlan::repaired(const Markers& markers) const {
+Outcome<SegmentBytes> SegmentPlan::repaired(const Markers& markers, const storage::LeaderEpochs& epochs) const {
   std::vector<Edit> edits;
   edits.reserve(fixes.size() + holes.size());
   for (const HeaderFix& fix : fixes) edits.push_back(fix.edit);
@@ -49,11 +34,13 @@ Outcome<SegmentBytes> SegmentPlan::repaired(const Markers& markers) const {
     Edit& edit = edits.emplace_back(hole.begin, hole.end);
     int64_t next = hole.first_offset;
     for (auto marker = markers.lower_bound(next); marker != markers.lower_bound(hole.end_offset); ++marker) {
-      append_placeholder(next, marker->first, edit.bytes);
+      storage::append_placeholders(next, marker->first, epochs, edit.bytes);
       edit.bytes.insert(edit.bytes.end(), marker->second.begin(), marker->second.end());
+      proto::set_partition_leader_epoch(MutableBytes(edit.bytes).last(marker->second.size()),
+                                        storage::epoch_to_stamp(epochs, marker->first));
       next = marker->first + 1;
     }
-    append_placeholder(next, hole.end_offset, edit.bytes);
+    storage::append_placeholders(next, hole.end_offset, epochs, edit.bytes);
   }
   std::ranges::sort(edits, {}, &Edit::begin);
   Outcome<SegmentBytes> bytes = replayed();

@@ -52,7 +52,7 @@ struct SegmentPlan {
   [[nodiscard]] bool rewritten() const { return !holes.empty() || !fixes.empty() || source.empty(); }
   [[nodiscard]] Outcome<SegmentBytes> replayed() const;
   // Returns the segment with markers and empty batches in the place of its holes, so that no offset is missing.
-  [[nodiscard]] Outcome<SegmentBytes> repaired(const Markers& markers) const;
+  [[nodiscard]] Outcome<SegmentBytes> repaired(const Markers& markers, const storage::LeaderEpochs& epochs) const;
 };
 
 // Maps paths to their new contents. A file without contents is removed.
@@ -65,6 +65,7 @@ struct PartitionPlan {
   std::vector<Finding> findings;
   std::vector<SegmentPlan> segments;
   Markers markers;
+  storage::LeaderEpochs epochs;  // The batches that replace lost offsets get their leader epochs from here.
   Replacements replacements;
   // These checkpoint files get another offset for the partition.
   std::vector<std::pair<std::string, int64_t>> checkpoints;

@@ -149,7 +149,7 @@ Outcome<> repair_partition(const PartitionPlan& plan) {
     set_activity("repairing " + path);
     if (segment.rewritten()) {
       // A broker rebuilds a missing index, but may trust an outdated one.
-      Outcome<SegmentBytes> bytes = segment.repaired(plan.markers);
+      Outcome<SegmentBytes> bytes = segment.repaired(plan.markers, plan.epochs);
       if (!bytes) return std::unexpected(bytes.error());
       remove(segment, storage::kOffsetIndexSuffix);
       remove(segment, storage::kTimeIndexSuffix);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "proto/records/crc32c.h"
+#include "storage/format/placeholders.h"
 #include "storage/log/kept_files.h"
 
 namespace pelton::cli::logs {
@@ -26,6 +27,7 @@ struct Head {
   int32_t epoch = 0;
   uint32_t crc = 0;
   bool plausible = false;
+  bool placeholder = false;
 };
 
 std::optional<Head> head_at(SegmentBytes& bytes, uint64_t position) {
@@ -121,13 +123,15 @@ class Scanner {
     const auto valid = proto::validate(batch, {proto::BatchOrigin::kLog, false});
     if (!valid) return set_foreign(fmt::format("an unknown variant of format v2 ({})", to_string(valid.error())));
     const bool decodable = head.count == 0 || proto::check_records(*valid, proto::BatchOrigin::kLog, SIZE_MAX);
+    head.placeholder = storage::is_placeholder(*valid);
     if (head.base_offset != scan_.next_offset && !settle_base_offset(head)) {
       return drop(head.end, "the batch has a base offset that contradicts its neighbors", head.count);
     }
     if (head.span > limits_.end_offset - head.base_offset) return set_foreign("offsets that do not fit its segment");
     if (!decodable) {
       const bool begins_hole = !in_hole();
-      drop(head.end, "the records of the batch cannot be decoded", head.count, head.base_offset + head.span);
+      drop(head.end, "the records of the batch cannot be decoded", std::max(head.count, 0),
+           head.base_offset + head.span);
       if (begins_hole) scan_.holes.back().undecodable = true;
       return;
     }
@@ -153,7 +157,8 @@ class Scanner {
     return !has_next || room < head.span || following >= head.base_offset + head.span;
   }
 
-  // The CRC does not cover the leader epoch either. The batches that replace lost offsets have none.
+  // The CRC does not cover the leader epoch either. Earlier releases wrote none into the batches that
+  // replace lost offsets.
   void settle_epoch(Head& head) {
     if (head.epoch == proto::kNoPartitionLeaderEpoch) return;
     const std::optional<Head> next = head_at(bytes_, head.end);
@@ -215,8 +220,8 @@ class Scanner {
     } else if (head.base_offset > scan_.next_offset) {
       scan_.compacted = true;
     }
-    const bool placeholder = head.count == 0 && head.epoch < 0;
-    if (head.count < head.span && !placeholder) scan_.compacted = true;
+    if (head.count < head.span && !head.placeholder) scan_.compacted = true;
+    scan_.epochs.add(head.epoch, head.base_offset, head.base_offset + head.span - 1);
     scan_.next_offset = head.base_offset + head.span;
     scan_.records += head.count;
     position_ = head.end;

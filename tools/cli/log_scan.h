@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/format/leader_epochs.h"
+#include "tools/cli/log_epochs.h"
 #include "tools/cli/log_segment_bytes.h"
 
 namespace pelton::cli::logs {
@@ -42,6 +43,7 @@ struct SegmentScan {
   std::vector<HeaderFix> fixes;
   int64_t next_offset = 0;  // This is the offset after the last valid batch, or the base offset.
   int64_t records = 0;
+  EpochRuns epochs;
   bool compacted = false;  // Offsets are missing within or between valid batches.
   // If this is not empty, the scan has ended at an intact batch that Pelton cannot read.
   std::string foreign;

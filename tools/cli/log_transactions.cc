@@ -25,7 +25,7 @@ class MarkerPlanner {
     if (Outcome<> checked = doubt_incomplete_indexes(); !checked) return checked;
     for (const SegmentPlan& segment : plan_.segments) {
       if (segment.removed) continue;
-      Outcome<SegmentBytes> bytes = segment.repaired({});
+      Outcome<SegmentBytes> bytes = segment.repaired({}, plan_.epochs);
       if (!bytes) return std::unexpected(bytes.error());
       Outcome<> walked = for_each_header(*bytes, [&](const proto::BatchView& batch, uint64_t) { take(batch); });
       if (!walked) return walked;
@@ -79,7 +79,7 @@ class MarkerPlanner {
     for (const SegmentPlan& segment : plan_.segments) {
       if (segment.holes.empty()) continue;
       bool complete = true;
-      Outcome<SegmentBytes> bytes = segment.repaired({});
+      Outcome<SegmentBytes> bytes = segment.repaired({}, plan_.epochs);
       if (!bytes) return std::unexpected(bytes.error());
       Outcome<> walked = for_each_header(*bytes, [&](const proto::BatchView& batch, uint64_t) {
         if (!batch.control() || batch.has_delete_horizon()) return;

@@ -29,6 +29,7 @@ log_sources = files(
   'log_commands.cc',
   'log_directory.cc',
   'log_dump.cc',
+  'log_epochs.cc',
   'log_identity.cc',
   'log_indexes.cc',
   'log_journal.cc',

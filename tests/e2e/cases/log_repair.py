@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import shutil
 import struct
 import time
@@ -307,6 +308,27 @@ def journal_after_apache_kafka(context):
     expect_equal(max(positions(folder / "logged-0" / f"{0:020}.log")), ends[0] - 3, "the last offset")
 
 
+@case(brokers=_PELTON)
+def leader_epochs_of_lost_offsets(context):
+    """Placeholders get the epochs of the checkpoint, or those of the batches if the checkpoint contradicts them."""
+    broker = context.own(_NO_JOURNAL)
+    fill(broker, "epochs", 2, count=10)
+    broker.stop()
+    for partition, listed in enumerate(("0\n3\n0 0\n1 4\n2 6\n", "0\n3\n0 0\n2 6\n3 9\n")):
+        path = segment(broker, f"epochs-{partition}")
+        at = positions(path)
+        for offset in range(6, 10):
+            flip(path, at[offset] + 15, 2)
+        for offset in range(3, 7):
+            flip(path, at[offset] + 100)
+        (path.parent / "leader-epoch-checkpoint").write_text(listed)
+    log_tool.repair(broker.data_dir)
+    for partition, expected in enumerate(([("3..3", "0"), ("4..5", "1"), ("6..6", "2")], [("3..6", "0")])):
+        dump = log_tool.run("dump", broker.data_dir / f"epochs-{partition}")
+        expect_equal(re.findall(r"offsets=(\S+) records=0 .* leader-epoch=(\S+)", dump), expected, "placeholders")
+    expect_equal((path.parent / "leader-epoch-checkpoint").read_text(), "0\n2\n0 0\n2 7\n", "the rebuilt checkpoint")
+
+
 def _transaction_log(later_epoch=0):
     """Producer 1 aborts and then commits, and producer 2 commits and then aborts. Their first markers are 2 and 3."""
     log = hand_made.Log(int(time.time() * 1000))
@@ -338,6 +360,7 @@ def _expect_outcomes(broker, topic_id, partition=0):
     expect_equal((aborted, response["LastStableOffset"]), ([(1, 0), (2, 5)], 9), "aborted transactions, stable offset")
     markers = [(each["base"], each["producer"][0], each["records"][0][3][-1]) for each in found]
     expect_equal(markers, [(2, 1, 0), (3, 2, 1), (6, 1, 1), (7, 2, 0)], "markers")
+    expect_equal({each["leader epoch"] for each in found}, {0}, "the leader epochs of the markers")
 
 
 @case(brokers=_PELTON)
