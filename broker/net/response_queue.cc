@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/net/connection_set.h"
+#include "broker/partition/partition_set.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_failure_listener.h"
 #include "storage/log/append_queue.h"
@@ -137,7 +138,10 @@ void ResponseQueue::report_disk_failure(Reply& reply) {
   auto unread = std::ranges::find(reply.ranges(), fault.file, &ReplyRange::file);
   if (unread == reply.ranges().end() || unread->home == nullptr) return;
   const SysError error{fault.error};
-  if (storage::says_disk_failed(error)) here_.log_dir_failures->report(here_, *unread->home, error);
+  if (!storage::says_disk_failed(error) || here_.log_dir_failures->report(here_, *unread->home, error)) return;
+  for (ShardId id = 0; here_.config.cluster.enabled && id < here_.shard.count(); ++id) {
+    here_.peer(id).partitions->report_unreadable_file(here_.shard, fault.file);
+  }
 }
 
 uint64_t ResponseQueue::max_unsent_bytes() const {

@@ -65,6 +65,7 @@ class DurableMarks {
   void release(Slot slot) { free_.push_back(slot); }
   // Written when this returns, if it can be.
   void note_failed_sync();
+  bool sync_failed() const { return sync_failed_; }
   // Writes what has changed. What cannot be written now (a full disk) goes with the next call.
   void flush();
   // Does the same without blocking. The object must not be destroyed while writing() is true.

@@ -15,7 +15,9 @@ size_t Log::Parts::segment_index(int64_t offset) const {
 }
 
 std::unexpected<ErrorCode> Log::Parts::unreadable(SysError error) {
-  if (says_disk_failed(error)) observer.on_read_failed(error);
+  // Another replica may be able to serve what this one cannot.
+  const bool is_local = config.replicated && (error.code == EBADMSG || is_transient(error));
+  if (is_local || says_disk_failed(error)) observer.on_read_failed(error);
   return std::unexpected(ErrorCode::kKafkaStorageError);
 }
 
@@ -42,7 +44,11 @@ Result<Log::Parts::Found> Log::Parts::find_batch(int64_t offset) {
     if (segment == &active() || !segment->removed()) return Found{segment, place};
   }
   for (size_t i = segment_index(offset); i < segments.size(); ++i) {
-    if (i + 1 < segments.size() && segments[i]->removed()) continue;
+    if (i + 1 < segments.size() && segments[i]->removed()) {
+      if (!config.replicated) continue;
+      fail({ENOENT});  // The next load finds the gap, and the replica then fills it.
+      return sys_error(ENOENT);
+    }
     Result<std::optional<BatchPlace>> place = segments[i]->locate(offset, segments[i]->written());
     if (!place) return std::unexpected(place.error());
     if (*place) return Found{segments[i].get(), **place};
@@ -73,7 +79,7 @@ Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes
   }
   if (!storage.descriptors->may_pin(segment, needed)) {
     if (!needed) return slice;
-    return unreadable({EMFILE});
+    return std::unexpected(ErrorCode::kKafkaStorageError);
   }
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());

@@ -223,7 +223,8 @@ std::vector<DeletionReason> Log::Parts::find_expired(int64_t now_ms, int64_t hig
     excess -= std::min(excess, segment.size());
     if (!over && !before_start) {
       if (!config.delete_policy || config.retention_ms < 0) break;
-      SegmentAge age = age_of(*this, segment, now_ms, read_budget);
+      // An empty segment stands for missing ones, and has no age of its own.
+      SegmentAge age = segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(*this, segment, now_ms, read_budget);
       if (age == SegmentAge::kKept) break;
       // The file may be put back, so the log start passes it only when a later segment is deleted.
       if (age == SegmentAge::kFileRemoved) continue;

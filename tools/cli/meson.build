@@ -24,6 +24,7 @@ sources = files(
 )
 # The log commands work on a broker's files. They form a unit of their own, because only they need the broker's code.
 log_sources = files(
+  'log_adopt.cc',
   'log_backup.cc',
   'log_catalog.cc',
   'log_commands.cc',
