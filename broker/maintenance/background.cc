@@ -153,7 +153,9 @@ void Background::on_checkpoint() {
 // the first round without one.
 bool Background::joins_round() {
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  const bool wrote = std::exchange(writes_seen_, here_.storage.counters.writes) != here_.storage.counters.writes;
+  // A follower raises its log start without a write, and deleted records would return if it restarted with the old one.
+  const uint64_t writes = here_.storage.counters.writes + here_.storage.counters.log_starts_raised;
+  const bool wrote = std::exchange(writes_seen_, writes) != writes;
   const bool wrote_before = std::exchange(wrote_before_, wrote);
   if (here_.config.cluster.enabled && !wrote && !wrote_before && now_ns < may_skip_until_ns_) return false;
   may_skip_until_ns_ = now_ns + ns_of_ms(configured_interval_ms(here_.config));

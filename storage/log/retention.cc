@@ -262,6 +262,7 @@ int Log::Parts::apply_retention(int64_t now_ms, int64_t high_watermark) {
 void Log::Parts::set_log_start_offset(int64_t offset) {
   if (offset <= log_start_offset || truncation) return;
   log_start_offset = std::min(offset, next_offset);
+  ++storage.counters.log_starts_raised;
   if (epochs.truncate_from_start(log_start_offset)) epochs_dirty = true;
 }
 
