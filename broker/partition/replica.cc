@@ -216,21 +216,24 @@ void ReplicaShard::find_positions(Replica& replica) {
     if (!missing) return;
     if (missing->path.empty()) files.give_back(missing->file);
   }
-  if (!replica.is_linked()) waiting_.push_back(replica);
-  if (!reading_) read_for_waiting();
+  if (replica.is_linked()) return;
+  DiskQueue& queue = queues_[replica.partition_.log().home()];
+  queue.storage = &here_.storage;
+  queue.waiting.push_back(replica);
+  if (!queue.reading) read_for_waiting(queue);
 }
 
-void ReplicaShard::read_for_waiting() {
-  reading_ = true;
-  auto resume = [](void* self) { static_cast<ReplicaShard*>(self)->read_for_waiting(); };
-  while (!waiting_.empty()) {
-    Replica& replica = waiting_.front();
-    if (!storage::run_lookup(here_.storage, cold_, this, resume, [&] { replica.find_positions(); })) return;
-    waiting_.pop_front();
+void ReplicaShard::read_for_waiting(DiskQueue& queue) {
+  queue.reading = true;
+  auto resume = [](void* self) { read_for_waiting(*static_cast<DiskQueue*>(self)); };
+  while (!queue.waiting.empty()) {
+    Replica& replica = queue.waiting.front();
+    if (!storage::run_lookup(*queue.storage, queue.cold, &queue, resume, [&] { replica.find_positions(); })) return;
+    queue.waiting.pop_front();
     replica.partition_.tell_watches();
   }
-  cold_.reset();
-  reading_ = false;
+  queue.cold.reset();
+  queue.reading = false;
 }
 
 }  // namespace pelton::broker

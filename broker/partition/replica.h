@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -94,15 +95,20 @@ class ReplicaShard {
  private:
   friend class Replica;
 
+  // These replicas need one disk. The read does not belong to a replica, which may be deleted at any time.
+  struct DiskQueue {
+    storage::ShardStorage* storage = nullptr;
+    IntrusiveList<Replica, ReplicaShard> waiting;
+    std::unique_ptr<storage::ColdRead> cold;
+    bool reading = false;
+  };
+
   void find_positions(Replica& replica);
-  void read_for_waiting();
+  static void read_for_waiting(DiskQueue& queue);
 
   BrokerShard& here_;
   StallWatch stalls_;
-  // These replicas need the disk. The read belongs to the shard, because a replica may be deleted at any time.
-  IntrusiveList<Replica, ReplicaShard> waiting_;
-  std::unique_ptr<storage::ColdRead> cold_;
-  bool reading_ = false;
+  std::map<const storage::LogDir*, DiskQueue> queues_;  // A disk that hangs delays only its own replicas.
 };
 
 IsrContext isr_context(const BrokerShard& here);
