@@ -28,6 +28,18 @@ tests:
           - exp_labels: {instance: a, directory: /bad, severity: critical}
             exp_annotations: {summary: "/bad is offline on a. Repair the disk, then restart."}
 
+  - name: A gap that is repaired soon is tolerated, and a cut of committed records is not.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_impaired_replicas{instance="a",cause="missing_segments"}', values: 1x10 0x9 1x30}
+      - {series: 'pelton_committed_truncations_total{instance="a"}', values: 0x2 1x50}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="PeltonCommittedRecordsTruncated"}', value: 1}]
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+      - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="PeltonSegmentsMissing"}', value: 1}]}
+
   - name: The first storage error fires, although its series is new.
     interval: 1m
     input_series:
