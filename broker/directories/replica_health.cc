@@ -64,6 +64,7 @@ ReplicaHealth::ReplicaHealth(BrokerShard& here)
       impaired_(here.shard.loop(), LogLevel::kWarn, "replicas cannot work on this shard"),
       recovered_(here.shard.loop(), LogLevel::kInfo, "replicas work again on this shard") {
   here.partitions->add_listener(*this);
+  here.partitions->read_watch().start();
 }
 
 ReplicaHealth::~ReplicaHealth() {
@@ -72,8 +73,13 @@ ReplicaHealth::~ReplicaHealth() {
 
 void ReplicaHealth::on_impaired(Partition& partition, Impairment cause) {
   Trouble& trouble = troubles_[{partition.topic_id(), partition.id().partition}];
-  if (std::exchange(trouble.active, true)) return;
   Loop& loop = here_.shard.loop();
+  if (std::exchange(trouble.active, true)) {
+    // A probe only writes, so it would succeed while the reads still hang.
+    const uint64_t retry_ns = loop.now_ns() + ns_of_ms(kFirstAbsenceMs);
+    if (cause == Impairment::kUnreadable) trouble.next_ns = std::max(trouble.next_ns, retry_ns);
+    return;
+  }
   const bool has_grace = trouble.episodes == 0 && cause == Impairment::kNoResources;
   const int64_t absence_ms = kFirstAbsenceMs << std::min(trouble.episodes++, kMaxDoublings);
   trouble.cause = cause;

@@ -139,9 +139,7 @@ void ResponseQueue::report_disk_failure(Reply& reply) {
   if (unread == reply.ranges().end() || unread->home == nullptr) return;
   const SysError error{fault.error};
   if (!storage::says_disk_failed(error) || here_.log_dir_failures->report(here_, *unread->home, error)) return;
-  for (ShardId id = 0; here_.config.cluster.enabled && id < here_.shard.count(); ++id) {
-    here_.peer(id).partitions->report_unreadable_file(here_.shard, fault.file);
-  }
+  if (here_.config.cluster.enabled) here_.partitions->read_watch().report({&fault.file, 1});
 }
 
 uint64_t ResponseQueue::max_unsent_bytes() const {

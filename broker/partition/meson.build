@@ -8,6 +8,7 @@ sources = files(
   'partition.cc',
   'partition_set.cc',
   'partition_set_cluster.cc',
+  'read_watch.cc',
   'replica.cc',
   'stall_watch.cc',
   'watch_turns.cc',

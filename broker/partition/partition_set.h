@@ -7,7 +7,6 @@
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -26,6 +25,7 @@
 #include "broker/metadata/snapshot.h"
 #include "broker/partition/directory_choice.h"
 #include "broker/partition/partition.h"
+#include "broker/partition/read_watch.h"
 #include "broker/partition/replica_key.h"
 #include "broker/partition/replica_listener.h"
 #include "reactor/core/timer_wheel.h"
@@ -71,8 +71,7 @@ class PartitionSet final : private PartitionOwner {
   // Returns false if the call has to be repeated later.
   bool discard(Partition& partition, storage::LogRemoval::Files files);
   void report_impairment(Partition& partition, Impairment cause) override;
-  // Reports the replica with this segment descriptor as unreadable, if it belongs to this shard. Any shard may call it.
-  void report_unreadable_file(Shard& from, FileFd file);
+  ReadWatch& read_watch() { return read_watch_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition);
 
@@ -166,7 +165,6 @@ class PartitionSet final : private PartitionOwner {
   };
   bool was_moving(Uuid topic_id, int32_t index) const;
   bool is_verified(const TopicInfo& topic, const PartitionInfo& info, Origin origin, const storage::LogDir* home) const;
-  void find_unreadable_file(Shard&);
   std::pair<Origin, storage::LogDir*> place_missing(const TopicInfo& topic, const PartitionInfo& info);
   Result<void, std::string> add_new(const TopicInfo& topic, const PartitionInfo& info);
   // home: the directory that it was found in, or that the catalog names; null: one that is not there.
@@ -225,8 +223,7 @@ class PartitionSet final : private PartitionOwner {
   std::set<std::string> unremoved_;             // A failed disk has kept traces of logs with these names.
   std::set<ReplicaKey> discarded_;              // The empty logs of these replicas have not been added yet.
   std::vector<storage::FutureLog> future_logs_;
-  std::atomic<FileFd> unreadable_file_{-1};  // It is set while find_unreadable_file_ is in flight.
-  Message find_unreadable_file_ = Message::bind<&PartitionSet::find_unreadable_file>(this);
+  ReadWatch read_watch_{here_};
   FileUsers file_users_;
   Timer add_freed_ = Timer::bind<&PartitionSet::add_freed>(this);
   mutable std::mutex unusable_mutex_;

@@ -59,19 +59,6 @@ void PartitionSet::report_impairment(Partition& partition, Impairment cause) {
   for (ReplicaListener* listener : listeners_) listener->on_impaired(partition, cause);
 }
 
-void PartitionSet::report_unreadable_file(Shard& from, FileFd file) {
-  FileFd none = -1;
-  if (unreadable_file_.compare_exchange_strong(none, file)) from.send(here_.shard.id(), find_unreadable_file_);
-}
-
-void PartitionSet::find_unreadable_file(Shard& /*shard*/) {
-  const FileFd file = unreadable_file_.exchange(-1);
-  if (here_.stopping) return;
-  for_each([&](Partition& partition) {
-    if (partition.log().has_file(file)) report_impairment(partition, Impairment::kUnreadable);
-  });
-}
-
 void PartitionSet::announce_condition(Partition& partition) {
   for (ReplicaListener* listener : listeners_) listener->on_condition_changed(partition);
 }

@@ -137,6 +137,13 @@ struct Pipe {
   int in = -1;   // the end that is written
 };
 
+struct StalledReads {
+  void add(FileFd file, const char* path) { path != nullptr ? paths.push_back(path) : files.push_back(file); }
+
+  std::vector<FileFd> files;
+  std::vector<std::string> paths;
+};
+
 class Io {
  public:
   virtual ~Io() = default;
@@ -233,6 +240,8 @@ class Io {
     read_ahead(around.file, around.position, around.length);
     read(around.file, position, op);
   }
+  // Returns the unfinished reads and lookups of each disk that has completed none during the last `calls` calls.
+  virtual StalledReads stalled_reads(uint32_t /*calls*/) { return {}; }
   // Asks that the range, of less than 4 GiB, be written to the disk, off the shard's path. Nothing is told; the file
   // may be closed meanwhile. False: it was not asked for, since the disk has not taken the last one yet.
   virtual bool write_back(FileRange range) {

@@ -70,6 +70,7 @@ class EpollIo : public LinuxIo {
   void look_up(const char* path, Op& op) override;
   void read(FileFd file, uint64_t position, ReadOp& op) override;
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
+  StalledReads stalled_reads(uint32_t calls) override { return workers_.stalled_reads(calls); }
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
   bool write_back(FileRange range) override;
   void write(FileFd file, uint64_t position, WriteOp& op) override;

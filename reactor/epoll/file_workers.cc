@@ -111,6 +111,7 @@ bool FileWorkers::submit(const FileJob& job) {
   entry.disk = is_read(job) ? &disks_[disk_id] : nullptr;
   (job.kind == JobKind::kReadAhead ? entry.disk->hints : is_read(job) ? entry.disk->reads : writes_).push_back(entry);
   ++(is_read(job) ? entry.disk->active : active_writes_);
+  if (is_read(job) && job.done != nullptr) ++entry.disk->awaited;
   size_t useful_threads = active_writes_;
   for (const auto& [id, disk] : disks_) useful_threads += std::min<size_t>(disk.active, most_reads_);
   lock.unlock();
@@ -134,6 +135,17 @@ void FileWorkers::collect(ReadyList& ended) {
     ended.push_back(*entry.job.done);
   }
   unused_.splice(unused_.begin(), finished_);
+}
+
+StalledReads FileWorkers::stalled_reads(uint32_t calls) {
+  StalledReads found;
+  std::lock_guard lock(mutex_);
+  for (auto& [id, disk] : disks_) disk.idle_calls += disk.awaited > 0 ? 1 : 0;
+  for (const Entry& entry : entries_) {
+    if (entry.disk == nullptr || entry.disk->idle_calls <= calls || entry.job.done == nullptr) continue;
+    found.add(entry.job.range.file, entry.job.path);
+  }
+  return found;
 }
 
 void FileWorkers::start_thread() {
@@ -189,8 +201,13 @@ void FileWorkers::run(Entry& entry, std::unique_lock<std::mutex>& lock) {
   if (entry.disk != nullptr) {
     --running_reads_;
     --entry.disk->running;
+    if (entry.job.done != nullptr) {
+      --entry.disk->awaited;
+      entry.disk->idle_calls = 0;
+    }
   }
   --(entry.disk != nullptr ? entry.disk->active : active_writes_);
+  entry.disk = nullptr;
   bool is_first = finished_.empty();
   finished_.push_back(entry);
   if (!is_first) return;

@@ -60,6 +60,7 @@ class FileWorkers {
   // Returns false if the job was a hint and has been dropped.
   bool submit(const FileJob& job);
   void collect(ReadyList& ended);
+  StalledReads stalled_reads(uint32_t calls);
   // Returns whether another read might have to wait for a thread.
   bool reads_are_full() const { return unfinished_reads_ >= most_reads_; }
 
@@ -67,7 +68,7 @@ class FileWorkers {
   struct Disk;
   struct Entry : ListHook<> {
     FileJob job;
-    Disk* disk = nullptr;  // It is set only for reads.
+    Disk* disk = nullptr;  // It is set only for reads that have not ended.
     int32_t result = 0;
   };
 
@@ -76,6 +77,8 @@ class FileWorkers {
     IntrusiveList<Entry> hints;
     size_t active = 0;  // It counts queued and running reads.
     size_t running = 0;
+    size_t awaited = 0;       // It counts the active reads that are no hints.
+    uint32_t idle_calls = 0;  // These calls of stalled_reads() have found such a read since the last one ended.
   };
 
   void start_thread();

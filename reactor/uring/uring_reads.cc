@@ -2,6 +2,9 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
+#include <utility>
+
 #include "reactor/linux/disk_id.h"
 #include "reactor/uring/uring_entry.h"
 
@@ -25,6 +28,7 @@ void UringReads::add(const Read& read) {
   Disk& disk = disks_[read.path != nullptr ? disk_id_of_path(read.path) : disk_id_of_file(read.range.file)];
   if (read.done == nullptr && disk.waiting.size() >= kMostWaiting) return;
   ++unfinished_;
+  if (read.done != nullptr) ++disk.awaited;
   if (disk.running >= most_ || !disk.waiting.empty()) return disk.waiting.push_back(read);
   start(disk, read);
 }
@@ -34,7 +38,25 @@ Completion* UringReads::ended(uint64_t user_data) {
   --slot.disk->running;
   --unfinished_;
   free_slots_.push_back(&slot);
-  return slot.done;
+  if (slot.read.done == nullptr) return nullptr;
+  --slot.disk->awaited;
+  slot.disk->idle_calls = 0;
+  return std::exchange(slot.read.done, nullptr);
+}
+
+StalledReads UringReads::stalled(uint32_t calls) {
+  StalledReads found;
+  const auto add_read = [&](const Read& read) {
+    if (read.done != nullptr) found.add(read.range.file, read.path);
+  };
+  for (auto& [id, disk] : disks_) {
+    if (disk.awaited == 0 || ++disk.idle_calls <= calls) continue;
+    std::ranges::for_each(disk.waiting, add_read);
+    for (const Running& slot : slots_) {
+      if (slot.disk == &disk) add_read(slot.read);
+    }
+  }
+  return found;
 }
 
 void UringReads::start_waiting() {
@@ -59,7 +81,7 @@ void UringReads::start(Disk& disk, const Read& read) {
   if (free_slots_.empty()) free_slots_.push_back(&slots_.emplace_back());
   Running* slot = free_slots_.back();
   free_slots_.pop_back();
-  *slot = {&disk, read.done};
+  *slot = {&disk, read};
   uint64_t data = uring_data(slot, UringKind::kRead);
   if (read.done == nullptr) return io_uring_sqe_set_data64(&ask_for(read.range), data);
   if (read.range.length > 0) {

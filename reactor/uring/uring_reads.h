@@ -37,6 +37,7 @@ class UringReads {
   // Returns the completion of the read, or null for a hint.
   Completion* ended(uint64_t user_data);
   void start_waiting();
+  StalledReads stalled(uint32_t calls);
 
  private:
   struct Read {
@@ -49,11 +50,13 @@ class UringReads {
   };
   struct Disk {
     uint32_t running = 0;
+    uint32_t awaited = 0;     // It counts the unfinished reads that are no hints.
+    uint32_t idle_calls = 0;  // These calls of stalled() have found such a read since the last one ended.
     std::deque<Read> waiting;
   };
   struct Running {
     Disk* disk = nullptr;
-    Completion* done = nullptr;
+    Read read;  // Its `done` is null while the slot is free.
   };
   void add(const Read& read);
   void start(Disk& disk, const Read& read);

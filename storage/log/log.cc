@@ -87,9 +87,10 @@ std::optional<SysError> Log::refusal() const {
   if (parts_->failed) return parts_->failure;
   return parts_->suspended;
 }
-bool Log::has_file(FileFd file) const {
-  return std::ranges::any_of(parts_->segments,
-                             [&](const auto& segment) { return segment->is_open() && segment->file() == file; });
+bool Log::has_any_file(std::span<const FileFd> files) const {
+  return std::ranges::any_of(parts_->segments, [&](const auto& segment) {
+    return segment->is_open() && std::ranges::binary_search(files, segment->file());
+  });
 }
 bool Log::offline() const { return parts_->offline; }
 bool Log::unopened() const { return parts_->unopened; }

@@ -168,8 +168,8 @@ class Log {
   bool failed() const;
   // What the disk said to an append that was refused in this turn; nullopt: none was, or not for that.
   std::optional<SysError> refusal() const;
-  // Returns whether the descriptor is that of one of its segments. It visits every segment.
-  bool has_file(FileFd file) const;
+  // Returns whether one of the sorted descriptors is that of one of its segments. It visits every segment.
+  bool has_any_file(std::span<const FileFd> files) const;
   // Its files are damaged or not there: it was failed from the start and gives nothing.
   bool offline() const;
   // Returns whether this object only holds the place of a log that has not been loaded yet (log_load.h). It is then

@@ -12,6 +12,7 @@ from tests.e2e.cases.bad_disk import mounted_disk
 from tests.support import log_tool, metrics
 from tests.support.cluster import own_cluster
 from tests.support.kafka_codec import batch
+from tests.support.known_log import KnownLog, SlowReader
 
 _PELTON = ("pelton",)
 _STORAGE_ERROR = 56
@@ -191,6 +192,28 @@ def hanging_and_failing_disk(context):
             cluster.move_leader(topic, 1)
             cluster.await_identical(topic)
         node.stop()
+
+
+@case(long=True, brokers=_PELTON)
+def only_reads_hang(context):
+    for backend in ("auto", "epoll"):
+        with mounted_disk(context) as disk:
+            cluster = own_cluster(context, 2, start=False)
+            node = cluster.brokers[1]
+            node.overrides |= {"log.dirs": disk.path / "data", "pelton.io.backend": backend}
+            cluster.start()
+            topic_id = cluster.create_topic("t", [[1, 2]], {"min.insync.replicas": 1})
+            with node.connect() as connection:
+                log = KnownLog(connection, topic_id, 4)
+            disk.drop_cache("data/t-0/*.log")
+            disk.order("held-read")
+            reader = SlowReader(node.port, log, receive_buffer=1 << 20)
+            cluster.await_leader("t", 2)
+            expect_equal(_impaired(node, "unreadable"), 1, f"impaired replicas with the backend {backend}")
+            disk.order()
+            reader.close()
+            _await_online(cluster, "t")
+            cluster.close()
 
 
 @case(long=True, brokers=_PELTON)
