@@ -72,6 +72,10 @@ void BufferPool::give_back(MutableBytes memory) {
   } else {
     ::munmap(memory.data(), memory.size());
   }
+  wake_waiters();
+}
+
+void BufferPool::wake_waiters() {
   // All of them: the first may want more than there is, or have no use for it any more, and those behind
   // it would wait for a release that never comes. Who gets nothing lines up again, in the same order.
   while (!waiters_.empty()) {

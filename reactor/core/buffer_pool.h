@@ -68,6 +68,8 @@ class BufferPool {
   // With another limit for this one.
   std::optional<Buffer> acquire(size_t size, size_t limit);
   void wait(BufferWaiter& waiter) { waiters_.push_back(waiter); }
+  // Lets every waiter try again, for a caller that has raised the limit that it passes to acquire().
+  void wake_waiters();
 
   size_t used_bytes() const { return used_; }
   size_t limit_bytes() const { return limit_; }

@@ -1,6 +1,7 @@
 #include "reactor/workers/helper_threads.h"
 
 #include <algorithm>
+#include <ctime>
 #include <system_error>
 
 #include <pthread.h>
@@ -16,6 +17,13 @@ namespace {
 constexpr int kNice = 5;
 // Without threads a job begins within this time.
 constexpr uint64_t kLongestDelayNs = 5'000'000;
+
+// Workers have a low priority, so the elapsed time would also count the work of the shards that preempt them.
+uint64_t thread_cpu_time_ns() {
+  timespec now{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<uint64_t>(now.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(now.tv_nsec);
+}
 
 }  // namespace
 
@@ -178,7 +186,10 @@ void HelperThreads::line_up_submitted() {
 }
 
 void HelperThreads::work(HelperJob& job, HelperContext& context) {
+  uint64_t* cpu_ns = job.turn_.cpu_ns;
+  const uint64_t before_ns = cpu_ns != nullptr ? thread_cpu_time_ns() : 0;
   job.work_(job.owner_, context);
+  if (cpu_ns != nullptr) *cpu_ns += thread_cpu_time_ns() - before_ns;
   --running_;
   if (!job.is_short()) --long_running_;
   job.home_->send_from_outside(job.message_);

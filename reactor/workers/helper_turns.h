@@ -30,6 +30,8 @@ struct HelperTurn {
   uint64_t client = kBroker;  // a connection's id
   uint64_t address = 0;       // a number for where the client comes from
   uint64_t cost_ns = kUnknownNs;
+  // If it is set, the worker adds the job's CPU time to it. It belongs to the job until the job has returned.
+  uint64_t* cpu_ns = nullptr;
 };
 
 // A job's place. Embedded in the job.
