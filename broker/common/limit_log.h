@@ -12,6 +12,7 @@ enum class Limit : uint8_t {
   kDecompressedBatch,
   kRecompressedBatches,
   kWorkerQueue,
+  kStalledBatches,
   kCoordinatorQueue,
   kCoordinatorBatch,
   kGroupProtocols,

@@ -54,6 +54,7 @@ void FetchPart::command(Command next_command) {
 }
 
 void FetchPart::commanded(Shard& at) {
+  const MeteredScope metered(at.io(), fetch_.request().time_meter);
   here_ = &at.context<BrokerShard>();
   carry_out();
 }
@@ -110,7 +111,10 @@ void FetchPart::report() {
   here_->shard.send(fetch_.home_.shard.id(), report_message_);
 }
 
-void FetchPart::reported_home(Shard&) { fetch_.reported(); }
+void FetchPart::reported_home(Shard& home) {
+  const MeteredScope metered(home.io(), fetch_.request().time_meter);
+  fetch_.reported();
+}
 
 // Adds the slot of one idle partition that has changed, and returns it. Returns null if there is none.
 FetchSlot* FetchPart::add_changed() {

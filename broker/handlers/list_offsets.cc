@@ -12,6 +12,7 @@
 #include "broker/partition/leader_check.h"
 #include "broker/partition/partition_set.h"
 #include "broker/partition/replica.h"
+#include "broker/quota/connection_quota.h"
 #include "broker/request/fan_out.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
@@ -42,6 +43,7 @@ struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
   bool read_committed = false;
   bool end_uncertain = false;  // More may be committed than the lookup can see.
   HelperTurn turn;  // of the connection
+  uint64_t worker_ns = 0;  // It is measured only if a quota applies.
   int64_t end = 0;
   ErrorCode error = ErrorCode::kNone;
   storage::TimestampOffset found;
@@ -125,8 +127,15 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
   }
 }
 
-void respond(BrokerShard&, Request& request) {
+void charge_workers(BrokerShard& here, Request& request, std::span<const OffsetSlot> slots) {
+  uint64_t worker_ns = 0;
+  for (const OffsetSlot& slot : slots) worker_ns += slot.worker_ns;
+  if (worker_ns > 0) request.quota->charge_worker(here, request, worker_ns);
+}
+
+void respond(BrokerShard& here, Request& request) {
   auto& offsets = *static_cast<OffsetsState*>(request.state);
+  if (request.quota != nullptr) charge_workers(here, request, offsets.slots);
   auto topics =
       request.arena().array<ListOffsetsResponse::ListOffsetsTopicResponse>(offsets.asked->topics.size());
   size_t next = 0;
@@ -217,6 +226,7 @@ void handle(BrokerShard& here, Request& request) {
       if (here.config.cluster.enabled) slot.replica_id = asked->replica_id.value;
       slot.read_committed = asked->isolation_level == 1;
       slot.turn = turn_of(request.connection());
+      if (request.time_meter) slot.turn.cpu_ns = &slot.worker_ns;
       locate(here, request, topic, permission, slot);
     }
   }

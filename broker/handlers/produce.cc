@@ -1,10 +1,15 @@
 // Produce: looks at each partition's batch on the connection's shard (large compressed ones on a helper
 // thread), appends on the owner's, answers when the batches are written (acks=1) or committed (acks=all).
 
+#include <algorithm>
+#include <span>
+
 #include "broker/auth/authorize.h"
 #include "broker/handlers/handlers.h"
+#include "broker/net/connection_set.h"
 #include "broker/net/postponed_produce.h"
 #include "broker/produce/batch_check.h"
+#include "broker/produce/output_watch.h"
 #include "broker/produce/produce_answer.h"
 #include "broker/produce/produce_append.h"
 #include "broker/produce/produce_job.h"
@@ -13,6 +18,7 @@
 #include "broker/quota/connection_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker::produce_api {
 namespace {
@@ -24,6 +30,8 @@ using proto::ProduceRequest;
 constexpr int16_t kFirstVersionWithTopicIds = 13;
 // May write to internal topics: Apache Kafka's own tools use it.
 constexpr std::string_view kAdminClientId = "__admin_client";
+// Every shard processes this many refused batches of a request at most.
+constexpr size_t kMaxReportedRefusals = 4096;
 
 using FoundTopic = Result<const TopicInfo*, ErrorCode>;
 
@@ -43,10 +51,10 @@ void locate(const Request& request, const FoundTopic& topic, ProduceSlot& slot) 
   const TopicInfo* info = *topic;
   if (info->internal && request.client_id() != kAdminClientId)
     return slot.refuse(ErrorCode::kInvalidTopicException, "the topic is internal to the broker");
+  slot.topic_id = info->id;
   const PartitionInfo* partition = info->partition(slot.index);
   if (partition == nullptr) return slot.refuse(ErrorCode::kUnknownTopicOrPartition);
   slot.topic = info;
-  slot.topic_id = info->id;
   slot.shard = partition->shard;
 }
 
@@ -140,40 +148,151 @@ void check_batch(ProduceState& state, ProduceSlot& slot) {
   prepare_slot(state, slot, config);
 }
 
+// Collects the batches that will not reach their partition's shard and that the client will send again.
+std::span<const SequencedBatch> refused_batches(ProduceState& state) {
+  auto is_refused = [](const ProduceSlot& slot) {
+    return slot.shard == kNoShard && !slot.superseded && is_sent_again(slot.error);
+  };
+  const auto refused = static_cast<size_t>(std::ranges::count_if(state.slots, is_refused));
+  if (refused == 0) return {};
+  auto batches = state.request.arena().array<SequencedBatch>(std::min(refused, kMaxReportedRefusals));
+  size_t next = 0, used = 0;
+  for (const auto& topic : state.asked.topic_data) {
+    for (const auto& partition : topic.partition_data) {
+      const ProduceSlot& slot = state.slots[next++];
+      if (!is_refused(slot) || used == batches.size()) continue;
+      const Uuid topic_id = slot.topic_id.is_zero() ? topic.topic_id : slot.topic_id;
+      auto batch = SequencedBatch::of(topic_id, topic.name, slot.index, partition.records.bytes);
+      if (batch) batches[used++] = *batch;
+    }
+  }
+  return batches.first(used);
+}
+
+// The refusals travel like batches, so each shard has them before the connection's next batch and before the response.
+void report_refusals(ProduceState& state, FanOut<ProduceSlot>& fan_out, uint64_t muted_ns) {
+  std::span<const SequencedBatch> batches = refused_batches(state);
+  if (batches.empty()) return;
+  const auto& refusals =
+      state.request.make_state<OriginRefusals>(OriginRefusals{batches, state.home.catalog->end_offset()});
+  ShardId shard = 0;
+  for (ProduceSlot& carrier : state.request.make_states<ProduceSlot>(state.home.shard.count())) {
+    carrier.shard = shard++;
+    carrier.refusals = &refusals;
+    carrier.muted_ns = muted_ns;
+    fan_out.add(carrier);
+  }
+}
+
+BufferPressure buffer_pressure(const ProduceState& state) {
+  const bool holds_output = state.rebuilt_bytes > 0;
+  if (holds_output && state.home.produce->overdue_outputs() > 0) return BufferPressure::kOverdrawn;
+  const ReceivePool& pool = state.home.connections->receive_pool();
+  if (pool.has_plenty()) return holds_output ? BufferPressure::kHigh : BufferPressure::kNone;
+  return pool.has_overdraft() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;
+}
+
 void append_all(ProduceOrder::Place& place) {
   auto& state = static_cast<ProduceState&>(place);
   if (state.asked.acks == -1) ++state.home.delayed_produces;
-  state.request
-      .make_state<FanOut<ProduceSlot>>(state.home, state.request, &append_slot, &answer_produce)
-      .start(state.slots);
+  if (state.rebuilt_bytes > 0) state.output_watch = &state.request.make_state<OutputWatch>(state);
+  const BufferPressure pressure = buffer_pressure(state);
+  const uint64_t muted_ns = ns_of_ms(state.request.throttle_ms());
+  bool has_refusals = false;
+  for (ProduceSlot& slot : state.slots) {
+    slot.pressure = pressure;
+    slot.muted_ns = muted_ns;
+    has_refusals = has_refusals || slot.shard == kNoShard;
+  }
+  auto& fan_out = state.request.make_state<FanOut<ProduceSlot>>(state.home, state.request, &append_slot,
+                                                                &answer_produce, &release_batches);
+  if (has_refusals) report_refusals(state, fan_out, muted_ns);
+  fan_out.start(state.slots);
 }
 
-void produce(BrokerShard& here, Request& request) {
-  auto* asked = request.decode<ProduceRequest>();
-  if (asked == nullptr) return;
-  if (request.quota != nullptr) request.quota->charge_produce(here, request, asked->acks);
-  size_t count = 0;
-  for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
-  auto slots = request.make_states<ProduceSlot>(count);
-  auto& state = request.make_state<ProduceState>(here, request, *asked, slots);
-  request.state = &state;
-  state.start = &append_all;
-  state.connection = request.connection().id;
+ProduceState& state_of(Request& request) { return *static_cast<ProduceState*>(request.state); }
+
+void refuse_for_quota(ProduceSlot& slot) {
+  slot.refuse(ErrorCode::kRequestTimedOut, "the client's quota is exceeded; retry after the throttle time");
+}
+
+bool postpone(ProduceState& state, Postponement::Quota quota, Request::Continue resume, Request::Continue refuse) {
+  return state.request.quota != nullptr &&
+         postpone_produce(state.home, state.request, {quota, state.asked.acks, state.asked.timeout_ms, resume, refuse});
+}
+
+// Jobs are charged when they end. Near the quota, the connection's next request waits until then.
+void pause_near_quota(ProduceState& state) {
+  uint64_t estimate_ns = 0;
+  for (const ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) estimate_ns += slot.job->estimate_ns();
+  if (!state.request.quota->has_room_for_jobs(state.home, state.request, estimate_ns))
+    Connection::of(state.request).wait_for(state.request);
+}
+
+void submit_jobs(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  if (request.quota != nullptr) pause_near_quota(state);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) slot.job->submit();
+  if (state.pending_jobs == 0) here.produce->order().ready(state);
+}
+
+void refuse_jobs(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) refuse_for_quota(slot);
+  here.produce->order().ready(state);
+}
+
+// Appends the batches when their jobs have ended and the connection's earlier requests have been appended.
+void append_in_order(ProduceState& state) {
+  ProduceOrder& order = state.home.produce->order();
+  if (!state.has_jobs && order.free(state.connection)) return append_all(state);
+  order.enter(state);
+  if (!state.has_jobs) return order.ready(state);
+  if (!postpone(state, Postponement::Quota::kWorkerTime, &submit_jobs, &refuse_jobs))
+    submit_jobs(state.home, state.request);
+}
+
+void find_batches(ProduceState& state) {
+  state.now_ms = state.home.shard.loop().wall_ms();
   locate_all(state, may_write_transactional(state));
   mark_superseded(state);
   check_request(state);
-  for (ProduceSlot& slot : slots)
+}
+
+void produce(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  if (request.quota != nullptr) request.quota->charge_produce(here, request, state.asked.acks);
+  find_batches(state);
+  for (ProduceSlot& slot : state.slots)
     if (slot.shard != kNoShard) check_batch(state, slot);
-  ProduceOrder& order = here.produce->order();
-  if (state.pending_jobs == 0 && order.free(state.connection)) return append_all(state);
-  order.enter(state);
-  if (state.pending_jobs == 0) order.ready(state);
+  append_in_order(state);
+}
+
+void refuse_batches(BrokerShard&, Request& request) {
+  ProduceState& state = state_of(request);
+  find_batches(state);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.shard != kNoShard) refuse_for_quota(slot);
+  append_in_order(state);
 }
 
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  if (request.quota == nullptr || !postpone_produce(here, request, &produce)) produce(here, request);
+  auto* asked = request.decode<ProduceRequest>();
+  if (asked == nullptr) return;
+  // As in Apache Kafka, the time that a request with acks=0 uses on shards does not count for request_percentage.
+  if (request.quota != nullptr && asked->acks == 0) request.quota->exempt();
+  size_t count = 0;
+  for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
+  auto& state = request.make_state<ProduceState>(here, request, *asked, request.make_states<ProduceSlot>(count));
+  request.state = &state;
+  state.start = &append_all;
+  state.connection = request.connection().id;
+  if (!postpone(state, Postponement::Quota::kByteRate, &produce, &refuse_batches)) produce(here, request);
 }
 
 }  // namespace pelton::broker::produce_api

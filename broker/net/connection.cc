@@ -57,7 +57,7 @@ void Connection::start(Bytes begun) {
 // ---------------------------------------------------------------- requests
 
 void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
-  count_frame(hold, frame.size());
+  count_frame(frame.size());
   if (authenticator_ && authenticator_->expects_raw_token()) {
     return start_login_request(hold, frame,
                                {.api_key = static_cast<int16_t>(proto::ApiKey::kSaslAuthenticate), .body = frame});
@@ -98,14 +98,12 @@ void Connection::start_login_request(const FrameHold& hold, MutableBytes frame, 
   request.charge();
 }
 
-void Connection::count_frame(const FrameHold& hold, size_t frame_bytes) {
+void Connection::count_frame(size_t frame_bytes) {
   if (!deadlines_.has_request() && !authenticator_) ListHook<NewConnectionTag>::unlink();
   deadlines_.on_frame();
   progress_.reset();
   report_buffer_progress();
   buffer_wait_.reset();
-  if (requests() == 0) pooled_frames_ = 0;
-  if (hold && !hold->is_lease()) pooled_frames_ += frame_bytes;
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame_bytes;
 }
 
@@ -171,6 +169,11 @@ void Connection::on_part_of_frame() {
   report_buffer_progress();
 }
 
+void Connection::release_frame(Request& request) {
+  responses_.release_frame(request);
+  if (reader_.paused()) here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+}
+
 void Connection::on_answered(Request& request) {
   responses_.on_answered(request);
   if (login_request_ == &request) {
@@ -187,7 +190,9 @@ void Connection::on_answered(Request& request) {
   }
   if (responses_.has_too_many_bytes()) reader_.pause();
   // Responses are sent in request order, so only the first can start sending. A closed connection drops any of them.
-  if (closed() || responses_.is_first(request)) here_.shard.loop().at_turn_end(flush_);
+  if (closed() || responses_.is_first(request)) return here_.shard.loop().at_turn_end(flush_);
+  // An earlier request may wait for long. Other handlers may still use their frame after they have responded.
+  if (request.api_key() == proto::ApiKey::kProduce && request.frame_block() != nullptr) release_frame(request);
 }
 
 void Connection::wait_for(const Request& request) {

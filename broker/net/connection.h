@@ -73,6 +73,7 @@ class Connection final : public FrameSink,
   ClientDetails& details() { return details_; }
   const ClientDetails& details() const { return details_; }
   Admission& admission() { return admission_; }
+  quota::ConnectionQuota& quota() { return quota_; }
   uint64_t last_active_ns() const { return deadlines_.last_active_ns(); }
   uint64_t started_ns() const { return deadlines_.started_ns(); }
   bool ends() const { return state_ >= State::kEnding; }
@@ -92,12 +93,15 @@ class Connection final : public FrameSink,
   // Returns when the current wait for a buffer began. Failed retries do not restart it.
   std::optional<uint64_t> buffer_wait_start_ns() const;
   // These estimate what closing the connection would free.
-  size_t held_frame_bytes() const;
+  HeldFrames held_frames() const;
   size_t held_response_bytes() { return responses_.held_bytes(); }
+
+  void release_answered_frames();
 
   // For Request: see works_on and uses_session.
   void note_target(ShardId shard, Request::Work work) override;
   void note_session(int32_t session_id) override { session_id_ = session_id; }
+  void release_frame(Request& request) override;
   // For Request: the answer is ready (or there is none), and it has left (or will not).
   void on_answered(Request& request) override;
   void on_sent(Request& request, SendEnd end) override;
@@ -132,7 +136,7 @@ class Connection final : public FrameSink,
   };
 
   // Requests and responses (connection.cc).
-  void count_frame(const FrameHold& hold, size_t frame_bytes);
+  void count_frame(size_t frame_bytes);
   const ApiHandler* find_handler(const proto::RequestHead& head);
   Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
   void start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
@@ -196,7 +200,6 @@ class Connection final : public FrameSink,
   std::optional<Progress> progress_;     // The last sample that showed progress in the current request or response.
   std::optional<Progress> buffer_wait_;  // The start of the current request's last wait for a buffer.
   uint64_t reported_bytes_ = 0;          // The bytes that had been received at the last report_buffer_progress().
-  size_t pooled_frames_ = 0;  // The bytes of requests in pool buffers since the connection last had no request.
 
   State state_ = State::kOpen;
   bool half_closed_ = false;           // The client has shut down its side of the socket.

@@ -37,7 +37,7 @@ ConnectionSet::ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingS
       memory_(here.shard.loop(), budgets_of(here).request_memory),
       large_answers_(here.shard.loop(), memory_),
       acceptors_(here.shard, *this),
-      memory_shedding_(here.shard.loop(), connections_, buffers_, memory_),
+      memory_shedding_(here.shard.loop(), connections_, buffers_, receive_pool_, memory_),
       handshakes_(here.shard.loop()) {
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
@@ -232,6 +232,7 @@ struct ConnectionSet::HandOver {
   std::shared_ptr<FetchSession> session;
   SaslSession sasl;
   Admission& admission;
+  quota::ConnectionQuota quota;
   bool taken = false;
   Message offer = Message::bind<&HandOver::offered>(this);
   Message answer = Message::bind<&HandOver::answered>(this);
@@ -258,6 +259,7 @@ struct ConnectionSet::HandOver {
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, sasl);
     connection.details() = std::move(details);
+    connection.quota() = std::move(quota);
     if (broker.stopping) return connection.drain();
     if (set.acceptors_.find(admission.opening) == nullptr) return connection.end_with_listener();
     connection.start(unread);
@@ -275,11 +277,11 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work, Pace pace) co
 }
 
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
-                              const Connection& connection, int32_t session_id, const SaslSession& sasl,
+                              Connection& connection, int32_t session_id, const SaslSession& sasl,
                               Admission& admission) {
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
                                   connection.info(), connection.details(), sessions_.take(session_id), sasl,
-                                  admission};
+                                  admission, std::move(connection.quota())};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }

@@ -66,7 +66,7 @@ class ConnectionSet {
   // Gives a connected socket, with its TLS, a copy of what is `unread` and its fetch session, to another shard.
   // One that stops gives it back.
   void hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
-                 const Connection& connection, int32_t session_id, const SaslSession& sasl, Admission& admission);
+                 Connection& connection, int32_t session_id, const SaslSession& sasl, Admission& admission);
   // Lets the status page continue a listing without visiting the connections before its cursor.
   const ById& by_id() const { return by_id_; }
 

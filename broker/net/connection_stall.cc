@@ -36,7 +36,18 @@ void Connection::report_buffer_progress() {
   }
 }
 
-size_t Connection::held_frame_bytes() const { return reader_.pooled_bytes() + (requests() > 0 ? pooled_frames_ : 0); }
+void Connection::release_answered_frames() {
+  responses_.release_answered_frames();
+  if (reader_.paused()) here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+}
+
+HeldFrames Connection::held_frames() const {
+  HeldFrames held = responses_.held_frames();
+  const bool muted_for_long = quota_.muted_until_ns() > here_.shard.loop().now_ns() + kOverdueNs;
+  held.parked = reader_.paused() && held.bytes == 0 && (held.parked || muted_for_long);
+  held.bytes += reader_.pooled_bytes();
+  return held;
+}
 
 std::optional<ShedRank> Connection::sample_stall() {
   if (closed()) return std::nullopt;

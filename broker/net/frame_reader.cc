@@ -124,7 +124,9 @@ void FrameReader::receive_into_block() {
   recv_.into = {block_->data + filled_, block_->capacity - filled_};
   size_t missing = frame_bytes() - std::min(frame_bytes(), filled_ - start_);
   // A block beyond the limit must be released before another frame can pass it, so it takes no part of the next frame.
-  if (pool_.is_growing(this) && missing > 0) recv_.into = recv_.into.first(std::min(missing, recv_.into.size()));
+  // Neither does a large block while memory is short: the connection may be paused for long after this frame.
+  const bool exact = pool_.is_growing(this) || (frame_bytes() > kOwnReceiveBuffer && !pool_.has_plenty());
+  if (exact && missing > 0) recv_.into = recv_.into.first(std::min(missing, recv_.into.size()));
   recv_.awaited = static_cast<uint32_t>(std::min(missing, recv_.into.size()));
   source_.recv(recv_);
 }

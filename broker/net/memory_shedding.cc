@@ -42,23 +42,45 @@ void MemoryShedding::scan() {
   const bool requests_short = requests_.is_short() || (loop_.now_ns() < retry_expected_until_ns_ &&
                                                        requests_.used_bytes() > requests_.limit_bytes() / 2);
   if (frames_short) free_receive_buffers();
+  if (frames_short || pool_.has_overdraft()) adjust_overdraft(frames_short);
   if (requests_short) free_request_memory();
-  if (frames_short || requests_short) on_shortage();
+  if (frames_short || requests_short || pool_.has_overdraft()) on_shortage();
+}
+
+// A disk that is only slow keeps the queue for buffers moving, so its producers get backpressure and no errors.
+void MemoryShedding::adjust_overdraft(bool frames_short) {
+  const bool overdue =
+      std::ranges::any_of(connections_, [](const Connection& connection) { return connection.held_frames().overdue; });
+  if (!overdue || pool_.has_plenty()) return pool_.close_overdraft();
+  if (frames_short && loop_.now_ns() - queue_moved_ns_ >= kOverdueNs) pool_.open_overdraft();
 }
 
 void MemoryShedding::free_receive_buffers() {
   std::vector<Holder> stalled;
   std::vector<Holder> stuck;
+  std::vector<Holder> parked;
+  size_t parked_bytes = 0;
   for (Connection& connection : connections_) {
-    const Holder holder{.bytes = connection.held_frame_bytes(), .connection = &connection};
+    connection.release_answered_frames();
+    const HeldFrames held = connection.held_frames();
+    const Holder holder{.bytes = held.bytes, .connection = &connection};
     if (holder.bytes == 0) continue;
     if (connection.sample_stall()) {
       stalled.push_back(holder);
+    } else if (held.parked) {
+      parked.push_back(holder);
+      parked_bytes += holder.bytes;
     } else if (const auto since_ns = connection.buffer_wait_start_ns()) {
       if (loop_.now_ns() - std::max(*since_ns, queue_moved_ns_) >= kBufferPatienceNs) stuck.push_back(holder);
     }
   }
   if (close_largest(stalled, frames_.limit_bytes(), kStalledMessage)) return;
+  if (parked_bytes > frames_.limit_bytes() / 4 * 3) {
+    close_largest(parked, frames_.limit_bytes(),
+                  "its next request waits for a quota or for earlier responses, and other clients need the receive "
+                  "buffer that it holds; raise queued.max.request.bytes");
+    return;
+  }
   close_largest(stuck, frames_.limit_bytes(),
                 "its unfinished request has waited 30 s for a larger receive buffer, and other clients need the one "
                 "that it holds; raise queued.max.request.bytes");

@@ -1,5 +1,6 @@
 // Closes stalled connections while other clients need the receive buffers or the request memory that they hold. The
-// connection that holds the most goes first. Nothing is scanned unless memory is short.
+// connection that holds the most goes first. If the buffers are held by requests that wait for a stalled party, it
+// opens the pool's overdraft. Nothing is scanned unless memory is short.
 //
 // The shard's ConnectionSet owns it.
 #pragma once
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "broker/net/connection.h"
+#include "broker/net/receive_pool.h"
 #include "broker/request/request_memory.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/buffer_pool.h"
@@ -20,8 +22,9 @@ class MemoryShedding {
  public:
   using Connections = IntrusiveList<Connection, ConnectionTag>;
 
-  MemoryShedding(Loop& loop, Connections& connections, const BufferPool& frames, const RequestMemory& requests)
-      : loop_(loop), connections_(connections), frames_(frames), requests_(requests) {}
+  MemoryShedding(Loop& loop, Connections& connections, const BufferPool& frames, ReceivePool& pool,
+                 const RequestMemory& requests)
+      : loop_(loop), connections_(connections), frames_(frames), pool_(pool), requests_(requests) {}
 
   // Reports that a connection waits for a receive buffer or that the request memory is exhausted.
   void on_shortage();
@@ -38,6 +41,7 @@ class MemoryShedding {
 
   void scan();
   void free_receive_buffers();
+  void adjust_overdraft(bool frames_short);
   void free_request_memory();
   // Returns whether it closed any connection.
   static bool close_largest(std::vector<Holder>& holders, size_t budget, const char* why);
@@ -45,6 +49,7 @@ class MemoryShedding {
   Loop& loop_;
   Connections& connections_;
   const BufferPool& frames_;
+  ReceivePool& pool_;
   const RequestMemory& requests_;
   uint64_t retry_expected_until_ns_ = 0;
   size_t buffer_progress_bytes_ = 0;  // The progress since queue_moved_ns_.

@@ -36,7 +36,7 @@ FrameHold ReceivePool::acquire(size_t capacity) {
   if (capacity <= io_.lease_bytes()) {
     if (auto lease = io_.lease()) return adopt(*lease);
   }
-  size_t limit = buffers_.limit_bytes();
+  size_t limit = limit_bytes();
   if (capacity > kSmallFrame) return hold(buffers_.acquire(capacity, limit - limit / 4));
   // The large frame that may exceed the limit must not use up the part that is reserved for small frames.
   size_t exempt = 0;
@@ -47,12 +47,19 @@ FrameHold ReceivePool::acquire(size_t capacity) {
 
 FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower) {
   if (grower_ != grower) {
-    if (grower_ != nullptr || (!beyond_.empty() && buffers_.used_bytes() > buffers_.limit_bytes())) return {};
+    if (grower_ != nullptr || (!beyond_.empty() && buffers_.used_bytes() > limit_bytes())) return {};
     grower_ = grower;
   }
   FrameHold room = hold(buffers_.acquire(capacity, SIZE_MAX));
   if (room) beyond_.push_back(room.get());
   return room;
+}
+
+void ReceivePool::open_overdraft() {
+  overdraft_bytes_ = buffers_.limit_bytes() / 2;
+  // The frame that has passed the limit may be one of the stalled ones, and must not keep the next from growing.
+  if (buffers_.used_bytes() <= 2 * buffers_.limit_bytes()) beyond_.clear();
+  buffers_.wake_waiters();
 }
 
 FrameHold ReceivePool::take_over(size_t bytes) {

@@ -52,6 +52,12 @@ class ReceivePool {
   }
   void wait(BufferWaiter& waiter) { buffers_.wait(waiter); }
 
+  // Raises the limit by half, for when the pool is held by requests that wait for a stalled party. Such requests must
+  // be refused meanwhile, or they would fill the overdraft too.
+  void open_overdraft();
+  void close_overdraft() { overdraft_bytes_ = 0; }
+  bool has_overdraft() const { return overdraft_bytes_ > 0; }
+
  private:
   friend class FrameHold;
 
@@ -60,6 +66,7 @@ class ReceivePool {
   // A congested disk already has a long queue in the kernel, and this much keeps the threads that write to it busy.
   static constexpr size_t kCongestedBytes = size_t{8} << 20;
 
+  size_t limit_bytes() const { return buffers_.limit_bytes() + overdraft_bytes_; }
   FrameBlock* empty_block();
   FrameHold hold(std::optional<Buffer> buffer);
   void release(FrameBlock* block);
@@ -68,6 +75,7 @@ class ReceivePool {
   BufferPool& buffers_;
   size_t held_bytes_ = 0;  // This counts the leases and the buffers in use.
   size_t reserve_used_ = 0;
+  size_t overdraft_bytes_ = 0;
   FrameBlock* free_ = nullptr;
   const void* grower_ = nullptr;  // the one that may pass the limit
   // These blocks came from acquire_beyond(). take_over() passes the limit too, but must not keep frames from growing.

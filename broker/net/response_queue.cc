@@ -16,17 +16,16 @@ constexpr int kMaxSending = 64;
 // While the receive pool is crowded, a connection with this much Produce data in flight is not read. The producers of a
 // slow disk therefore leave receive buffers for other clients.
 constexpr size_t kCrowdedProduceBytes = size_t{64} << 10;
-
-size_t produce_bytes_of(const Request& request) {
-  return request.api_key() == proto::ApiKey::kProduce ? request.body().size() : 0;
-}
+// While half of the request memory is in use, a connection is not read if it has this many Produce requests in flight,
+// or one that is late. The producers of a stalled partition therefore leave the other half to other clients.
+constexpr int kCrowdedProduceCount = 5;
 
 }  // namespace
 
 void ResponseQueue::add(Request& request) {
   in_flight_.push_back(request);
   ++in_flight_count_;
-  produce_bytes_ += produce_bytes_of(request);
+  count_produce(request, true);
   ++here_.counters.requests;
   ++here_.requests_in_flight;
 }
@@ -34,7 +33,7 @@ void ResponseQueue::add(Request& request) {
 void ResponseQueue::replace(Request& request, InFlight& instead) {
   in_flight_.insert(in_flight_.iterator_to(request), instead);
   request.unlink();
-  produce_bytes_ -= produce_bytes_of(request);
+  count_produce(request, false);
   request.give_up();
   set_.give_back(request);
 }
@@ -42,7 +41,27 @@ void ResponseQueue::replace(Request& request, InFlight& instead) {
 void ResponseQueue::restore(InFlight& place, Request& request) {
   in_flight_.insert(in_flight_.iterator_to(place), request);
   place.unlink();
-  produce_bytes_ += produce_bytes_of(request);
+  count_produce(request, true);
+}
+
+void ResponseQueue::count_produce(const Request& request, bool added) {
+  if (request.api_key() != proto::ApiKey::kProduce) return;
+  produce_bytes_ = added ? produce_bytes_ + request.body().size() : produce_bytes_ - request.body().size();
+  produce_count_ += added ? 1 : -1;
+  if (request.frame_released()) late_count_ += added ? 1 : -1;
+}
+
+void ResponseQueue::release_frame(Request& request) {
+  count_produce(request, false);
+  request.release_frame();
+  count_produce(request, true);
+}
+
+void ResponseQueue::release_answered_frames() {
+  for (InFlight& each : in_flight_) {
+    if (each.answered()) release_frame(static_cast<Request&>(each));
+  }
+  for (Request& request : sending_) request.release_frame();
 }
 
 void ResponseQueue::end_waits() {
@@ -87,7 +106,7 @@ void ResponseQueue::drop_ready() {
 void ResponseQueue::remove_in_flight(Request& request) {
   request.unlink();
   --in_flight_count_;
-  produce_bytes_ -= produce_bytes_of(request);
+  count_produce(request, false);
 }
 
 void ResponseQueue::send(Request& request) {
@@ -149,6 +168,7 @@ uint64_t ResponseQueue::max_unsent_bytes() const {
 bool ResponseQueue::is_full() const {
   return in_flight_count_ >= here_.config.max_in_flight_per_connection || sending_count_ >= kMaxSending ||
          sender_.queued_bytes() >= max_unsent_bytes() || has_too_many_bytes() ||
+         ((produce_count_ >= kCrowdedProduceCount || late_count_ > 0) && !set_.memory().has_plenty()) ||
          (produce_bytes_ >= kCrowdedProduceBytes &&
           set_.receive_pool().is_crowded(here_.storage.appends->workers().congested()));
 }
@@ -157,6 +177,25 @@ size_t ResponseQueue::held_bytes() {
   size_t bytes = unsent_bytes_;
   for (Request& request : sending_) bytes += request.arena().reserved();
   return bytes;
+}
+
+HeldFrames ResponseQueue::held_frames() const {
+  HeldFrames held;
+  bool late = false;
+  const FrameBlock* counted = nullptr;
+  for (const InFlight& each : in_flight_) {
+    if (!each.is_request()) continue;
+    const auto& request = static_cast<const Request&>(each);
+    const bool old = here_.shard.loop().now_ns() - request.times().received >= kOverdueNs;
+    late = late || old;
+    const FrameBlock* block = request.frame_block();
+    if (block == nullptr || block == counted) continue;
+    counted = block;
+    held.overdue = held.overdue || old;
+    if (!block->is_lease()) held.bytes += block->capacity;
+  }
+  held.parked = late && counted == nullptr;
+  return held;
 }
 
 }  // namespace pelton::broker

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "broker/net/stall.h"
 #include "broker/request/request.h"
 #include "reactor/net/send_queue.h"
 
@@ -34,6 +35,11 @@ class ResponseQueue {
   // Makes the requests that wait for more data respond with the data that exists.
   void end_waits();
 
+  // The request must be in flight.
+  void release_frame(Request& request);
+  // Releases the frames of the requests whose responses wait behind another one or for the client.
+  void release_answered_frames();
+
   void on_answered(Request& request);
   // Passes the responses at the front of the queue to the sender, which the caller then flushes. The responses behind
   // a cut are dropped, in later calls too.
@@ -56,9 +62,12 @@ class ResponseQueue {
   [[nodiscard]] uint64_t sent_bytes() const { return sender_.counters().sent_bytes(); }
   // Estimates the memory that closing the connection would free.
   [[nodiscard]] size_t held_bytes();
+  // Describes the pool buffers of the requests in flight. `parked` means that they hold none, but are late.
+  [[nodiscard]] HeldFrames held_frames() const;
 
  private:
   void remove_in_flight(Request& request);
+  void count_produce(const Request& request, bool added);
   void send(Request& request);
   void release(Request& request);
   void report_disk_failure(Reply& reply);
@@ -72,7 +81,9 @@ class ResponseQueue {
   int in_flight_count_ = 0;
   int sending_count_ = 0;
   uint64_t unsent_bytes_ = 0;  // The memory of the responses that have not been sent. File ranges do not count.
-  size_t produce_bytes_ = 0;   // The size of the Produce requests in flight.
+  int produce_count_ = 0;      // The number of Produce requests in flight.
+  int late_count_ = 0;         // The number of Produce requests in flight that have released their frames.
+  size_t produce_bytes_ = 0;   // The size of the Produce requests in flight that have not.
   bool is_cut_ = false;
 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,6 +17,16 @@ inline constexpr uint64_t kTransferPatienceNs = 5'000'000'000;
 inline constexpr int64_t kStallProgressBytes = int64_t{128} * 1024;
 // An unfinished request loses its buffer after it has waited this long for a larger one in a queue that does not move.
 inline constexpr uint64_t kBufferPatienceNs = 30'000'000'000;
+
+// A request is overdue if it holds its receive buffer for this long. It then probably waits for a stalled party.
+inline constexpr uint64_t kOverdueNs = 2'000'000'000;
+
+// The pool buffers that a connection holds.
+struct HeldFrames {
+  size_t bytes = 0;
+  bool overdue = false;  // One of its requests is overdue.
+  bool parked = false;   // Only unread bytes hold them, and a throttle or a late response keeps those from being read.
+};
 
 // Orders the connections that may be closed. The smallest rank goes first.
 struct ShedRank {

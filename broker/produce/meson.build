@@ -2,6 +2,7 @@ sources = files(
   'batch_check.cc',
   'compression_cost.cc',
   'marker_writer.cc',
+  'output_watch.cc',
   'prepare.cc',
   'produce_answer.cc',
   'produce_append.cc',
@@ -9,5 +10,6 @@ sources = files(
   'produce_order.cc',
   'produce_shard.cc',
   'record_check.cc',
+  'refused_batches.cc',
   'transaction_verifier.cc',
 )

@@ -134,6 +134,15 @@ void mark_superseded(ProduceState& state) {
     entries[i].slot->superseded = entries[i].key() == entries[i + 1].key();
 }
 
+void release_batches(BrokerShard&, Request& request) {
+  auto& state = *static_cast<ProduceState*>(request.state);
+  release_rebuilt(state);
+  if (request.frame_block() != nullptr) {
+    for (Topic& topic : state.asked.topic_data) topic.name = request.arena().copy(topic.name);
+  }
+  request.origin().release_frame(request);
+}
+
 void answer_produce(BrokerShard&, Request& request) {
   auto& state = *static_cast<ProduceState*>(request.state);
   if (state.asked.acks == -1) --state.home.delayed_produces;

@@ -11,6 +11,10 @@ namespace pelton::broker {
 // the others. Called before anything is done with the slots; topics and slots are in request order.
 void mark_superseded(ProduceState& state);
 
+// Every batch is written or refused, and the request only waits for commits. Keeps what the response needs, and
+// releases the receive buffer and the recompressed batches.
+void release_batches(BrokerShard& home, Request& request);
+
 // All slots are finished.
 void answer_produce(BrokerShard& home, Request& request);
 

@@ -14,5 +14,9 @@ struct BrokerShard;
 bool append_slot(BrokerShard& here, ProduceSlot& slot);
 // Appends a batch that needs no further admission. The result is that of append_slot().
 bool append_admitted(ProduceSlot& slot, Partition& partition);
+// Ends a slot for which one of the two has returned false.
+void finish_slot(ProduceSlot& slot);
+// Keeps later batches of the slot's producer from overtaking its batch.
+void remember_refusal(BrokerShard& here, const ProduceSlot& slot);
 
 }  // namespace pelton::broker

@@ -1,11 +1,16 @@
 #include "broker/produce/produce_job.h"
 
+#include <utility>
+
 #include "broker/common/helper_context.h"
 #include "broker/common/helper_turn.h"
 #include "broker/common/limit_log.h"
 #include "broker/config/resources.h"
+#include "broker/net/connection_set.h"
 #include "broker/produce/compression_cost.h"
+#include "broker/produce/output_watch.h"
 #include "broker/produce/produce_shard.h"
+#include "broker/quota/connection_quota.h"
 #include "broker/request/request.h"
 #include "broker/shard/broker_shard.h"
 
@@ -74,6 +79,14 @@ uint64_t cost_ns(const BatchView& batch, const BatchRules& rules) {
   return open_ns + compression_ns(rules.target(batch), affordable_levels(rules.levels, plain), plain);
 }
 
+// A job holds its frame. In the overdraft of the receive pool, it must not join a queue that hardly moves.
+bool would_stall(BrokerShard& home, const HelperTurn& turn, size_t reserved) {
+  if (!home.connections->receive_pool().has_overdraft()) return false;
+  const HelperThreads::Usage usage = home.helpers->usage();
+  const bool lacks_memory = reserved > 0 && usage.reserved + reserved > home.helpers->byte_limit();
+  return usage.waiting > 0 && (turn.cost_ns > HelperTurn::kShortNs || lacks_memory);
+}
+
 }  // namespace
 
 ProduceJob::ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules& rules)
@@ -85,10 +98,15 @@ ProduceJob::ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules&
       max_output_(max_decompressed(BatchView(slot.batch), state.home.config)),
       job_(HelperJob::bind<&ProduceJob::work, &ProduceJob::done>(this)) {}
 
+uint64_t ProduceJob::estimate_ns() const { return cost_ns(BatchView(slot_.batch), rules_); }
+
 void ProduceJob::submit() {
-  HelperTurn turn = turn_of(state_.request.connection(), cost_ns(BatchView(slot_.batch), rules_));
+  HelperTurn turn = turn_of(state_.request.connection(), estimate_ns());
+  if (state_.request.quota != nullptr) turn.cpu_ns = &cpu_ns_;
   ++state_.pending_jobs;
-  if (state_.home.helpers->submit(state_.home.shard, job_, turn, state_.loan, reserved_)) return;
+  BrokerShard& home = state_.home;
+  if (!would_stall(home, turn, reserved_) && home.helpers->submit(home.shard, job_, turn, state_.loan, reserved_))
+    return;
   --state_.pending_jobs;
   log_limit(Limit::kWorkerQueue, state_.request.connection().client.host);
   slot_.refuse(ErrorCode::kRequestTimedOut, "too many batches are waiting to be decompressed or compressed");
@@ -100,6 +118,7 @@ void ProduceJob::work(HelperContext& context) {
 }
 
 void ProduceJob::done(Shard&) {
+  if (state_.request.quota != nullptr) state_.request.quota->charge_worker(state_.home, state_.request, cpu_ns_);
   if (prepared_.exceeds_output) log_limit(Limit::kDecompressedBatch, state_.request.connection().client.host);
   size_t kept = std::min(reserved_, prepared_.rebuilt.capacity());
   // A client that gets MESSAGE_TOO_LARGE splits the batch and sends less in one request.
@@ -130,7 +149,8 @@ void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConf
                                                        : prepared.plain_bytes);
     if (!prepared.needs_more) return take(slot, std::move(prepared), rules, 0);
   }
-  state.request.make_state<ProduceJob>(state, slot, rules).submit();
+  slot.job = &state.request.make_state<ProduceJob>(state, slot, rules);
+  state.has_jobs = true;
 }
 
 void release_rebuilt(ProduceState& state) {
@@ -139,6 +159,7 @@ void release_rebuilt(ProduceState& state) {
     if (slot.rebuilt != nullptr) reserved += slot.rebuilt->reserved;
     slot.rebuilt.reset();
   }
+  if (state.output_watch != nullptr && !std::exchange(state.output_watch, nullptr)->end()) return;
   state.home.helpers->release(state.loan, reserved);
 }
 

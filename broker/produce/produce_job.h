@@ -14,6 +14,7 @@ class ProduceJob {
  public:
   ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules& rules);
 
+  [[nodiscard]] uint64_t estimate_ns() const;
   // The slot is refused when the helpers are too busy.
   void submit();
 
@@ -27,10 +28,11 @@ class ProduceJob {
   size_t reserved_;
   PreparedBatch prepared_;
   size_t max_output_;  // The limit on decompressed bytes.
+  uint64_t cpu_ns_ = 0;  // It is measured only if a quota applies.
   HelperJob job_;
 };
 
-// Prepares the slot's batch, at once or by a job; its header was found right.
+// Prepares the slot's batch, or sets ProduceSlot::job, which the caller submits. Its header was found right.
 void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConfig& config);
 
 // The memory of the rebuilt batches; nothing reads it any more.

@@ -5,9 +5,12 @@
 namespace pelton::broker {
 
 ProduceShard::ProduceShard(BrokerShard& here)
-    : verifier_(here),
+    : refused_(here.shard.loop()),
+      verifier_(here),
       markers_(here),
-      hanging_(here.shard.loop(), LogLevel::kWarn, "hanging transactions were ended on this shard") {}
+      hanging_(here.shard.loop(), LogLevel::kWarn, "hanging transactions were ended on this shard") {
+  here.metadata_listeners.push_back(&refused_);
+}
 
 void ProduceShard::log_hanging_transaction(const Partition& partition, const storage::ActiveProducer& producer,
                                            bool committed) {

@@ -10,6 +10,8 @@
 #include "broker/common/notices.h"
 #include "broker/produce/marker_writer.h"
 #include "broker/produce/produce_order.h"
+#include "broker/produce/refused_batches.h"
+#include "broker/produce/stalled_logs.h"
 #include "broker/produce/transaction_verifier.h"
 #include "proto/compression/compression.h"
 
@@ -31,6 +33,10 @@ class ProduceShard {
   explicit ProduceShard(BrokerShard& here);
 
   TransactionVerifier& verifier() { return verifier_; }
+  RefusedBatches& refused() { return refused_; }
+  StalledLogs& stalled_logs() { return stalled_logs_; }
+  // The number of requests whose recompressed batches an OutputWatch has moved to the request memory.
+  int& overdue_outputs() { return overdue_outputs_; }
   MarkerWriter& markers() { return markers_; }
   // Logs that the broker has ended the producer's open transaction without its coordinator.
   void log_hanging_transaction(const Partition& partition, const storage::ActiveProducer& producer, bool committed);
@@ -49,11 +55,14 @@ class ProduceShard {
   void worked_inline(size_t bytes) { left_ -= bytes < left_ ? bytes : left_; }
 
  private:
+  RefusedBatches refused_;
+  StalledLogs stalled_logs_;
   TransactionVerifier verifier_;
   MarkerWriter markers_;
   RepeatedNotice hanging_;
   ProduceOrder order_;
   proto::CodecContexts contexts_;
+  int overdue_outputs_ = 0;
   uint64_t turn_ns_ = 0;
   size_t left_ = 0;
 };

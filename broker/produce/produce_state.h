@@ -13,6 +13,7 @@
 #include "broker/partition/partition.h"
 #include "broker/produce/prepare.h"
 #include "broker/produce/produce_order.h"
+#include "broker/produce/refused_batches.h"
 #include "broker/request/fan_out.h"
 #include "proto/messages/produce.h"
 #include "reactor/core/timer_wheel.h"
@@ -20,6 +21,22 @@
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {
+
+class OutputWatch;
+class ProduceJob;
+
+// The state of the memory that a request holds until its batches are written.
+enum class BufferPressure : uint8_t {
+  kNone,
+  kHigh,       // Half of the origin shard's receive buffers are in use, or the request holds worker memory.
+  kOverdrawn,  // Stalled requests have exhausted it. See ReceivePool::open_overdraft() and OutputWatch.
+};
+
+// The batches of a request that its origin shard has refused. See RefusedBatches::remember().
+struct OriginRefusals {
+  std::span<const SequencedBatch> batches;
+  int64_t catalog_offset = 0;
+};
 
 // Why single records were refused.
 struct RefusedRecords {
@@ -43,10 +60,14 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   int16_t acks = 0;
   int16_t version = 0;  // The version of the request.
   int32_t timeout_ms = 0;
+  uint64_t muted_ns = 0;  // The request's throttle time.
   std::string_view transactional_id;
   MutableBytes batch;
   bool superseded = false;  // a later entry of the request names the partition again: that one counts
-  std::unique_ptr<RebuiltBatch> rebuilt;
+  BufferPressure pressure = BufferPressure::kNone;
+  std::unique_ptr<RebuiltBatch> rebuilt;     // Only the home shard uses this pointer.
+  ProduceJob* job = nullptr;                 // It is null if the batch needs no worker thread.
+  const OriginRefusals* refusals = nullptr;  // A slot with these has no batch, and only carries them to its shard.
 
   // answered
   proto::ErrorCode error = proto::ErrorCode::kNone;
@@ -60,9 +81,13 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   Partition* partition = nullptr;
   std::unique_ptr<storage::ColdRead> cold;  // while the disk is asked for what the append needs
   CommitWaiter waiter;
-  Timer timeout;
+  Timer timeout;  // It also fires when the commit is late, so that the frame can be released.
+  uint64_t appended_ns = 0;
+  uint64_t deadline_ns = 0;
 
   void on_timeout();
+  // FanOut calls it for a log that has not been opened yet.
+  bool declines_to_wait(BrokerShard& owner);
 
   // `shard` is kNoShard from then on: there is nothing to do.
   void refuse(proto::ErrorCode its_error, std::string_view its_message = {}) {
@@ -73,22 +98,20 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
 };
 
 struct ProduceState : ProduceOrder::Place {
-  ProduceState(BrokerShard& home_shard, Request& its_request, const proto::ProduceRequest& its_asked,
+  ProduceState(BrokerShard& home_shard, Request& its_request, proto::ProduceRequest& its_asked,
                std::span<ProduceSlot> its_slots)
-      : home(home_shard),
-        request(its_request),
-        asked(its_asked),
-        slots(its_slots),
-        now_ms(home_shard.shard.loop().wall_ms()) {}
+      : home(home_shard), request(its_request), asked(its_asked), slots(its_slots) {}
 
   BrokerShard& home;
   Request& request;
-  const proto::ProduceRequest& asked;
+  proto::ProduceRequest& asked;
   std::span<ProduceSlot> slots;
-  int64_t now_ms;
+  int64_t now_ms = 0;
+  bool has_jobs = false;
   int pending_jobs = 0;
   HelperLoan loan;           // memory of rebuilt batches
   size_t rebuilt_bytes = 0;  // of all slots
+  OutputWatch* output_watch = nullptr;
 };
 
 }  // namespace pelton::broker

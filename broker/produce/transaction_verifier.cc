@@ -4,6 +4,9 @@
 #include <boost/container_hash/hash.hpp>
 #include <string>
 
+#include "broker/common/limit_log.h"
+#include "broker/coordinator/coordinator_lookup.h"
+#include "broker/metadata/well_known.h"
 #include "broker/partition/partition_set.h"
 #include "broker/produce/produce_append.h"
 #include "broker/produce/produce_shard.h"
@@ -23,6 +26,12 @@ constexpr uint64_t kMaxAddRetryNs = 8'000'000;
 constexpr uint64_t kAddRetryPeriodNs = 100'000'000;
 
 bool adds_partition(const ProduceSlot& slot) { return slot.version >= kFirstVersionWithImplicitAdd; }
+
+// With an epoch for each transaction, every transaction starts at sequence 0.
+bool skips_sequence(const ProduceSlot& slot, const std::optional<storage::ActiveProducer>& producer) {
+  if (producer && producer->last_sequence != proto::kNoSequence) return false;  // The log checks the sequence.
+  return adds_partition(slot) && proto::BatchView(slot.batch).base_sequence() != 0;
+}
 
 // Translates the coordinator's error into one that a producer of the request's version handles correctly.
 ErrorCode translate_verification_error(const ProduceSlot& slot, ErrorCode error) {
@@ -59,6 +68,7 @@ struct TransactionVerifier::Verification {
   IntrusiveList<CommitWaiter, CommitTag> slots;
   bool voided = false;
   int32_t leader_epoch = -1;  // The partition's epoch at the time of the query.
+  int32_t coordinator_partition = -1;
   uint64_t retry_until_ns = 0;
   uint64_t retry_delay_ns = 0;
   Timer retry = Timer::bind<&Verification::on_retry>(this);
@@ -82,10 +92,12 @@ TransactionVerifier::Key TransactionVerifier::key_of(const ProduceSlot& slot) {
 bool TransactionVerifier::admit(ProduceSlot& slot, Partition& partition) {
   Key key = key_of(slot);
   if (auto found = verifications_.find(key); found != verifications_.end()) {
+    if (reject_if_stalled(slot, partition)) return true;
     found->second->slots.push_back(slot.waiter);
     return false;
   }
   if (std::optional<bool> has_result = append_if_decided(slot, partition)) return *has_result;
+  if (reject_if_stalled(slot, partition)) return true;
   Verification& verification = *verifications_.emplace(key, std::make_unique<Verification>(*this, key)).first->second;
   verification.partition = {partition.id().topic, slot.index};
   verification.slots.push_back(slot.waiter);
@@ -121,6 +133,9 @@ void TransactionVerifier::query(Verification& verification) {
   verification.voided = false;
   const Partition* partition = here_.partitions->find(slot.topic_id, slot.index);
   verification.leader_epoch = partition == nullptr ? -1 : partition->leader_epoch();
+  verification.coordinator_partition = coordinator_of(slot);
+  Queries& queries = queries_[verification.coordinator_partition];
+  if (queries.count++ == 0) queries.progress_ns = here_.shard.loop().now_ns();
   here_.transaction_channel->add_partition(
       {.transactional_id = std::string(slot.transactional_id),
        .producer_id = verification.key.producer_id,
@@ -133,6 +148,9 @@ void TransactionVerifier::query(Verification& verification) {
 void TransactionVerifier::on_response(Verification& verification, ErrorCode error) {
   ProduceSlot& slot = verification.first();
   Loop& loop = here_.shard.loop();
+  Queries& queries = queries_[verification.coordinator_partition];
+  --queries.count;
+  queries.progress_ns = loop.now_ns();
   bool may_retry = loop.now_ns() < verification.retry_until_ns;
   if (error == ErrorCode::kConcurrentTransactions && adds_partition(slot) && may_retry) {
     loop.timers().start(verification.retry, loop.now_ns() + verification.retry_delay_ns);
@@ -154,7 +172,7 @@ void TransactionVerifier::on_response(Verification& verification, ErrorCode erro
   } else {
     has_result = append_verified(slot, *partition);
   }
-  if (has_result) FanOut<ProduceSlot>::finish(slot);
+  if (has_result) finish_slot(slot);
   advance(verification);
 }
 
@@ -177,29 +195,7 @@ bool TransactionVerifier::append_verified(ProduceSlot& slot, Partition& partitio
     if (slot.error != ErrorCode::kNone) return true;
     here_.produce->log_hanging_transaction(partition, *producer, /*committed=*/false);
   }
-  Key key = key_of(slot);
-  int32_t sequence = batch.base_sequence();
-  int16_t epoch = batch.producer_epoch();
-  if (!append_admitted(slot, partition)) {
-    rejected_.erase(key);
-    return false;
-  }
-  // The client retries after these errors, and the batches behind this one must not overtake it.
-  if (slot.error == ErrorCode::kKafkaStorageError || slot.error == ErrorCode::kNotEnoughReplicas) {
-    remember_rejected(key, {epoch, sequence});
-  }
-  return true;
-}
-
-bool TransactionVerifier::skips_sequence(const ProduceSlot& slot,
-                                         const std::optional<storage::ActiveProducer>& producer) const {
-  if (producer && producer->last_sequence != proto::kNoSequence) return false;  // The log checks the sequence.
-  proto::BatchView batch(slot.batch);
-  // With an epoch for each transaction, every transaction starts at sequence 0.
-  if (adds_partition(slot)) return batch.base_sequence() != 0;
-  auto rejected = rejected_.find(key_of(slot));
-  return rejected != rejected_.end() && rejected->second.epoch == batch.producer_epoch() &&
-         rejected->second.sequence < batch.base_sequence();
+  return append_admitted(slot, partition);
 }
 
 void TransactionVerifier::reject(ProduceSlot& slot, ErrorCode error) {
@@ -209,14 +205,22 @@ void TransactionVerifier::reject(ProduceSlot& slot, ErrorCode error) {
   } else if (slot.error == ErrorCode::kNotEnoughReplicas) {
     slot.message = "the transaction coordinator cannot verify the partition now";
   }
-  proto::BatchView batch(slot.batch);
-  remember_rejected(key_of(slot), {batch.producer_epoch(), batch.base_sequence()});
+  remember_refusal(here_, slot);
 }
 
-void TransactionVerifier::remember_rejected(const Key& key, RejectedBatch batch) {
-  if (rejected_.size() >= kMaxRejected && !rejected_.contains(key)) rejected_.erase(rejected_.begin());
-  RejectedBatch& lowest = rejected_.try_emplace(key, batch).first->second;
-  if (batch.epoch > lowest.epoch || (batch.epoch == lowest.epoch && batch.sequence < lowest.sequence)) lowest = batch;
+int32_t TransactionVerifier::coordinator_of(const ProduceSlot& slot) const {
+  auto place = coordinator::place_of(*here_.catalog, kTransactionsTopic, slot.transactional_id);
+  return place ? place->partition : -1;
+}
+
+bool TransactionVerifier::reject_if_stalled(ProduceSlot& slot, const Partition& partition) {
+  if (slot.pressure != BufferPressure::kOverdrawn) return false;
+  auto found = queries_.find(coordinator_of(slot));
+  if (found == queries_.end() || found->second.count == 0) return false;
+  if (here_.shard.loop().now_ns() - found->second.progress_ns < kStalledNs) return false;
+  log_limit(Limit::kStalledBatches, partition.id().directory_name());
+  reject(slot, ErrorCode::kCoordinatorNotAvailable);
+  return true;
 }
 
 // Appends the waiting batches up to the next one that needs a verification.
@@ -231,14 +235,15 @@ void TransactionVerifier::advance(Verification& verification) {
       verification.slots.push_front(slot.waiter);
       return begin(verification);
     }
-    if (*has_result) FanOut<ProduceSlot>::finish(slot);
+    if (*has_result) finish_slot(slot);
   }
   verifications_.erase(Key(verification.key));
 }
 
 void TransactionVerifier::on_marker(const Partition& partition, const coordinator::Marker& marker) {
   Key key{partition.topic_id(), partition.id().partition, marker.producer_id};
-  rejected_.erase(key);
+  here_.produce->refused().forget(
+      {.topic_id = key.topic_id, .topic = partition.id().topic, .index = key.index, .producer_id = key.producer_id});
   auto found = verifications_.find(key);
   if (found == verifications_.end() || found->second->slots.empty()) return;
   // From transaction version 2 on, a marker carries the epoch of the transaction after the one that it ends.

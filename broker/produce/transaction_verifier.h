@@ -3,7 +3,7 @@
 // A batch may continue a transaction that is open in its log. The first batch of a transaction waits for the
 // coordinator: with Produce version 12 and later the coordinator adds the partition, and with older versions it
 // confirms that the client has added it. Later batches of that producer for that partition wait behind the first. The
-// waiting batches belong to requests, so the request memory budget bounds them.
+// waiting batches hold their frames, so none is admitted for a stalled coordinator while the receive pool is overdrawn.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -23,14 +23,11 @@ struct ProduceSlot;
 
 class TransactionVerifier {
  public:
-  // This many rejected first batches are remembered. One more replaces an arbitrary one.
-  static constexpr size_t kMaxRejected = 16 * 1024;
-
   explicit TransactionVerifier(BrokerShard& here);
   ~TransactionVerifier();
 
   // Appends the slot's transactional batch, now or after its verification. Returns whether the slot has its result.
-  // Otherwise FanOut::finish is called later.
+  // Otherwise finish_slot() is called later.
   bool admit(ProduceSlot& slot, Partition& partition);
   // Voids a verification in flight, because the coordinator may have confirmed the transaction that the marker ends.
   void on_marker(const Partition& partition, const coordinator::Marker& marker);
@@ -46,9 +43,10 @@ class TransactionVerifier {
     size_t operator()(const Key& key) const noexcept;
   };
   struct Verification;
-  struct RejectedBatch {
-    int16_t epoch;
-    int32_t sequence;
+  // The queries in flight for one partition of __transaction_state.
+  struct Queries {
+    int count = 0;
+    uint64_t progress_ns = 0;  // The time of the last response, or else of the first query.
   };
 
   static Key key_of(const ProduceSlot& slot);
@@ -59,15 +57,13 @@ class TransactionVerifier {
   void on_response(Verification& verification, proto::ErrorCode error);
   bool append_verified(ProduceSlot& slot, Partition& partition);
   void reject(ProduceSlot& slot, proto::ErrorCode error);
-  void remember_rejected(const Key& key, RejectedBatch batch);
-  bool skips_sequence(const ProduceSlot& slot, const std::optional<storage::ActiveProducer>& producer) const;
+  [[nodiscard]] int32_t coordinator_of(const ProduceSlot& slot) const;
+  bool reject_if_stalled(ProduceSlot& slot, const Partition& partition);
   void advance(Verification& verification);
 
   BrokerShard& here_;
   boost::unordered_flat_map<Key, std::unique_ptr<Verification>, KeyHash> verifications_;
-  // A log accepts any sequence from a producer that it does not know. Without this record, the second batch could
-  // overtake a first batch that was rejected and is being retried.
-  boost::unordered_flat_map<Key, RejectedBatch, KeyHash> rejected_;
+  boost::unordered_flat_map<int32_t, Queries> queries_;
 };
 
 }  // namespace pelton::broker

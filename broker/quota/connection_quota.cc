@@ -20,14 +20,19 @@ bool carries_broker_markers(const Request& request) {
          authorize_quietly(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
 }
 
+uint64_t produced_bytes(const Request& request) { return request.client_id().size() + request.body().size(); }
+
 }  // namespace
 
 ConnectionQuota::ConnectionQuota() = default;
+ConnectionQuota::ConnectionQuota(ConnectionQuota&&) noexcept = default;
+ConnectionQuota& ConnectionQuota::operator=(ConnectionQuota&&) noexcept = default;
 ConnectionQuota::~ConnectionQuota() = default;
 
 void ConnectionQuota::attach(BrokerShard& here, Request& request) {
   bool applies = here.catalog->client_quotas()->limits_clients() && meter_for(here, request).has_quota();
   request.quota = applies ? this : nullptr;
+  if (applies) request.time_meter = meter_->time_meter();
 }
 
 // Requests in flight may have different client ids, so each call selects the quotas of its own request.
@@ -47,14 +52,20 @@ void ConnectionQuota::refresh(BrokerShard& here) {
 
 void ConnectionQuota::before_handler(BrokerShard& here, Request& request) {
   attach(here, request);
-  counts_time_ = request.quota != nullptr && !carries_broker_markers(request);
+  if (request.quota == nullptr) return;
+  timed_ = &request;
+  if (carries_broker_markers(request)) return exempt();
   // Whether Produce and Fetch are exempt depends on their bodies, so their handlers ask for the throttle time.
   bool asks_later = request.api_key() == proto::ApiKey::kProduce || request.api_key() == proto::ApiKey::kFetch;
-  if (counts_time_ && !asks_later) throttle(here, request, meter_->request_delay_ns(loop_time(here)));
+  if (!asks_later) throttle(here, request, meter_->request_delay_ns(loop_time(here)));
 }
 
 void ConnectionQuota::after_handler(BrokerShard& here, uint64_t took_ns) {
-  if (std::exchange(counts_time_, false)) meter_->charge_time(loop_time(here), took_ns);
+  if (std::exchange(timed_, nullptr) != nullptr) meter_->charge_time(loop_time(here), took_ns);
+}
+
+void ConnectionQuota::exempt() {
+  if (timed_ != nullptr) std::exchange(timed_, nullptr)->time_meter.reset();
 }
 
 void ConnectionQuota::on_response(BrokerShard& here, const Request& request) {
@@ -76,15 +87,25 @@ void ConnectionQuota::throttle(BrokerShard& here, Request& request, uint64_t del
 }
 
 uint64_t ConnectionQuota::produce_wait_ns(BrokerShard& here, const Request& request) {
-  return meter_for(here, request).produce_wait_ns(loop_time(here));
+  return meter_for(here, request).produce_wait_ns(loop_time(here), produced_bytes(request));
 }
 
 void ConnectionQuota::charge_produce(BrokerShard& here, Request& request, int16_t acks) {
   ClientMeter& meter = meter_for(here, request);
-  throttle(here, request, meter.charge_produce(loop_time(here), request.client_id().size() + request.body().size()));
-  // As in Apache Kafka, request_percentage does not apply to acks=0.
-  if (acks == 0) return exempt();
-  throttle(here, request, meter.request_delay_ns(loop_time(here)));
+  throttle(here, request, meter.charge_produce(loop_time(here), produced_bytes(request)));
+  if (acks != 0) throttle(here, request, meter.request_delay_ns(loop_time(here)));
+}
+
+uint64_t ConnectionQuota::worker_wait_ns(BrokerShard& here, const Request& request) {
+  return meter_for(here, request).worker_wait_ns(loop_time(here));
+}
+
+bool ConnectionQuota::has_room_for_jobs(BrokerShard& here, const Request& request, uint64_t estimate_ns) {
+  return meter_for(here, request).has_room_for_jobs(loop_time(here), estimate_ns);
+}
+
+void ConnectionQuota::charge_worker(BrokerShard& here, Request& request, uint64_t took_ns) {
+  throttle(here, request, meter_for(here, request).charge_worker(loop_time(here), took_ns));
 }
 
 int32_t ConnectionQuota::limit_fetch(BrokerShard& here, const Request& request, int32_t max_bytes) {

@@ -12,7 +12,18 @@ namespace {
 
 // Frames up to this size are copied, so that a request that waits does not keep a receive buffer.
 constexpr size_t kCopiedFrame = 2 * 1024;
+// While receive buffers are scarce, so are frames up to this size.
+constexpr size_t kCopiedFrameInShortage = 64 * 1024;
 constexpr size_t kFirstArenaLimit = 64 * 1024;
+
+// A JoinGroup or Fetch request of a few KiB would otherwise hold a whole receive buffer for as long as it waits.
+bool is_copied(Io& io, proto::ApiKey key, size_t frame_bytes) {
+  if (frame_bytes <= kCopiedFrame) return true;
+  using enum proto::ApiKey;
+  // Batches are written from the receive buffer, and the arena of a login is too small for a copy.
+  if (key == kProduce || key == kApiVersions || key == kSaslHandshake || key == kSaslAuthenticate) return false;
+  return frame_bytes <= kCopiedFrameInShortage && io.leases_are_scarce();
+}
 
 // A request may name every topic and partition of the broker twice, as a Fetch that replaces its partitions does.
 size_t max_elements(const std::shared_ptr<const CatalogSnapshot>& catalog, size_t frame_bytes) {
@@ -27,7 +38,9 @@ Request::Request(ShardId home, RequestMemory& memory)
       memory_(memory),
       arena_(kFirstArenaLimit),
       message_(Message::bind<&Request::arrived>(this)),
-      sending_(SendReply::bind<&Request::on_sent>(this)) {}
+      sending_(SendReply::bind<&Request::on_sent>(this)) {
+  is_request_ = true;
+}
 
 Request::~Request() { CHECK(phase_ == Phase::kFree); }
 
@@ -49,15 +62,17 @@ void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes fram
   state = nullptr;
   quota = nullptr;
   throttle_ms_ = 0;
+  frame_released_ = false;
   size_t elements = max_elements(here_->catalog, frame.size());
   size_t decode_limit = std::min(proto::Arena::limit_for(frame.size()), kMostDecoded * elements / kMostElements);
   size_t left = memory_.left();
   little_memory_ = left < decode_limit;
-  arena_.reset(std::min(left, decode_limit) + 2 * kCopiedFrame);
+  const bool copied = is_copied(here_->shard.io(), api_key_, frame.size());
+  arena_.reset(std::min(left, decode_limit) + kCopiedFrame + std::max(kCopiedFrame, copied ? frame.size() : 0));
   arena_.set_element_limit(elements);
   std::string_view client = head.client_id.value_or(std::string_view());
   size_t body_at = static_cast<size_t>(head.body.data() - frame.data());
-  if (frame.size() <= kCopiedFrame) {
+  if (copied) {
     auto copy = arena_.array<uint8_t>(frame.size());
     std::ranges::copy(frame, copy.begin());
     if (!client.empty()) {
@@ -80,9 +95,19 @@ void Request::end() {
   state_ends_ = nullptr;
   arena_.reset(kFirstArenaLimit);  // now: it may be long until the request is used again, and nobody counts it
   hold_.reset();
+  time_meter.reset();
   memory_.charge(charged_, 0);
   connection_ = nullptr;
   phase_ = Phase::kFree;
+}
+
+void Request::release_frame() {
+  // After the response, only the request log uses the client id.
+  if (hold_) client_id_ = answered() && !logged_ ? std::string_view() : arena_.copy(client_id_);
+  hold_.reset();
+  body_ = {};
+  frame_released_ = true;
+  charge();
 }
 
 void Request::give_up() {
@@ -169,6 +194,7 @@ void Request::arrived(Shard& shard) {
     home_with_answer_ = true;
     return connection_->on_answered(*this);
   }
+  const MeteredScope metered(shard.io(), time_meter);
   Continue next = std::exchange(next_, nullptr);
   next(*here_, *this);
 }

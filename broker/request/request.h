@@ -27,6 +27,7 @@
 #include "broker/request/reply.h"
 #include "broker/request/request_log.h"
 #include "broker/request/request_origin.h"
+#include "broker/request/time_meter.h"
 #include "proto/messages/api.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/frame.h"
@@ -54,6 +55,7 @@ class InFlight : public ListHook<InFlightTag> {
   // With its answer and at home; then it is a request. Not read from Request::phase_: while the request is away another
   // shard writes that, and the message that brings the request home is still on its way.
   bool answered() const { return home_with_answer_; }
+  bool is_request() const { return is_request_; }
 
   // Called on the home shard, at any time until the request ends, when the client has closed its side, ends its fetch
   // session or has sent what is no request: an answer that waits for more should come now. Set on the home shard.
@@ -69,6 +71,7 @@ class InFlight : public ListHook<InFlightTag> {
  protected:
   ~InFlight() = default;
   bool home_with_answer_ = false;
+  bool is_request_ = false;
 
  private:
   void* wait_owner_ = nullptr;
@@ -79,7 +82,7 @@ class Request : public InFlight {
  public:
   using Continue = void (*)(BrokerShard& here, Request& request);
 
-  // --- what was asked; views live as long as the request ---
+  // --- what was asked; views live as long as the request, or until release_frame() ---
   proto::ApiKey api_key() const { return api_key_; }
   int16_t version() const { return version_; }
   std::string_view client_id() const { return client_id_; }
@@ -184,6 +187,8 @@ class Request : public InFlight {
   void* state = nullptr;
   // It is null if no quota applies. Only the home shard may use it.
   quota::ConnectionQuota* quota = nullptr;
+  // It is null unless request_percentage applies. It does not change after a part of the request has left its shard.
+  std::shared_ptr<const TimeMeter> time_meter;
 
   Reply& reply() { return reply_; }
 
@@ -193,6 +198,11 @@ class Request : public InFlight {
   void begin(RequestOrigin& connection, FrameHold hold, MutableBytes frame, const proto::RequestHead& head);
   // Forgets the request: destroys handler state, releases the frame.
   void end();
+  // Releases the receive buffer early. body() becomes empty, and client_id() stays valid while anything needs it.
+  void release_frame();
+  bool frame_released() const { return frame_released_; }
+  // Returns the block that the request holds, or null.
+  const FrameBlock* frame_block() const { return hold_.get(); }
   // Something else has its place: there is no answer to come.
   void give_up();
   void shelve() {
@@ -260,6 +270,7 @@ class Request : public InFlight {
   // Home alone:
   size_t charged_ = 0;
   bool away_ = false;            // another shard holds it
+  bool frame_released_ = false;
   bool little_memory_ = false;   // its decoding may take less than its size would allow
   Shelve shelve_ = nullptr;
   StateEnd* state_ends_ = nullptr;

@@ -24,6 +24,7 @@ class RequestMemory {
   // What was charged so far becomes `bytes`.
   void charge(size_t& charged, size_t bytes);
   bool is_short() const { return used_ >= limit_; }
+  bool has_plenty() const { return used_ < limit_ / 2; }
   // What decoding one more request may take.
   size_t left() const { return std::max(limit_ - std::min(used_, limit_), kLeast); }
   // In line for being told, once, that it is short no longer.

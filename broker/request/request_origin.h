@@ -27,6 +27,8 @@ class RequestOrigin {
   // Reports the fetch session that has to migrate with the connection.
   virtual void note_session(int32_t session_id) = 0;
 
+  // Releases the frame of a request that goes on waiting. Every view into the frame becomes invalid.
+  virtual void release_frame(Request& request) = 0;
   // The response is ready, or the request has finished without one.
   virtual void on_answered(Request& request) = 0;
   // The response has been sent, or it never will be.

@@ -271,20 +271,18 @@ def lagging_follower(context):
 
 @case(long=True, brokers=("pelton",))
 def full_receive_buffers(context):
-    """Writes that wait for a follower hold all receive buffers. The follower can still connect and complete them."""
+    """More writes wait for a follower than the receive buffers hold. The follower can connect and complete them."""
     small = {"pelton.shards": 1, "queued.max.request.bytes": 1 << 20, "socket.request.max.bytes": 1 << 20}
     stage = _Stage(context, small)
     stage.new_topic()
     batch, count = kafka_codec.batch([(None, bytes(30_000))]), 400
     with contextlib.ExitStack() as stack:
         producers = [stack.enter_context(stage.send_produce(batch)) for _ in range(count)]
+        stage.await_offset(count, replica=2)
         stage.cluster.until(
-            lambda: metrics.page(stage.leader),
-            lambda page: metrics.total(page, "pelton_buffer_bytes") >= 3 << 19,
-            "exhausted receive buffers",
+            lambda: metrics.value(stage.leader, "pelton_buffer_bytes"), lambda n: n == 0, "free buffers"
         )
         stage.two.connection = stack.enter_context(stage.leader.connect())
-        expect(stage.list_offset(replica=2)[1] < count, "all writes fit into the receive buffers")
         offset = 0
         while offset < count:
             offset += len(batches(stage.two.fetch(stage.id, offset, _FOREVER_MS)["Records"]))

@@ -5,6 +5,7 @@ test changes its quota, and no case depends on the speed of the machine.
 """
 
 import contextlib
+import os
 import select
 import socket
 
@@ -18,12 +19,19 @@ _PELTON = ("pelton",)
 _BATCH = kafka_codec.batch([(None, b"x" * 10_000)])
 _HOUR_MS = 3_600_000
 _INVALID_REQUEST, _POLICY_VIOLATION, _TOPIC_EXISTS, _THROTTLED = 42, 44, 36, 89
+_TIMED_OUT, _OUT_OF_ORDER = 7, 45
 _APP = {"client-id": "app"}
 
 
-def _send_produce(connection, topic, partition=0, acks=1, batch=_BATCH):
+def _send_produce(connection, topic, partition=0, acks=1, batch=_BATCH, timeout_ms=30_000):
     data = [{"TopicId": topic, "PartitionData": [{"Index": partition, "Records": batch}]}]
-    connection.send("Produce", 13, {"Acks": acks, "TimeoutMs": 30_000, "TopicData": data}, answered=acks != 0)
+    connection.send("Produce", 13, {"Acks": acks, "TimeoutMs": timeout_ms, "TopicData": data}, answered=acks != 0)
+
+
+def _throttled_error(connection):
+    response = connection.receive()
+    _expect_throttled(response)
+    return response["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
 
 
 def _send_fetch(connection, topic, offset=0, **fields):
@@ -81,6 +89,70 @@ def produce(context):
         set_quotas(admin, {"user": "alice"}, {"producer_byte_rate": 10**9})
         expect_equal([each.receive()["ThrottleTimeMs"] for each in (first, *others)], [0] * 5, "throttle times")
         await_equal(lambda: _end_offset(admin, topic), 6, "batches appended after the quota was raised")
+
+
+@case(brokers=_PELTON)
+def new_producers(context):
+    """While the quota is exceeded, new connections share an allowance for small requests. Other requests get a
+    retriable error before their timeout, and are not overtaken."""
+    broker = context.own()
+    small = kafka_codec.batch([(None, bytes(900))])
+    with contextlib.ExitStack() as stack:
+        admin = stack.enter_context(Connection(broker.port))
+        topic = admin.create_topic("orders")
+        set_quotas(admin, _APP, {"producer_byte_rate": 1})
+
+        def send(batch, **options):
+            client = stack.enter_context(Connection(broker.port, client_id="app"))
+            _send_produce(client, topic, batch=batch, **options)
+            return client
+
+        expect_equal(_throttled_error(send(_BATCH)), 0, "the request that exceeds the quota")
+        expect_equal([_throttled_error(send(small)) for _ in range(3)], [0] * 3, "small requests")
+        send(small, acks=0)
+        await_equal(lambda: _end_offset(admin, topic), 5, "batches appended")
+
+        first, second = (
+            kafka_codec.batch([(None, small)], producer_id=7, producer_epoch=0, sequence=n) for n in (0, 1)
+        )
+        client = send(first, timeout_ms=1)
+        _send_produce(client, topic, batch=second)
+        expect_equal(_throttled_error(client), _TIMED_OUT, "a request beyond the allowance")
+        set_quotas(admin, _APP, {"producer_byte_rate": None})
+        expect_equal(client.receive()["Responses"][0]["PartitionResponses"][0]["ErrorCode"], _OUT_OF_ORDER, "the next")
+        expect_equal([client.produce(topic, 0, each)["BaseOffset"] for each in (first, second)], [5, 6], "retries")
+
+
+@case(brokers=_PELTON)
+def worker_time(context):
+    """request_percentage counts worker threads, and holds against pipelining, acks=0 and new connections."""
+    broker = context.own()
+    large = kafka_codec.batch([(None, os.urandom(100_000))])
+    with contextlib.ExitStack() as stack:
+        admin = stack.enter_context(Connection(broker.port))
+        topic = admin.create_topic("orders", configs={"compression.type": "gzip"})
+        set_quotas(admin, {"client-id": None}, {"request_percentage": 1e-7})
+        first, second, third, unacknowledged = (
+            stack.enter_context(Connection(broker.port, client_id=name)) for name in ("a", "a", "a", "b")
+        )
+        for _ in range(2):
+            _send_produce(first, topic, batch=large)
+        expect_equal(_throttled_error(first), 0, "the request that exceeds the quota")
+        _send_produce(second, topic, batch=large, timeout_ms=1)
+        expect_equal(_throttled_error(second), _TIMED_OUT, "a job of a new connection")
+        expect_equal(third.produce(topic, 0, kafka_codec.batch([(None, b"x")]))["BaseOffset"], 1, "a small request")
+        for _ in range(2):
+            _send_produce(unacknowledged, topic, acks=0, batch=large)
+
+        def end_offset(client_id):
+            with Connection(broker.port, client_id=client_id) as reader:
+                return _end_offset(reader, topic)
+
+        await_equal(lambda: end_offset(os.urandom(8).hex()), 3, "batches appended")
+        _expect_silent(first)
+        expect_equal(end_offset("c"), 3, "batches appended while both producers are muted")
+        set_quotas(admin, {"client-id": None}, {"request_percentage": None})
+        await_equal(lambda: _end_offset(admin, topic), 5, "batches appended without a quota")
 
 
 @case(brokers=_PELTON)

@@ -30,9 +30,9 @@ def _started_with_held_load(broker, partition):
         yield
 
 
-def _killed_broker(context):
+def _killed_broker(context, overrides=None):
     """Returns a killed broker and the id of its topic, whose 2 partitions hold 1 record each."""
-    broker = context.measured({"pelton.shards": 1})
+    broker = context.measured({"pelton.shards": 1} | (overrides or {}))
     with Connection(broker.port) as connection:
         # A synced topic could have journal entries, for which the startup itself would open the segment.
         topic_id = connection.create_topic("t", 2, {"flush.messages": 1000})

@@ -93,7 +93,7 @@ TEST_F(Quotas, ProducersShareTheRate) {
     std::vector<std::optional<ClientMeter>> meters(8);
     expect_fair_share_of_10_megabytes([&](size_t i, uint64_t now_ns, uint64_t& bytes) -> uint64_t {
       if (!meters[i]) meters[i].emplace(connect("ann", "app", &table));
-      if (uint64_t wait_ns = meters[i]->produce_wait_ns(now_ns); wait_ns > 0) return wait_ns;
+      if (uint64_t wait_ns = meters[i]->produce_wait_ns(now_ns, kMegabyte); wait_ns > 0) return wait_ns;
       bytes += kMegabyte;
       uint64_t delay_ns = meters[i]->charge_produce(now_ns, kMegabyte);
       if (reconnects) meters[i].reset();
@@ -101,6 +101,56 @@ TEST_F(Quotas, ProducersShareTheRate) {
     });
     EXPECT_EQ(connect("bob", "app", &table).charge_produce(30 * kSecond, 100 * kMegabyte), 0u);
   }
+}
+
+TEST_F(Quotas, SmallRequestsOfNewConnectionsDoNotWaitBehindLargeOnes) {
+  set({{"user", "ann"}}, QuotaType::kProduce, 20'000);
+  connect("ann", "app").charge_produce(0, kMegabyte);
+  EXPECT_EQ(connect("ann", "app").produce_wait_ns(0, 100'000), 49 * kSecond);
+  EXPECT_EQ(connect("ann", "app").produce_wait_ns(0, 15'000), 0U);
+  ClientMeter waiting = connect("ann", "app");
+  EXPECT_EQ(waiting.produce_wait_ns(0, 15'000), 49 * kSecond);
+  EXPECT_EQ(connect("ann", "app").produce_wait_ns(0, 200), 0U);
+  EXPECT_EQ(waiting.produce_wait_ns(3 * kSecond, 15'000), 0U);
+}
+
+TEST_F(Quotas, ReconnectingForEachSmallRequestDoesNotEvadeTheRate) {
+  set({{"user", "ann"}}, QuotaType::kProduce, 20'000);
+  std::vector<std::optional<ClientMeter>> meters(8);
+  uint64_t total = 0;
+  for (uint64_t now_ns = 0; now_ns < 100 * kSecond; now_ns += 10 * kNsPerMs) {
+    for (auto& meter : meters) {
+      if (!meter) meter.emplace(connect("ann", "app"));
+      if (meter->produce_wait_ns(now_ns, 1000) > 0) continue;
+      meter->charge_produce(now_ns, 1000);
+      total += 1000;
+      meter.reset();
+    }
+  }
+  EXPECT_GE(total, 100U * 20'000);
+  EXPECT_LE(total, 103U * 20'000);  // The quota and the allowance each begin with one window.
+}
+
+TEST_F(Quotas, WorkerTimeIsWorkedOffInFull) {
+  set({{"user", "ann"}}, QuotaType::kRequestTime, 2);
+  ClientMeter meter = connect("ann", "app");
+  EXPECT_TRUE(meter.has_room_for_jobs(0, kNsPerMs));
+  EXPECT_FALSE(meter.has_room_for_jobs(0, 400 * kNsPerMs));
+  EXPECT_EQ(meter.charge_worker(0, 400 * kNsPerMs), 19 * kSecond);
+  EXPECT_EQ(connect("ann", "app").request_delay_ns(0), kSecond);
+  EXPECT_EQ(connect("ann", "app").worker_wait_ns(0), 19 * kSecond);
+  EXPECT_EQ(connect("bob", "app").worker_wait_ns(0), 0U);
+  // The connection that was muted is served, although another one has used the quota since.
+  connect("ann", "app").charge_worker(kSecond, 400 * kNsPerMs);
+  EXPECT_EQ(meter.worker_wait_ns(19 * kSecond), 0U);
+}
+
+TEST_F(Quotas, OtherShardsChargeTheSameRequestTime) {
+  set({{"user", "bob"}}, QuotaType::kProduce, 1);
+  EXPECT_EQ(connect("bob", "app").time_meter(), nullptr);
+  set({{"user", "ann"}}, QuotaType::kRequestTime, 10);
+  connect("ann", "app").time_meter()->charge(0, 150 * kNsPerMs);
+  EXPECT_EQ(connect("ann", "app").request_delay_ns(0), 500 * kNsPerMs);
 }
 
 TEST_F(Quotas, ConsumersShareTheRateWhateverTheyAskFor) {
