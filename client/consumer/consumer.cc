@@ -63,9 +63,9 @@ Error Consumer::assign(const Partitions& partitions) {
 
 Consumer::Partitions Consumer::assignment() const { return core_->inherited() ? Partitions() : core_->assignment(); }
 
-Error Consumer::seek(const TopicPartition& partition, int64_t offset) { return seek(partition, offset, -1); }
+Error Consumer::seek(const TopicPartition& partition, int64_t offset) { return seek_with_epoch(partition, offset, -1); }
 
-Error Consumer::seek(const TopicPartition& partition, int64_t offset, int32_t leader_epoch) {
+Error Consumer::seek_with_epoch(const TopicPartition& partition, int64_t offset, int32_t leader_epoch) {
   if (core_->inherited()) return detail::inherited_error();
   if (offset < 0) return {ErrorCode::kInvalidArgument, "an offset must not be negative"};
   return core_->seek({partition}, detail::Lookup::kNone, {offset, std::max(leader_epoch, -1)});
@@ -159,9 +159,9 @@ Expected<Consumer::TimedOffsets> Consumer::offsets_for_times(const std::map<Topi
 
 Metrics Consumer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
 
-Error Consumer::close() { return close(detail::ConsumerCore::kDefaultCloseTimeout); }
+Error Consumer::close() { return close_within(detail::ConsumerCore::kDefaultCloseTimeout); }
 
-Error Consumer::close(std::chrono::milliseconds timeout) {
+Error Consumer::close_within(std::chrono::milliseconds timeout) {
   if (core_->inherited()) return detail::inherited_error();
   return core_->close(timeout);
 }

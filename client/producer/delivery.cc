@@ -39,8 +39,8 @@ std::pair<DeliveryFuture, DeliveryCallback> detail::produce::make_future(bool ma
   return {DeliveryFuture(std::move(state)), std::move(complete)};
 }
 
-// In a forked child, the outcome of an outstanding record is the error that get() returns.
-bool DeliveryFuture::ready() const { return state_->done || state_->fork_guard.inherited(); }
+// A forked child lacks the sender thread, so the outcome of an outstanding record is the error that get() returns.
+bool DeliveryFuture::ready() const { return state_->done || (state_->may_wait && state_->fork_guard.inherited()); }
 
 bool DeliveryFuture::wait_for(std::chrono::milliseconds timeout) const {
   if (ready() || !state_->may_wait || detail::produce::inside_callback()) return ready();

@@ -51,17 +51,17 @@ Producer::~Producer() {
 }
 
 Error Producer::send(const ProducerRecord& record, DeliveryCallback callback) {
-  if (core_->inherited()) return reject_inherited(record, callback);
+  if (!core_->claim()) return reject_inherited(record, callback);
   return core_->send(record, std::move(callback));
 }
 
 DeliveryFuture Producer::send(const ProducerRecord& record) {
-  if (core_->inherited()) return reject(record, detail::inherited_error());
+  if (!core_->claim()) return reject(record, detail::inherited_error());
   return core_->send(record);
 }
 
 Error Producer::reject(const ProducerRecord& record, const Error& error, DeliveryCallback callback) {
-  if (core_->inherited()) return reject_inherited(record, callback);
+  if (!core_->claim()) return reject_inherited(record, callback);
   core_->reject(record, error, callback);
   return error;
 }
@@ -75,22 +75,22 @@ DeliveryFuture Producer::reject(const ProducerRecord& record, const Error& error
 Error Producer::flush() { return flush(detail::ProducerCore::kForever); }
 
 Error Producer::flush(std::chrono::milliseconds timeout) {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->flush(timeout);
 }
 
 Error Producer::init_transactions() {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->run_transaction(TransactionOperation::kInit);
 }
 
 Error Producer::begin_transaction() {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->begin_transaction();
 }
 
 Error Producer::send_offsets(const std::map<TopicPartition, CommittedOffset>& offsets, const GroupMetadata& group) {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   auto too_long = [](std::string_view text) { return text.size() > INT16_MAX; };
   if (group.group_id.empty() || too_long(group.group_id) || too_long(group.member_id) ||
       too_long(group.instance_id.value_or(""))) {
@@ -107,33 +107,33 @@ Error Producer::send_offsets(const std::map<TopicPartition, CommittedOffset>& of
 }
 
 Error Producer::commit_transaction() {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->run_transaction(TransactionOperation::kCommit);
 }
 
 Error Producer::abort_transaction() {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->run_transaction(TransactionOperation::kAbort);
 }
 
 Error Producer::close() { return close(detail::ProducerCore::kForever); }
 
 Error Producer::close(std::chrono::milliseconds timeout) {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->close(timeout);
 }
 
 Expected<std::vector<PartitionInfo>> Producer::partitions_for(std::string_view topic) {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   return core_->partitions_for(topic);
 }
 
-Metrics Producer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
+Metrics Producer::metrics() const { return core_->claim() ? core_->metrics() : Metrics(); }
 
-int Producer::descriptor() const { return core_->inherited() ? -1 : core_->descriptor(); }
+int Producer::descriptor() const { return core_->claim() ? core_->descriptor() : -1; }
 
 Error Producer::poll(std::chrono::milliseconds timeout) {
-  if (core_->inherited()) return detail::inherited_error();
+  if (!core_->claim()) return detail::inherited_error();
   if (core_->has_thread())
     return {ErrorCode::kInvalidArgument, "poll() is only for a producer without a sender thread"};
   core_->poll(timeout);

@@ -48,8 +48,15 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   // poll() completes the close.
   void abandon();
 
-  // If this is true, the producer must be neither used nor destroyed.
+  // If this is true, the producer must not be destroyed.
   [[nodiscard]] bool inherited() const { return fork_guard_.inherited(); }
+  // Returns whether this process can use the producer. A child that uses one without a thread takes it over, as a
+  // daemon does whose parent has exited.
+  [[nodiscard]] bool claim() {
+    if (!inherited()) [[likely]] return true;
+    if (!has_thread()) fork_guard_ = ForkGuard();
+    return !inherited();
+  }
   [[nodiscard]] bool has_thread() const;
   [[nodiscard]] int descriptor() const;
   // Without a thread, runs the loop once and returns whether anything ran.

@@ -129,7 +129,7 @@ class Consumer {
   [[nodiscard]] Error seek(const TopicPartition& partition, int64_t offset);
   // `leader_epoch` is that of the record before the offset. With it, the consumer detects a stale leader and a
   // truncated log, as it does for a committed offset.
-  [[nodiscard]] Error seek(const TopicPartition& partition, int64_t offset, int32_t leader_epoch);
+  [[nodiscard]] Error seek_with_epoch(const TopicPartition& partition, int64_t offset, int32_t leader_epoch);
   [[nodiscard]] Error seek_to_beginning(const Partitions& partitions);
   [[nodiscard]] Error seek_to_end(const Partitions& partitions);
   [[nodiscard]] Error pause(const Partitions& partitions);
@@ -161,7 +161,7 @@ class Consumer {
   // Commits the positions if enable.auto.commit is set, leaves the group, and ends the background thread. It waits
   // for brokers at most 30 s in total, or `timeout`. The consumer is closed even if the commit fails with kTimedOut.
   [[nodiscard]] Error close();
-  [[nodiscard]] Error close(std::chrono::milliseconds timeout);
+  [[nodiscard]] Error close_within(std::chrono::milliseconds timeout);
 
  private:
   explicit Consumer(std::shared_ptr<detail::ConsumerCore> core);

@@ -261,7 +261,7 @@ TEST_F(StaleLeader, ACommittedOffsetWaitsForNewerMetadata) {
 
 TEST_F(StaleLeader, ASeekWithAnEpochWaitsForNewerMetadata) {
   open({});
-  ASSERT_FALSE(consumer_->seek({"t", 0}, 200, 5));
+  ASSERT_FALSE(consumer_->seek_with_epoch({"t", 0}, 200, 5));
   await_refreshes();
   publish(1, 5);
   expect_records_from_the_new_leader();

@@ -286,7 +286,7 @@ TEST_F(ScriptedGroup, CloseLimitsEveryWaitForAFrozenCoordinator) {
   Error on_other_thread;
   std::thread other([&] { on_other_thread = consumer_->commit(); });
   await([this] { return second_.requests(proto::ApiKey::kOffsetCommit) > 0; });
-  Error error = consumer_->close(50ms);
+  Error error = consumer_->close_within(50ms);
   other.join();
   for (const Error& each : {error, in_callback, on_other_thread}) {
     EXPECT_EQ(each.code(), ErrorCode::kTimedOut);

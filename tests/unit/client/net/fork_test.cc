@@ -38,11 +38,11 @@ void expect_inherited(const Error& error) {
   EXPECT_TRUE(error.message().contains("fork()")) << error.message();
 }
 
-void check_producer(const std::string& backend, bool has_thread) {
+void check_producer(const std::string& backend) {
   LogBroker broker;
   Properties properties{
       {"bootstrap.servers", broker.fake.address()}, {"pelton.io.backend", backend}, {"linger.ms", "3600000"}};
-  Expected<Producer> created = Producer::create(properties, {.sender_thread = has_thread});
+  Expected<Producer> created = Producer::create(properties);
   if (created.error().code() == ErrorCode::kSystem) GTEST_SKIP() << "impossible here: " << created.error().message();
   std::optional<Producer> producer(*std::move(created));
   producer->send({"t", {}, "first"}, {});
@@ -67,9 +67,36 @@ void check_producer(const std::string& backend, bool has_thread) {
   EXPECT_EQ(broker.fake.accepted(), connections);
 }
 
-TEST(Fork, LeavesAProducerToTheParent) { check_producer("epoll", true); }
-TEST(Fork, LeavesAProducerWithoutAThreadToTheParent) { check_producer("epoll", false); }
-TEST(Fork, LeavesAProducerOnIoUringToTheParent) { check_producer("io_uring", true); }
+TEST(Fork, LeavesAProducerToTheParent) { check_producer("epoll"); }
+TEST(Fork, LeavesAProducerOnIoUringToTheParent) { check_producer("io_uring"); }
+
+TEST(Fork, LeavesAnUnusedProducerWithoutAThreadToTheParent) {
+  LogBroker broker;
+  std::optional<Producer> producer(broker.producer({{"linger.ms", "3600000"}}, {.sender_thread = false}));
+  producer->send({"t", {}, "first"}, {});
+  poll_until_flushed(*producer);
+  producer->send({"t", {}, "queued"}, {});
+  in_child([&] { producer.reset(); });
+  EXPECT_EQ(broker.log().values, (std::vector<std::string>{"first"}));
+  poll_until_flushed(*producer);
+  EXPECT_EQ(broker.log().values, (std::vector<std::string>{"first", "queued"}));
+}
+
+// The first child stands for the process that calls daemon().
+TEST(Fork, ADaemonTakesOverAProducerWithoutAThread) {
+  LogBroker broker;
+  in_child([&] {
+    Producer producer = broker.producer({}, {.sender_thread = false});
+    const DeliveryFuture queued = producer.send({"t", {}, "before"});
+    in_child([&] {
+      EXPECT_FALSE(producer.send({"t", {}, "after"}, {}));
+      EXPECT_FALSE(producer.close());
+      EXPECT_TRUE(queued.get());
+    });
+    ::_exit(testing::Test::HasFailure() ? 1 : 0);
+  });
+  EXPECT_EQ(broker.log().values, (std::vector<std::string>{"before", "after"}));
+}
 
 TEST(Fork, LeavesAConsumerAndAnAdminClientToTheParent) {
   LogBroker broker;
