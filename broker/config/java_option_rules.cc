@@ -14,6 +14,7 @@
 #include "broker/config/config_value.h"
 #include "broker/config/java_properties.h"
 #include "broker/config/revocation_settings.h"
+#include "reactor/tls/cipher_names.h"
 
 namespace pelton::broker {
 namespace {
@@ -59,7 +60,7 @@ bool is_always_disabled(std::string_view constraint) {
     std::string_view digits = trimmed(constraint.substr(constraint.find('<', less) + 1));
     int bits = 0;
     std::from_chars(digits.data(), digits.data() + digits.size(), bits);
-    return bits > 0 && bits <= (algorithm == "EC" ? 224 : 2048);
+    return bits > 0 && bits <= least_key_bits(/*elliptic=*/algorithm == "EC");
   }
   return is_among(algorithm,
                   {"SSLv2",      "SSLv2Hello",   "SSLv3",          "TLSv1",      "TLSv1.1",  "DTLSv1.0", "RC4",
@@ -93,8 +94,9 @@ class JavaOptionRules {
 
  private:
   [[nodiscard]] std::string refusal_of_security_property(const JavaOption& option) const {
+    if (!uses_tls_ && !uses_sasl_) return {};
     if (option.name == "include") return "copy the included properties into this file";
-    if (option.name == "ocsp.enable" && java::equals_word(option.value, "true") &&
+    if (uses_tls_ && option.name == "ocsp.enable" && java::equals_word(option.value, "true") &&
         java::flag(config_.layers.java, java::kCheckRevocation))
       return fmt::format("use revocation lists, with -D{}=true or {}", java::kEnableCrlDownloads, kCrlLocationKey);
     if (uses_sasl_ && option.name.starts_with("login.config.url.")) return fmt::format("use -D{}", java::kJaasFile);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/config/config_value.h"
+#include "broker/config/java_properties.h"
 #include "broker/config/url_text.h"
 #include "reactor/base/java_properties.h"
 #include "reactor/tls/store_file.h"
@@ -75,6 +76,12 @@ class JavaOptionReader {
       options_.erase(file);
       add_security_properties(named);
     }
+    // The JDK also uses its default roots if this file is missing.
+    std::erase_if(options_, [&](const JavaOption& each) {
+      if (each.name != java::kTrustStore || read_store_file(each.value).error != kMissingFileError) return false;
+      findings_.notices.push_back(fmt::format("{}: the file of {} does not exist, and is ignored", each.place, each.name));
+      return true;
+    });
     return std::move(options_);
   }
 
@@ -110,7 +117,9 @@ class JavaOptionReader {
 
   std::string read_file(const std::string& path, std::string_view place) {
     StoreFile file = read_store_file(path);
-    if (!file.error.empty() && file.error != kEmptyFileError) {
+    if (file.error == kMissingFileError) {
+      findings_.notices.push_back(fmt::format("{}: {} does not exist, and is ignored", place, url_without_secrets(path)));
+    } else if (!file.error.empty() && file.error != kEmptyFileError) {
       findings_.errors.push_back(
           fmt::format("{}: cannot check the security options in {}: {}; correct or remove the option", place,
                       url_without_secrets(path), file.error));

@@ -20,6 +20,14 @@ std::vector<CipherSuite> known_cipher_suites() {
   return suites;
 }
 
+int least_key_bits(bool elliptic) {
+  const std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> context(SSL_CTX_new(TLS_method()));
+  const int level = context ? SSL_CTX_get_security_level(context.get()) : 0;
+  if (level >= 2) return elliptic ? 224 : 2048;
+  if (level == 1) return elliptic ? 160 : 1024;
+  return 0;
+}
+
 bool is_obsolete_protocol(std::string_view name) {
   return name == "TLSv1.1" || name == "TLSv1" || name == "SSLv3" || name == "SSLv2Hello";
 }

@@ -24,4 +24,7 @@ std::vector<CipherSuite> known_cipher_suites();
 bool is_obsolete_protocol(std::string_view name);
 bool is_obsolete_cipher_suite(const std::string& name);
 
+// Returns a lower bound of the key sizes that OpenSSL accepts at the security level of this host.
+int least_key_bits(bool elliptic);
+
 }  // namespace pelton

@@ -31,7 +31,7 @@ class OpenFile {
 };
 
 std::string why_unreadable(int code) {
-  if (code == ENOENT) return "the file does not exist";
+  if (code == ENOENT) return std::string(kMissingFileError);
   if (code == EACCES) return fmt::format("user {} has no permission to read the file", geteuid());
   return fmt::format("the file cannot be read: {}", to_string(SysError{code}));
 }

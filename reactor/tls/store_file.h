@@ -6,6 +6,7 @@
 
 namespace pelton {
 
+inline constexpr std::string_view kMissingFileError = "the file does not exist";
 inline constexpr std::string_view kEmptyFileError = "the file is empty";
 
 struct StoreFile {
