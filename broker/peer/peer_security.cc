@@ -72,6 +72,7 @@ class PeerSecurity::Watch {
   void submit() {
     if (here_.stopping) return;
     config_ = here_.catalog->broker_config();
+    if (listener_ == PeerListener::kInterBroker) opened_ = here_.sasl->opened_with(in_use_->source.listener);
     if (!here_.helpers->submit(here_.shard, job_, {})) wait();
   }
 
@@ -79,6 +80,7 @@ class PeerSecurity::Watch {
   void load(HelperContext& /*context*/) {
     loaded_ = nullptr;
     PeerSource source = PeerSource::read(*config_, *setup_, listener_);
+    if (opened_) source.keep_accepted_login(in_use_->source, *opened_, *setup_);
     if (std::exchange(previous_, source) != source || std::exchange(tried_, source) == source) return;
     loaded_ = PeerSettings::load(source);
     if (!loaded_ || in_use_->subject().empty() || (*loaded_)->subject() == in_use_->subject()) return;
@@ -103,6 +105,7 @@ class PeerSecurity::Watch {
   const PeerListener listener_;
   const std::shared_ptr<const sasl::SaslSetup> setup_;
   std::shared_ptr<const BrokerConfig> config_;
+  std::shared_ptr<const BrokerConfig> opened_;
   std::shared_ptr<const PeerSettings> in_use_;
   PeerSource tried_;
   PeerSource previous_;

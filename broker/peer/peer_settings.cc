@@ -103,6 +103,22 @@ PeerSource PeerSource::read(const BrokerConfig& config, const sasl::SaslSetup& s
   return source;
 }
 
+void PeerSource::keep_accepted_login(const PeerSource& previous, const BrokerConfig& opened,
+                                     const sasl::SaslSetup& setup) {
+  const auto is_plain = [](const PeerSource& source) {
+    return source.properties.contains("sasl.password") && source.properties.at("sasl.mechanism") == "PLAIN";
+  };
+  sasl::MechanismSettings settings{opened.layers, listener};
+  settings.mechanism = "PLAIN";
+  if (!is_plain(*this) || !is_plain(previous) || !setup.load_jaas(settings)) return;
+  const auto accepts = [&](const PeerSource& source) {
+    const std::string* password = settings.jaas_option("user_" + source.properties.at("sasl.username"));
+    return password != nullptr && *password == source.properties.at("sasl.password");
+  };
+  if (accepts(*this) || !accepts(previous)) return;
+  for (const char* key : {"sasl.username", "sasl.password"}) properties[key] = previous.properties.at(key);
+}
+
 Result<std::shared_ptr<const PeerSettings>, std::string> PeerSettings::load(const PeerSource& source) {
   auto failure = [&](std::string_view why) {
     return std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, why));

@@ -22,6 +22,9 @@ struct PeerSource {
   // It reads the stores, so it must not run on a shard.
   static PeerSource read(const BrokerConfig& config, const sasl::SaslSetup& setup, PeerListener kind);
   bool operator==(const PeerSource&) const = default;
+  // Keeps the PLAIN login of `previous` if the listener, which has its users from `opened`, accepts only that one. The
+  // listeners of the other brokers have not taken over new users either.
+  void keep_accepted_login(const PeerSource& previous, const BrokerConfig& opened, const sasl::SaslSetup& setup);
 
   std::string listener;
   bool tls = false;

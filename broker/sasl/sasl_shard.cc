@@ -43,6 +43,10 @@ SslTexts SaslShard::tls_settings(std::string_view listener) const {
   return texts;
 }
 
+std::shared_ptr<const BrokerConfig> SaslShard::opened_with(std::string_view listener) const {
+  return keeps_settings(listener) ? listeners_.find(listener)->second.config : nullptr;
+}
+
 bool SaslShard::keeps_settings(std::string_view listener) const {
   auto found = listeners_.find(listener);
   return started_ && found != listeners_.end() && !found->second.settings->mechanisms.empty() &&
@@ -88,7 +92,8 @@ std::shared_ptr<const ListenerSasl> SaslShard::find(std::string_view listener) {
     log_warn("Listener {} does not offer these mechanisms of sasl.enabled.mechanisms, which are not supported: {}",
              listener, printable(fmt::format("{}", fmt::join(kept->skipped, ", "))));
   }
-  listeners_.emplace(listener, Opened{kept, tls_settings(listener).at("ssl.client.auth"), dynamic_values(listener)});
+  listeners_.emplace(listener, Opened{kept, tls_settings(listener).at("ssl.client.auth"), dynamic_values(listener),
+                                      here_.catalog ? here_.catalog->broker_config() : nullptr});
   return kept;
 }
 

@@ -36,6 +36,9 @@ class SaslShard final : public MetadataListener {
   // key also decides who can log in.
   [[nodiscard]] SslTexts tls_settings(std::string_view listener) const;
 
+  // Returns the configuration that a running listener has its users from, or null.
+  [[nodiscard]] std::shared_ptr<const BrokerConfig> opened_with(std::string_view listener) const;
+
   void on_config_changed() override;
 
  private:
@@ -43,6 +46,7 @@ class SaslShard final : public MetadataListener {
     std::shared_ptr<const ListenerSasl> settings;
     SslText client_auth;
     ConfigTexts dynamic_values;  // The dynamic SASL settings of the listener when it was last checked for changes.
+    std::shared_ptr<const BrokerConfig> config;
   };
 
   [[nodiscard]] bool keeps_settings(std::string_view listener) const;

@@ -5,6 +5,7 @@ listeners, on which it is a super user.
 """
 
 import socket
+import time
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support import certificates, metrics, processes, sasl, secured, tokens
@@ -201,6 +202,18 @@ def corrections_need_no_restart(context):
     own.pem.write_text(authority.issue("renamed").pem.read_text())
     await_log(follower, "Keeping the previous security settings", "the client certificate's subject changes")
     expect("-secret" not in follower.log_file.read_text(), "the log shows a password")
+
+
+@case(long=True, brokers=_PELTON)
+def new_plain_password_waits_for_the_listeners(context):
+    """The listeners keep their users, so the brokers have to keep their logins."""
+    cluster = _cluster(context, 2, "PLAINTEXT", "SASL_PLAINTEXT", _PLAIN_LOGINS).start()
+    rotated = _plain_entry().replace("node-secret", "other-secret")
+    for broker_id, node in cluster.brokers.items():
+        cluster.configure(BROKER, broker_id, {"listener.name.internal.plain.sasl.jaas.config": rotated})
+        await_log(node, "dynamic SASL settings of listener INTERNAL have changed")
+    time.sleep(4)  # A changed login would be in use by now, and no event shows that it is not.
+    _expect_replication(cluster, "orders")
 
 
 @case(brokers=_PELTON)
