@@ -21,6 +21,7 @@ class Adoptions {
 
   // Watches the replica until it is verified or gone. Returns false if it is being watched already.
   bool watch(const ReplicaKey& key);
+  [[nodiscard]] const std::set<ReplicaKey>& watched() const { return watched_; }
 
  private:
   void poll();

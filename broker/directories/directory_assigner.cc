@@ -46,7 +46,10 @@ void DirectoryAssigner::anticipate(const std::optional<DirectoryAssignment>& mov
   if (move) mark(move->replica);
 }
 
-void DirectoryAssigner::stop() { stopped_ = true; }
+void DirectoryAssigner::stop() {
+  stopped_ = true;
+  if (guard_) guard_->stop();
+}
 
 void DirectoryAssigner::on_log_opened(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
 void DirectoryAssigner::on_log_offline(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }

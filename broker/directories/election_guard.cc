@@ -53,6 +53,19 @@ bool ElectionGuard::is_candidate(const PartitionInfo& info) const {
                                                        has_broker(info.extra->last_known_elr, self)));
 }
 
+// Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it started
+// next on this directory.
+void ElectionGuard::stop() {
+  for (const ReplicaKey& key : adoptions_.watched()) {
+    Partition* partition = here_.partitions->find(key.topic_id, key.index);
+    if (partition == nullptr || partition->replica()->condition().verified) continue;
+    const PartitionInfo* info = here_.catalog->find_partition(partition->id().topic, key.index);
+    if (info == nullptr || info->directory != kIncompleteDirectoryId || !is_candidate(*info)) continue;
+    for (storage::LogDir* directory : here_.log_dirs.online()) storage::LogRemoval::withhold_broker_epoch(*directory);
+    return;
+  }
+}
+
 bool ElectionGuard::follows(const PartitionInfo& info) const {
   return info.leader >= 0 && info.leader != here_.config.node_id;
 }
@@ -84,7 +97,13 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
   }
   if (condition.refill == Refill::kMissingSegments) {
     return refill(partition, info, Files::kKeepAsStray,
-                  "lacks segments. Its files are kept in a -stray directory, which you can delete when it is in sync");
+                  "lacks segments. Its files are kept in a -stray directory. Keep that while another replica reports "
+                  "missing segments, because it may hold the only copy of them");
+  }
+  if (condition.damaged && follows(info)) {
+    return refill(partition, info, Files::kKeepAsStray,
+                  "has a damaged segment. Its files are kept in a -stray directory, which you can delete when it is in "
+                  "sync");
   }
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
   // A move is a way off a bad disk, and needs the assignment to its target.
@@ -149,8 +168,7 @@ ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, con
     unverified_.tell(
         "{0} may lack committed records, because the cluster's metadata does not name this copy. It cannot lead until "
         "it has rejoined the ISR. If the partition has no leader, start the brokers of the other replicas and elect "
-        "one "
-        "of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
+        "one of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
         partition.log().directory());
   }
   if (refilling) return {.check_again = is_in_isr(info)};

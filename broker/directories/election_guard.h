@@ -34,6 +34,8 @@ class ElectionGuard {
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }
   // Returns whether the controller could elect this broker without an unclean election if its directory were online.
   [[nodiscard]] bool is_candidate(const PartitionInfo& info) const;
+  // Call it at shutdown, before the clean-shutdown marker is written.
+  void stop();
 
  private:
   Verdict judge_offline(Partition& partition, const PartitionInfo& info);

@@ -6,6 +6,7 @@
 #include "broker/directories/directory_assigner.h"
 #include "broker/directories/directory_shard.h"
 #include "broker/partition/partition_set.h"
+#include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
 
@@ -165,7 +166,11 @@ void LogMover::on_copied(Status outcome) {
   assigner_.anticipate(DirectoryAssignment{target, *current_});
   const storage::TopicPartition& id = current_partition().id();
   const PartitionInfo* info = here_.catalog->find_partition(id.topic, id.partition);
-  const bool assigned = info != nullptr && info->directory == target;
+  const bool unverified = current_partition().replica() != nullptr && !current_partition().replica()->condition().verified;
+  // The metadata names neither directory for a log that is being refilled. Any other unverified copy has to stay where
+  // it is, because a startup could take it for the current one in the target.
+  const bool assigned = info != nullptr && info->directory == (unverified ? kIncompleteDirectoryId : target);
+  if (unverified && !assigned) return abandon({EBUSY});
   if (!assigned || here_.partitions->removal().holds(id) || !running.freeze()) return wait(kMovePollNs);
   stage_ = Stage::kDraining;
   drain_deadline_ns_ = now_ns + kMaxDrainNs;

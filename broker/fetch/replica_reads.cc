@@ -13,9 +13,8 @@ using proto::ErrorCode;
 ErrorCode check_reader(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
                        const DelayedFetch::Limits& limits) {
   if (!serves_reads(partition, limits.leader_only)) return ErrorCode::kNotLeaderOrFollower;
-  if (limits.follower < 0) {
-    return partition.replica()->hides(slot.fetch_offset) ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kNone;
-  }
+  if (partition.replica()->hides(slot.fetch_offset, limits.follower)) return ErrorCode::kNotLeaderOrFollower;
+  if (limits.follower < 0) return ErrorCode::kNone;
   const ErrorCode error = partition.replica()->isr_state()->check_follower(limits.follower, limits.follower_epoch,
                                                                            *here.catalog->brokers());
   return error != ErrorCode::kNone && slot.current_leader_epoch < 0 ? ErrorCode::kNotLeaderOrFollower : error;

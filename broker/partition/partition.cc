@@ -273,6 +273,7 @@ void Partition::on_log_failed(SysError error) {
 void Partition::on_read_failed(SysError error) {
   if (owner_ == nullptr || retired_) return;
   if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
+  if (replica_ && error.code == EBADMSG) replica_->condition().damaged = true;
   owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);
 }
 

@@ -30,13 +30,14 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
   return broker != nullptr && !broker->fenced && !broker->shutting_down;
 }
 
-bool Replica::hides(int64_t offset) const {
+bool Replica::hides(int64_t offset, int32_t reader) const {
   const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
   if (!gap || offset < gap->begin) return false;
-  if (!isr_) return true;
+  // A leader that lacks the offsets too would send the consumer back here.
+  if (!isr_) return !condition_.gaps.has_tried(partition_.leader_id());
   if (shard_.here_.shard.loop().now_ns() >= leads_since_ns_ + kHideGapsNs) return false;
-  return std::ranges::any_of(isr_->followers(), [this](const FollowerState& follower) {
-    return is_active_broker(shard_.here_, follower.id) && !condition_.gaps.has_tried(follower.id);
+  return std::ranges::any_of(isr_->followers(), [&](const FollowerState& other) {
+    return other.id != reader && is_active_broker(shard_.here_, other.id) && !condition_.gaps.has_tried(other.id);
   });
 }
 

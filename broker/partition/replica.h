@@ -30,9 +30,9 @@ class Replica : public ListHook<ReplicaShard> {
   // Returns false while the position of the high watermark is behind its offset.
   [[nodiscard]] bool position_known() const { return position_known_; }
   ReplicaCondition& condition() { return condition_; }
-  // Returns whether a consumer must not read at this offset, because it would skip records that another replica may
-  // have.
-  [[nodiscard]] bool hides(int64_t offset) const;
+  // Returns whether the reader, which is a follower's id or negative, must not read at this offset, because it would
+  // skip records that another replica may have.
+  [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
   // Call it after an append, so that a write or sync that never returns is noticed.
   void watch_disk();
   // Advances the high watermark as far as the log and the other replicas allow.

@@ -41,6 +41,8 @@ struct ReplicaCondition {
   bool confirmed = false;
   // The copy had every committed record at this time, which is 0 if unknown.
   int64_t caught_up_ms = 0;
+  // A read has found bytes that are no batch. The replica is refilled as soon as another one leads.
+  bool damaged = false;
   Refill refill = Refill::kNone;
   std::optional<Impairment> impairment;  // ReplicaHealth sets it while the replica should leave its work to others.
   GapSearch gaps;

@@ -466,7 +466,7 @@ Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {
   std::string text;
   {
     std::scoped_lock guard(state_->starts_file_mutex, state_->checkpoints_mutex);
-    bool complete = state_->offline_logs.empty();
+    bool complete = state_->offline_logs.empty() && !state_->has_incomplete_replica;
     text = format_clean_shutdown(complete ? broker_epoch : kNoBrokerEpoch, state_->offline_logs);
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }

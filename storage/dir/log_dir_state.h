@@ -89,6 +89,7 @@ struct LogDir::State {
   std::optional<int64_t> last_clean_shutdown_ms;  // After a crash, this is the modification time of kLastCleanShutdown.
   bool presumed_topic_ids = false;                // Some partition.metadata files have not been read.
   std::atomic<bool> recovery_unfinished{false};   // The shutdown has left logs that a crash may have damaged.
+  std::atomic<bool> has_incomplete_replica{false};
   bool refused = false;
   std::atomic<bool> offline{false};
   std::atomic<bool> short_of_space{false};

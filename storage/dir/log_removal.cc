@@ -145,6 +145,8 @@ void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, File
 
 void LogRemoval::forget(LogDir& home, const TopicPartition& id, Uuid topic_id) { add(home, {id, topic_id}); }
 
+void LogRemoval::withhold_broker_epoch(LogDir& home) { home.state_->has_incomplete_replica = true; }
+
 void LogRemoval::delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id) {
   storage_.deletions->delete_partition(
       {.path = home.path() + "/" + stray_directory_name(id, topic_id),

@@ -38,6 +38,8 @@ class LogRemoval {
   void remove(std::unique_ptr<Log> log, const TopicPartition& id, Files files);
   // Erases the traces of a log that has moved out of `home`.
   void forget(LogDir& home, const TopicPartition& id, Uuid topic_id);
+  // Keeps the broker epoch out of the clean-shutdown marker, because a replica was emptied and is not complete yet.
+  static void withhold_broker_epoch(LogDir& home);
   // Deletes the files that kKeepForRefill has left in `home`, if there are any.
   void delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id);
 

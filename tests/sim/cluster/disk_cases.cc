@@ -231,6 +231,36 @@ void missing_segment(Script& s) {
   s.require_log(kLetters);
 }
 
+void empty_replica_does_not_copy_a_gap(Script& s) {
+  fill_segments(s, {{"min.insync.replicas", "1"}});
+  shut_down_all(s);
+  s.remove_segment(1, s.route, 2);
+  s.machine(2).disk.wipe();
+  s.cut(3, {1});
+  restart(s, {2, 3, 1});
+  s.run_for(2 * kSecond);
+  s.mend(3, {1});
+  s.await("every replica to have every segment",
+          [&] { return s.state().isr.size() == 3 && s.stored(1) == kLetters && s.stored(2) == kLetters; });
+  s.require_log(kLetters);
+}
+
+void restart_ends_eligibility_of_a_refill(Script& s) {
+  fill_segments(s, {{"min.insync.replicas", "3"}});
+  s.shut_down(2);
+  s.remove_segment(2, s.route, 6);
+  s.cut(2, {1, 3});
+  restart(s, {2});
+  s.await("the refill to begin", [&] { return strays(s, 2) == 1; });
+  s.run_for(kSecond);
+  s.require(has(s.state().elr, 2), "the controller still lists the replica as eligible");
+  s.shut_down(2);
+  restart(s, {2});
+  s.require(!has(s.state().elr, 2), "the emptied replica is not eligible");
+  s.mend(2, {1, 3});
+  s.require_log(kLetters);
+}
+
 void different_segments_missing(Script& s) {
   fill_segments(s);
   shut_down_all(s);
@@ -344,6 +374,8 @@ constexpr DirectedCase kDiskCases[] = {
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
     {"missing_segment", missing_segment},
+    {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},
+    {"restart_ends_eligibility_of_a_refill", restart_ends_eligibility_of_a_refill},
     {"different_segments_missing", different_segments_missing},
     {"segment_missing_everywhere", segment_missing_everywhere},
     {"retention_is_no_damage", retention_is_no_damage},

@@ -56,6 +56,8 @@ foreach name : [
   'failed_write',
   'failed_sync',
   'missing_segment',
+  'empty_replica_does_not_copy_a_gap',
+  'restart_ends_eligibility_of_a_refill',
   'different_segments_missing',
   'segment_missing_everywhere',
   'retention_is_no_damage',
