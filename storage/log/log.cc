@@ -89,7 +89,7 @@ std::optional<SysError> Log::refusal() const {
 }
 bool Log::has_any_file(std::span<const FileFd> files) const {
   return std::ranges::any_of(parts_->segments, [&](const auto& segment) {
-    return segment->is_open() && std::ranges::binary_search(files, segment->file());
+    return segment->is_open() && std::ranges::binary_search(files, segment->file().value_or(-1));
   });
 }
 bool Log::offline() const { return parts_->offline; }
