@@ -60,7 +60,11 @@ void CoordinatorShard::Hosted::on_log_committed(ErrorCode error) {
 }
 
 CoordinatorShard::CoordinatorShard(BrokerShard& here, const Options& options, StateMachineFactory& factory)
-    : here_(here), options_(options), factory_(factory), environment_(here) {
+    : here_(here),
+      options_(options),
+      factory_(factory),
+      environment_(here),
+      prefetches_(here.storage, [this](const storage::LogHome*) { load_more(); }) {
   here.partitions->add_listener(*this);
 }
 
@@ -202,11 +206,15 @@ void CoordinatorShard::load_more() {
 void CoordinatorShard::load_some(Shard& /*shard*/) {
   load_sent_ = false;
   size_t budget = std::clamp(options_.load_buffer_bytes, size_t{1}, kMaxLoadBytesPerIteration);
-  while (budget > 0 && !to_load_.empty()) {
-    if (!prefetch_slice(*to_load_.front(), budget)) return;
-    if (load_slice(*to_load_.front(), budget)) to_load_.erase(to_load_.begin());
+  for (size_t next = 0; budget > 0 && next < to_load_.size();) {
+    CoordinatorPartition& partition = *to_load_[next];
+    if (!prefetch_slice(partition, budget)) {
+      ++next;
+    } else if (load_slice(partition, budget)) {
+      std::erase(to_load_, &partition);
+    }
   }
-  load_more();
+  if (budget == 0) load_more();
 }
 
 // Returns whether the next slice, and what the first append needs, are in memory. Otherwise load_some() runs again when
@@ -215,13 +223,8 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
   const int32_t index = partition.partition_index();
   Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index);
   if (source == nullptr) return true;
-  const auto resume = [](void* owner) {
-    auto& self = *static_cast<CoordinatorShard*>(owner);
-    self.load_sent_ = false;
-    self.load_more();
-  };
-  const bool in_memory = storage::run_lookup(here_.storage, cold_, this, resume, [&] {
-    storage::Log& log = source->log();
+  storage::Log& log = source->log();
+  return !prefetches_.reading(log.home()) && prefetches_.run(log.home(), [&] {
     if (!log.ready_for_append()) log.look_at_end();
     size_t bytes = 0;
     if (partition.load_offset() >= log.next_offset()) return;
@@ -230,8 +233,6 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
       return bytes < budget;
     });
   });
-  if (!in_memory) load_sent_ = true;
-  return in_memory;
 }
 
 bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t& budget) {

@@ -1,5 +1,6 @@
 // Hosts one shard's coordinators of an internal topic: one for each partition of that topic that the shard leads.
 // It loads them in slices, with other work in between, and flushes their records once per event loop iteration.
+// A load that waits for its disk lets the loads on other disks go ahead.
 //
 // Only its shard uses it. The shard's partitions outlive it. Its owner must destroy it before anything that the state
 // machines refer to.
@@ -18,7 +19,7 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/loop.h"
 #include "reactor/core/shard.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/disk_lookups.h"
 
 namespace pelton::broker::coordinator {
 
@@ -126,8 +127,8 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   Timer retry_ = Timer::bind<&CoordinatorShard::retry_failed>(this);
   uint64_t retry_delay_ns_ = 0;
   std::map<int32_t, std::string> logged_failures_;  // It holds the last failure of each partition that is not loaded.
-  std::unique_ptr<storage::ColdRead> cold_;
-  bool load_sent_ = false;  // load_some() is due, as a message or after a cold read.
+  storage::DiskLookups prefetches_;
+  bool load_sent_ = false;
   bool stopped_ = false;
   std::map<int32_t, Hosted> coordinators_;  // The key is the partition index.
   // These coordinators are unloaded, but their logs may still read the bytes of their batches.
