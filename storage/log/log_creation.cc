@@ -13,33 +13,41 @@ constexpr uint64_t kRetryNs = 1'000'000'000;
 
 }  // namespace
 
-LogCreation::LogCreation(Loop& loop) : loop_(loop), next_(Timer::bind<&LogCreation::make_some>(this)) {}
+LogCreation::LogCreation(Loop& loop) : loop_(loop) {}
+LogCreation::~LogCreation() = default;
 
-LogCreation::~LogCreation() { loop_.timers().cancel(next_); }
+LogCreation::Queue::Queue(Loop& its_loop) : loop(its_loop) {}
+LogCreation::Queue::~Queue() { loop.timers().cancel(next); }
+
+LogCreation::Queue& LogCreation::queue_of(const Log::Parts& log) {
+  return queues_.try_emplace(log.home, loop_).first->second;
+}
 
 void LogCreation::make_later(Log::Parts& log) {
-  unmade_.push_back(log);
-  if (!next_.active()) loop_.timers().start(next_, loop_.now_ns() + kFirstDelayNs);
+  Queue& queue = queue_of(log);
+  queue.unmade.push_back(log);
+  if (!queue.next.active()) loop_.timers().start(queue.next, loop_.now_ns() + kFirstDelayNs);
 }
 
 void LogCreation::retry_later(Log::Parts& log) {
+  Queue& queue = queue_of(log);
   log.ListHook<UnmadeTag>::unlink();
-  unmade_.push_back(log);
-  loop_.timers().start(next_, loop_.now_ns() + kRetryNs);
+  queue.unmade.push_back(log);
+  loop_.timers().start(queue.next, loop_.now_ns() + kRetryNs);
 }
 
 // A round starts only when the one before it has ended, so a slow disk does not collect jobs.
-void LogCreation::make_some() {
-  started_.remove_if([](const Log::Parts& log) { return !log.pending || !log.pending->creation; });
-  const int room = started_.empty() ? kMadeAtATime : 0;
-  for (int tried = 0; tried < room && !unmade_.empty(); ++tried) {
-    Log::Parts& log = unmade_.front();
-    unmade_.pop_front();
+void LogCreation::Queue::make_some() {
+  started.remove_if([](const Log::Parts& log) { return !log.pending || !log.pending->creation; });
+  const int room = started.empty() ? kMadeAtATime : 0;
+  for (int tried = 0; tried < room && !unmade.empty(); ++tried) {
+    Log::Parts& log = unmade.front();
+    unmade.pop_front();
     if (log.failed || log.closed || !log.unmade) continue;
-    started_.push_back(log);
+    started.push_back(log);
     log.storage.appends->create_files(log);
   }
-  if (!unmade_.empty()) loop_.timers().start(next_, loop_.now_ns() + kRoundIntervalNs);
+  if (!unmade.empty()) loop.timers().start(next, loop.now_ns() + kRoundIntervalNs);
 }
 
 }  // namespace pelton::storage

@@ -84,5 +84,19 @@ TEST_F(HungDisk, ItsDirectoryJobsLeaveRoomForThoseOfAnotherDisk) {
   EXPECT_EQ(h.io.tasks.size(), 5U);
 }
 
+TEST_F(HungDisk, ItsNewLogsDoNotHoldBackThoseOfAnotherDisk) {
+  h.io.holds_tasks = true;
+  const auto create_later = [&](LogDir& home, int32_t index) {
+    logs.push_back(
+        home.create_log(*h.storage, h.observer, {"new", index}, Uuid{{8}}, h.config, MakeFiles::kLater).value());
+    h.io.time_ns += 100'000'000;
+    h.turn();
+  };
+  create_later(*hung, 0);
+  EXPECT_EQ(h.io.tasks.size(), 1U);
+  create_later(*h.log_dir, 1);
+  EXPECT_EQ(h.io.tasks.size(), 2U);
+}
+
 }  // namespace
 }  // namespace pelton::storage::hung_disk_test
