@@ -30,13 +30,13 @@ void release_half(FileSystem& files, const std::string& directory, int min_kept)
 
 }  // namespace
 
-DiskSpace::DiskSpace(BrokerShard& here, std::function<void(ShardId)> run_retention)
-    : here_(here), run_retention_(std::move(run_retention)) {
+DiskSpace::DiskSpace(BrokerShard& here, const DiskThreads& threads, std::function<void(ShardId)> run_retention)
+    : here_(here), threads_(threads), run_retention_(std::move(run_retention)) {
   FileSystem& files = here.shard.io().files();
   // Directories may share a file system, so all of them are probed before any reserve is released. A directory without
   // a reserve is not touched, because the startup may still refuse it.
   for (storage::LogDir* directory : here.log_dirs.online()) {
-    disks_.emplace_back().directory = directory;
+    disks_.emplace_back(*this, *directory);
     const std::string& path = directory->path();
     directory->set_short_of_space(storage::count_reserve(files, path) > 0 && storage::is_disk_full(files, path));
   }
@@ -53,7 +53,8 @@ void DiskSpace::borrow_reserve(std::function<void()> ready) {
 }
 
 void DiskSpace::return_reserve(std::function<void()> returned) {
-  --borrowers_;
+  // An overdue borrower is no longer counted. At worst, its return lets the reserve be refilled early.
+  if (borrowers_ > 0 && --borrowers_ == 0) here_.shard.loop().timers().cancel(overdue_);
   if (any_short()) {
     refill_due_ = retention_due_ = true;
     urgent_delay_ns_ = 0;
@@ -94,61 +95,80 @@ void DiskSpace::advance() {
     refill_due_ = false;
     // Retention that failed even with its part of the reserve waits for its next regular check.
     if (std::exchange(retention_has_room_, false)) retention_blocked_ = false;
-    run_job(Step::kRefill);
+    run_jobs(disks_.size() > 1 ? Step::kRefillHalf : Step::kRefill);
   } else if (!waiting_.empty()) {
     for_retention_ = false;
-    run_job(Step::kProbe);
+    run_jobs(Step::kProbe);
   } else if (!retention_has_room_ && retention_blocked_.exchange(false)) {
     for_retention_ = true;
-    run_job(Step::kProbe);
+    run_jobs(Step::kProbe);
   }
 }
 
-void DiskSpace::run_job(Step step) {
+void DiskSpace::run_jobs(Step step) {
   step_ = step;
-  if (here_.disk_thread->submit(here_.shard, job_, {})) return;
-  // There is no thread. The borrowers try without the reserve, and the next check starts over.
+  bool has_jobs = false;
+  for (Disk& disk : disks_) {
+    if (disk.step != Step::kIdle) continue;
+    disk.step = step;
+    disk.min_kept = for_retention_ ? kFilesKeptFromRetention : 0;
+    disk.awaited = threads_.of(*disk.directory).submit(here_.shard, disk.job, {});
+    if (!disk.awaited) disk.step = Step::kIdle;
+    has_jobs = has_jobs || disk.awaited;
+  }
+  if (has_jobs) return limit_wait();
+  // There is no thread, or every disk hangs. The borrowers try without the reserve, and the next check starts over.
   step_ = Step::kIdle;
   schedule_refill(kUrgentCheckNs);
   notify_returning();
   lend();
 }
 
-void DiskSpace::work(HelperContext& /*context*/) {
-  if (step_ == Step::kRefill) {
-    refill();
-    return;
-  }
-  FileSystem& files = here_.shard.io().files();
-  const int min_kept = for_retention_ ? kFilesKeptFromRetention : 0;
-  for (const Disk& disk : disks_) {
-    storage::LogDir& directory = *disk.directory;
-    if (directory.offline()) continue;
-    if (step_ == Step::kRelease) {
-      if (directory.short_of_space()) release_half(files, directory.path(), min_kept);
-    } else if (!directory.short_of_space() && storage::is_disk_full(files, directory.path())) {
-      directory.set_short_of_space(true);
-    }
-  }
-}
-
-// Directories may share a file system, so each gets half of its reserve before any gets more.
-void DiskSpace::refill() {
-  FileSystem& files = here_.shard.io().files();
-  for (const Disk& disk : disks_) {
-    if (disk.directory->offline()) continue;
-    std::ignore = storage::fill_reserve(files, disk.directory->path(), storage::kReserveFiles / 2);
-  }
-  for (const Disk& disk : disks_) {
-    storage::LogDir& directory = *disk.directory;
-    const Status filled =
-        directory.offline() ? Status() : storage::fill_reserve(files, directory.path(), storage::kReserveFiles);
+void DiskSpace::Disk::work(HelperContext& /*context*/) {
+  FileSystem& files = owner.here_.shard.io().files();
+  const std::string& path = directory->path();
+  if (directory->offline()) {
+    if (step == Step::kRefill) directory->set_short_of_space(false);
+  } else if (step == Step::kRefillHalf) {
+    std::ignore = storage::fill_reserve(files, path, storage::kReserveFiles / 2);
+  } else if (step == Step::kRefill) {
+    const Status filled = storage::fill_reserve(files, path, storage::kReserveFiles);
     // Any other error is left for the logs to find.
-    directory.set_short_of_space(!filled && storage::is_out_of_space(filled.error()));
+    directory->set_short_of_space(!filled && storage::is_out_of_space(filled.error()));
+  } else if (step == Step::kRelease) {
+    if (directory->short_of_space()) release_half(files, path, min_kept);
+  } else if (!directory->short_of_space() && storage::is_disk_full(files, path)) {
+    directory->set_short_of_space(true);
   }
 }
 
-void DiskSpace::on_worked(Shard& /*shard*/) {
+void DiskSpace::Disk::on_worked(Shard& /*shard*/) {
+  const Step ended = std::exchange(step, Step::kIdle);
+  if (std::exchange(awaited, false)) {
+    if (std::ranges::none_of(owner.disks_, &Disk::awaited)) owner.end_jobs();
+  } else if (ended == Step::kRefillHalf || directory->short_of_space() || warned) {
+    owner.on_refill_due();  // The disk has missed the steps that follow its job.
+  }
+}
+
+void DiskSpace::limit_wait() {
+  Loop& loop = here_.shard.loop();
+  if (disks_.size() > 1) loop.timers().start(overdue_, loop.now_ns() + disk_wait_limit_ns(any_short()));
+}
+
+void DiskSpace::on_overdue() {
+  if (borrowers_ == 0) {
+    for (Disk& disk : disks_) disk.awaited = false;
+    return end_jobs();
+  }
+  borrowers_ = 0;
+  if (any_short()) refill_due_ = retention_due_ = true;
+  advance();
+}
+
+void DiskSpace::end_jobs() {
+  here_.shard.loop().timers().cancel(overdue_);
+  if (step_ == Step::kRefillHalf) return run_jobs(Step::kRefill);
   note_shortages();
   if (step_ == Step::kRefill) {
     const uint64_t now_ns = here_.shard.loop().now_ns();
@@ -174,6 +194,7 @@ void DiskSpace::on_worked(Shard& /*shard*/) {
 void DiskSpace::lend() {
   const std::vector<std::function<void()>> ready = std::exchange(waiting_, {});
   borrowers_ += ready.size();
+  if (borrowers_ > 0) limit_wait();
   for (const std::function<void()>& borrower : ready) borrower();
 }
 
@@ -220,7 +241,7 @@ void DiskSpace::visit(Shard& shard) {
   if (visits_++ < 2 * shards) {
     shard.send(static_cast<ShardId>(visits_ % shards), tour_);
   } else if (step_ == Step::kBarrier) {
-    run_job(Step::kRelease);
+    run_jobs(Step::kRelease);
   } else {
     step_ = Step::kIdle;
     advance();

@@ -6,8 +6,11 @@
 // (LogDir::short_of_space) and refuses appends, new partitions and compaction. Each operation gets half of what the
 // reserve holds, so a mishap does not use it up, and retention always leaves a part for the operator's requests.
 //
-// It belongs to kCatalogShard, except for report_full(). It runs one step at a time: either a job on the disk thread,
-// or a message that visits every shard. It outlives the disk thread and the shards' loops.
+// It belongs to kCatalogShard, except for report_full(). It runs one step at a time: either a job on the thread of each
+// disk, or a message that visits every shard. It outlives the disk threads and the shards' loops.
+//
+// With several directories, it waits for jobs and borrowers only up to disk_wait_limit_ns(). A disk whose job is
+// overdue is left out of the steps until that job has ended.
 #pragma once
 
 #include <atomic>
@@ -18,6 +21,7 @@
 #include <vector>
 
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/disk_threads.h"
 #include "broker/shard/full_disk_listener.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
@@ -30,7 +34,7 @@ class DiskSpace final : public FullDiskListener {
  public:
   // Makes room for the startup on disks that are full, and waits for the disk to do so. `run_retention` is called on
   // each shard when overdue retention should not wait for the next check.
-  DiskSpace(BrokerShard& here, std::function<void(ShardId)> run_retention);
+  DiskSpace(BrokerShard& here, const DiskThreads& threads, std::function<void(ShardId)> run_retention);
   // Starts to fill the reserves. Call it when the logs are loaded.
   void start();
 
@@ -48,24 +52,34 @@ class DiskSpace final : public FullDiskListener {
  private:
   enum class Step : uint8_t {
     kIdle,
-    kProbe,    // The disk thread finds the full disks and marks them as short of space.
-    kBarrier,  // Every shard writes the appends that it accepted before that mark.
-    kRelease,  // The disk thread removes reserve files.
-    kRefill,   // The disk thread restores the reserves, and clears the mark where it succeeds.
-    kReclaim,  // Every shard removes deleted files early, and runs retention if that is wanted.
+    kProbe,       // The disk threads find the full disks and mark them as short of space.
+    kBarrier,     // Every shard writes the appends that it accepted before that mark.
+    kRelease,     // The disk threads remove reserve files.
+    kRefillHalf,  // Directories may share a file system, so each gets half of its reserve before any gets more.
+    kRefill,      // The disk threads restore the reserves, and clear the mark where they succeed.
+    kReclaim,     // Every shard removes deleted files early, and runs retention if that is wanted.
   };
   struct Disk {
-    storage::LogDir* directory = nullptr;
+    Disk(DiskSpace& its_owner, storage::LogDir& its_directory) : owner(its_owner), directory(&its_directory) {}
+    void work(HelperContext& context);
+    void on_worked(Shard& shard);
+
+    DiskSpace& owner;
+    storage::LogDir* directory;
     std::atomic<bool> reported{false};
     uint64_t urgent_until_ns = 0;  // Until this time, deleted files do not wait for file.delete.delay.ms.
     bool warned = false;
+    Step step = Step::kIdle;  // It is the step of the job in flight.
+    int min_kept = 0;         // A release leaves at least this many files.
+    bool awaited = false;     // The current step waits for the job.
+    HelperJob job = HelperJob::bind<&Disk::work, &Disk::on_worked>(this);
   };
 
   void advance();
-  void run_job(Step step);
-  void work(HelperContext& context);
-  void refill();
-  void on_worked(Shard& shard);
+  void run_jobs(Step step);
+  void end_jobs();
+  void limit_wait();
+  void on_overdue();
   void lend();
   void notify_returning();
   void start_tour(Step step);
@@ -77,6 +91,7 @@ class DiskSpace final : public FullDiskListener {
   bool any_short() const;
 
   BrokerShard& here_;
+  const DiskThreads& threads_;
   std::function<void(ShardId)> run_retention_;
   std::deque<Disk> disks_;
   std::vector<std::function<void()>> waiting_;
@@ -99,7 +114,7 @@ class DiskSpace final : public FullDiskListener {
   std::atomic<bool> retention_blocked_{false};
   Message report_ = Message::bind<&DiskSpace::on_reported>(this);
   Message tour_ = Message::bind<&DiskSpace::visit>(this);
-  HelperJob job_ = HelperJob::bind<&DiskSpace::work, &DiskSpace::on_worked>(this);
+  Timer overdue_ = Timer::bind<&DiskSpace::on_overdue>(this);
   Timer refill_timer_ = Timer::bind<&DiskSpace::on_refill_due>(this);
 };
 

@@ -1,101 +1,180 @@
 #include "broker/controller/removed_topics.h"
 
+#include <algorithm>
+#include <deque>
+#include <iterator>
+#include <utility>
+
 #include "broker/shard/disk_failure_listener.h"
+#include "broker/shard/disk_threads.h"
 #include "storage/dir/log_starts.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_deletion.h"
+#include "storage/log/sync_queue.h"
 
 namespace pelton::broker {
-namespace {
 
-// Names the queue in DirectoryWork. The job covers all log directories.
-constexpr const char* kCheckpointsQueue = "checkpoints";
-
-}  // namespace
-
-RemovedTopics::RemovedTopics(BrokerShard& here, void* owner, Done done)
-    : here_(here), owner_(owner), done_(done) {
-  starts_forgotten_.owner = this;
-  starts_forgotten_.done = [](void* self, Status outcome) {
-    static_cast<RemovedTopics*>(self)->on_starts_forgotten(outcome);
-  };
-}
-
-RemovedTopics::~RemovedTopics() { here_.storage.files->work().cancel(kCheckpointsQueue, this); }
-
-void RemovedTopics::note(const CatalogSnapshot& shown, const CatalogReplay& state) {
-  for (Uuid id : state.removed_topics()) {
-    const TopicInfo* topic = shown.find(id);
-    if (topic == nullptr) continue;
-    for (const PartitionInfo& info : topic->partitions) partitions_.push_back({topic->name, info.index});
+// The work of one call of forget().
+class RemovedTopics::Removal {
+ public:
+  explicit Removal(RemovedTopics& all)
+      : all_(all),
+        here_(all.here_),
+        number_(++all.started_),
+        partitions_(std::exchange(all.partitions_, {})),
+        directories_(std::exchange(all.directories_, {})) {
+    for (const storage::TopicPartition& id : partitions_) topics_.insert(id.topic);
   }
-}
+  Removal(const Removal&) = delete;
+  Removal& operator=(const Removal&) = delete;
+  ~Removal() {
+    for (Rewrite& each : rewrites_) here_.storage.files->work().cancel(each.queue(), &each);
+  }
 
-void RemovedTopics::forget() {
-  visited_ = 0;
-  here_.shard.send(0, visit_);
-}
+  void start() {
+    here_.shard.send(0, visit_);
+    if (!here_.log_dirs.several()) return;
+    Loop& loop = here_.shard.loop();
+    const bool short_of_space = std::ranges::any_of(directories_, &storage::LogDir::short_of_space);
+    loop.timers().start(overdue_, loop.now_ns() + disk_wait_limit_ns(short_of_space));
+  }
+  bool holds(std::string_view topic) const { return topics_.contains(topic); }
+  bool ended() const { return topics_.empty(); }
+
+ private:
+  // Durably removes the lines from the checkpoints of one log directory.
+  struct Rewrite {
+    Rewrite(Removal& its_removal, storage::LogDir& its_directory) : removal(its_removal), directory(its_directory) {}
+    // Names the queue in DirectoryWork.
+    std::string queue() const { return directory.path() + "/checkpoints"; }
+    void start();
+    void sync();
+    void on_synced(Status outcome);
+
+    Removal& removal;
+    storage::LogDir& directory;
+    storage::LogStartWaiter starts_forgotten;
+    storage::SyncWaiter synced;
+  };
+
+  void visit(Shard& shard);
+  void rewrite_checkpoints();
+  void leave(Status outcome);
+  void on_overdue() { all_.overdue_(number_); }
+
+  RemovedTopics& all_;
+  BrokerShard& here_;
+  const uint64_t number_;
+  std::vector<storage::TopicPartition> partitions_;
+  std::set<const storage::LogDir*> directories_;
+  storage::LogDeletion::TopicNames topics_;
+  std::deque<Rewrite> rewrites_;
+  size_t pending_ = 0;
+  Status outcome_;
+  ShardId visited_ = 0;  // Counts the shards that visit_ has reached.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // The shards' storage outlives this object.
+  Message visit_ = Message::bind<&Removal::visit>(this);
+  Timer overdue_ = Timer::bind<&Removal::on_overdue>(this);
+};
 
 // The message visits every shard and then returns.
-void RemovedTopics::visit(Shard& shard) {
+void RemovedTopics::Removal::visit(Shard& shard) {
   auto& there = shard.context<BrokerShard>();
   if (visited_ == shard.count()) return rewrite_checkpoints();
-  there.storage.deletions->after_renames([this, &there, alive = std::weak_ptr(alive_)] {
+  there.storage.deletions->after_renames(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
     ++visited_;
     there.shard.send(visited_ == there.shard.count() ? kCatalogShard : visited_, visit_);
   });
 }
 
-void RemovedTopics::rewrite_checkpoints() {
-  here_.storage.files->work().run(
-      kCheckpointsQueue, this,
-      [&directories = here_.log_dirs, deleted = partitions_](FileSystem&) { return directories.forget(deleted); },
+void RemovedTopics::Removal::rewrite_checkpoints() {
+  pending_ = 1;
+  for (storage::LogDir* directory : here_.log_dirs.online()) {
+    // A partition may be in another directory than the catalog says, for example right after a move.
+    auto has_line = [&](const storage::TopicPartition& id) { return directory->checkpoint_of(id).has_value(); };
+    if (!directories_.contains(directory) && std::ranges::none_of(partitions_, has_line)) continue;
+    directories_.insert(directory);
+    ++pending_;
+    rewrites_.emplace_back(*this, *directory).start();
+  }
+  leave({});
+}
+
+void RemovedTopics::Removal::Rewrite::start() {
+  starts_forgotten.owner = this;
+  starts_forgotten.done = [](void* self, Status outcome) {
+    auto& rewrite = *static_cast<Rewrite*>(self);
+    if (!outcome) return rewrite.removal.leave(outcome);
+    rewrite.sync();
+  };
+  removal.here_.storage.files->work().run(
+      queue(), this, [this](FileSystem&) { return directory.forget(removal.partitions_); },
       [this](Status forgotten) {
-        if (!forgotten) return done_(owner_, forgotten);
-        here_.log_starts->wait(starts_forgotten_);
+        if (!forgotten) return removal.leave(forgotten);
+        removal.here_.log_starts->wait(starts_forgotten, {&directory});
       });
 }
 
-void RemovedTopics::on_starts_forgotten(Status outcome) {
-  if (!outcome) return done_(owner_, outcome);
-  outcome_ = {};
-  pending_ = 1;
-  syncs_.clear();
-  for (storage::LogDir* directory : here_.log_dirs.online()) {
-    ++pending_;
-    sync(*directory);
-  }
-  here_.storage.syncs->start();
-  leave();
-}
-
-void RemovedTopics::sync(storage::LogDir& directory) {
-  auto shared = here_.storage.syncs->directory(directory.path());
-  if (!shared) return one_synced(directory, std::unexpected(shared.error()));
-  DirectorySynced& waiter = *syncs_.emplace_back(std::make_unique<DirectorySynced>());
-  waiter.topics = this;
-  waiter.directory = &directory;
-  waiter.owner = &waiter;
-  waiter.done = [](void* self, int32_t result) {
-    auto& synced = *static_cast<DirectorySynced*>(self);
-    synced.topics->one_synced(*synced.directory, result < 0 ? Status(sys_error(-result)) : Status());
+void RemovedTopics::Removal::Rewrite::sync() {
+  if (directory.offline()) return removal.leave({});
+  storage::SyncQueue& syncs = *removal.here_.storage.syncs;
+  auto shared = syncs.directory(directory.path());
+  if (!shared) return on_synced(std::unexpected(shared.error()));
+  synced.owner = this;
+  synced.done = [](void* self, int32_t result) {
+    static_cast<Rewrite*>(self)->on_synced(result < 0 ? Status(sys_error(-result)) : Status());
   };
-  here_.storage.syncs->want(**shared, directory.checkpoint_paths(), waiter);
+  syncs.want(**shared, directory.checkpoint_paths(), synced);
+  syncs.start();
 }
 
 // Where the disk has failed nothing is made any more before the next start.
-void RemovedTopics::one_synced(storage::LogDir& directory, Status outcome) {
+void RemovedTopics::Removal::Rewrite::on_synced(Status outcome) {
+  BrokerShard& here = removal.here_;
   bool lost = !outcome && !storage::is_transient(outcome.error()) &&
-              here_.log_dir_failures->report(here_, directory, outcome.error());
-  if (!lost && outcome_) outcome_ = outcome;
-  leave();
+              here.log_dir_failures->report(here, directory, outcome.error());
+  removal.leave(lost ? Status() : outcome);
 }
 
-void RemovedTopics::leave() {
+void RemovedTopics::Removal::leave(Status outcome) {
+  if (outcome_) outcome_ = outcome;
   if (--pending_ > 0) return;
-  if (outcome_) partitions_.clear();
-  done_(owner_, outcome_);
+  here_.shard.loop().timers().cancel(overdue_);
+  topics_.clear();
+  std::vector<storage::TopicPartition> partitions = std::move(partitions_);
+  if (!outcome_) {
+    std::ranges::move(partitions, std::back_inserter(all_.partitions_));
+    all_.directories_.merge(directories_);
+  }
+  all_.done_(number_, outcome_);
+}
+
+RemovedTopics::RemovedTopics(BrokerShard& here, Overdue overdue, Done done)
+    : here_(here), overdue_(std::move(overdue)), done_(std::move(done)) {}
+
+RemovedTopics::~RemovedTopics() = default;
+
+void RemovedTopics::note(const CatalogSnapshot& shown, const CatalogReplay& state) {
+  for (Uuid id : state.removed_topics()) {
+    const TopicInfo* topic = shown.find(id);
+    if (topic == nullptr) continue;
+    for (const PartitionInfo& info : topic->partitions) {
+      partitions_.push_back({topic->name, info.index});
+      const storage::LogDirs& all = here_.log_dirs;
+      const storage::LogDir* home = all.several() ? all.for_new(info.directory) : &all.metadata();
+      if (home != nullptr) directories_.insert(home);
+    }
+  }
+}
+
+void RemovedTopics::forget() {
+  std::erase_if(removals_, [](const auto& removal) { return removal->ended(); });
+  removals_.emplace_back(std::make_unique<Removal>(*this))->start();
+}
+
+bool RemovedTopics::holds(std::string_view topic) const {
+  return std::ranges::any_of(removals_, [&](const auto& removal) { return removal->holds(topic); });
 }
 
 }  // namespace pelton::broker

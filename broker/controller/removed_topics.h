@@ -2,25 +2,32 @@
 // still about them. Those leave the disks before a partition may come again under such a name: it would be
 // held against the old one's recovery point and log start.
 //
+// A removal waits only for the log directories that hold its partitions. With several directories, one that takes
+// longer than disk_wait_limit_ns() continues beside later rounds.
+//
 // Owner shard: kCatalogShard (the writer).
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <memory>
+#include <set>
+#include <string_view>
 #include <vector>
 
 #include "broker/metadata/replay.h"
 #include "broker/metadata/snapshot.h"
 #include "broker/shard/broker_shard.h"
-#include "storage/dir/log_start_checkpoint.h"
-#include "storage/log/sync_queue.h"
 
 namespace pelton::broker {
 
 class RemovedTopics {
  public:
-  using Done = void (*)(void* owner, Status outcome);
+  // Both callbacks get a number that identifies the removal.
+  using Overdue = std::function<void(uint64_t removal)>;
+  using Done = std::function<void(uint64_t removal, Status outcome)>;
 
-  RemovedTopics(BrokerShard& here, void* owner, Done done);
+  RemovedTopics(BrokerShard& here, Overdue overdue, Done done);
   // Waits for a rewrite of the checkpoints that is in progress.
   ~RemovedTopics();
 
@@ -28,32 +35,22 @@ class RemovedTopics {
   void note(const CatalogSnapshot& shown, const CatalogReplay& state);
   bool any() const { return !partitions_.empty(); }
   // Call when every shard has retired them. Waits until their directories are renamed, so that any shard can use the
-  // names again, and then removes their lines. Calls done once; after an error they are kept for the next round.
+  // names again, and then removes their lines. Calls done once, and overdue at most once before that. After an error
+  // they are kept for the next round.
   void forget();
+  // Returns whether a removal of this name is in progress. No topic may get the name meanwhile.
+  bool holds(std::string_view topic) const;
 
  private:
-  void visit(Shard& shard);
-  void rewrite_checkpoints();
-  void on_starts_forgotten(Status outcome);
-  struct DirectorySynced : storage::SyncWaiter {
-    RemovedTopics* topics;
-    storage::LogDir* directory;
-  };
-  void sync(storage::LogDir& directory);
-  void one_synced(storage::LogDir& directory, Status outcome);
-  void leave();
+  class Removal;
 
   BrokerShard& here_;
-  void* owner_;
+  Overdue overdue_;
   Done done_;
   std::vector<storage::TopicPartition> partitions_;
-  storage::LogStartWaiter starts_forgotten_;
-  std::vector<std::unique_ptr<DirectorySynced>> syncs_;
-  size_t pending_ = 0;
-  Status outcome_;
-  ShardId visited_ = 0;  // Counts the shards that visit_ has reached.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // The shards' storage outlives this object.
-  Message visit_ = Message::bind<&RemovedTopics::visit>(this);
+  std::set<const storage::LogDir*> directories_;  // They may hold one of partitions_.
+  uint64_t started_ = 0;
+  std::vector<std::unique_ptr<Removal>> removals_;  // Those that have ended are freed when the next one starts.
 };
 
 }  // namespace pelton::broker

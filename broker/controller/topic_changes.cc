@@ -8,6 +8,7 @@
 #include "broker/config/config_size.h"
 #include "broker/controller/internal_topics.h"
 #include "broker/controller/metadata_log.h"
+#include "broker/controller/writer.h"
 #include "proto/messages/metadata_records.h"
 #include "storage/format/durable_marks.h"
 
@@ -134,6 +135,7 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
 
 ReplicaHome replica_home(const BrokerShard& here) {
   ReplicaHome home{.node_id = here.config.node_id};
+  if (here.catalog_writer != nullptr) home.removed = &here.catalog_writer->removed_topics();
   for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
     if (!place.serves_partitions()) continue;
     if (!here.config.cordons.has(place.path)) home.directories.push_back(place.directory->directory_id());
@@ -187,6 +189,10 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
   }
   if (state.find(topic.name) != nullptr) {
     return refuse_topic(ErrorCode::kTopicAlreadyExists, fmt::format("topic {} already exists", topic.name));
+  }
+  if (home.removed != nullptr && home.removed->holds(topic.name)) {
+    return refuse_topic(ErrorCode::kKafkaStorageError,
+                        fmt::format("the deletion of topic {} still waits for a disk; try again later", topic.name));
   }
   TopicOverrides overrides;
   if (std::string wrong = take_configs(topic, overrides); !wrong.empty()) {

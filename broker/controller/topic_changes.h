@@ -18,6 +18,8 @@
 
 namespace pelton::broker {
 
+class RemovedTopics;
+
 // Partitions that one request may add.
 inline constexpr int64_t kMaxPartitionsPerRequest = 10'000;
 
@@ -27,6 +29,7 @@ struct ReplicaHome {
   int32_t node_id = 1;
   std::vector<Uuid> directories;  // online, and not cordoned
   bool cordoned = false;          // all that are online are: it takes no partition
+  const RemovedTopics* removed = nullptr;
 };
 
 ReplicaHome replica_home(const BrokerShard& here);

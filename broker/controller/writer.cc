@@ -73,9 +73,8 @@ CatalogWriter::CatalogWriter(BrokerShard& here)
                    [](void* self, bool failed) {
                      static_cast<CatalogWriter*>(self)->on_published(failed);
                    }),
-      removed_(here, this, [](void* self, Status outcome) {
-        static_cast<CatalogWriter*>(self)->on_forgotten(outcome);
-      }) {
+      removed_(here, std::bind_front(&CatalogWriter::on_removal_overdue, this),
+               std::bind_front(&CatalogWriter::on_forgotten, this)) {
   replay_ = std::make_unique<CatalogReplay>(here.shard.count(), from_files_);
   commit_.owner = this;
   commit_.done = [](void* self, ErrorCode error) {
@@ -234,6 +233,7 @@ void CatalogWriter::stop() {
   Changes round;  // its commit or its publication may never end
   round.swap(round_);
   end_all(round, ErrorCode::kNotController);
+  for (auto& [removal, deletions] : overdue_deletions_) end_all(deletions, ErrorCode::kNotController);
   end_all(waiting_, ErrorCode::kNotController);
   waiting_count_ = 0;
   on_producer_ids(ErrorCode::kCoordinatorNotAvailable, 0);
@@ -437,12 +437,25 @@ void CatalogWriter::publish() {
 void CatalogWriter::on_published(bool failed) {
   refused_ = refused_ || failed;
   if (removed_.any()) return removed_.forget();
-  on_forgotten({});
+  finish_round(refused_ ? ErrorCode::kKafkaStorageError : ErrorCode::kNone);
 }
 
-void CatalogWriter::on_forgotten(Status outcome) {
+void CatalogWriter::on_removal_overdue(uint64_t removal) {
+  Changes& deletions = overdue_deletions_[removal];
+  for (auto at = round_.begin(); at != round_.end() && removes_topics_ && !refused_;) {
+    CatalogChange& change = *at++;
+    if (!change.deletes_topics()) continue;
+    change.unlink();
+    deletions.push_back(change);
+  }
+  finish_round(refused_ ? ErrorCode::kKafkaStorageError : ErrorCode::kNone);
+}
+
+void CatalogWriter::on_forgotten(uint64_t removal, Status outcome) {
   if (!outcome && !stopped_)
     log_error("Cannot remove deleted partitions from the checkpoints: {}", to_string(outcome.error()));
+  if (auto overdue = overdue_deletions_.extract(removal))
+    return end_all(overdue.mapped(), outcome ? ErrorCode::kNone : ErrorCode::kKafkaStorageError);
   // What earlier rounds have left is told already.
   bool failed = refused_ || (!outcome && removes_topics_);
   finish_round(failed ? ErrorCode::kKafkaStorageError : ErrorCode::kNone);

@@ -5,7 +5,8 @@
 // first each shard creates its new partitions, then each takes over the new snapshot, so that a client which
 // sees a topic can use it through every shard. Changes that come while a round is under way wait (bounded)
 // and go together in the next. A round that removes topics ends with a sync of the file system, and makes
-// none: when a name comes again, nothing of the deleted topic is left on disk that speaks of it.
+// none: when a name comes again, nothing of the deleted topic is left on disk that speaks of it. If one of
+// several disks takes too long for that, only the deletions go on waiting (removed_topics.h).
 //
 // Owner shard: kCatalogShard. Lifetime: from start-up until its shard's loop has stopped.
 //
@@ -20,6 +21,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -51,6 +53,8 @@ class CatalogChange : public ListHook<ChangeTag> {
   virtual bool makes_nothing() const { return false; }
   // Returns whether the change can free disk space. Such a change may use the reserve of a full disk.
   virtual bool frees_space() const { return false; }
+  // Returns whether the change deletes topics, and therefore is done only when their names can be used again.
+  virtual bool deletes_topics() const { return false; }
   // Puts the records that make the change into `records`, or none. `state` has all earlier changes.
   virtual void plan(const CatalogReplay& state, MetadataRecords& records) = 0;
   // The records are in the log for good, whatever done() will say: a shard may not be able to follow.
@@ -85,6 +89,7 @@ class CatalogWriter final : public ProducerIdSource {
 
   std::shared_ptr<const CatalogSnapshot> snapshot() const { return snapshot_; }
   const CatalogReplay& state() const { return *replay_; }
+  const RemovedTopics& removed_topics() const { return removed_; }
   void start();
   void stop();
   Status close();
@@ -125,7 +130,8 @@ class CatalogWriter final : public ProducerIdSource {
   void give_up_round();
   void publish();
   void on_published(bool failed);
-  void on_forgotten(Status outcome);
+  void on_removal_overdue(uint64_t removal);
+  void on_forgotten(uint64_t removal, Status outcome);
   void finish_round(proto::ErrorCode error);
   void end_all(Changes& changes, proto::ErrorCode error);
   void hand_out_producer_ids();
@@ -142,6 +148,7 @@ class CatalogWriter final : public ProducerIdSource {
   Changes waiting_;
   size_t waiting_count_ = 0;
   Changes round_;
+  std::map<uint64_t, Changes> overdue_deletions_;  // The key is the number of the removal that they wait for.
   std::vector<std::vector<uint8_t>> in_flight_;  // batches of this round, until they are committed
   std::optional<CatalogReplay::OpenBatch> unreplayed_;  // The last batch of in_flight_, if it is large.
   Completion step_ = Completion::bind<&CatalogWriter::on_step>(this);

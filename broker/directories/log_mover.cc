@@ -127,7 +127,7 @@ void LogMover::step() {
   if (!current_) {
     PartitionSet::FileUsers& users = here_.partitions->file_users();
     const auto next = std::ranges::find_if(
-        moves_, [&](const auto& entry) { return users.compacting != entry.first && entry.second->can_copy(); });
+        moves_, [&](const auto& entry) { return !users.compacting.contains(entry.first) && entry.second->can_copy(); });
     if (next == moves_.end()) return wait(kMovePollNs);
     users.moving = current_ = next->first;
   }

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "broker/common/answer_limit.h"
@@ -44,6 +45,7 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
   int64_t offset = 0;
   ErrorCode error = ErrorCode::kNone;
   storage::PartitionCheckpoint line;  // after the log start was raised
+  storage::LogDir* move_target = nullptr;  // It is set if that directory has got the entry too.
   int64_t low_watermark = -1;
   uint64_t deadline_ns = 0;
   uint64_t poll_ns = kFirstPollNs;
@@ -78,8 +80,10 @@ bool raise_slot(BrokerShard& here, RecordsSlot& slot) {
   if (slot.line.log_start_offset > 0) {
     // The owner notes the entry, so that it cannot arrive after the log has been removed, truncated or moved.
     slot.line.home->note_log_start(slot.line);
-    if (here.partitions->file_users().switching == partition)
-      here.directories->mover().find({slot.topic_id, slot.index})->target().note_log_start(slot.line);
+    if (here.partitions->file_users().switching == partition) {
+      slot.move_target = &here.directories->mover().find({slot.topic_id, slot.index})->target();
+      slot.move_target->note_log_start(slot.line);
+    }
   }
   slot.low_watermark = slot.line.log_start_offset;
   if (slot.offset == kHighWatermark) slot.offset = slot.low_watermark;
@@ -156,15 +160,21 @@ void on_durable(void* owner, Status outcome) {
   state.disk_space->return_reserve([&state] { finish_locally(state); });
 }
 
+void await_checkpoints(BrokerShard& here, RecordsState& state) {
+  std::set<const storage::LogDir*> directories;
+  for (const RecordsSlot& slot : state.slots) directories.insert({slot.line.home, slot.move_target});
+  here.log_starts->wait(state, directories);
+}
+
 // On the catalog's shard, which writes the checkpoints.
 void make_durable(BrokerShard& here, Request& request) {
   auto& state = *static_cast<RecordsState*>(request.state);
   state.owner = &state;
   state.done = &on_durable;
   state.disk_space = here.disk_space;
-  if (state.disk_space == nullptr) return here.log_starts->wait(state);
+  if (state.disk_space == nullptr) return await_checkpoints(here, state);
   // On a nearly full disk this also deletes the segments at once, even if the checkpoint would have fit.
-  state.disk_space->borrow_reserve([&here, &state] { here.log_starts->wait(state); });
+  state.disk_space->borrow_reserve([&here, &state] { await_checkpoints(here, state); });
 }
 
 void raised(BrokerShard&, Request& request) {

@@ -43,6 +43,7 @@ class DeleteTopics final : public CatalogChange {
 
   bool makes_nothing() const override { return true; }
   bool frees_space() const override { return true; }
+  bool deletes_topics() const override { return true; }
   const Request* origin() const override { return &request_; }
 
   void plan(const CatalogReplay& catalog, MetadataRecords& records) override {

@@ -46,17 +46,29 @@ int64_t checkpoint_interval_ms(const BrokerConfig& config) {
 
 }  // namespace
 
-Background::Background(BrokerShard& here, std::vector<Background*>& all, HelperThreads& disk_thread)
+Background::Background(BrokerShard& here, std::vector<Background*>& all, const DiskThreads& disk_threads)
     : here_(here),
       all_(all),
-      disk_thread_(disk_thread),
+      disk_threads_(disk_threads),
       retention_(Timer::bind<&Background::on_retention>(this)),
       retain_some_(Message::bind<&Background::retain_some>(this)),
+      lookups_(here.storage,
+               [this](const storage::LogHome* home) {
+                 to_retain_.push_back(disk_of(home)->reading_for);
+                 begin_retention();
+               }),
       checkpoint_(Timer::bind<&Background::on_checkpoint>(this)),
       collect_(Message::bind<&Background::collect>(this)),
       collected_(Message::bind<&Background::collected>(this)),
-      save_(HelperJob::bind<&Background::save, &Background::saved>(this)),
-      producer_expiry_(here) {}
+      producer_expiry_(here) {
+  for (storage::LogDir* directory : here.log_dirs.online()) disks_.emplace_back(here, *directory);
+}
+
+// Returns null for a directory that was offline from the start.
+Background::Disk* Background::disk_of(const storage::LogHome* home) {
+  auto found = std::ranges::find_if(disks_, [&](const Disk& disk) { return &disk.directory == home; });
+  return found == disks_.end() ? nullptr : &*found;
+}
 
 void Background::start() {
   const BrokerConfig& config = here_.config;
@@ -86,7 +98,7 @@ void Background::run_overdue_retention() {
 }
 
 void Background::begin_retention() {
-  if (!std::exchange(retaining_, true)) here_.shard.send(here_.shard.id(), retain_some_);
+  if (!here_.stopping && !std::exchange(retaining_, true)) here_.shard.send(here_.shard.id(), retain_some_);
 }
 
 // The log is not open yet, waits for a worker thread or the journal, or has more to delete. Other logs go first.
@@ -107,6 +119,19 @@ void Background::continue_retention() {
 
 void Background::retain_some(Shard&) { go_on(); }
 
+// Returns whether all that retention reads is in memory. Otherwise the partition is queued again after its disk's read.
+bool Background::prefetch_retention(Partition& partition, int64_t now_ms) {
+  Disk* disk = disk_of(partition.log().home());
+  if (disk == nullptr) return true;
+  const Key key(partition.topic_id(), partition.id().partition);
+  if (lookups_.reading(&disk->directory)) {
+    disk->blocked.insert(key);
+    return false;
+  }
+  disk->reading_for = key;
+  return lookups_.run(&disk->directory, [&] { partition.look_at_retention(now_ms); });
+}
+
 void Background::go_on() {
   if (here_.stopping) return;
   int64_t now_ms = here_.shard.loop().wall_ms();
@@ -116,28 +141,29 @@ void Background::go_on() {
       to_retain_.assign(unfinished_.begin(), unfinished_.end());
       unfinished_.clear();
     }
+    for (Disk& disk : disks_) {
+      for (size_t i = 0; i < kRetainedInATurn && can_unblock(disk); ++i)
+        to_retain_.push_back(disk.blocked.extract(disk.blocked.begin()).value());
+    }
     retention_walk_.step(here_, kRetainedInATurn, [&](Partition& partition) {
       to_retain_.emplace_back(partition.topic_id(), partition.id().partition);
     });
   }
   for (size_t i = 0; i < kRetainedInATurn && !to_retain_.empty(); ++i) {
     auto [topic_id, index] = to_retain_.back();
+    to_retain_.pop_back();
     Partition* partition = here_.partitions->find(topic_id, index);
-    if (partition != nullptr && partition->log().unopened()) {
-      to_retain_.pop_back();
+    if (partition == nullptr) continue;
+    if (partition->log().unopened()) {
       continue_retention_later(topic_id, index);
       continue;
     }
-    bool there = partition == nullptr || run_lookup(
-        here_.storage, cold_, this, [](void* self) { static_cast<Background*>(self)->go_on(); },
-        [&] { partition->look_at_retention(now_ms); });
-    if (!there) return;
-    to_retain_.pop_back();
-    if (partition == nullptr || partition->apply_retention(now_ms) == 0) continue;
+    if (!prefetch_retention(*partition, now_ms) || partition->apply_retention(now_ms) == 0) continue;
     continue_retention_later(topic_id, index);
     break;
   }
-  retaining_ = !to_retain_.empty() || !retention_walk_.finished() || unfinished_due_;
+  retaining_ = !to_retain_.empty() || !retention_walk_.finished() || unfinished_due_ ||
+               std::ranges::any_of(disks_, [&](const Disk& disk) { return can_unblock(disk); });
   if (!retaining_ && retention_.active()) return;
   if (!retaining_) return start_retention_timer(here_.config.log_retention_check_interval_ms);
   here_.shard.send(here_.shard.id(), retain_some_);
@@ -195,18 +221,23 @@ void Background::write() {
     if (writer != nullptr) directory->update_checkpoints({checkpoint_of(writer->metadata_log())});
     if (std::ranges::any_of(all_, &Background::in_round_)) directory->end_checkpoint_round(is_stale);
   }
-  if (disk_thread_.submit(here_.shard, save_, {})) return;
-  saved_ = sys_error(EAGAIN);  // there is no thread to be had
-  saved(here_.shard);
+  // A directory that is still writing an earlier round gets its entries with a later one.
+  for (Disk& disk : disks_) {
+    if (disk.directory.offline() || std::exchange(disk.saving, true)) continue;
+    if (disk_threads_.of(disk.directory).submit(here_.shard, disk.job, {})) continue;
+    disk.saved = sys_error(EAGAIN);  // there is no thread to be had
+    disk.on_saved(here_.shard);
+  }
+  start_checkpoint_timer(checkpoint_interval_ms(here_.config));
 }
 
-void Background::save(HelperContext&) { saved_ = here_.log_dirs.save_checkpoints(); }
+void Background::Disk::save(HelperContext&) { saved = directory.save_checkpoints(); }
 
-void Background::saved(Shard&) {
-  if (here_.stopping) return;
-  if (!saved_) log_error("Writing the checkpoints failed: {}", to_string(saved_.error()));
-  here_.log_starts->write();
-  start_checkpoint_timer(checkpoint_interval_ms(here_.config));
+void Background::Disk::on_saved(Shard&) {
+  saving = false;
+  if (here.stopping) return;
+  if (!saved) log_error("Writing the checkpoints failed: {}", to_string(saved.error()));
+  here.log_starts->write();
 }
 
 void Background::start_checkpoint_timer(int64_t delay_ms) {

@@ -19,15 +19,29 @@ constexpr uint64_t kLongestPauseNs = 1'000'000'000;
 constexpr uint64_t kRestNs = uint64_t{3'600} * 1'000'000'000;
 // Between two looks whether it is this shard's turn.
 constexpr uint64_t kTurnNs = 20'000'000;
+// A step or a read that takes this long no longer holds back the rounds of other log directories.
+constexpr uint64_t kDiskOverdueNs = 5'000'000'000;
 
 constinit EventKind compaction_event{"compaction_completed", "Compacted a partition"};
 
 }  // namespace
 
-Compactor::Compactor(BrokerShard& here, HelperThreads& helpers, CompactionTurns& turns)
+bool CompactionTicket::acquire() {
+  if (!number_) number_ = turns_.asked.fetch_add(1, std::memory_order_relaxed);
+  return turns_.ended.load(std::memory_order_acquire) == *number_;
+}
+
+void CompactionTicket::release() {
+  if (std::exchange(number_, std::nullopt)) turns_.ended.fetch_add(1, std::memory_order_release);
+}
+
+Compactor::Compactor(BrokerShard& here, const storage::LogDir& directory, HelperThreads& helpers,
+                     CompactionTurns& of_disk, CompactionTurns& of_process)
     : here_(here),
+      directory_(directory),
       helpers_(helpers),
-      turns_(turns),
+      disk_turn_(of_disk),
+      process_turn_(of_process),
       due_(Timer::bind<&Compactor::on_due>(this)),
       job_(HelperJob::bind<&Compactor::work, &Compactor::worked>(this)) {
   here.partitions->add_listener(*this);
@@ -49,6 +63,8 @@ void Compactor::wait(uint64_t ns) {
 void Compactor::on_due() {
   if (here_.stopping || gave_up_) return;
   if (step_pending_) return apply_step();
+  here_.shard.loop().timers().cancel(disk_overdue_);
+  if (round_ && !has_turn()) return wait(kTurnNs);
   if (round_ && !round_is_valid(here_.partitions->find(partition_.first, partition_.second))) end_round();
   if (round_) return submit();
   if (to_look_at_.empty() && walk_.finished()) {
@@ -59,7 +75,7 @@ void Compactor::on_due() {
     walk_.step(here_, kWalkedInATurn, [&](Partition& partition) {
       std::pair<Uuid, int32_t> key(partition.topic_id(), partition.id().partition);
       bool has_work = partition.config().compact_policy || partition.log().has_unfinished_swap();
-      if (has_work && !resting_.contains(key)) to_look_at_.push_back(key);
+      if (has_work && partition.log().home() == &directory_ && !resting_.contains(key)) to_look_at_.push_back(key);
     });
     if (!walk_.finished()) return wait(0);
   }
@@ -67,34 +83,38 @@ void Compactor::on_due() {
   begin_next();
 }
 
-bool Compactor::has_turn() {
-  if (!turn_) turn_ = turns_.asked.fetch_add(1, std::memory_order_relaxed);
-  return turns_.ended.load(std::memory_order_acquire) == *turn_;
-}
+bool Compactor::has_turn() { return disk_turn_.acquire() && process_turn_.acquire(); }
 
 // A stop leaves it as it is: it ends the other shards too.
 void Compactor::end_turn() {
-  if (!turn_) return;
-  turn_.reset();
-  turns_.ended.fetch_add(1, std::memory_order_release);
+  process_turn_.release();
+  disk_turn_.release();
 }
+
+void Compactor::watch_disk() {
+  Loop& loop = here_.shard.loop();
+  if (here_.log_dirs.several()) loop.timers().start(disk_overdue_, loop.now_ns() + kDiskOverdueNs);
+}
+
+void Compactor::on_disk_overdue() { process_turn_.release(); }
 
 void Compactor::begin_next() {
   for (size_t looked_at = 0; !to_look_at_.empty(); ++looked_at) {
     if (looked_at == kLookedAtInATurn) return wait(0);
     partition_ = to_look_at_.back();
     Partition* partition = here_.partitions->find(partition_.first, partition_.second);
+    if (partition != nullptr && partition->log().home() != &directory_) partition = nullptr;  // It has moved.
     std::optional<storage::CompactionPlan> plan;
     bool there = partition == nullptr || run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
       plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), partition->last_stable());
     });
-    if (!there) return;
+    if (!there) return watch_disk();
     to_look_at_.pop_back();
     // Finishing a swap frees space, and retention waits for it.
     if (!plan || (partition->log().home()->short_of_space() && !plan->unfinished_swap)) continue;
     const ReplicaKey key{partition_.first, partition_.second};
     if (here_.partitions->file_users().moving == key) continue;
-    here_.partitions->file_users().compacting = key;
+    here_.partitions->file_users().compacting.insert(key);
     log_generation_ = partition->log_generation();
     truncations_ = partition->log().truncations();
     replica_removed_ = false;
@@ -108,14 +128,12 @@ void Compactor::begin_next() {
   wait(ns_of_ms(here_.config.log_cleaner_backoff_ms));
 }
 
-void Compactor::on_cold_read(void* self) {
-  auto& compactor = *static_cast<Compactor*>(self);
-  if (!compactor.here_.stopping) compactor.begin_next();
-}
+void Compactor::on_cold_read(void* self) { static_cast<Compactor*>(self)->on_due(); }
 
 void Compactor::submit() {
   began_ns_ = here_.shard.loop().now_ns();
   bytes_before_ = round_->bytes_moved();
+  watch_disk();
   if (!helpers_.submit(here_.shard, job_, {.client = here_.shard.id()})) wait(kLongestPauseNs);
 }
 
@@ -137,6 +155,7 @@ void Compactor::apply_step() {
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
   step_pending_ = false;
   if (!round_is_valid(partition) || !take_step(*partition)) end_round();
+  if (!step_pending_) here_.shard.loop().timers().cancel(disk_overdue_);
   wait(step_pending_ ? std::min((here_.shard.loop().now_ns() - began_ns_) / 8, kTurnNs) : pause);
 }
 
@@ -149,9 +168,11 @@ bool Compactor::round_is_valid(Partition* partition) const {
 }
 
 void Compactor::end_round() {
-  here_.partitions->file_users().compacting.reset();
+  auto& compacting = here_.partitions->file_users().compacting;
+  compacting.erase(compacting.find({partition_.first, partition_.second}));
   // The round may hold the last descriptor of an unlinked segment, and closing that frees the segment's blocks.
-  here_.storage.files->work().run({}, nullptr, [round = std::move(round_)](FileSystem&) { return Status(); }, nullptr);
+  here_.storage.files->work().run(
+      directory_.path() + "/", nullptr, [round = std::move(round_)](FileSystem&) { return Status(); }, nullptr);
   end_turn();
 }
 
@@ -226,7 +247,7 @@ void Compactor::take_failure(Partition& partition, SysError error) {
   const char* next = "";
   if (round_->sync_failed() && error.code == EIO) {
     gave_up_ = true;  // the next one would prove nothing
-    next = "; all compaction on this shard is disabled until the broker is restarted";
+    next = "; this shard compacts nothing in that log directory until the broker is restarted";
   } else if (unread || round_->directory_sync_failed()) {
     resting_[partition_] = UINT64_MAX;
     next = "; the partition will not be compacted until the broker is restarted";

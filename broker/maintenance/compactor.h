@@ -1,13 +1,14 @@
-// Compactor: one shard's compaction of topics with cleanup.policy=compact. Looks at its partitions every
-// log.cleaner.backoff.ms; those that have enough to clean are cleaned one after the other
+// Compactor: one shard's compaction of topics with cleanup.policy=compact in one log directory. Looks at its partitions
+// every log.cleaner.backoff.ms; those that have enough to clean are cleaned one after the other
 // (storage/compaction/compaction.h), on the thread that may wait for the disk, with pauses as long as the work, and no
 // faster than log.cleaner.io.max.bytes.per.second.
 //
 // One round runs at a time in the process, and has all of log.cleaner.dedupe.buffer.size: each reads its log from the
-// first segment on, however few keys it has room for.
+// first segment on, however few keys it has room for. A round that waits too long for its disk lets the rounds of
+// other log directories go ahead, and queues again before its next step.
 //
-// Owner shard: one each. Lifetime: from the start until the helpers have ended; a round that a stop interrupts leaves
-// only files that the next startup removes or swaps in.
+// Owner shard: one for each log directory. Lifetime: from the start until the helpers have ended; a round that a stop
+// interrupts leaves only files that the next startup removes or swaps in.
 #pragma once
 
 #include <atomic>
@@ -36,9 +37,24 @@ struct CompactionTurns {
   std::atomic<uint64_t> ended{0};
 };
 
+// One compactor's place in a CompactionTurns.
+class CompactionTicket {
+ public:
+  explicit CompactionTicket(CompactionTurns& turns) : turns_(turns) {}
+  // Queues if that has not happened yet, and returns whether the turn has come.
+  bool acquire();
+  // Ends the turn. Call it only if the ticket has the turn or is not queued.
+  void release();
+
+ private:
+  CompactionTurns& turns_;
+  std::optional<uint64_t> number_;
+};
+
 class Compactor final : private ReplicaListener {
  public:
-  Compactor(BrokerShard& here, HelperThreads& helpers, CompactionTurns& turns);
+  Compactor(BrokerShard& here, const storage::LogDir& directory, HelperThreads& helpers, CompactionTurns& of_disk,
+            CompactionTurns& of_process);
   void start();
 
  private:
@@ -59,6 +75,8 @@ class Compactor final : private ReplicaListener {
   void on_due();
   bool has_turn();
   void end_turn();
+  void watch_disk();
+  void on_disk_overdue();
   void begin_next();
   static void on_cold_read(void* self);
   void submit();
@@ -75,9 +93,11 @@ class Compactor final : private ReplicaListener {
   uint64_t pause_ns();
 
   BrokerShard& here_;
+  const storage::LogDir& directory_;
   HelperThreads& helpers_;
-  CompactionTurns& turns_;
-  std::optional<uint64_t> turn_;  // its number, from when it was asked for until it has ended
+  CompactionTicket disk_turn_;  // It lasts for the whole round, so each disk holds at most one key map.
+  CompactionTicket process_turn_;
+  Timer disk_overdue_ = Timer::bind<&Compactor::on_disk_overdue>(this);
   Timer due_;
   HelperJob job_;
   std::vector<std::pair<Uuid, int32_t>> to_look_at_;  // the next one last

@@ -9,6 +9,7 @@
 #include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_failure_listener.h"
+#include "broker/shard/disk_threads.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_load.h"
 #include "storage/file/lookup_files.h"
@@ -144,7 +145,11 @@ void PartitionSet::open_some(Shard&) {
     auto added = add_new(*topic, *info);
     if (!added) note_failure(topic->id, info->index, std::move(added.error()));
   }
-  if (!opening_->creating.empty()) return;  // on_files_created() continues.
+  if (!opening_->creating.empty()) {
+    Loop& loop = here_.shard.loop();
+    if (here_.log_dirs.several()) loop.timers().start(creation_overdue_, loop.now_ns() + disk_wait_limit_ns(false));
+    return;  // on_files_created() continues.
+  }
   if (end < missing.size()) return here_.shard.send(here_.shard.id(), open_more_);
   Opening ended = std::move(*opening_);
   opening_.reset();
@@ -160,8 +165,10 @@ void PartitionSet::note_failure(Uuid topic_id, int32_t index, std::string error)
 }
 
 void PartitionSet::on_files_created(Partition& partition, Status created) {
+  if (!opening_) return;
   auto& creating = opening_->creating;
   auto entry = std::ranges::find(creating, &partition, &std::unique_ptr<Partition>::get);
+  if (entry == creating.end()) return;  // It was overdue. After an error, the first append creates the files.
   std::unique_ptr<Partition> owned = std::move(*entry);
   creating.erase(entry);
   storage::LogDir& home = *partition.log().home();
@@ -175,7 +182,16 @@ void PartitionSet::on_files_created(Partition& partition, Status created) {
     --created_[&home];  // The next log finds out whether the disk takes files.
     note_failure(partition.topic_id(), partition.id().partition, std::move(added.error()));
   }
-  if (creating.empty()) here_.shard.send(here_.shard.id(), open_more_);
+  if (!creating.empty()) return;
+  here_.shard.loop().timers().cancel(creation_overdue_);
+  here_.shard.send(here_.shard.id(), open_more_);
+}
+
+// Every later metadata change waits for this one, so the partitions join the set while their files are being created.
+void PartitionSet::on_creation_overdue() {
+  if (!opening_) return;
+  opening_->overdue = true;
+  while (!opening_->creating.empty()) on_files_created(*opening_->creating.back(), {});
 }
 
 void PartitionSet::start_retry(uint64_t delay_ns) {
@@ -263,13 +279,20 @@ Result<void, std::string> PartitionSet::add(const TopicInfo& topic, const Partit
   }
   auto when = storage::MakeFiles::kLater;
   if (now) when = opening_ ? storage::MakeFiles::kOnRequest : storage::MakeFiles::kNow;
+  const bool overdue = opening_ && opening_->overdue;
+  if (overdue) when = storage::MakeFiles::kOnRequest;  // With kLater, the shard itself would access the disk.
   if (auto attached = attach_log(*partition, config, origin, home, when); !attached) return attached;
   partition->apply_metadata(topic, info);
   if (when != storage::MakeFiles::kOnRequest || partition->log().has_files()) {
     insert(std::move(partition));
     return {};
   }
-  Partition& waiting = *opening_->creating.emplace_back(std::move(partition));
+  Partition& waiting = *partition;
+  if (overdue) {
+    insert(std::move(partition));
+  } else {
+    opening_->creating.push_back(std::move(partition));
+  }
   waiting.log().create_files([this, &waiting](Status created) { on_files_created(waiting, created); });
   return {};
 }

@@ -81,7 +81,7 @@ class PartitionSet final : private PartitionOwner {
   std::vector<storage::FutureLog> take_future_logs() { return std::exchange(future_logs_, {}); }
   // A move and a compaction of one log wait for each other. open() waits for a switch before a removal.
   struct FileUsers {
-    std::optional<ReplicaKey> compacting;
+    std::multiset<ReplicaKey> compacting;  // There is at most one for each log directory.
     std::optional<ReplicaKey> moving;
     const Partition* switching = nullptr;
   };
@@ -147,11 +147,13 @@ class PartitionSet final : private PartitionOwner {
     std::vector<Partition*> still_loading;  // These are to be deleted, but a worker uses their files.
     // These partitions join the set when a worker has created their files.
     std::vector<std::unique_ptr<Partition>> creating;
+    bool overdue = false;  // A disk has taken too long, so further partitions do not wait for their files.
   };
 
   void open_some(Shard&);
   void await_loads();
   void on_files_created(Partition& partition, Status created);
+  void on_creation_overdue();
   void note_failure(Uuid topic_id, int32_t index, std::string error);
   // Returns an error that may pass. After any other error, the partition is offline with its directory.
   Result<void, std::string> on_creation_failed(Partition& partition, const storage::LogConfig& config,
@@ -230,6 +232,7 @@ class PartitionSet final : private PartitionOwner {
   std::set<std::pair<Uuid, int32_t>> unusable_;
   Timer retry_ = Timer::bind<&PartitionSet::on_retry>(this);
   Timer await_loads_ = Timer::bind<&PartitionSet::await_loads>(this);
+  Timer creation_overdue_ = Timer::bind<&PartitionSet::on_creation_overdue>(this);
   Message open_more_ = Message::bind<&PartitionSet::open_some>(this);
 };
 

@@ -19,6 +19,7 @@
 #include "broker/server/log_startup.h"
 #include "broker/server/member_startup.h"
 #include "broker/server/server_shard.h"
+#include "broker/shard/disk_threads.h"
 #include "broker/status/http_listener.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
@@ -79,18 +80,13 @@ void Server::create_shared_services(const Options& options) {
     here->helpers = helpers_.get();
     here->log_dir_failures = log_dir_failures_.get();
   }
-  disk_thread_ = std::make_unique<HelperThreads>(
-      shards_.size(), HelperThreads::Options{.threads = options.has_threads ? 1 : 0}, &BrokerHelperContext::make);
-  disk_thread_->start_early();  // every broker needs it within a minute
+  disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
   if (options.has_threads) {
-    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
+    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard], *disk_threads_,
                                               [this](ShardId id) { background_[id]->run_overdue_retention(); });
     broker_shards_[kCatalogShard]->disk_space = disk_space_.get();
   }
-  for (auto& here : broker_shards_) {
-    here->disk_thread = disk_thread_.get();
-    here->full_disks = disk_space_.get();
-  }
+  for (auto& here : broker_shards_) here->full_disks = disk_space_.get();
 
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
   broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
@@ -125,12 +121,16 @@ void Server::create_network_services() {
 
 void Server::start_maintenance() {
   for (auto& here : broker_shards_)
-    background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_thread_));
+    background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_threads_));
   for (auto& each : background_) backgrounds_.push_back(each.get());
   for (auto& each : background_) each->start();
-  compaction_turns_ = std::make_unique<CompactionTurns>();
-  for (auto& here : broker_shards_)
-    compactors_.push_back(std::make_unique<Compactor>(*here, *disk_thread_, *compaction_turns_));
+  CompactionTurns& of_process = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
+  for (const storage::LogDir* directory : log_dirs_->online()) {
+    CompactionTurns& of_disk = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
+    HelperThreads& thread = disk_threads_->of(*directory);
+    for (auto& here : broker_shards_)
+      compactors_.push_back(std::make_unique<Compactor>(*here, *directory, thread, of_disk, of_process));
+  }
   for (auto& each : compactors_) each->start();
   if (disk_space_) disk_space_->start();
 }

@@ -24,6 +24,7 @@ namespace pelton::broker {
 class Background;    // background.h
 class Compactor;     // compactor.h
 struct CompactionTurns;
+class DiskThreads;   // shard/disk_threads.h
 class DiskSpace;     // controller/disk_space.h
 class HttpListener;  // status/http_listener.h
 class Listening;     // listener/listening.h
@@ -86,13 +87,13 @@ class Server {
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise
-  std::unique_ptr<CompactionTurns> compaction_turns_;
+  std::vector<std::unique_ptr<CompactionTurns>> compaction_turns_;  // The first is for the process, the rest per disk.
   std::vector<std::unique_ptr<Compactor>> compactors_;
   std::vector<std::unique_ptr<Background>> background_;
   std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
-  std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk thread, which works in it.
+  std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk threads, which work in it.
   std::unique_ptr<HelperThreads> helpers_;
-  std::unique_ptr<HelperThreads> disk_thread_;  // compaction and checkpoints, which would hold up other jobs
+  std::unique_ptr<DiskThreads> disk_threads_;
   std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::unique_ptr<storage::LogStarts> log_starts_;
   std::unique_ptr<CatalogWriter> catalog_writer_;  // It is null in a cluster.

@@ -121,7 +121,6 @@ struct BrokerShard {
   Listening* listening = nullptr;                     // on kCatalogShard only
   HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
   DiskFailureListener* log_dir_failures = nullptr;  // likewise
-  HelperThreads* disk_thread = nullptr;    // Any shard may submit jobs that wait for the disk.
   FullDiskListener* full_disks = nullptr;  // It is null in a server without threads, which keeps no disk reserve.
   DiskSpace* disk_space = nullptr;         // It is the same object as full_disks, on kCatalogShard only.
   std::vector<MetadataListener*> metadata_listeners;

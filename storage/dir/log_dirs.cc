@@ -221,15 +221,6 @@ Status LogDirs::save_checkpoints() const {
   return outcome;
 }
 
-Status LogDirs::forget(const std::vector<TopicPartition>& deleted) const {
-  Status outcome;
-  for (LogDir* directory : online()) {
-    Status forgotten = directory->forget(deleted);
-    if (outcome) outcome = forgotten;
-  }
-  return outcome;
-}
-
 Status LogDirs::mark_clean_shutdown(int64_t broker_epoch) const {
   Status outcome;
   for (LogDir* directory : online()) {

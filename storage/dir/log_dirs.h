@@ -82,9 +82,8 @@ class LogDirs {
 
   // As for one directory, each line in its own.
   void note_checkpoints(const std::vector<PartitionCheckpoint>& all) const;
-  // These two tell the first error, though the others are written.
+  // Returns the first error, though the others are written.
   Status save_checkpoints() const;
-  Status forget(const std::vector<TopicPartition>& deleted) const;
   // An error too when a directory has gone offline: its next start recovers.
   Status mark_clean_shutdown(int64_t broker_epoch = -1) const;
 

@@ -28,11 +28,11 @@ LogStarts::LogStarts(Io& io, const LogDirs& directories) {
     files_.push_back({directory, std::make_unique<LogStartCheckpoint>(io, *directory)});
 }
 
-void LogStarts::wait(LogStartWaiter& waiter) {
+void LogStarts::wait(LogStartWaiter& waiter, const std::set<const LogDir*>& directories) {
   if (files_.size() == 1) return files_.front().checkpoint->wait(waiter);
   auto* round = new Round{.waiter = waiter, .parts = {}, .pending = 1, .outcome = {}};
   for (File& file : files_) {
-    if (file.directory->offline()) continue;
+    if (file.directory->offline() || !directories.contains(file.directory)) continue;
     auto& part = round->parts.emplace_back(std::make_unique<LogStartWaiter>());
     part->owner = round;
     part->done = &Round::part_done;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "storage/dir/log_dirs.h"
@@ -18,7 +19,8 @@ class LogStarts {
   LogStarts& operator=(const LogStarts&) = delete;
 
   // As LogStartCheckpoint, for every directory that is online; where nothing has changed nothing is written.
-  void wait(LogStartWaiter& waiter);
+  // wait() covers only `directories`, so that another disk cannot delay it.
+  void wait(LogStartWaiter& waiter, const std::set<const LogDir*>& directories);
   void write();
   void stop(SysError error);
 

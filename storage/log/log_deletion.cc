@@ -1,22 +1,24 @@
 #include "storage/log/log_deletion.h"
 
 #include <algorithm>
-#include <iterator>
-#include <memory>
-#include <optional>
+#include <string_view>
 #include <utility>
 
-#include "reactor/base/duration.h"
 #include "reactor/base/log.h"
-#include "storage/file/drain.h"
 #include "storage/format/checkpoint.h"
 
 namespace pelton::storage {
 namespace {
 
-constexpr uint64_t kLeastPauseNs = 1'000'000;
 constexpr uint64_t kRenamePauseNs = 10'000'000'000;
 constexpr int kRenames = 24 * 360;  // a day of them
+
+std::string parent_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
+
+std::string_view topic_of(std::string_view partition_path) {
+  const std::string_view name = partition_path.substr(partition_path.rfind('/') + 1);
+  return name.substr(0, name.rfind('-'));
+}
 
 // Runs on a worker. While a failed rename waits for its next attempt, another shard may set the directory aside and
 // create a partition of a new topic in its place. ENOENT means that the deleted partition is no longer there.
@@ -35,38 +37,29 @@ LogDeletion::LogDeletion(Loop& loop, SyncQueue& syncs, DirectoryWork& work)
     : loop_(loop),
       syncs_(syncs),
       work_(work),
-      timer_(Timer::bind<&LogDeletion::on_due>(this)),
-      rename_timer_(Timer::bind<&LogDeletion::on_rename_due>(this)),
-      unlink_(Completion::bind<&LogDeletion::on_unlinked>(this)),
-      remove_(Completion::bind<&LogDeletion::on_removed>(this)) {
-  synced_.owner = this;
-  synced_.done = [](void* self, int32_t result) { static_cast<LogDeletion*>(self)->on_synced(result); };
-}
+      rename_timer_(Timer::bind<&LogDeletion::on_rename_due>(this)) {}
 
 LogDeletion::~LogDeletion() {
-  loop_.timers().cancel(timer_);
   loop_.timers().cancel(rename_timer_);
   for (const std::string& path : renaming_) work_.detach(path, this);
-  if (listing_) work_.detach(current_.directories.back().path, this);
-  current_ = {};
-  waiting_.clear();
-  drain(loop_.io(), [this] { return unlink_.done.pending() || remove_.done.pending(); });
+  for (auto& [path, queue] : unlinks_) queue.stop();
 }
 
 void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in) {
-  if (!paths.empty()) add({.files = std::move(paths), .renamed_in = renamed_in}, delay_ms);
+  if (paths.empty()) return;
+  UnlinkQueue& queue = queue_of(parent_of(parent_of(paths.front())));
+  queue.add_files(std::move(paths), delay_ms, renamed_in);
 }
 
 void LogDeletion::delete_directory(std::string path, int64_t delay_ms) {
-  add({.directories = {{std::move(path)}}}, delay_ms);
+  UnlinkQueue& queue = queue_of(parent_of(path));
+  queue.add_directory(std::move(path), delay_ms);
 }
 
 void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
-  if (directories.empty()) return;
-  log_info("Removing {} leftover directories of deleted partitions", directories.size());
-  leftovers_ = std::move(directories);
-  next_leftover(0);
-  start_timer();
+  std::map<std::string, std::vector<std::string>> by_parent;
+  for (std::string& path : directories) by_parent[parent_of(path)].push_back(std::move(path));
+  for (auto& [parent, paths] : by_parent) queue_of(parent).add_leftovers(std::move(paths));
 }
 
 void LogDeletion::delete_partition(Unrenamed directory) {
@@ -101,12 +94,23 @@ void LogDeletion::await_queued_work(const std::string& path) {
 
 void LogDeletion::end_renaming(const std::string& path) {
   renaming_.erase(renaming_.find(path));
-  if (renaming_.empty() && after_renames_) std::exchange(after_renames_, nullptr)();
+  if (renaming_.contains(path)) return;
+  std::list<RenameWaiter> ready;
+  for (auto at = rename_waiters_.begin(); at != rename_waiters_.end();) {
+    const auto waiter = at++;
+    waiter->paths.erase(path);
+    if (waiter->paths.empty()) ready.splice(ready.end(), rename_waiters_, waiter);
+  }
+  for (RenameWaiter& waiter : ready) waiter.done();
 }
 
-void LogDeletion::after_renames(std::move_only_function<void()> done) {
-  if (renaming_.empty()) return done();
-  after_renames_ = std::move(done);
+void LogDeletion::after_renames(const TopicNames& topics, std::move_only_function<void()> done) {
+  std::set<std::string> paths;
+  for (const std::string& path : renaming_) {
+    if (topics.contains(topic_of(path))) paths.insert(path);
+  }
+  if (paths.empty()) return done();
+  rename_waiters_.push_back({std::move(paths), std::move(done)});
 }
 
 Status LogDeletion::make_way(const std::string& path) {
@@ -123,17 +127,7 @@ void LogDeletion::expedite(const std::string& log_directory) {
     directory.delay_ms = 0;
     delete_partition(std::move(directory));
   }
-  uint64_t now_ns = loop_.now_ns();
-  for (auto at = waiting_.upper_bound(now_ns); at != waiting_.end();) {
-    const Doomed& doomed = at->second;
-    const std::string& path = doomed.files.empty() ? doomed.directories.front().path : doomed.files.front();
-    auto entry = at++;
-    if (!path.starts_with(prefix)) continue;
-    auto node = waiting_.extract(entry);
-    node.key() = now_ns;
-    waiting_.insert(std::move(node));
-  }
-  start_timer();
+  queue_of(log_directory).expedite();
 }
 
 void LogDeletion::on_rename_due() {
@@ -150,120 +144,13 @@ void LogDeletion::start_rename_timer() {
   loop_.timers().start(rename_timer_, loop_.now_ns() + kRenamePauseNs);
 }
 
-void LogDeletion::add(Doomed doomed, int64_t delay_ms) {
-  waiting_.emplace(loop_.now_ns() + ns_of_ms(delay_ms), std::move(doomed));
-  start_timer();
+UnlinkQueue& LogDeletion::queue_of(const std::string& log_directory) {
+  return unlinks_.try_emplace(log_directory, loop_, syncs_, work_, log_directory).first->second;
 }
 
-void LogDeletion::start_timer() {
-  if (waiting_.empty() || busy()) return;
-  loop_.timers().start(timer_, waiting_.begin()->first);
-}
-
-void LogDeletion::on_due() {
-  if (busy() || waiting_.empty()) return;
-  take_due();
-  if (current_.renamed_in == nullptr) return begin();
-  syncs_.want(*current_.renamed_in, directories_of(current_.files), synced_);
-  syncs_.start();
-}
-
-// Files that are due together need one sync.
-void LogDeletion::take_due() {
-  uint64_t now_ns = loop_.now_ns();
-  current_ = std::move(waiting_.begin()->second);
-  waiting_.erase(waiting_.begin());
-  while (!waiting_.empty() && waiting_.begin()->first <= now_ns) {
-    Doomed& next = waiting_.begin()->second;
-    bool files_alone = current_.directories.empty() && next.directories.empty();
-    if (!files_alone || next.renamed_in != current_.renamed_in) return;
-    std::move(next.files.begin(), next.files.end(), std::back_inserter(current_.files));
-    waiting_.erase(waiting_.begin());
-  }
-}
-
-void LogDeletion::on_synced(int32_t result) {
-  if (result < 0) current_ = {};  // the next start sees to them
-  begin();
-}
-
-void LogDeletion::begin() {
-  begun_ns_ = loop_.now_ns();
-  step();
-}
-
-// What cannot be removed now is left to the next start.
-void LogDeletion::step() {
-  if (current_.files.empty() && !current_.directories.empty() && !current_.directories.back().listed) {
-    return list_innermost();
-  }
-  if (!current_.files.empty()) {
-    unlinking_ = std::move(current_.files.back());
-    current_.files.pop_back();
-    return loop_.io().unlink(unlinking_.c_str(), unlink_);
-  }
-  if (current_.directories.empty()) return end();
-  unlinking_ = std::move(current_.directories.back().path);
-  current_.directories.pop_back();
-  loop_.io().remove_directory(unlinking_.c_str(), remove_);
-}
-
-void LogDeletion::list_innermost() {
-  listing_ = current_.directories.back().listed = true;
-  const std::string& path = current_.directories.back().path;
-  auto entries = std::make_shared<std::vector<DirectoryEntry>>();
-  auto list = [path, entries](FileSystem& files) {
-    *entries = files.list(path).value_or(std::vector<DirectoryEntry>());
-    return Status();
-  };
-  work_.run(path, this, std::move(list), [this, entries](Status) { on_listed(*entries); });
-}
-
-// Neither broker creates subdirectories, but they are removed too.
-void LogDeletion::on_listed(const std::vector<DirectoryEntry>& entries) {
-  listing_ = false;
-  const std::string prefix = current_.directories.back().path + "/";
-  for (const DirectoryEntry& entry : entries) {
-    if (entry.is_directory) {
-      current_.directories.push_back({prefix + entry.name});
-    } else {
-      current_.files.push_back(prefix + entry.name);
-    }
-  }
-  step();
-}
-
-void LogDeletion::on_unlinked(int32_t) { step(); }
-
-void LogDeletion::on_removed(int32_t result) {
-  if (result >= 0 || result == -ENOENT) return step();
-  std::string why = unlinking_ + ": " + to_string(SysError{-result});
-  if (!current_.leftover) {
-    log_warn("Deleted data remains on disk until the next startup: {}", why);
-  } else if (leftovers_that_stay_++ == 0) {
-    first_that_stays_ = std::move(why);
-  }
-  current_.directories.clear();
-  end();
-}
-
-void LogDeletion::end() {
-  bool leftover = current_.leftover;
-  current_ = {};
-  if (leftover) next_leftover(std::max(loop_.now_ns() - begun_ns_, kLeastPauseNs));
-  start_timer();
-}
-
-void LogDeletion::next_leftover(uint64_t pause_ns) {
-  if (!leftovers_.empty()) {
-    Doomed doomed{.directories = {{std::move(leftovers_.back())}}, .leftover = true};
-    leftovers_.pop_back();
-    waiting_.emplace(loop_.now_ns() + pause_ns, std::move(doomed));
-    return;
-  }
-  if (leftovers_that_stay_ == 0) return log_info("Finished removing the leftover directories of deleted partitions");
-  log_warn("Cannot remove {} directories of deleted partitions; the first is {}", leftovers_that_stay_,
-           first_that_stays_);
+bool LogDeletion::idle() const {
+  return unrenamed_.empty() && renaming_.empty() &&
+         std::ranges::all_of(unlinks_, [](const auto& queue) { return queue.second.idle(); });
 }
 
 }  // namespace pelton::storage

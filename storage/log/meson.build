@@ -32,4 +32,5 @@ sources = files(
   'shard_storage.cc',
   'sync_queue.cc',
   'transaction_check.cc',
+  'unlink_queue.cc',
 )

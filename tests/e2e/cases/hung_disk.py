@@ -1,17 +1,22 @@
 """One of two log directories hangs, and the partitions in the other one are served by the same shard meanwhile."""
 
 import contextlib
+import os
 import random
+import threading
 import time
 
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.bad_disk import mounted_disk
 from tests.support import page_cache
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader, read_whole
+from tests.support.transactional import call_when_ready, error_codes
 
 _BULK = batch([(b"k", bytes(70_000))])  # It is too large for the commit journal, so its log is synced directly.
+_COORDINATOR_LOAD_IN_PROGRESS, _KAFKA_STORAGE_ERROR = 14, 56
+_EAGER_RETENTION = {"log.retention.ms": -1, "log.retention.check.interval.ms": 50, "log.segment.delete.delay.ms": 0}
 
 
 @contextlib.contextmanager
@@ -111,3 +116,143 @@ def timestamp_searches_that_hang(context):
             for searcher in searchers:
                 (found,) = searcher.receive()["Topics"][0]["Partitions"]
                 expect_equal((found["ErrorCode"], found["Offset"]), (0, 0), "the result of a search")
+
+
+def _configure(connection, topic, key, value):
+    resource = {"ResourceType": 2, "ResourceName": topic, "Configs": [{"Name": key, "Value": str(value)}]}
+    response = connection.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})
+    expect_equal(error_codes(response), set(), f"setting {key} of {topic}")
+
+
+def _fill_a_segment(connection, topic_id, *partitions):
+    for partition in partitions:
+        for _ in range(16):
+            _produce(connection, topic_id, partition)
+
+
+def _first_segment(directory, topic):
+    """Returns the names of the first segment's log file, before and after its rename for deletion."""
+    return [path.name for path in directory.glob(f"{topic}-*/{0:020}.log*")]
+
+
+@case(brokers=("pelton",))
+def metadata_changes_beside_a_hung_disk(context):
+    """Only the requests that delete something from the bad disk wait for it."""
+
+    def deletion(name):
+        return "DeleteTopics", 6, {"TimeoutMs": 60_000, "Topics": [{"Name": name}]}
+
+    def trimming(partition):
+        topics = [{"Name": "t", "Partitions": [{"PartitionIndex": partition, "Offset": 1}]}]
+        return "DeleteRecords", 2, {"TimeoutMs": 60_000, "Topics": topics}
+
+    with _two_disks(context, 2) as (disk, broker, connection, topic_id, (healthy,), (bad,)):
+        for partition in (healthy, bad):
+            _produce(connection, topic_id, partition)
+        for name in "ab":
+            connection.create_topic(name)
+        on_healthy, on_bad = "ab" if (broker.data_dir / "a-0").exists() else "ba"
+        expect((disk.below / "data" / f"{on_bad}-0").exists(), "the bad disk got neither topic")
+        with Connection(broker.port) as trimmer, Connection(broker.port) as deleter:
+            disk.order("held-write", "held-sync")
+            trimmer.send(*trimming(bad))
+            deleter.send(*deletion(on_bad))
+            query = {"Topics": [{"Name": on_bad}], "AllowAutoTopicCreation": False}
+            await_that(lambda: error_codes(connection.call("Metadata", 12, query)), "the deleted topic is still listed")
+            again = {"timeoutMs": 60_000, "Topics": [{"Name": on_bad, "NumPartitions": 1, "ReplicationFactor": 1}]}
+            expect_equal(error_codes(connection.call("CreateTopics", 7, again)), {_KAFKA_STORAGE_ERROR}, "a held name")
+            for request in (trimming(healthy), deletion(on_healthy)):
+                expect_equal(error_codes(connection.call(*request)), set(), f"{request[0]} on the healthy disk")
+            new_id = connection.create_topic(on_healthy, 4)
+            served = [int(path.name[2:]) for path in broker.data_dir.glob(f"{on_healthy}-?")]
+            expect_equal(len(served), 2, "the new partitions on the healthy disk")
+            for partition in served:
+                _produce(connection, new_id, partition)
+            disk.order()
+            for waiting in (trimmer, deleter):
+                expect_equal(error_codes(waiting.receive()), set(), "a deletion after the disk has returned")
+        for partition in range(4):
+            _produce(connection, new_id, partition)
+        _produce(connection, connection.create_topic(on_bad), 0)
+
+
+@case(long=True, brokers=("pelton",))
+def maintenance_beside_a_hung_disk(context):
+    """Retention, unlinks, checkpoints and compaction get stuck on the bad disk, and continue on the other one."""
+    overrides = _EAGER_RETENTION | {"log.cleaner.backoff.ms": 50, "log.flush.offset.checkpoint.interval.ms": 50}
+    configs = {"segment.bytes": 1 << 20}
+    with _two_disks(context, 2, configs, overrides) as (disk, broker, connection, topic_id, (healthy,), (bad,)):
+        compacted_id = connection.create_topic("c", 2, configs | {"min.cleanable.dirty.ratio": 0})
+        (compacted,) = broker.data_dir.glob("c-?")
+        _fill_a_segment(connection, topic_id, bad)
+        _fill_a_segment(connection, compacted_id, 0, 1)
+
+        def checkpointed(directory, offset):
+            path = directory / "cleaner-offset-checkpoint"
+            rows = [row.split() for row in path.read_text().splitlines()] if path.exists() else []
+            return any(row[0] == "c" and int(row[2]) >= offset for row in rows)
+
+        disk.order("held-write", "held-sync")
+        _configure(connection, "t", "retention.bytes", 1)
+        await_equal(
+            lambda: _first_segment(disk.below / "data", "t"), [f"{0:020}.log.deleted"], "the bad disk's segment"
+        )
+        _fill_a_segment(connection, topic_id, healthy)
+        await_equal(lambda: _first_segment(broker.data_dir, "t"), [], "the healthy disk's expired segment")
+
+        # The second round on the healthy disk queues behind the round on the bad one.
+        _configure(connection, "c", "cleanup.policy", "compact")
+        await_that(lambda: checkpointed(broker.data_dir, 1), "the first compaction is not in the checkpoint")
+        _fill_a_segment(connection, compacted_id, int(compacted.name[2:]))
+        await_that(lambda: checkpointed(broker.data_dir, 17), "the second compaction is not in the checkpoint")
+
+        disk.order()
+        await_equal(lambda: _first_segment(disk.below / "data", "t"), [], "the bad disk's segment afterwards")
+        await_that(lambda: checkpointed(disk.below / "data", 1), "the bad disk is not compacted afterwards")
+
+
+@case(brokers=("pelton",))
+def loads_and_retention_beside_reads_that_hang(context):
+    """After a restart, coordinators and retention wait for cold data on the bad disk, but not on the other one."""
+    groups = "defg"  # Their hash codes put them in partitions 0 to 3.
+    overrides = _EAGER_RETENTION | {"offsets.topic.num.partitions": 4, "offset.metadata.max.bytes": 32_000}
+    with _two_disks(context, 4, {"segment.bytes": 1 << 20}, overrides) as (disk, broker, first, topic_id, healthy, bad):
+        _fill_a_segment(first, topic_id, *healthy, *bad)
+        call_when_ready(first, "FindCoordinator", 4, {"CoordinatorKeys": ["d"]})
+        offsets = [{"PartitionIndex": n, "CommittedOffset": 1, "CommittedMetadata": "m" * 32_000} for n in range(4)]
+        for group in groups * 12:
+            commit = {
+                "GroupId": group,
+                "GenerationIdOrMemberEpoch": -1,
+                "Topics": [{"Name": "t", "Partitions": offsets}],
+            }
+            expect_equal(error_codes(call_when_ready(first, "OffsetCommit", 8, commit)), set(), "a commit")
+        broker.stop()
+        # The startup waits for what it reads, so only the middle of the coordinators' segments is cold.
+        for path in filter(lambda each: each.is_file(), disk.path.rglob("*")):
+            with path.open("rb") as file:
+                file.read()
+                if path.match("__consumer_offsets-*/*.log"):
+                    os.posix_fadvise(file.fileno(), 256 << 10, 1 << 20, os.POSIX_FADV_DONTNEED)
+        disk.order("held-read")
+        release = threading.Timer(15, disk.order)  # A startup that waits for the disk could not be killed.
+        release.start()
+        broker.start()
+        release.cancel()
+        with Connection(broker.port) as connection:
+
+            def errors():
+                fetches = ({"GroupId": group, "Topics": None} for group in groups)
+                return [connection.call("OffsetFetch", 7, fetch)["ErrorCode"] for fetch in fetches]
+
+            loaded = [(broker.data_dir / f"__consumer_offsets-{n}").exists() for n in range(4)]
+            expect_equal(sum(loaded), 2, "the coordinators on the healthy disk")
+            await_equal(errors, [0 if each else _COORDINATOR_LOAD_IN_PROGRESS for each in loaded], "the groups' errors")
+
+            disk.drop_cache("data/t-*/0*")
+            _configure(connection, "t", "retention.ms", 1)
+            await_equal(lambda: _first_segment(broker.data_dir, "t"), [], "the healthy disk's expired segments")
+
+            disk.order()
+            await_equal(errors, [0] * 4, "the groups' errors afterwards")
+            await_equal(lambda: _first_segment(disk.below / "data", "t"), [], "the bad disk's segments afterwards")

@@ -147,7 +147,7 @@ TEST_F(LogDirsTest, ALogStartIsDurableWhenItIsInItsDirectory) {
     EXPECT_TRUE(outcome);
     ++static_cast<Waiter*>(self)->told;
   };
-  starts.wait(waiter);
+  starts.wait(waiter, {dirs->places()[0].directory.get(), dirs->places()[1].directory.get()});
   Loop loop(io);
   for (int i = 0; i < 20 && waiter.told == 0; ++i) {
     if (!io.started.empty()) io.end(0);

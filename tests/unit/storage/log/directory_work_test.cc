@@ -163,7 +163,7 @@ TEST_F(HeldWorkerTest, APartitionIsRenamedAfterTheWorkInsideItAndBeforeItsNameIs
   on_shard([&] {
     EXPECT_EQ(h.log->apply_retention(time, 3), 1);
     h.log_dir->delete_log(*h.storage, std::move(h.log), h.id);
-    h.storage->deletions->after_renames([&] { renamed = true; });
+    h.storage->deletions->after_renames({h.id.topic}, [&] { renamed = true; });
   });
   ASSERT_EQ(h.io.tasks.size(), 1U);
   h.io.end_task();

@@ -1,0 +1,185 @@
+#include "storage/log/unlink_queue.h"
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <utility>
+
+#include "reactor/base/duration.h"
+#include "reactor/base/log.h"
+#include "storage/file/drain.h"
+
+namespace pelton::storage {
+namespace {
+
+constexpr uint64_t kLeastPauseNs = 1'000'000;
+
+}  // namespace
+
+UnlinkQueue::UnlinkQueue(Loop& loop, SyncQueue& syncs, DirectoryWork& work, std::string log_directory)
+    : loop_(loop),
+      syncs_(syncs),
+      work_(work),
+      log_directory_(std::move(log_directory)),
+      unlink_(Completion::bind<&UnlinkQueue::on_unlinked>(this)),
+      remove_(Completion::bind<&UnlinkQueue::on_removed>(this)) {
+  synced_.owner = this;
+  synced_.done = [](void* self, int32_t result) { static_cast<UnlinkQueue*>(self)->on_synced(result); };
+}
+
+UnlinkQueue::~UnlinkQueue() {
+  stop();
+  drain(loop_.io(), [this] { return unlink_.done.pending() || remove_.done.pending(); });
+}
+
+void UnlinkQueue::stop() {
+  loop_.timers().cancel(timer_);
+  if (std::exchange(listing_, false)) work_.detach(current_.directories.back().path, this);
+  current_ = {};
+  waiting_.clear();
+}
+
+void UnlinkQueue::add_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in) {
+  add({.files = std::move(paths), .renamed_in = renamed_in}, delay_ms);
+}
+
+void UnlinkQueue::add_directory(std::string path, int64_t delay_ms) {
+  add({.directories = {{std::move(path)}}}, delay_ms);
+}
+
+void UnlinkQueue::add_leftovers(std::vector<std::string> directories) {
+  log_info("Removing {} leftover directories of deleted partitions from {}", directories.size(), log_directory_);
+  leftovers_ = std::move(directories);
+  next_leftover(0);
+  start_timer();
+}
+
+void UnlinkQueue::expedite() {
+  const uint64_t now_ns = loop_.now_ns();
+  for (auto at = waiting_.upper_bound(now_ns); at != waiting_.end();) {
+    auto node = waiting_.extract(at++);
+    node.key() = now_ns;
+    waiting_.insert(std::move(node));
+  }
+  start_timer();
+}
+
+void UnlinkQueue::add(Doomed doomed, int64_t delay_ms) {
+  waiting_.emplace(loop_.now_ns() + ns_of_ms(delay_ms), std::move(doomed));
+  start_timer();
+}
+
+void UnlinkQueue::start_timer() {
+  if (waiting_.empty() || busy()) return;
+  loop_.timers().start(timer_, waiting_.begin()->first);
+}
+
+void UnlinkQueue::on_due() {
+  if (busy() || waiting_.empty()) return;
+  take_due();
+  if (current_.renamed_in == nullptr) return begin();
+  syncs_.want(*current_.renamed_in, directories_of(current_.files), synced_);
+  syncs_.start();
+}
+
+// Files that are due together need one sync.
+void UnlinkQueue::take_due() {
+  const uint64_t now_ns = loop_.now_ns();
+  current_ = std::move(waiting_.begin()->second);
+  waiting_.erase(waiting_.begin());
+  while (!waiting_.empty() && waiting_.begin()->first <= now_ns) {
+    Doomed& next = waiting_.begin()->second;
+    const bool files_alone = current_.directories.empty() && next.directories.empty();
+    if (!files_alone || next.renamed_in != current_.renamed_in) return;
+    std::ranges::move(next.files, std::back_inserter(current_.files));
+    waiting_.erase(waiting_.begin());
+  }
+}
+
+void UnlinkQueue::on_synced(int32_t result) {
+  if (result < 0) current_ = {};  // The next startup removes the files.
+  begin();
+}
+
+void UnlinkQueue::begin() {
+  begun_ns_ = loop_.now_ns();
+  step();
+}
+
+// What cannot be removed now is left to the next startup.
+void UnlinkQueue::step() {
+  if (current_.files.empty() && !current_.directories.empty() && !current_.directories.back().listed) {
+    return list_innermost();
+  }
+  if (!current_.files.empty()) {
+    unlinking_ = std::move(current_.files.back());
+    current_.files.pop_back();
+    return loop_.io().unlink(unlinking_.c_str(), unlink_);
+  }
+  if (current_.directories.empty()) return end();
+  unlinking_ = std::move(current_.directories.back().path);
+  current_.directories.pop_back();
+  loop_.io().remove_directory(unlinking_.c_str(), remove_);
+}
+
+void UnlinkQueue::list_innermost() {
+  listing_ = current_.directories.back().listed = true;
+  const std::string& path = current_.directories.back().path;
+  auto entries = std::make_shared<std::vector<DirectoryEntry>>();
+  auto list = [path, entries](FileSystem& files) {
+    *entries = files.list(path).value_or(std::vector<DirectoryEntry>());
+    return Status();
+  };
+  work_.run(path, this, std::move(list), [this, entries](Status) { on_listed(*entries); });
+}
+
+// Neither broker creates subdirectories, but they are removed too.
+void UnlinkQueue::on_listed(const std::vector<DirectoryEntry>& entries) {
+  listing_ = false;
+  const std::string prefix = current_.directories.back().path + "/";
+  for (const DirectoryEntry& entry : entries) {
+    if (entry.is_directory) {
+      current_.directories.push_back({prefix + entry.name});
+    } else {
+      current_.files.push_back(prefix + entry.name);
+    }
+  }
+  step();
+}
+
+void UnlinkQueue::on_unlinked(int32_t /*result*/) { step(); }
+
+void UnlinkQueue::on_removed(int32_t result) {
+  if (result >= 0 || result == -ENOENT) return step();
+  std::string why = unlinking_ + ": " + to_string(SysError{-result});
+  if (!current_.leftover) {
+    log_warn("Deleted data remains on disk until the next startup: {}", why);
+  } else if (leftovers_that_stay_++ == 0) {
+    first_that_stays_ = std::move(why);
+  }
+  current_.directories.clear();
+  end();
+}
+
+void UnlinkQueue::end() {
+  const bool leftover = current_.leftover;
+  current_ = {};
+  if (leftover) next_leftover(std::max(loop_.now_ns() - begun_ns_, kLeastPauseNs));
+  start_timer();
+}
+
+void UnlinkQueue::next_leftover(uint64_t pause_ns) {
+  if (!leftovers_.empty()) {
+    Doomed doomed{.directories = {{std::move(leftovers_.back())}}, .leftover = true};
+    leftovers_.pop_back();
+    waiting_.emplace(loop_.now_ns() + pause_ns, std::move(doomed));
+    return;
+  }
+  if (leftovers_that_stay_ == 0) {
+    return log_info("Finished removing the leftover directories of deleted partitions from {}", log_directory_);
+  }
+  log_warn("Cannot remove {} directories of deleted partitions; the first is {}", leftovers_that_stay_,
+           first_that_stays_);
+}
+
+}  // namespace pelton::storage
