@@ -79,7 +79,8 @@ class JavaOptionReader {
     // The JDK also uses its default roots if this file is missing.
     std::erase_if(options_, [&](const JavaOption& each) {
       if (each.name != java::kTrustStore || read_store_file(each.value).error != kMissingFileError) return false;
-      findings_.notices.push_back(fmt::format("{}: the file of {} does not exist, and is ignored", each.place, each.name));
+      findings_.notices.push_back(
+          fmt::format("{}: the file of {} does not exist, and is ignored", each.place, each.name));
       return true;
     });
     return std::move(options_);
@@ -118,7 +119,8 @@ class JavaOptionReader {
   std::string read_file(const std::string& path, std::string_view place) {
     StoreFile file = read_store_file(path);
     if (file.error == kMissingFileError) {
-      findings_.notices.push_back(fmt::format("{}: {} does not exist, and is ignored", place, url_without_secrets(path)));
+      findings_.notices.push_back(
+          fmt::format("{}: {} does not exist, and is ignored", place, url_without_secrets(path)));
     } else if (!file.error.empty() && file.error != kEmptyFileError) {
       findings_.errors.push_back(
           fmt::format("{}: cannot check the security options in {}: {}; correct or remove the option", place,

@@ -53,8 +53,8 @@ bool ElectionGuard::is_candidate(const PartitionInfo& info) const {
                                                        has_broker(info.extra->last_known_elr, self)));
 }
 
-// Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it started
-// next on this directory.
+// Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it
+// started next on this directory.
 void ElectionGuard::stop() {
   for (const ReplicaKey& key : adoptions_.watched()) {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);

@@ -53,7 +53,8 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   // Returns whether this process can use the producer. A child that uses one without a thread takes it over, as a
   // daemon does whose parent has exited.
   [[nodiscard]] bool claim() {
-    if (!inherited()) [[likely]] return true;
+    if (!inherited()) [[likely]]
+      return true;
     if (!has_thread()) fork_guard_ = ForkGuard();
     return !inherited();
   }

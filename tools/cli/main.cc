@@ -60,7 +60,8 @@ int run_tool(std::span<const std::string_view> words) {
       user_create_command(),  user_set_command(),       user_delete_command(),
       acl_list_command(),     acl_add_command(),        acl_delete_command(),
       perf_produce_command(), perf_consume_command(),   perf_latency_command(),
-      log_dump_command(),     log_verify_command(),     log_repair_command(), log_adopt_command(),
+      log_dump_command(),     log_verify_command(),     log_repair_command(),
+      log_adopt_command(),
   };
   if (words.empty()) {
     print_to_stderr(overview(commands));

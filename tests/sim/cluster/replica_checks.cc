@@ -104,8 +104,8 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
   const bool may_miss_deletions = !tombstones_lasted && configs.contains("delete.retention.ms");
   for (const auto& [id, log] : logs) {
     if (configs.contains("delete.retention.ms") && !may_miss_deletions && live_values(log) != live_values(all)) {
-      cluster.report.fail(fmt::format("{}-{}: broker {} has the keys {}, but all replicas together have {}", route.topic,
-                                      route.partition, id, describe_keys(log), describe_keys(all)),
+      cluster.report.fail(fmt::format("{}-{}: broker {} has the keys {}, but all replicas together have {}",
+                                      route.topic, route.partition, id, describe_keys(log), describe_keys(all)),
                           kPromiseBroken);
     }
     for (auto at = all.lower_bound(cluster.replica(id, route)->log().log_start_offset()); at != all.end(); ++at) {
