@@ -458,7 +458,13 @@ TEST_F(CatalogWriterTest, SnapshotsAreWrittenAndWhatTheyReplaceGoes) {
   start();
   auto segments = [&] { return checkpoints(metadata(), ".log"); };
   for (int i = 0; i < 40; ++i) create("topic-" + std::to_string(i), 2);
-  turn_until([&] { return checkpoints(metadata(), ".part").empty(); });
+  // A snapshot has no temporary file before its first write and while it prunes the log.
+  int quiet_turns = 0;
+  turn_until([&] {
+    const bool quiet = checkpoints(metadata(), ".part").empty() && server_->shard(0).storage.files->work().idle();
+    quiet_turns = quiet ? quiet_turns + 1 : 0;
+    return quiet_turns > 20;
+  });
   EXPECT_GT(segments().front(), "00000000000000000000.log") << "the log begins later";
   EXPECT_LE(checkpoints(metadata(), ".checkpoint").size(), 3u);
   EXPECT_GT(writer().metadata_log().log().log_start_offset(), 0);
