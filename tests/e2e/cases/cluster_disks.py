@@ -243,19 +243,20 @@ def missing_segments(context):
 
 @case(long=True, brokers=_PELTON)
 def damage_found_by_a_read(context):
+    values = [value * 1000 for value in _VALUES]  # Small batches would be served from memory.
     cluster = own_cluster(context, 2)
     node = cluster.brokers[1]
-    topic_id = cluster.create_topic("t", [[1, 2]], _SMALL_SEGMENTS | {"min.insync.replicas": 1})
-    _write(cluster, "t", _VALUES)
+    topic_id = cluster.create_topic("t", [[1, 2]], {"segment.bytes": 1 << 20, "min.insync.replicas": 1})
+    _write(cluster, "t", values)
     segment = sorted(node.data_dir.glob("t-0/*.log"))[1]
     with segment.open("r+b") as file:
         file.write(bytes(segment.stat().st_size))
     with node.connect() as connection:
-        connection.fetch(topic_id, 0, int(segment.stem) + 1)
+        expect_equal(connection.fetch(topic_id, 0, int(segment.stem) + 1)["ErrorCode"], _STORAGE_ERROR, "the fetch")
     await_log(node, "has a damaged segment")
     _await_online(cluster, "t")
     cluster.move_leader("t", 1)
-    expect_equal(cluster.read("t"), _VALUES, "the records")
+    expect_equal(cluster.read("t"), values, "the records")
 
 
 @case(long=True, brokers=_PELTON)
