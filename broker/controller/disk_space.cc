@@ -54,7 +54,8 @@ void DiskSpace::borrow_reserve(std::function<void()> ready) {
 
 void DiskSpace::return_reserve(std::function<void()> returned) {
   // An overdue borrower is no longer counted. At worst, its return lets the reserve be refilled early.
-  if (borrowers_ > 0 && --borrowers_ == 0) here_.shard.loop().timers().cancel(overdue_);
+  if (borrowers_ == 1) here_.shard.loop().timers().cancel(overdue_);
+  if (borrowers_ > 0) --borrowers_;
   if (any_short()) {
     refill_due_ = retention_due_ = true;
     urgent_delay_ns_ = 0;

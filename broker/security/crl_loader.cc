@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <ctime>
+#include <tuple>
 
 #include "broker/config/url_text.h"
 #include "broker/security/http_options.h"
@@ -61,7 +62,7 @@ LoadedCrls CrlLoader::load(X509* certificate, X509* issuer, const LoadedCrls& pr
   LoadedCrls loaded = previous;
   loaded.problem.clear();
   if (!settings_.file.empty()) {
-    static_cast<void>(read_file());
+    std::ignore = read_file();  // It logs a failure and keeps the previous lists.
     std::unique_lock lock(file_mutex_);
     std::shared_ptr<const CrlBundle> file = file_;
     lock.unlock();

@@ -80,7 +80,7 @@ void Call::set_deadline(uint64_t deadline_ns) {
 }
 
 void Call::on_deadline() {
-  const Error& cause = caller_.cluster().timeout_cause(last_error_);
+  const Error& cause = *caller_.cluster().timeout_cause(&last_error_);
   std::string message = "the operation did not finish within ";
   message += deadline_ns_ == caller_.latest_deadline_ns_ ? "the timeout of close()"
                                                          : std::to_string(options_.timeout_ms) + " ms";

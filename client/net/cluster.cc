@@ -615,9 +615,9 @@ void Cluster::with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHa
 const std::string& Cluster::cluster_id() const { return state_->cluster_id; }
 const Error& Cluster::last_connection_error() const { return state_->last_error; }
 
-const Error& Cluster::timeout_cause(const Error& last_error) const {
+const Error* Cluster::timeout_cause(const Error* last_error) const {
   // A lost connection says little if the broker has refused all new ones since.
-  return last_error && state_->last_error.code() != ErrorCode::kAuthentication ? last_error : state_->last_error;
+  return *last_error && state_->last_error.code() != ErrorCode::kAuthentication ? last_error : &state_->last_error;
 }
 
 const NetworkCounters& Cluster::counters() const { return state_->counters; }

@@ -82,7 +82,7 @@ class Cluster {
   // Returns the most recent connection failure, which explains a timeout. A later success with that broker clears it.
   [[nodiscard]] const Error& last_connection_error() const;
   // Returns the better explanation for a timeout: the last error of the operation, or else the connection failure.
-  [[nodiscard]] const Error& timeout_cause(const Error& last_error) const;
+  [[nodiscard]] const Error* timeout_cause(const Error* last_error) const;
   [[nodiscard]] const NetworkCounters& counters() const;
 
   // Closes all connections. All outstanding handlers run with kClosed inside this call, so it must not be called from

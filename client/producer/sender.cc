@@ -194,7 +194,7 @@ Error Sender::expiry_error(Route& route, const Batch& batch) const {
                         std::to_string(config_.delivery_timeout_ms) + " ms) has passed since the batch was created";
   const Error* cause = &batch.progress.error;
   if (!*cause && topic.metadata != nullptr) cause = &topic.metadata->error;
-  cause = &cluster_.timeout_cause(*cause);
+  cause = cluster_.timeout_cause(cause);
   if (!*cause) cause = &identities_.last_error();
   if (*cause) message += "; the last error was: " + cause->message();
   return {ErrorCode::kTimedOut, std::move(message)};
