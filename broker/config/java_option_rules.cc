@@ -136,7 +136,10 @@ void apply_java_options(const std::vector<JavaOption>& options, BrokerConfig& co
   std::map<std::string, std::vector<std::string>> ignored;  // The key is the place.
   for (const JavaOption& option : options) {
     if (is_supported_option(option) || !concerns_security(option)) continue;
-    if (std::string advice = rules.refusal(option); !advice.empty()) {
+    if (is_among(option.name, {java::kCheckRevocation, java::kEnableCrlDownloads})) {
+      findings.notices.push_back(
+          fmt::format("{}: {} has no effect, because it is not -D{}=true", option.place, option.name, option.name));
+    } else if (std::string advice = rules.refusal(option); !advice.empty()) {
       findings.errors.push_back(
           fmt::format("{}: {} is not supported, and ignoring it could admit peers that Apache Kafka rejects; remove it "
                       "and {}",

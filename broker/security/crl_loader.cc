@@ -81,8 +81,8 @@ LoadedCrls CrlLoader::load(X509* certificate, X509* issuer, const LoadedCrls& pr
   bool only_downloaded = settings_.file.empty() && loaded.problem.empty();
   loaded.expiry = only_downloaded ? loaded.download_expiry : LoadedCrls::Clock::now() + kCrlFileLifetime;
   if (!loaded.problem.empty() && previous.problem.empty() && !stop.stop_requested()) {
-    log_warn("Certificates issued by {} are rejected, because their revocation status is unknown: {}",
-             printable(subject_name(issuer)), printable(loaded.problem));
+    log_warn("Certificates like {} that were issued by {} are rejected, because their revocation status is unknown: {}",
+             printable(subject_name(certificate)), printable(subject_name(issuer)), printable(loaded.problem));
   } else if (loaded.problem.empty() && !previous.problem.empty()) {
     log_info("The revocation list of {} is available again", printable(subject_name(issuer)));
   }

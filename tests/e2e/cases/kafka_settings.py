@@ -45,7 +45,7 @@ def no_security_option_is_ignored_silently(context):
     for options, code, wanted in [
         (f'"-Xmx1g {revocation}=TRUE"', 0, no_source),
         (f"@{folder}/arguments", 0, no_source),
-        (f"{revocation}=yes", 0, "no effect: com.sun.net.ssl.checkRevocation"),
+        (f"{revocation}=yes", 0, "checkRevocation has no effect, because it is not"),
         ("-Dcom.sun.security.enableCRLDP=true", 0, "has no effect without"),
         (f"-Djavax.net.ssl.keyStorePassword={_SECRET}", 0, "no effect: javax.net.ssl.keyStorePassword"),
         (f"-javaagent:agent.jar={_SECRET}", 0, "no effect: -javaagent:agent.jar"),
