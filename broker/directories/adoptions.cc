@@ -8,7 +8,6 @@
 #include "broker/partition/partition_set.h"
 #include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
-#include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 
@@ -65,9 +64,7 @@ void Adoptions::poll() {
 void Adoptions::adopt(const ReplicaKey& key) {
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   if (partition == nullptr || here_.stopping) return;
-  log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
-           partition->log().directory());
-  partition->replica()->condition().verified = true;
+  partition->replica()->adopt();
   here_.partitions->announce_condition(*partition);
 }
 

@@ -1,7 +1,9 @@
 #include "broker/directories/election_guard.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -19,6 +21,12 @@ constexpr uint64_t kMinHandoverNs = 3'000'000'000;
 constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
 
 bool has_broker(const std::vector<int32_t>& brokers, int32_t id) { return std::ranges::count(brokers, id) > 0; }
+
+std::string absolute_path(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+  return error ? path : absolute.string();
+}
 
 // The result tells a later startup which copy was the current one, if that is known.
 Uuid offline_id(Uuid directory) {
@@ -169,7 +177,7 @@ ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, con
         "{0} may lack committed records, because the cluster's metadata does not name this copy. It cannot lead until "
         "it has rejoined the ISR. If the partition has no leader, start the brokers of the other replicas and elect "
         "one of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
-        partition.log().directory());
+        absolute_path(partition.log().directory()));
   }
   if (refilling) return {.check_again = is_in_isr(info)};
   // Until this copy starts to fetch, the one that the metadata names may return and is still complete.

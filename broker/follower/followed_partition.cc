@@ -123,6 +123,7 @@ void FollowedPartition::on_repair_written(Status outcome, bool last, bool has_ba
   if (last || !outcome) repair_.reset();
   if (last && has_batches) {
     if (outcome) log_info("Copied missing segments of {} from its leader", partition_.id().directory_name());
+    partition_.replica()->condition().gaps.filled = outcome.has_value();
     return partition_.log().fail({ENOENT});  // The log is loaded again, with the new files.
   }
   if (!outcome && fetcher_ != nullptr) return back_off(proto::ErrorCode::kKafkaStorageError);
@@ -302,6 +303,13 @@ void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reaso
                           {"reason", reason},
                           {"end_offset", offered_end_},
                           {"offset", offset}});
+    if (!restart && !confirmed && offset >= committed) {
+      log_warn(
+          "Leader {} lacks the offsets of {} from {} on, which this broker had stored before its restart. They can "
+          "have been committed only if an unclean election or an adoption has happened since, and are kept in "
+          "{}/*.unconfirmed-*.cut",
+          partition_.leader_id(), partition_.id().directory_name(), offset, log.directory());
+    }
   }
   min_fetch_offset_ = 0;
   fetcher_->withdraw(*this);

@@ -255,8 +255,10 @@ void Partition::on_suspended(SysError error) {
 
 void Partition::on_log_failed(SysError error) {
   if (!retired_ && owner_ != nullptr && error.code == ENOENT) {
-    notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
-                         id_.directory_name());
+    if (!replica_ || !std::exchange(replica_->condition().gaps.filled, false)) {
+      notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
+                           id_.directory_name());
+    }
   } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));

@@ -5,6 +5,7 @@
 
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker {
 namespace {
@@ -106,9 +107,15 @@ void Replica::on_log_replaced() {
   if (partition_.synced_policy() && log.durable_end().offset < end) log.request_sync();
 }
 
+void Replica::adopt() {
+  if (std::exchange(condition_.verified, true)) return;
+  log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
+           partition_.log().directory());
+}
+
 void Replica::note_findings() {
   const storage::LoadFindings& found = partition_.log().findings();
-  condition_.verified = condition_.verified || found.adopted;
+  if (found.adopted) adopt();
   condition_.caught_up = condition_.confirmed = false;
   if (condition_.caught_up_ms == 0) condition_.caught_up_ms = found.modified_ms;
   int64_t missing = 0;

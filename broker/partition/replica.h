@@ -35,6 +35,8 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
   // Call it after an append, so that a write or sync that never returns is noticed.
   void watch_disk();
+  // Marks the copy as verified on an operator's request.
+  void adopt();
   // Advances the high watermark as far as the log and the other replicas allow.
   void update();
   // Gives up a leadership that depends on followers, and ignores all further metadata.

@@ -316,7 +316,8 @@ class Loader {
     }
     log_error(
         "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
-        "consumers skip them otherwise. Put the files back, or accept the loss by creating the empty file {}",
+        "consumers skip them otherwise. Put the files back, or accept the loss by creating the empty file {}. "
+        "Either takes effect at the next restart",
         *parts_.directory, gaps.front().begin, gaps.front().end - 1,
         gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
         parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));

@@ -76,14 +76,14 @@ Error run_adopt(Arguments& arguments) {
   const std::set<std::string> adopted = running ? await_adoptions(*target, *marked) : *marked;
   if (adopted.empty()) {
     return {ErrorCode::kSystem,
-            "no replica was adopted. The broker adopts only copies for which its log names this command, and only "
-            "after it has registered and opened their logs"};
+            "no replica was adopted. The broker adopts only copies that it reports as unverified, and only after it "
+            "has registered and opened their logs"};
   }
   for (const std::string& partition : adopted) {
     const char* outcome = running ? "was adopted" : "is adopted at the broker's next startup";
     if (Error failed = print(fmt::format("{} {}\n", printable(partition), outcome))) return failed;
   }
-  return {};
+  return print("If a partition stays without a leader, run kafka-leader-election.sh --election-type unclean for it.\n");
 }
 
 }  // namespace

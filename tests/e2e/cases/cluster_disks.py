@@ -51,6 +51,7 @@ def old_copy_does_not_lead(context):
         cluster.create_topic(topic, [[1, 2]], {"min.insync.replicas": 1})
         _write(cluster, topic, _VALUES[:10])
     node.stop()
+    log_tool.run("adopt", node.data_dir / "elected-0")  # This adoption is outdated by the time the disk returns.
     disk = node.data_dir.rename(context.folder("unmounted") / "disk")
     node.start()
     cluster.await_in_sync()
@@ -60,7 +61,7 @@ def old_copy_does_not_lead(context):
     shutil.rmtree(node.data_dir)
     disk.rename(node.data_dir)
     cluster.start()
-    await_log(node, "pelton-cli log adopt")
+    await_log(node, "Cancelled the adoption", "pelton-cli log adopt")
     expect_equal([cluster.leaders(topic) for topic in topics], [[-1], [-1]], "the leaders")
     expect_equal(_impaired(node, "unverified"), 2, "unverified replicas")
     expect_equal(metrics.value(node, "kafka_offline_replicas"), 2, "offline replicas")
@@ -71,7 +72,7 @@ def old_copy_does_not_lead(context):
     cluster.move_leader("elected", 1)
     expect_equal(cluster.read("elected"), _VALUES, "the records")
 
-    expect_equal(log_tool.run("adopt", node.data_dir / "adopted-0"), "adopted-0 was adopted\n", "the output")
+    expect("adopted-0 was adopted\n" in log_tool.run("adopt", node.data_dir / "adopted-0"), "the output")
     cluster.await_leader("adopted", 1)
     await_log(other, "Truncating adopted-0 to offset 10, below its high watermark")
     cluster.await_isr("adopted", [1, 2])
@@ -237,6 +238,7 @@ def missing_segments(context):
         cluster.move_leader(topic, 1)
         cluster.await_identical(topic)
         expect_equal(cluster.read(topic), _VALUES, f"the records of {topic}")
+    expect("is offline" not in node.log_file.read_text(), "a successful repair logs an error")
     await_log(node, "alone-0: segments with offsets")
     expect(0 < len(cluster.read("alone")) < len(_VALUES), "the sole replica serves what it has")
 
