@@ -134,6 +134,15 @@ class Member:
         self.connection.close()
 
 
+def wait_for_group(s, group, seconds=20):
+    """Apache Kafka can assign a member id before the new group is committed and visible. This records no step."""
+    end = time.monotonic() + seconds
+    while s.main.call("DescribeGroups", 5, {"Groups": [group]})["Groups"][0]["GroupState"] == "Dead":
+        if time.monotonic() > end:
+            raise AssertionError(f"group {group} does not exist after {seconds} s")
+        time.sleep(0.02)
+
+
 def wait_for_members(s, group, count, seconds=20):
     """Waits until the coordinator has processed the joins of `count` members. This records no step."""
     end = time.monotonic() + seconds

@@ -1,6 +1,6 @@
 """DeleteGroups in every version and OffsetDelete: groups with and without members, offsets and subscriptions."""
 
-from tests.e2e.compare.group_members import Member, subscription
+from tests.e2e.compare.group_members import Member, subscription, wait_for_group
 
 
 def run(s):
@@ -53,6 +53,7 @@ def _delete_groups(s, version):
 
 def _pending_only(s):
     pending = Member(s, "deleted-pending", "pending").take_id()
+    wait_for_group(s, pending.group)
     _look(s, "pending", pending.group)
     s.call("delete with a member to come", "DeleteGroups", 2, {"GroupsNames": [pending.group]})
     pending.send_join().joined("comes too late")
