@@ -334,7 +334,8 @@ class Loader {
     LoadFindings& findings = *options_.findings;
     findings.gaps = std::move(gaps);
     findings.adopted = findings.adopted || has_marker || accept_loss_;
-    if (parts_.config.compact_policy) findings.modified_ms = parts_.active().modified_ms().value_or(0);
+    // A recovery or a journal replay may have written to the segment.
+    if (parts_.config.compact_policy && options_.clean) findings.modified_ms = parts_.active().modified_ms().value_or(0);
     return {};
   }
 
