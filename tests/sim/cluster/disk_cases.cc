@@ -310,7 +310,6 @@ void create_compacted(Script& s, const char* delete_retention_ms) {
   s.create(
       {{"cleanup.policy", "compact"}, {"internal.segment.bytes", "300"}, {"delete.retention.ms", delete_retention_ms}});
   s.commit("ab");
-  s.run_for(kSecond);
 }
 
 void write_until_compacted(Script& s, uint64_t duration_ns) {
@@ -321,8 +320,14 @@ void write_until_compacted(Script& s, uint64_t duration_ns) {
 
 void missed_tombstone(Script& s) {
   create_compacted(s, "1000");
-  const bool paused = s.world.chance(0.5);
-  if (paused) {
+  // After an early power loss, the replica has no caught-up time, and the journal replay writes to its segment.
+  const bool crashed = s.world.chance(0.4);
+  const bool paused = !crashed && s.world.chance(0.5);
+  if (!crashed) s.run_for(kSecond);
+  if (crashed) {
+    s.crash(3, CrashKind::kPowerLoss);
+    s.await_isr({1, 2});
+  } else if (paused) {
     s.machine(3).process.pause(2 * kHandoverNs);
     s.await_isr({1, 2});
   } else {
@@ -342,6 +347,7 @@ void missed_tombstone(Script& s) {
 // Neither a short absence with compaction nor a long one of the whole cluster is a reason for a refill.
 void needless_refills(Script& s) {
   create_compacted(s, "30000");
+  s.run_for(kSecond);
   const auto require_no_refill = [&] {
     while (!s.degradation().empty()) {
       s.run_for(kMilli);
