@@ -32,6 +32,8 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
 }
 
 bool Replica::hides(int64_t offset, int32_t reader) const {
+  // An old copy may hold records that the partition has lost and replaced since.
+  if (!isr_ && !condition_.verified) return true;
   const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
   if (!gap || offset < gap->begin) return false;
   // A leader that lacks the offsets too would send the consumer back here.
