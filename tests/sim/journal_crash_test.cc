@@ -39,6 +39,7 @@ class History {
   History() {
     trouble_.end_all();
     disk_.faults = {};
+    context_.max_batch_filler = 3'500;  // A batch has to fit into a segment.
     clients_.push_back(std::make_unique<Admin>(context_));
     clients_.push_back(std::make_unique<Producer>(context_, "producer-a", 0));
     clients_.push_back(std::make_unique<Producer>(context_, "producer-b", 0));

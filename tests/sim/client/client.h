@@ -26,6 +26,7 @@ struct Context {
   uint32_t next_producer = 1;   // numbers for RecordId
   int64_t next_offset = 1;      // commits of groups: each another one, rising
   std::vector<Uuid> topic_ids;  // of the model's topics, once they exist
+  size_t max_batch_filler = SIZE_MAX;  // It limits the record values of one batch of a Producer.
   const Routes* routes = nullptr;  // It is null unless the brokers form a cluster.
 };
 

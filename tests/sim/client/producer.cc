@@ -93,9 +93,12 @@ void Producer::make_batch(int32_t partition) {
                                .producer_epoch = producer_epoch_,
                                .base_sequence = to.next_sequence});
   Batch batch;
+  size_t room = context_.max_batch_filler;
   for (uint64_t left = world_.between(1, 6); left > 0; --left) {
     RecordId id{number_, static_cast<uint32_t>(partition), to.next_number++};
-    std::vector<uint8_t> value = record_value(id, world_.latency(10, 3000));
+    size_t filler = std::min<size_t>(world_.latency(10, 3000), room);
+    room -= filler;
+    std::vector<uint8_t> value = record_value(id, filler);
     builder.append(world_.wall_ms(), std::nullopt, Bytes(value));
     batch.records.push_back(id);
   }
