@@ -335,7 +335,9 @@ class Loader {
     findings.gaps = std::move(gaps);
     findings.adopted = findings.adopted || has_marker || accept_loss_;
     // A recovery or a journal replay may have written to the segment.
-    if (parts_.config.compact_policy && options_.clean) findings.modified_ms = parts_.active().modified_ms().value_or(0);
+    if (parts_.config.compact_policy && options_.clean) {
+      findings.modified_ms = parts_.active().modified_ms().value_or(0);
+    }
     return {};
   }
 
