@@ -187,6 +187,9 @@ void report_refusals(ProduceState& state, FanOut<ProduceSlot>& fan_out, uint64_t
 BufferPressure buffer_pressure(const ProduceState& state) {
   const bool holds_output = state.rebuilt_bytes > 0;
   if (holds_output && state.home.produce->overdue_outputs() > 0) return BufferPressure::kOverdrawn;
+  // Small requests hold no receive buffer. They outlive their connections, so each retry would add to those that wait.
+  const RequestMemory& memory = state.home.connections->memory();
+  if (memory.used_bytes() >= memory.limit_bytes() / 4 * 3) return BufferPressure::kOverdrawn;
   const ReceivePool& pool = state.home.connections->receive_pool();
   if (pool.has_plenty()) return holds_output ? BufferPressure::kHigh : BufferPressure::kNone;
   return pool.has_overdraft() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;

@@ -9,6 +9,8 @@
 #include "broker/produce/warm_append.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/duration.h"
+#include "storage/dir/log_dir.h"
+#include "storage/log/sync_queue.h"
 
 namespace pelton::broker {
 namespace {
@@ -53,11 +55,21 @@ void start_timeout(ProduceSlot& slot) {
   loop.timers().start(slot.timeout, loop.now_ns() + late_ns);
 }
 
+// An idle log shows no stall, but the first batches of all logs on a hung disk would fill the overdraft.
+bool disk_is_stalled(BrokerShard& here, const storage::Log& log) {
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  if (log.failed() || log.home() == nullptr || now_ns < kStalledNs) return false;
+  // The directory of an open log is known, so this makes no system call.
+  const auto directory = here.storage.syncs->directory(log.home()->path());
+  return directory && (*directory)->congestion.stalled(now_ns - kStalledNs);
+}
+
 // A batch needs its frame until it is written. It must not wait for a stalled log in the overdraft of the receive pool.
 bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partition) {
   if (slot.pressure == BufferPressure::kNone) return false;
   const bool stalled = here.produce->stalled_logs().sample(partition, here.shard.loop().now_ns());
-  if (!stalled || slot.pressure != BufferPressure::kOverdrawn) return false;
+  if (slot.pressure != BufferPressure::kOverdrawn) return false;
+  if (!stalled && !disk_is_stalled(here, partition.log())) return false;
   log_limit(Limit::kStalledBatches, partition.id().directory_name());
   slot.error = ErrorCode::kRequestTimedOut;
   slot.message = "too many batches are waiting for the partition's log";
@@ -83,6 +95,7 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
   if (batch && partition.is_leader() && overtakes_refused(refused, *batch, partition.log())) {
     slot.error = ErrorCode::kOutOfOrderSequenceNumber;
     slot.message = "an earlier batch of the producer was refused and must be sent first";
+    if (slot.muted_ns > 0) refused.remember(*batch, slot.muted_ns);
     return;
   }
   slot.appended = partition.append(slot.batch, storage::AppendOrigin::kClient, slot.here->shard.loop().wall_ms());

@@ -60,7 +60,7 @@ size_t RefusedBatches::KeyHash::operator()(const Key<Topic>& key) const noexcept
 }
 
 template <class Topic>
-void RefusedBatches::add(Entries<Topic>& entries, Key<Topic> key, const Entry& entry) {
+void RefusedBatches::add(Entries<Topic>& entries, Key<Topic> key, const Entry& entry, uint64_t muted_ns) {
   if (entries.size() >= kMaxEntries && !entries.contains(key)) entries.erase(entries.begin());
   Entry& first = entries.try_emplace(std::move(key), entry).first->second;
   if (first.until_ns <= loop_.now_ns() || entry.epoch > first.epoch) {
@@ -69,6 +69,8 @@ void RefusedBatches::add(Entries<Topic>& entries, Key<Topic> key, const Entry& e
     const uint64_t until_ns = std::max(first.until_ns, entry.until_ns);
     first = entry;
     first.until_ns = until_ns;
+  } else if (entry.epoch == first.epoch) {
+    first.until_ns += muted_ns;  // The retry of the first batch is not read while a later one mutes the connection.
   }
   if (!expiry_.active()) loop_.timers().start(expiry_, loop_.now_ns() + kLifetimeNs);
 }
@@ -79,9 +81,9 @@ void RefusedBatches::remember(const SequencedBatch& batch, uint64_t muted_ns, in
                     .until_ns = loop_.now_ns() + muted_ns + kLifetimeNs,
                     .catalog_offset = catalog_offset};
   if (!batch.topic_id.is_zero()) {
-    add<Uuid>(by_id_, {batch.topic_id, batch.index, batch.producer_id}, entry);
+    add<Uuid>(by_id_, {batch.topic_id, batch.index, batch.producer_id}, entry, muted_ns);
   } else if (batch.topic.size() <= kMaxRefusedNameBytes) {
-    add<std::string>(by_name_, {std::string(batch.topic), batch.index, batch.producer_id}, entry);
+    add<std::string>(by_name_, {std::string(batch.topic), batch.index, batch.producer_id}, entry, muted_ns);
   }
 }
 

@@ -78,7 +78,7 @@ class RefusedBatches final : public MetadataListener {
   using Entries = boost::unordered_flat_map<Key<Topic>, Entry, KeyHash>;
 
   template <class Topic>
-  void add(Entries<Topic>& entries, Key<Topic> key, const Entry& entry);
+  void add(Entries<Topic>& entries, Key<Topic> key, const Entry& entry, uint64_t muted_ns = 0);
   void expire();
 
   Loop& loop_;

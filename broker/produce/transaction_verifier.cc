@@ -150,7 +150,7 @@ void TransactionVerifier::on_response(Verification& verification, ErrorCode erro
   Loop& loop = here_.shard.loop();
   Queries& queries = queries_[verification.coordinator_partition];
   --queries.count;
-  queries.progress_ns = loop.now_ns();
+  queries.progress_ns = queries.response_ns = loop.now_ns();
   bool may_retry = loop.now_ns() < verification.retry_until_ns;
   if (error == ErrorCode::kConcurrentTransactions && adds_partition(slot) && may_retry) {
     loop.timers().start(verification.retry, loop.now_ns() + verification.retry_delay_ns);
@@ -213,11 +213,29 @@ int32_t TransactionVerifier::coordinator_of(const ProduceSlot& slot) const {
   return place ? place->partition : -1;
 }
 
+// The first batches for all partitions of a stopped broker would fill the overdraft. A partition therefore also counts
+// as stalled if several others of its leader are, and none of them responds.
+bool TransactionVerifier::is_stalled(int32_t coordinator_partition) const {
+  const TopicInfo* topic = here_.catalog->find(kTransactionsTopic);
+  auto leader_of = [topic](int32_t index) {
+    const PartitionInfo* info = topic == nullptr ? nullptr : topic->partition(index);
+    return info == nullptr ? -1 : info->leader;
+  };
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  int stalled = 0;
+  bool responds = false;
+  for (const auto& [index, queries] : queries_) {
+    if (leader_of(index) != leader_of(coordinator_partition)) continue;
+    responds = responds || now_ns - queries.response_ns < kStalledNs;
+    if (queries.count == 0 || now_ns - queries.progress_ns < kStalledNs) continue;
+    if (index == coordinator_partition) return true;
+    ++stalled;
+  }
+  return stalled > 1 && !responds;
+}
+
 bool TransactionVerifier::reject_if_stalled(ProduceSlot& slot, const Partition& partition) {
-  if (slot.pressure != BufferPressure::kOverdrawn) return false;
-  auto found = queries_.find(coordinator_of(slot));
-  if (found == queries_.end() || found->second.count == 0) return false;
-  if (here_.shard.loop().now_ns() - found->second.progress_ns < kStalledNs) return false;
+  if (slot.pressure != BufferPressure::kOverdrawn || !is_stalled(coordinator_of(slot))) return false;
   log_limit(Limit::kStalledBatches, partition.id().directory_name());
   reject(slot, ErrorCode::kCoordinatorNotAvailable);
   return true;

@@ -47,6 +47,7 @@ class TransactionVerifier {
   struct Queries {
     int count = 0;
     uint64_t progress_ns = 0;  // The time of the last response, or else of the first query.
+    uint64_t response_ns = 0;  // The time of the last response.
   };
 
   static Key key_of(const ProduceSlot& slot);
@@ -58,6 +59,7 @@ class TransactionVerifier {
   bool append_verified(ProduceSlot& slot, Partition& partition);
   void reject(ProduceSlot& slot, proto::ErrorCode error);
   [[nodiscard]] int32_t coordinator_of(const ProduceSlot& slot) const;
+  [[nodiscard]] bool is_stalled(int32_t coordinator_partition) const;
   bool reject_if_stalled(ProduceSlot& slot, const Partition& partition);
   void advance(Verification& verification);
 

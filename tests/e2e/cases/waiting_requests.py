@@ -3,9 +3,11 @@
 import concurrent.futures
 import contextlib
 import os
+import select
 import socket
 
-from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.e2e.case import await_log, await_that, case, expect, expect_equal
+from tests.e2e.cases.hung_disk import _two_disks
 from tests.e2e.cases.unopened_logs import _killed_broker, _started_with_held_load
 from tests.support import kafka_codec, metrics
 from tests.support.cluster import own_cluster
@@ -73,6 +75,46 @@ def unopened_log(context):
             _expect_served(broker, "t", partition=1)
             await_that(lambda: any(each.done() for each in futures), "no batch is refused")
         expect_equal(_errors(futures), {0, _TIMED_OUT}, "errors")
+
+
+@case(brokers=_PELTON)
+def many_logs_on_a_hung_disk(context):
+    """Each producer has a partition of its own, so no batch finds an earlier one waiting for its log."""
+    batch = kafka_codec.batch([(None, _VALUE)])
+    with _two_disks(context, 2 * _PRODUCERS, overrides=_SMALL) as (disk, broker, admin, topic_id, healthy, bad):
+        for partition in (healthy[0], *bad):
+            expect_equal(admin.produce(topic_id, partition, _UNRELATED)["ErrorCode"], 0, "the first write")
+        disk.order("held-write")
+        with _producers(broker, lambda number: [_request("t", batch, [bad[number]])]) as futures:
+            await_that(lambda: any(each.done() for each in futures), "no batch is refused")
+            _expect_served(broker, "t", healthy[0])
+            disk.order()
+            expect_equal(_errors(futures), {0, _TIMED_OUT}, "errors")
+
+
+@case(brokers=_PELTON)
+def small_requests(context):
+    """Requests that hold no receive buffer are refused too, so that retries on new connections do not pile up."""
+    broker, _ = _killed_broker(context, {"socket.request.max.bytes": 1 << 20, "queued.max.request.bytes": 1 << 20})
+    request = _request("t", kafka_codec.batch([(None, bytes(1000))]))
+    with contextlib.ExitStack() as stack, _started_with_held_load(broker, "t-0"):
+
+        def send(count):
+            connection = stack.enter_context(Connection(broker.port))
+            for _ in range(count):
+                connection.send("Produce", 12, request)
+            return connection
+
+        def is_refused():
+            connection = send(1)
+            if not select.select([connection.socket], [], [], 0.3)[0]:
+                return False
+            return connection.receive()["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == _TIMED_OUT
+
+        for _ in range(60):
+            send(5)
+        await_that(is_refused, "no batch is refused")
+        _expect_served(broker, "t", partition=1)
 
 
 @case(brokers=_PELTON)
@@ -147,4 +189,28 @@ def stopped_broker(context):
     with _producers(leader, transactional):
         _await_full_buffers(leader)
         _expect_served(leader, "unrelated")
+    other.resume()
+
+
+@case(long=True, brokers=_PELTON)
+def many_coordinators_on_a_stopped_broker(context):
+    """Each producer has a partition of __transaction_state of its own."""
+    partitions = 2 * _PRODUCERS
+    settings = _SMALL | {"transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
+    settings |= {"transaction.state.log.num.partitions": partitions}
+    cluster = own_cluster(context, 2, settings, session_ms=600_000)
+    leader, other = cluster.brokers.values()
+    cluster.create_topic("t", [[1]])
+    names = (chr(ord("0") + number) for number in range(partitions))  # Their hash codes are consecutive.
+    remote_ids = [name for name in names if cluster.coordinator(name, transaction=True) is other]
+
+    def transactional(number):
+        batch = kafka_codec.batch([(None, _VALUE)], producer_id=number, producer_epoch=0, sequence=0, attributes=0x10)
+        return [_request("t", batch) | {"TransactionalId": remote_ids[number]}]
+
+    other.pause()
+    with _producers(leader, transactional):
+        _await_full_buffers(leader)
+        await_log(leader, "this one would wait too")
+        _expect_served(leader, "t")
     other.resume()

@@ -91,6 +91,7 @@ unit_programs += {
     'fetch/replica_fetch_test.cc',
     'fetch/session_watches_test.cc',
     'handlers/write_txn_markers_test.cc',
+    'produce/refused_batches_test.cc',
   ],
 }
 
