@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "broker/partition/partition_set.h"
 #include "broker/shard/disk_failure_listener.h"
 #include "broker/shard/disk_threads.h"
 #include "storage/dir/log_starts.h"
@@ -40,6 +41,10 @@ class RemovedTopics::Removal {
   }
   bool holds(std::string_view topic) const { return topics_.contains(topic); }
   bool ended() const { return topics_.empty(); }
+  // A removal from several directories does not show which of them is slow.
+  bool is_overdue_in(const storage::LogDir& directory) const {
+    return is_overdue_ && !ended() && directories_.size() == 1 && directories_.contains(&directory);
+  }
 
  private:
   // Durably removes the lines from the checkpoints of one log directory.
@@ -58,9 +63,13 @@ class RemovedTopics::Removal {
   };
 
   void visit(Shard& shard);
+  void await_renames(BrokerShard& there);
   void rewrite_checkpoints();
   void leave(Status outcome);
-  void on_overdue() { all_.overdue_(number_); }
+  void on_overdue() {
+    is_overdue_ = true;
+    all_.overdue_(number_);
+  }
 
   RemovedTopics& all_;
   BrokerShard& here_;
@@ -70,6 +79,7 @@ class RemovedTopics::Removal {
   storage::LogDeletion::TopicNames topics_;
   std::deque<Rewrite> rewrites_;
   size_t pending_ = 0;
+  bool is_overdue_ = false;
   Status outcome_;
   ShardId visited_ = 0;  // Counts the shards that visit_ has reached.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // The shards' storage outlives this object.
@@ -81,6 +91,12 @@ class RemovedTopics::Removal {
 void RemovedTopics::Removal::visit(Shard& shard) {
   auto& there = shard.context<BrokerShard>();
   if (visited_ == shard.count()) return rewrite_checkpoints();
+  there.partitions->after_departures(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) await_renames(there);
+  });
+}
+
+void RemovedTopics::Removal::await_renames(BrokerShard& there) {
   there.storage.deletions->after_renames(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
     ++visited_;
@@ -175,6 +191,10 @@ void RemovedTopics::forget() {
 
 bool RemovedTopics::holds(std::string_view topic) const {
   return std::ranges::any_of(removals_, [&](const auto& removal) { return removal->holds(topic); });
+}
+
+bool RemovedTopics::is_overdue_in(const storage::LogDir& directory) const {
+  return std::ranges::any_of(removals_, [&](const auto& removal) { return removal->is_overdue_in(directory); });
 }
 
 }  // namespace pelton::broker

@@ -40,6 +40,8 @@ class RemovedTopics {
   void forget();
   // Returns whether a removal of this name is in progress. No topic may get the name meanwhile.
   bool holds(std::string_view topic) const;
+  // Returns whether an overdue removal is known to wait for this directory.
+  bool is_overdue_in(const storage::LogDir& directory) const;
 
  private:
   class Removal;

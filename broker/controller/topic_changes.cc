@@ -9,6 +9,7 @@
 #include "broker/controller/internal_topics.h"
 #include "broker/controller/metadata_log.h"
 #include "broker/controller/writer.h"
+#include "broker/partition/partition_set.h"
 #include "proto/messages/metadata_records.h"
 #include "storage/format/durable_marks.h"
 
@@ -136,11 +137,19 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
 ReplicaHome replica_home(const BrokerShard& here) {
   ReplicaHome home{.node_id = here.config.node_id};
   if (here.catalog_writer != nullptr) home.removed = &here.catalog_writer->removed_topics();
+  std::vector<Uuid> responsive;
   for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
     if (!place.serves_partitions()) continue;
-    if (!here.config.cordons.has(place.path)) home.directories.push_back(place.directory->directory_id());
+    if (!here.config.cordons.has(place.path)) {
+      const storage::LogDir& directory = *place.directory;
+      const bool hangs = here.partitions->directory_choice().hangs(directory) ||
+                         (home.removed != nullptr && home.removed->is_overdue_in(directory));
+      home.directories.push_back(directory.directory_id());
+      if (!hangs) responsive.push_back(directory.directory_id());
+    }
     home.cordoned = home.directories.empty();
   }
+  if (!responsive.empty()) home.directories = std::move(responsive);
   return home;
 }
 

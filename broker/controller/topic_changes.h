@@ -27,7 +27,7 @@ inline constexpr int64_t kMaxPartitionsPerRequest = 10'000;
 // that has the fewest.
 struct ReplicaHome {
   int32_t node_id = 1;
-  std::vector<Uuid> directories;  // online, and not cordoned
+  std::vector<Uuid> directories;  // They are online and not cordoned. One that hangs is listed only if all do.
   bool cordoned = false;          // all that are online are: it takes no partition
   const RemovedTopics* removed = nullptr;
 };

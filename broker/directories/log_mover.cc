@@ -9,6 +9,7 @@
 #include "broker/partition/replica.h"
 #include "broker/shard/broker_shard.h"
 #include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -19,6 +20,9 @@ constexpr uint64_t kMovePollNs = 20'000'000;
 constexpr uint64_t kMaxThrottleWaitNs = 250'000'000;  // The rate may change meanwhile.
 constexpr uint64_t kDrainPollNs = 1'000'000;
 constexpr uint64_t kMaxDrainNs = 10'000'000'000;
+constexpr uint64_t kProgressCheckNs = 1'000'000'000;
+constexpr int kChecksUntilYield = 3;
+constexpr int kMaxCountedYields = 8;
 
 ReplicaKey replica_key_of(const Partition& partition) { return {partition.topic_id(), partition.id().partition}; }
 
@@ -87,7 +91,9 @@ void LogMover::on_log_offline(Partition& partition) {
   end(key);
 }
 
-void LogMover::on_replica_removed(Partition& partition) { end(replica_key_of(partition)); }
+void LogMover::on_replica_removed(Partition& partition) {
+  if (here_.partitions->file_users().switching != &partition) end(replica_key_of(partition));
+}
 
 void LogMover::stop() {
   stopped_ = true;
@@ -100,19 +106,72 @@ void LogMover::stop() {
 }
 
 void LogMover::end(ReplicaKey key) {
+  if (current_ == key) end_turn();
+  here_.partitions->file_users().moving.keys.erase(key);
   moves_.erase(key);
-  if (current_ != key) return;
+}
+
+void LogMover::end_turn() {
+  const storage::LogMove& running = *moves_.at(*current_);
+  if (stage_ == Stage::kCopying) route_of(running).pass = &running;
   current_.reset();
   stage_ = Stage::kWaiting;
-  here_.partitions->file_users().moving.reset();
+  checks_without_progress_ = 0;
   assigner_.anticipate(std::nullopt);
   wait(0);
 }
 
-void LogMover::abandon(SysError error) {
-  log_error("Cannot move {} to {}: {}. Check both disks and their free space, then request the move again",
-            current_partition().id().directory_name(), moves_.at(*current_)->target().path(), to_string(error));
-  end(*current_);
+void LogMover::abandon(ReplicaKey key, SysError error) {
+  if (const Partition* partition = here_.partitions->find(key.topic_id, key.index)) {
+    log_error("Cannot move {} to {}: {}. Check both disks and their free space, then request the move again",
+              partition->id().directory_name(), moves_.at(key)->target().path(), to_string(error));
+  }
+  end(key);
+}
+
+LogMover::Route& LogMover::route_of(const storage::LogMove& pending) {
+  return routes_[{&pending.source(), &pending.target()}];
+}
+
+// Prefers the route that has yielded least often, and skips that of the current move.
+std::optional<ReplicaKey> LogMover::choose_next() {
+  for (auto& [directories, route] : routes_) {
+    if (route.pass != nullptr && !here_.storage.files->work().has_jobs(route.pass)) route.pass = nullptr;
+  }
+  const Route* in_use = current_ ? &route_of(*moves_.at(*current_)) : nullptr;
+  std::optional<ReplicaKey> best;
+  int fewest_yields = kMaxCountedYields + 1;
+  for (const auto& [key, pending] : moves_) {
+    const Route& route = route_of(*pending);
+    if (&route == in_use || route.pass != nullptr || route.yields >= fewest_yields) continue;
+    if (here_.partitions->file_users().compacting.contains(key) || !pending->can_copy()) continue;
+    best = key;
+    fewest_yields = route.yields;
+    if (fewest_yields == 0) break;
+  }
+  return best;
+}
+
+// A route waits twice as long after each yield. Moves on slow disks would otherwise interrupt each other forever.
+void LogMover::check_progress() {
+  if (!current_) return;
+  here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
+  if (stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
+  const bool throttled = here_.config.cluster.log_move_rate != ClusterConfig::kUnthrottled &&
+                         shared_clock().delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;
+  if (throttled || ++checks_without_progress_ < kChecksUntilYield) return;
+  const std::optional<ReplicaKey> next = choose_next();
+  if (!next || checks_without_progress_ < (kChecksUntilYield << route_of(*moves_.at(*next)).yields)) return;
+  Route& route = route_of(*moves_.at(*current_));
+  route.yields = std::min(route.yields + 1, kMaxCountedYields);
+  end_turn();
+  begin_turn(*next);
+}
+
+void LogMover::begin_turn(ReplicaKey key) {
+  current_ = key;
+  here_.partitions->file_users().moving.keys.insert(key);
+  here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
 }
 
 Partition& LogMover::current_partition() { return *here_.partitions->find(current_->topic_id, current_->index); }
@@ -125,15 +184,13 @@ void LogMover::wait(uint64_t delay_ns) {
 void LogMover::step() {
   if (moves_.empty() || stopped_) return;
   if (!current_) {
-    PartitionSet::FileUsers& users = here_.partitions->file_users();
-    const auto next = std::ranges::find_if(
-        moves_, [&](const auto& entry) { return !users.compacting.contains(entry.first) && entry.second->can_copy(); });
-    if (next == moves_.end()) return wait(kMovePollNs);
-    users.moving = current_ = next->first;
+    const std::optional<ReplicaKey> next = choose_next();
+    if (!next) return wait(kMovePollNs);
+    begin_turn(*next);
   }
   const storage::LogDir& target = moves_.at(*current_)->target();
-  if (target.offline()) return abandon({EIO});
-  if (target.short_of_space()) return abandon({ENOSPC});
+  if (target.offline()) return abandon(*current_, {EIO});
+  if (target.short_of_space()) return abandon(*current_, {ENOSPC});
   if (stage_ == Stage::kDraining) return switch_when_drained();
   copy();
 }
@@ -151,16 +208,24 @@ void LogMover::copy() {
   }
   stage_ = Stage::kCopying;
   running.copy(std::clamp<int64_t>(rate / kThrottledPassesPerSecond, 1, kMaxPassBytes),
-               [this](Status outcome) { on_copied(outcome); });
+               [this, key = *current_](Status outcome) { on_copied(key, outcome); });
 }
 
-void LogMover::on_copied(Status outcome) {
-  if (!outcome) return abandon(outcome.error());
-  stage_ = Stage::kWaiting;
-  storage::LogMove& running = *moves_.at(*current_);
+void LogMover::on_copied(ReplicaKey key, Status outcome) {
+  storage::LogMove& running = *moves_.at(key);
+  route_of(running).pass = nullptr;
+  if (current_ == key) stage_ = Stage::kWaiting;
+  if (!outcome) return abandon(key, outcome.error());
   const uint64_t now_ns = here_.shard.loop().now_ns();
   shared_clock().record(running.progress().bytes_in_pass, here_.config.cluster.log_move_rate, now_ns);
-  if (!running.progress().caught_up) return wait(0);
+  if (current_ != key) return;
+  if (!running.progress().caught_up) {
+    checks_without_progress_ = 0;
+    return wait(0);
+  }
+  // A switch cannot yield, so it does not begin on a disk that is known to hang.
+  const DirectoryChoice& disks = here_.partitions->directory_choice();
+  if (disks.hangs(running.source()) || disks.hangs(running.target())) return wait(kMovePollNs);
   // The metadata must name the target first. If its disk is missing after a crash, the log is then not created again.
   const Uuid target = running.target().directory_id();
   assigner_.anticipate(DirectoryAssignment{target, *current_});
@@ -171,7 +236,7 @@ void LogMover::on_copied(Status outcome) {
   // The metadata names neither directory for a log that is being refilled. Any other unverified copy has to stay where
   // it is, because a startup could take it for the current one in the target.
   const bool assigned = info != nullptr && info->directory == (unverified ? kIncompleteDirectoryId : target);
-  if (unverified && !assigned) return abandon({EBUSY});
+  if (unverified && !assigned) return abandon(*current_, {EBUSY});
   if (!assigned || here_.partitions->removal().holds(id) || !running.freeze()) return wait(kMovePollNs);
   stage_ = Stage::kDraining;
   drain_deadline_ns_ = now_ns + kMaxDrainNs;
@@ -182,15 +247,17 @@ void LogMover::switch_when_drained() {
   storage::LogMove& running = *moves_.at(*current_);
   if (here_.partitions->is_leaving(current_->topic_id, current_->index)) return end(*current_);
   if (!running.drained())
-    return here_.shard.loop().now_ns() < drain_deadline_ns_ ? wait(kDrainPollNs) : abandon({ETIMEDOUT});
+    return here_.shard.loop().now_ns() < drain_deadline_ns_ ? wait(kDrainPollNs) : abandon(*current_, {ETIMEDOUT});
   stage_ = Stage::kSwitching;
-  here_.partitions->file_users().switching = &current_partition();
-  running.finish(current_partition().high_watermark().offset, [this](Status outcome) { on_switched(outcome); });
+  Partition& partition = current_partition();
+  here_.partitions->file_users().switching = &partition;
+  running.finish(partition.high_watermark().offset,
+                 [this, &partition](Status outcome) { on_switched(partition, outcome); });
 }
 
-void LogMover::on_switched(Status outcome) {
+void LogMover::on_switched(Partition& partition, Status outcome) {
   PartitionSet& partitions = *here_.partitions;
-  Partition& partition = current_partition();
+  route_of(*moves_.at(*current_)).yields = 0;
   storage::LogDir& source = moves_.at(*current_)->source();
   storage::LogDir& target = moves_.at(*current_)->target();
   partitions.file_users().switching = nullptr;
@@ -203,9 +270,11 @@ void LogMover::on_switched(Status outcome) {
     log_info("Moved {} from {} to {}", partition.id().directory_name(), source.path(), target.path());
     end(*current_);
   } else {
-    abandon(outcome.error());
+    abandon(*current_, outcome.error());
   }
-  if (storage::LogDir* next = std::exchange(next_target_, nullptr)) move(partition, *next);
+  storage::LogDir* next = std::exchange(next_target_, nullptr);
+  if (partition.retired()) return partitions.dispose_departed();
+  if (next != nullptr) move(partition, *next);
 }
 
 }  // namespace pelton::broker

@@ -22,7 +22,8 @@ constexpr size_t kMaxLogsPerBatch = 32;
 constexpr size_t kMinBatchesPerQueue = 128;
 // A request may wait for a log of a running batch, so a batch starts no further log after this time.
 constexpr uint64_t kMaxBatchReadNs = 10'000'000;
-// The threads of Io::run_task also serve rolls and deletions.
+// The threads of Io::run_task also serve rolls and deletions. The disks divide these batches, but each gets at least
+// one of either kind.
 constexpr size_t kMaxBackgroundBatches = 4;
 constexpr size_t kExtraBatchesForRequests = 2;
 constexpr uint64_t kProgressIntervalNs = 5'000'000'000;
@@ -62,12 +63,13 @@ struct LogOpener::Batch {
   storage::LogLoad::Workspace workspace;
   std::vector<Job> jobs;  // It is empty while the batch is free.
   size_t attempted = 0;
+  Disk* disk = nullptr;
   bool in_background = false;
   FileTask task = FileTask::bind<&Batch::work, &Batch::on_done>(this);
 };
 
-LogOpener::LogOpener(BrokerShard& here, LogReloader& reloader, std::function<void(Partition&)> announce)
-    : here_(here), reloader_(reloader), announce_(std::move(announce)) {}
+LogOpener::LogOpener(BrokerShard& here, std::function<void(Partition&)> announce)
+    : here_(here), announce_(std::move(announce)) {}
 
 LogOpener::~LogOpener() {
   here_.unopened_logs = nullptr;
@@ -75,10 +77,16 @@ LogOpener::~LogOpener() {
   for (auto& batch : batches_) storage::drain(batch->io, [&] { return batch->task.done.pending(); });
 }
 
+LogOpener::Disk& LogOpener::disk_of(Partition& partition) {
+  const storage::LogDir* home = partition.log().home();
+  const auto found = std::ranges::find(disks_, home, &Disk::directory);
+  return found != disks_.end() ? *found : disks_.emplace_back(Disk{.directory = home});
+}
+
 void LogOpener::add(Partition& partition) {
   const bool needs_recovery = storage::LogLoad::needs_recovery(*partition.log().home(), partition.id());
   entries_.emplace(&partition, Entry{.partition = &partition, .needs_recovery = needs_recovery});
-  background_.push_back(&partition);
+  disk_of(partition).background.push_back(&partition);
   if (needs_recovery) ++to_recover_;
 }
 
@@ -102,21 +110,25 @@ void LogOpener::when_open(Uuid topic_id, int32_t index, Resume resume) {
   entry.waiters.push_back(std::move(resume));
   if (entry.stage != Stage::kQueued || entry.waiters.size() > 2) return;
   // One request, such as DescribeLogDirs, can ask for every log. A log that a second one needs does not wait for those.
-  requested_.insert(entry.waiters.size() == 1 ? requested_.end() : requested_.begin(), entry.partition);
+  Queue& requested = disk_of(*entry.partition).requested;
+  requested.insert(entry.waiters.size() == 1 ? requested.end() : requested.begin(), entry.partition);
   schedule();
 }
 
-bool LogOpener::withdraw(const Partition& partition) {
-  auto found = entries_.find(&partition);
-  if (found == entries_.end()) return false;
-  found->second.withdrawn = true;
-  return found->second.stage == Stage::kLoading;
+bool LogOpener::uses(const Partition& partition) const {
+  return std::ranges::any_of(batches_, [&](const auto& batch) {
+    return std::ranges::find(batch->jobs, &partition, &Batch::Job::partition) != batch->jobs.end();
+  });
+}
+
+bool LogOpener::loading() const {
+  return std::ranges::any_of(disks_, [](const Disk& disk) { return disk.running > 0; });
 }
 
 void LogOpener::forget(const Partition& partition) {
   auto found = entries_.find(&partition);
   if (found == entries_.end()) return;
-  CHECK(found->second.stage == Stage::kQueued, "a partition is deleted only after its load has ended");
+  CHECK(found->second.stage != Stage::kResuming, "a waiter does not remove its partition");
   resume_waiters(found->second);
   schedule();
 }
@@ -136,30 +148,31 @@ void LogOpener::close() {
 // Waiting for the end of the iteration lets the partitions of one request share a batch.
 void LogOpener::schedule() { here_.shard.loop().at_turn_end(dispatch_); }
 
-size_t LogOpener::background_limit() const {
-  const size_t threads = static_cast<size_t>(here_.config.recovery_threads) * here_.log_dirs.places().size();
-  const size_t shards = here_.shard.count();
-  return std::clamp<size_t>((threads + shards - 1) / shards, 1, kMaxBackgroundBatches);
-}
-
 void LogOpener::dispatch() {
   if (stopped_) return;
-  if (entries_.empty()) {
+  if (entries_.empty() && !loading()) {
     here_.unopened_logs = nullptr;
     batches_.clear();
     entries_ = {};
-    requested_ = {};
-    background_ = {};
-    return;
+    disks_.clear();
   }
-  const size_t limit = background_limit();
-  while (running_ < limit + kExtraBatchesForRequests && !requested_.empty()) start_batch(requested_);
-  // A shutdown gives recovery a moment to finish, because only then can it write the clean-shutdown marker.
-  if (here_.stopping && to_recover_ == 0) return;
-  while (requested_.empty() && running_in_background_ < limit && !background_.empty()) start_batch(background_);
+  for (Disk& disk : disks_) start_batches(disk);
 }
 
-void LogOpener::start_batch(Queue& queue) {
+void LogOpener::start_batches(Disk& disk) {
+  const size_t shards = here_.shard.count();
+  const size_t share = (static_cast<size_t>(here_.config.recovery_threads) + shards - 1) / shards;
+  const size_t limit = std::max<size_t>(std::min(share, kMaxBackgroundBatches / disks_.size()), 1);
+  const size_t extra = std::max<size_t>(kExtraBatchesForRequests / disks_.size(), 1);
+  while (disk.running < limit + extra && !disk.requested.empty()) start_batch(disk, disk.requested);
+  // A shutdown gives recovery a moment to finish, because only then can it write the clean-shutdown marker.
+  if (here_.stopping && to_recover_ == 0) return;
+  while (disk.requested.empty() && disk.running_in_background < limit && !disk.background.empty()) {
+    start_batch(disk, disk.background);
+  }
+}
+
+void LogOpener::start_batch(Disk& disk, Queue& queue) {
   auto free = std::ranges::find_if(batches_, [](const auto& each) { return each->jobs.empty(); });
   if (free == batches_.end()) free = batches_.insert(free, std::make_unique<Batch>(*this, here_.shard.io()));
   Batch& batch = **free;
@@ -167,7 +180,7 @@ void LogOpener::start_batch(Queue& queue) {
   while (batch.jobs.size() < size && !queue.empty()) {
     auto found = entries_.find(queue.front());
     queue.pop_front();
-    if (found == entries_.end() || found->second.stage != Stage::kQueued || found->second.withdrawn) continue;
+    if (found == entries_.end() || found->second.stage != Stage::kQueued) continue;
     Partition& partition = *found->second.partition;
     if (partition.log().home()->offline()) {
       storage::LogLoad::take_offline(partition.log(), partition.id());
@@ -182,26 +195,28 @@ void LogOpener::start_batch(Queue& queue) {
         {&partition, std::make_unique<storage::LogLoad>(partition.log(), partition.id(), partition.config())});
   }
   if (batch.jobs.empty()) return;
-  batch.in_background = &queue == &background_;
-  ++running_;
-  if (batch.in_background) ++running_in_background_;
+  batch.disk = &disk;
+  batch.in_background = &queue == &disk.background;
+  ++disk.running;
+  if (batch.in_background) ++disk.running_in_background;
   batch.io.run_task(batch.task);
 }
 
 void LogOpener::on_batch_done(Batch& batch) {
-  --running_;
-  if (batch.in_background) --running_in_background_;
+  Disk& disk = *batch.disk;
+  --disk.running;
+  if (batch.in_background) --disk.running_in_background;
   const std::vector<Batch::Job> jobs = std::exchange(batch.jobs, {});
   for (size_t i = 0; i < jobs.size(); ++i) {
     auto found = entries_.find(jobs[i].partition);
-    if (found == entries_.end()) continue;  // The broker has closed its logs.
+    if (found == entries_.end()) continue;  // The partition was removed, or the broker has closed its logs.
     Entry& entry = found->second;
     if (i < batch.attempted) {
       install(entry, *jobs[i].load, jobs[i].took_ns);
       continue;
     }
     entry.stage = Stage::kQueued;
-    (entry.waiters.empty() ? background_ : requested_).push_front(entry.partition);
+    (entry.waiters.empty() ? disk.background : disk.requested).push_front(entry.partition);
   }
   report_progress();
   schedule();
@@ -217,7 +232,9 @@ void LogOpener::install(Entry& entry, storage::LogLoad& load, uint64_t took_ns) 
   } else {
     storage::LogLoad::take_offline(partition.log(), partition.id());
     ++failed_;
-    if (!log) reloader_.add_unloaded(partition, std::move(log.error()), load.fingerprint(), took_ns);
+    if (!log)
+      here_.partitions->reloader_for(partition).add_unloaded(partition, std::move(log.error()), load.fingerprint(),
+                                                             took_ns);
   }
   announce_(partition);
   resume_waiters(entry);

@@ -84,7 +84,6 @@ void LogReloader::add_failed(Partition& partition) {
 
 void LogReloader::forget(const Partition& partition) {
   watched_.erase({partition.topic_id(), partition.id().partition});
-  if (partition_ == &partition) partition_ = nullptr;
 }
 
 void LogReloader::stop() {
@@ -173,7 +172,7 @@ int32_t LogReloader::load(FileSystem& files) {
 }
 
 void LogReloader::on_loaded(int32_t result) {
-  if (partition_ == nullptr || partition_->log().home()->offline()) {
+  if (partition_ == nullptr || partition_->retired() || partition_->log().home()->offline()) {
     finish(/*again=*/false);
     return;
   }

@@ -6,7 +6,7 @@
 // then stayed the same for a second, which avoids a directory that is still being copied. Without a change, the pause
 // between loads is a large multiple of the time that the last one took. The load runs on a worker too (log_load.h).
 //
-// It belongs to one shard's PartitionSet and handles one partition at a time.
+// A shard's PartitionSet has one for each log directory. It handles one partition at a time.
 #pragma once
 
 #include <cstddef>
@@ -47,7 +47,7 @@ class LogReloader {
   void add_missing(Partition& partition);
   // Returns whether the last load has found the partition's files damaged or missing.
   [[nodiscard]] bool is_damaged(const Partition& partition) const;
-  // Drops the load in progress. Call it before a partition is destroyed.
+  // Stops watching a partition that is being retired. The partition must live until uses() returns false.
   void forget(const Partition& partition);
   // Returns whether a worker is using the files of this partition.
   [[nodiscard]] bool uses(const Partition& partition) const { return partition_ == &partition; }
@@ -91,7 +91,7 @@ class LogReloader {
 
   // These members describe the attempt in progress. The worker never touches the partition or its log.
   Entry current_;
-  Partition* partition_ = nullptr;  // Null if the partition was deleted in the meantime.
+  Partition* partition_ = nullptr;  // It is null after stop().
   std::unique_ptr<storage::LogLoad::Workspace> workspace_;
   std::unique_ptr<storage::LogLoad> load_;
   std::string directory_;

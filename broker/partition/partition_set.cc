@@ -19,7 +19,7 @@ namespace {
 
 // The shard adds this many partitions in one iteration, and waits for their files before it adds more.
 constexpr size_t kOpenedInATurn = 8;
-constexpr uint64_t kAwaitLoadsNs = 2'000'000;
+constexpr uint64_t kDepartedPollNs = 10'000'000;
 
 }  // namespace
 
@@ -28,8 +28,7 @@ PartitionSet::PartitionSet(BrokerShard& here)
       watch_turns_(here.shard.loop()),
       unread_(here.shard.loop(), LogLevel::kError, "partition reads failed on this shard"),
       replica_shard_(std::make_unique<ReplicaShard>(here)),
-      reloader_(std::make_unique<LogReloader>(here, [this](Partition& partition) { announce(partition); })),
-      opener_(std::make_unique<LogOpener>(here, *reloader_, [this](Partition& partition) { announce(partition); })),
+      opener_(std::make_unique<LogOpener>(here, [this](Partition& partition) { announce(partition); })),
       choice_(here),
       removal_(here.storage, std::bind_front(&PartitionSet::on_removed, this)) {}
 
@@ -38,6 +37,12 @@ PartitionSet::~PartitionSet() = default;
 Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
   auto found = partitions_.find(Key{topic_id, index});
   return found == partitions_.end() ? nullptr : found->second.get();
+}
+
+LogReloader& PartitionSet::reloader_for(Partition& partition) {
+  std::unique_ptr<LogReloader>& reloader = reloaders_[partition.log().home()];
+  if (!reloader) reloader = std::make_unique<LogReloader>(here_, [this](Partition& loaded) { announce(loaded); });
+  return *reloader;
 }
 
 bool PartitionSet::is_missing(const TopicInfo& topic, const PartitionInfo& info) {
@@ -102,18 +107,7 @@ void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, void* owner
     opening_->missing.emplace_back(&topic, &info);
   });
   next_ = opening_->next;
-  opening_->still_loading = leaving(next_->changes_since(applied_.get()));
-  await_loads();
-}
-
-// A load works with paths, so it would damage the next topic of the same name if it outlived its own.
-void PartitionSet::await_loads() {
-  if (!opening_) return;
-  std::erase_if(opening_->still_loading, [this](const Partition* partition) {
-    return !opener_->withdraw(*partition) && !reloader_->uses(*partition) && partition != file_users_.switching;
-  });
-  if (opening_->still_loading.empty()) return here_.shard.send(here_.shard.id(), open_more_);
-  here_.shard.loop().timers().start(await_loads_, here_.shard.loop().now_ns() + kAwaitLoadsNs);
+  here_.shard.send(here_.shard.id(), open_more_);
 }
 
 bool PartitionSet::is_leaving(Uuid topic_id, int32_t index) const {
@@ -191,6 +185,7 @@ void PartitionSet::on_files_created(Partition& partition, Status created) {
 void PartitionSet::on_creation_overdue() {
   if (!opening_) return;
   opening_->overdue = true;
+  for (const auto& partition : opening_->creating) choice_.note_overdue_creation(partition->log());
   while (!opening_->creating.empty()) on_files_created(*opening_->creating.back(), {});
 }
 
@@ -331,18 +326,18 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     partition.attach(log ? std::move(*log) : offline(partition, config, home), config);
     if (log) return {};
     auto files = storage::fingerprint_partition(here_.shard.io().files(), partition.log().directory());
-    reloader_->add_unloaded(partition, log.error(), files, here_.shard.io().now_ns() - began_ns);
+    reloader_for(partition).add_unloaded(partition, log.error(), files, here_.shard.io().now_ns() - began_ns);
     return {};
   }
   if (origin == Origin::kLost) {
     partition.attach(offline(partition, config, home), config);
-    reloader_->add_missing(partition);
+    reloader_for(partition).add_missing(partition);
     return {};
   }
   if (!here_.config.cluster.enabled && held_before(*home, id, partition.topic_id(), origin) > 0) {
     partition.attach(offline(partition, config, home), config);
     auto files = storage::fingerprint_partition(here_.shard.io().files(), partition.log().directory());
-    reloader_->add_unloaded(partition, {.text = LogReloader::missing_directory(partition)}, files, 0);
+    reloader_for(partition).add_unloaded(partition, {.text = LogReloader::missing_directory(partition)}, files, 0);
     return {};
   }
   auto log = home->create_log(here_.storage, partition, id, partition.topic_id(), config, when);
@@ -391,9 +386,9 @@ void PartitionSet::on_log_failed(Partition& partition, SysError error) {
   // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
   if (!log.failed()) return unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
   // A removed file is not a failed write or sync, so the remaining files can be trusted.
-  if (error.code == ENOENT) return reloader_->add(partition);
+  if (error.code == ENOENT) return reloader_for(partition).add(partition);
   // Other replicas serve meanwhile, and a probe decides when this one takes part again.
-  if (partition.replica() != nullptr) reloader_->add_failed(partition);
+  if (partition.replica() != nullptr) reloader_for(partition).add_failed(partition);
   report_impairment(partition, Impairment::kFailed);
 }
 
@@ -439,13 +434,44 @@ void PartitionSet::fail_in(const storage::LogDir& directory, SysError error) {
 
 void PartitionSet::remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files) {
   auto found = partitions_.find(Key{partition.topic_id(), partition.id().partition});
-  const std::unique_ptr<Partition> owned = std::move(found->second);
+  std::unique_ptr<Partition> owned = std::move(found->second);
   partitions_.erase(found);
-  reloader_->forget(partition);
+  for (auto& [home, reloader] : reloaders_) reloader->forget(partition);
   set_unusable(partition, false);
   partition.retire(error);
   opener_->forget(partition);
   for (ReplicaListener* listener : listeners_) listener->on_replica_removed(partition);
+  if (!is_used_by_worker(partition)) return dispose(partition, files);
+  // A worker uses paths, so it would damage the next log of the same name.
+  departed_.emplace(partition.id().directory_name(), std::move(owned));
+  here_.shard.loop().timers().start(dispose_departed_, here_.shard.loop().now_ns());
+}
+
+bool PartitionSet::is_used_by_worker(const Partition& partition) const {
+  return file_users_.switching == &partition || opener_->uses(partition) ||
+         std::ranges::any_of(reloaders_, [&](const auto& entry) { return entry.second->uses(partition); });
+}
+
+void PartitionSet::dispose_departed() {
+  const size_t disposed = std::erase_if(departed_, [this](const auto& entry) {
+    if (is_used_by_worker(*entry.second)) return false;
+    dispose(*entry.second, storage::LogRemoval::Files::kDelete);
+    return true;
+  });
+  if (disposed > 0) {
+    for (auto& [topics, done] : std::exchange(departure_waiters_, {})) after_departures(topics, std::move(done));
+  }
+  Loop& loop = here_.shard.loop();
+  if (!departed_.empty()) loop.timers().start(dispose_departed_, loop.now_ns() + kDepartedPollNs);
+}
+
+void PartitionSet::after_departures(const storage::LogDeletion::TopicNames& topics, std::function<void()> done) {
+  const auto is_awaited = [&](const auto& entry) { return topics.contains(entry.second->id().topic); };
+  if (std::ranges::none_of(departed_, is_awaited)) return done();
+  departure_waiters_.emplace_back(topics, std::move(done));
+}
+
+void PartitionSet::dispose(Partition& partition, storage::LogRemoval::Files files) {
   std::unique_ptr<storage::Log> log = partition.release_log();
   storage::LogDir* home = log->home();
   choice_.count(home, -1);
@@ -479,7 +505,10 @@ void PartitionSet::stop_loading() {
   opener_->stop();
   removal_.stop();
 }
-bool PartitionSet::loading() const { return opener_->loading() || reloader_->busy() || removal_.busy(); }
+bool PartitionSet::loading() const {
+  return opener_->loading() || removal_.busy() || !departed_.empty() ||
+         std::ranges::any_of(reloaders_, [](const auto& entry) { return entry.second->busy(); });
+}
 
 void PartitionSet::request_syncs() {
   std::vector<storage::Log*> unsynced;
@@ -497,8 +526,8 @@ std::vector<std::string> PartitionSet::close_all() {
   here_.storage.files->work().finish_all();
   opening_.reset();
   here_.shard.loop().timers().cancel(retry_);
-  here_.shard.loop().timers().cancel(await_loads_);
-  reloader_->stop();
+  here_.shard.loop().timers().cancel(dispose_departed_);
+  for (auto& [home, reloader] : reloaders_) reloader->stop();
   std::vector<std::string> failures;
   for (auto& [key, partition] : partitions_) {
     // Closed first: it writes what is queued, and the bytes are there until their waiter is told.

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -31,6 +32,7 @@
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/future_logs.h"
 #include "storage/dir/log_removal.h"
+#include "storage/log/log_deletion.h"
 
 namespace pelton::broker {
 
@@ -61,10 +63,18 @@ class PartitionSet final : private PartitionOwner {
   // After open(next): retires the partitions that are not in `next`, hands on changed configs.
   void take_over(std::shared_ptr<const CatalogSnapshot> next);
 
-  // Returns whether the next take_over() removes this partition. No load of its log may start.
+  // Returns whether the next take_over() removes this partition.
   bool is_leaving(Uuid topic_id, int32_t index) const;
   bool loaded() const { return applied_ != nullptr; }
 
+  // A removed partition has departed until no worker loads or switches its log. It keeps its files and its name.
+  // This starts to remove the files of those that no worker uses any more.
+  void dispose_departed();
+  // Calls `done`, possibly at once, when no departed partition of these topics is left.
+  void after_departures(const storage::LogDeletion::TopicNames& topics, std::function<void()> done);
+
+  // Returns the reloader of the partition's log directory.
+  LogReloader& reloader_for(Partition& partition);
   // Returns whether the partition is offline because its files are damaged or missing.
   bool has_lost_records(const Partition& partition) const;
   // Sets the files of a follower aside and destroys the partition. An empty one takes its place soon afterwards.
@@ -79,10 +89,15 @@ class PartitionSet final : private PartitionOwner {
   storage::LogRemoval& removal() { return removal_; }
   // Hands over the unfinished copies that load() has found, including those of other shards.
   std::vector<storage::FutureLog> take_future_logs() { return std::exchange(future_logs_, {}); }
-  // A move and a compaction of one log wait for each other. open() waits for a switch before a removal.
+  // The logs whose copy has begun. The object compares equal to each of their keys.
+  struct MovingLogs {
+    bool operator==(const ReplicaKey& key) const { return keys.contains(key); }
+    std::set<ReplicaKey> keys;
+  };
+  // A move and a compaction of one log wait for each other. The removal of a log's files waits for its switch.
   struct FileUsers {
     std::multiset<ReplicaKey> compacting;  // There is at most one for each log directory.
-    std::optional<ReplicaKey> moving;
+    MovingLogs moving;
     const Partition* switching = nullptr;
   };
   FileUsers& file_users() { return file_users_; }
@@ -144,14 +159,12 @@ class PartitionSet final : private PartitionOwner {
     Opened done;
     Result<void, std::string> outcome;
     size_t failures = 0;
-    std::vector<Partition*> still_loading;  // These are to be deleted, but a worker uses their files.
     // These partitions join the set when a worker has created their files.
     std::vector<std::unique_ptr<Partition>> creating;
     bool overdue = false;  // A disk has taken too long, so further partitions do not wait for their files.
   };
 
   void open_some(Shard&);
-  void await_loads();
   void on_files_created(Partition& partition, Status created);
   void on_creation_overdue();
   void note_failure(Uuid topic_id, int32_t index, std::string error);
@@ -183,6 +196,8 @@ class PartitionSet final : private PartitionOwner {
   // Reports a log that has been opened or created, or that has turned out to be offline.
   void announce(Partition& partition);
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);
+  bool is_used_by_worker(const Partition& partition) const;
+  void dispose(Partition& partition, storage::LogRemoval::Files files);
   void on_removed(storage::LogDir& home, const storage::TopicPartition& id, Status outcome);
   void free_name(const storage::TopicPartition& id);
   void add_freed();
@@ -205,6 +220,9 @@ class PartitionSet final : private PartitionOwner {
   TopicTraffic total_traffic_;
   std::unique_ptr<ReplicaShard> replica_shard_;
   boost::unordered_flat_map<Key, std::unique_ptr<Partition>, KeyHash> partitions_;
+  std::map<std::string, std::unique_ptr<Partition>> departed_;  // The key is the name of the partition's directory.
+  // Each waiter is for another departed partition's topic, which bounds the list.
+  std::vector<std::pair<storage::LogDeletion::TopicNames, std::function<void()>>> departure_waiters_;
   std::optional<Opening> opening_;
   // Logs by their directory, since load(), open() or a retry began.
   boost::unordered_flat_map<const storage::LogDir*, uint64_t> created_;
@@ -217,7 +235,7 @@ class PartitionSet final : private PartitionOwner {
   std::vector<ReplicaListener*> listeners_;
   bool few_logs_ = false;  // The startup found so few logs that it opens those that were closed cleanly.
   std::shared_ptr<const CatalogSnapshot> next_;  // It is set between open() and take_over().
-  std::unique_ptr<LogReloader> reloader_;
+  std::map<const storage::LogDir*, std::unique_ptr<LogReloader>> reloaders_;
   std::unique_ptr<LogOpener> opener_;
   DirectoryChoice choice_;
   storage::LogRemoval removal_;
@@ -231,7 +249,7 @@ class PartitionSet final : private PartitionOwner {
   mutable std::mutex unusable_mutex_;
   std::set<std::pair<Uuid, int32_t>> unusable_;
   Timer retry_ = Timer::bind<&PartitionSet::on_retry>(this);
-  Timer await_loads_ = Timer::bind<&PartitionSet::await_loads>(this);
+  Timer dispose_departed_ = Timer::bind<&PartitionSet::dispose_departed>(this);
   Timer creation_overdue_ = Timer::bind<&PartitionSet::on_creation_overdue>(this);
   Message open_more_ = Message::bind<&PartitionSet::open_some>(this);
 };

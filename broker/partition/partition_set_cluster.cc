@@ -40,15 +40,20 @@ bool PartitionSet::is_verified(const TopicInfo& topic, const PartitionInfo& info
 }
 
 bool PartitionSet::name_in_use(const TopicInfo& topic, int32_t index) {
+  if (!departed_.empty() && departed_.contains(storage::TopicPartition{topic.name, index}.directory_name())) {
+    return true;
+  }
   if (removal_.size() > 0 && removal_.holds({topic.name, index})) return here_.config.cluster.enabled;
   const TopicInfo* earlier = applied_ && here_.config.cluster.enabled ? applied_->find(topic.name) : nullptr;
   return earlier != nullptr && earlier->id != topic.id && find(earlier->id, index) != nullptr;
 }
 
-bool PartitionSet::has_lost_records(const Partition& partition) const { return reloader_->is_damaged(partition); }
+bool PartitionSet::has_lost_records(const Partition& partition) const {
+  return std::ranges::any_of(reloaders_, [&](const auto& entry) { return entry.second->is_damaged(partition); });
+}
 
 bool PartitionSet::discard(Partition& partition, storage::LogRemoval::Files files) {
-  if (next_ || reloader_->uses(partition) || file_users_.switching == &partition) return false;
+  if (next_ || is_used_by_worker(partition)) return false;
   discarded_.insert({partition.topic_id(), partition.id().partition});
   remove(partition, proto::ErrorCode::kNotLeaderOrFollower, files);
   return true;

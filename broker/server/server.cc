@@ -82,7 +82,10 @@ void Server::create_shared_services(const Options& options) {
   }
   disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
   if (options.has_threads) {
-    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard], *disk_threads_,
+    // With several directories the wait for a reserve is limited, so its jobs must not queue behind compaction.
+    if (log_dirs_->several()) reserve_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), true);
+    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
+                                              reserve_threads_ ? *reserve_threads_ : *disk_threads_,
                                               [this](ShardId id) { background_[id]->run_overdue_retention(); });
     broker_shards_[kCatalogShard]->disk_space = disk_space_.get();
   }

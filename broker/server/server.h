@@ -94,6 +94,7 @@ class Server {
   std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk threads, which work in it.
   std::unique_ptr<HelperThreads> helpers_;
   std::unique_ptr<DiskThreads> disk_threads_;
+  std::unique_ptr<DiskThreads> reserve_threads_;  // It is null with a single directory.
   std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::unique_ptr<storage::LogStarts> log_starts_;
   std::unique_ptr<CatalogWriter> catalog_writer_;  // It is null in a cluster.

@@ -76,6 +76,12 @@ void DirectoryWork::cancel(const std::string& directory, const void* owner) {
   }
 }
 
+bool DirectoryWork::has_jobs(const void* owner) const {
+  return std::ranges::any_of(queues_, [&](const auto& queue) {
+    return std::ranges::any_of(queue.second, [&](const auto& job) { return job->owner == owner; });
+  });
+}
+
 void DirectoryWork::prioritize(const std::string& directory) {
   const auto queue = queues_.find(directory);
   if (queue == queues_.end() || queue->second.front()->started) return;

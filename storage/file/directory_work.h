@@ -45,6 +45,8 @@ class DirectoryWork {
   // Serves this directory before the others that are waiting, because a client waits for one of its jobs.
   void prioritize(const std::string& directory);
   bool busy(const std::string& directory) const { return queues_.contains(directory); }
+  // Returns whether a job of this owner, even a detached one, has not ended. It visits every job.
+  bool has_jobs(const void* owner) const;
   bool idle() const { return queues_.empty(); }
 
   // These complete the jobs on the calling thread, including their `done`. They block, so they are meant for shutdown

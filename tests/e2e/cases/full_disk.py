@@ -4,11 +4,14 @@ import contextlib
 import errno
 import glob
 import itertools
+import os
+import shutil
 import subprocess
 import threading
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect_equal
+from tests.e2e.cases.bad_disk import mounted_disk
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 
@@ -219,3 +222,33 @@ def loads_are_retried_when_there_is_space(context):
                 filler.unlink()
             await_equal(lambda: connection.fetch(topic_id, 0, 0, max_wait=0)["HighWatermark"], 3, "the log end")
             _await_produce(connection, topic_id)
+
+
+@case(brokers=("pelton",))
+def reserve_is_released_during_compaction(context):
+    """The compaction of both directories hangs in reading a segment, which is a link to a bad disk."""
+    with (
+        _broker_on_small_disk(context, ("a", "b"), {"log.cleaner.backoff.ms": 50}) as (broker, disk),
+        mounted_disk(context) as slow,
+        Connection(broker.port) as connection,
+    ):
+        _topic_with_records(connection, "c", partitions=2)
+        _topic_with_records(connection, "t")
+        for segment in list(disk.glob(f"*/c-?/{0:020}.log")):
+            shutil.move(segment, slow.below / segment.parent.name)
+            segment.symlink_to(slow.path / segment.parent.name)
+        slow.order("held-read")
+        resource = {"ResourceType": 2, "ResourceName": "c", "Configs": [{"Name": "cleanup.policy", "Value": "compact"}]}
+        connection.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})
+
+        def compactions():
+            paths = set()
+            for descriptor in glob.glob(f"/proc/{broker.pid}/fd/*"):
+                with contextlib.suppress(FileNotFoundError):
+                    paths.add(os.readlink(descriptor))
+            return sum(path.startswith(str(slow.path)) for path in paths)
+
+        await_equal(compactions, 2, "compactions that hang")
+        _fill(disk)
+        _delete_records(connection, "t")
+        _delete_topic(connection, "t")

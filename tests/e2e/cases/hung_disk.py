@@ -1,14 +1,18 @@
 """One of two log directories hangs, and the partitions in the other one are served by the same shard meanwhile."""
 
 import contextlib
+import fcntl
 import os
 import random
+import signal
 import threading
 import time
 
-from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.bad_disk import mounted_disk
+from tests.e2e.cases.replica_moves import await_home, move, request_move
 from tests.support import page_cache
+from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader, read_whole
@@ -135,12 +139,20 @@ def _first_segment(directory, topic):
     return [path.name for path in directory.glob(f"{topic}-*/{0:020}.log*")]
 
 
+def _deletion(name):
+    return "DeleteTopics", 6, {"TimeoutMs": 60_000, "Topics": [{"Name": name}]}
+
+
+def _await_held_name(connection, name):
+    query = {"Topics": [{"Name": name}], "AllowAutoTopicCreation": False}
+    await_that(lambda: error_codes(connection.call("Metadata", 12, query)), "the deleted topic is still listed")
+    again = {"timeoutMs": 60_000, "Topics": [{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1}]}
+    expect_equal(error_codes(connection.call("CreateTopics", 7, again)), {_KAFKA_STORAGE_ERROR}, "a held name")
+
+
 @case(brokers=("pelton",))
 def metadata_changes_beside_a_hung_disk(context):
     """Only the requests that delete something from the bad disk wait for it."""
-
-    def deletion(name):
-        return "DeleteTopics", 6, {"TimeoutMs": 60_000, "Topics": [{"Name": name}]}
 
     def trimming(partition):
         topics = [{"Name": "t", "Partitions": [{"PartitionIndex": partition, "Offset": 1}]}]
@@ -156,16 +168,13 @@ def metadata_changes_beside_a_hung_disk(context):
         with Connection(broker.port) as trimmer, Connection(broker.port) as deleter:
             disk.order("held-write", "held-sync")
             trimmer.send(*trimming(bad))
-            deleter.send(*deletion(on_bad))
-            query = {"Topics": [{"Name": on_bad}], "AllowAutoTopicCreation": False}
-            await_that(lambda: error_codes(connection.call("Metadata", 12, query)), "the deleted topic is still listed")
-            again = {"timeoutMs": 60_000, "Topics": [{"Name": on_bad, "NumPartitions": 1, "ReplicationFactor": 1}]}
-            expect_equal(error_codes(connection.call("CreateTopics", 7, again)), {_KAFKA_STORAGE_ERROR}, "a held name")
-            for request in (trimming(healthy), deletion(on_healthy)):
+            deleter.send(*_deletion(on_bad))
+            _await_held_name(connection, on_bad)
+            for request in (trimming(healthy), _deletion(on_healthy)):
                 expect_equal(error_codes(connection.call(*request)), set(), f"{request[0]} on the healthy disk")
             new_id = connection.create_topic(on_healthy, 4)
             served = [int(path.name[2:]) for path in broker.data_dir.glob(f"{on_healthy}-?")]
-            expect_equal(len(served), 2, "the new partitions on the healthy disk")
+            expect_equal(len(served), 4, "the new partitions on the healthy disk")
             for partition in served:
                 _produce(connection, new_id, partition)
             disk.order()
@@ -256,3 +265,191 @@ def loads_and_retention_beside_reads_that_hang(context):
             disk.order()
             await_equal(errors, [0] * 4, "the groups' errors afterwards")
             await_equal(lambda: _first_segment(disk.below / "data", "t"), [], "the bad disk's segments afterwards")
+
+
+@contextlib.contextmanager
+def _held_file(path):
+    """A write lease blocks opening the file for writing. Yields a function that waits until that happens."""
+    with open(path, "rb") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # The default signal, SIGIO, would end this process.
+        try:
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        except OSError as problem:
+            raise Impossible(f"the file system has no leases: {problem}") from None
+        yield lambda: await_that(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, f"{path} is not opened")
+
+
+def _two_folders(context, partitions):
+    """Returns a broker, its second log directory, and the ids of two topics. Only "bad" is in that directory."""
+    broker, second = context.own_unstarted(), context.folder("second")
+    broker.start(context.overrides | {"log.dirs": f"{broker.data_dir},{second}", "pelton.shards": 1})
+    ids = []
+    with Connection(broker.port) as connection:
+        for name, home in (("bad", second), ("good", broker.data_dir)):
+            ids.append(connection.create_topic(name, partitions))
+            for partition in range(partitions):
+                move(connection, name, home, partition)
+                _produce(connection, ids[-1], partition)
+    return broker, second, *ids
+
+
+def _delete_while_held(broker, second, release):
+    """Deletes the topic "bad". Until `release` is called, only that request and that name wait."""
+    with Connection(broker.port) as deleter, Connection(broker.port) as connection:
+        deleter.send(*_deletion("bad"))
+        _await_held_name(connection, "bad")
+        _produce(connection, connection.create_topic("other"), 0)
+        expect(list(second.glob("bad-?")), "files that a worker uses were removed")
+        release()
+        expect_equal(error_codes(deleter.receive()), set(), "the deletion")
+        expect_equal([*second.glob("bad-?"), *broker.data_dir.glob("bad-?")], [], "the deleted directories")
+        result = connection.produce(connection.create_topic("bad"), 0, _BULK)
+        expect_equal((result["ErrorCode"], result["BaseOffset"]), (0, 0), "the first append to the new topic")
+    broker.stop()
+
+
+@case(brokers=("pelton",))
+def first_loads_that_hang(context):
+    """More logs of one disk hang than a shard has threads to open logs, and then their topic is deleted."""
+    broker, second, bad_id, good_id = _two_folders(context, 8)
+    broker.kill9()
+    with contextlib.ExitStack() as bad_disk, contextlib.ExitStack() as clients:
+        for segment in second.glob("bad-?/*.log"):
+            bad_disk.enter_context(_held_file(segment))
+        with contextlib.ExitStack() as good_disk:  # The healthy logs stay unopened until the others are requested.
+            for segment in broker.data_dir.glob("good-?/*.log"):
+                good_disk.enter_context(_held_file(segment))
+            broker.start()
+            stuck, connection = (clients.enter_context(Connection(broker.port)) for _ in range(2))
+            data = [{"Index": partition, "Records": batch([(b"k", b"v")])} for partition in range(8)]
+            topics = [{"TopicId": bad_id, "PartitionData": data}]
+            stuck.send("Produce", 13, {"Acks": 1, "TimeoutMs": 60_000, "TopicData": topics})
+            connection.call("Metadata", 12, {"Topics": []})
+        for partition in range(8):
+            _produce(connection, good_id, partition)
+
+        def release():
+            results = stuck.receive()["Responses"][0]["PartitionResponses"]
+            expect(all(each["ErrorCode"] for each in results), "an append to a deleted partition has succeeded")
+            bad_disk.close()
+
+        _delete_while_held(broker, second, release)
+
+
+@case(brokers=("pelton",))
+def reload_that_hangs(context):
+    """An offline partition of the other disk returns meanwhile, and then the hung one is deleted."""
+    broker, second, _, good_id = _two_folders(context, 1)
+    broker.stop()
+    aside = context.folder("aside")
+    for directory in (second / "bad-0", broker.data_dir / "good-0"):
+        directory.rename(aside / directory.name)
+    broker.start()
+    with contextlib.ExitStack() as bad_disk, Connection(broker.port) as connection:
+        await_open = bad_disk.enter_context(_held_file(aside / "bad-0" / f"{0:020}.log"))
+        (aside / "bad-0").rename(second / "bad-0")
+        await_open()
+        (aside / "good-0").rename(broker.data_dir / "good-0")
+        await_equal(lambda: connection.produce(good_id, 0, _BULK)["ErrorCode"], 0, "an append to the healthy disk")
+        _delete_while_held(broker, second, bad_disk.close)
+
+
+@contextlib.contextmanager
+def _held_switch(context, broker, source, target):
+    """Moves bad-0. Only the last pass copies unknown files, and it hangs in reading one that is on a bad disk."""
+    with mounted_disk(context) as disk:
+        (disk.below / "notes").write_text("text")
+        (source / "bad-0" / "notes").symlink_to(disk.path / "notes")
+        disk.order("held-read")
+        expect_equal(request_move(broker, "bad", target), 0, "the request to move")
+        await_that(lambda: list(target.glob("bad-0.*-future/notes")), "the last pass has not begun")
+        yield disk
+
+
+@case(brokers=("pelton",))
+def switch_that_hangs(context):
+    """A topic is deleted during the last pass of its move, with an append queued in the frozen log."""
+    broker, second, bad_id, _ = _two_folders(context, 1)
+    with Connection(broker.port) as connection, _held_switch(context, connection, second, broker.data_dir) as disk:
+        topics = [{"TopicId": bad_id, "PartitionData": [{"Index": 0, "Records": _BULK}]}]
+        connection.send("Produce", 13, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": topics})
+
+        def release():
+            expect(error_codes(connection.receive()), "an append to a deleted partition has succeeded")
+            disk.order()
+
+        _delete_while_held(broker, second, release)
+
+
+@case(long=True, brokers=("pelton",))
+def leaders_change_while_a_removed_replica_hangs(context):
+    """A replica leaves during its switch. It is assigned again, but gets its new log only afterwards."""
+    cluster = own_cluster(context, 2, start=False)
+    node, second = cluster.brokers[1], context.folder("second")
+    node.overrides["log.dirs"] = f"{node.data_dir},{second}"
+    cluster.start()
+    for topic in ("bad", "good"):
+        cluster.create_topic(topic, [[2, 1]], {"min.insync.replicas": 1})
+        cluster.produce(topic, [b"first"])
+    move(node, "bad", second)
+    with _held_switch(context, node, second, node.data_dir) as disk:
+        cluster.reassign("bad", [2])
+        cluster.await_replicas("bad", [2])
+        cluster.reassign("bad", [2, 1])
+        cluster.move_leader("good", 1)
+        cluster.produce("good", [b"second"])
+        disk.order()
+        cluster.await_isr("bad", [1, 2])
+    cluster.move_leader("bad", 1)
+    expect_equal(cluster.read("bad"), [b"first"], "the records of the replica that has returned")
+
+
+@case(brokers=("pelton",))
+def copy_that_hangs(context):
+    """A move between two healthy disks overtakes the moves to a hung one, which end when that disk returns."""
+    with mounted_disk(context) as disk:
+        first, second, bad = context.folder("first"), context.folder("second"), disk.path / "data"
+        broker = context.own({"log.dirs": f"{first},{second},{bad}", "pelton.shards": 1})
+        with Connection(broker.port) as connection:
+            topic_id = connection.create_topic("t", 3)
+            logs = [KnownLog(connection, topic_id, 2, partition) for partition in range(3)]
+            for partition in range(3):
+                move(connection, "t", first, partition)
+            disk.order("held-write")
+            for partition, target in enumerate((bad, bad, second)):
+                expect_equal(request_move(connection, "t", target, partition), 0, "the request to move")
+            await_that((second / "t-2").exists, "the move between healthy disks has not ended")
+            disk.order()
+            for partition in (0, 1):
+                await_home(connection, "t", bad, partition)
+        for log in logs:
+            read_whole(broker.port, log)
+        broker.stop()
+
+
+@case(brokers=("pelton",))
+def new_partitions_avoid_a_hung_disk(context):
+    """An overdue creation or sync on any shard shows the hang. The disk gets partitions again when it has returned."""
+    with _two_disks(context, 2, overrides={"pelton.shards": 2}) as (disk, broker, connection, topic_id, _, (bad,)):
+        created = {}
+
+        def on_healthy_disk():
+            name = f"new{len(created)}"
+            created[name] = connection.create_topic(name, 2)
+            return len(list(broker.data_dir.glob(f"{name}-?")))
+
+        _produce(connection, topic_id, bad)
+        disk.order("held-write")
+        expect_equal([on_healthy_disk(), on_healthy_disk()], [1, 2], "new partitions on the healthy disk")
+        disk.order()
+        for partition in (0, 1):
+            _produce(connection, created["new0"], partition)
+        await_equal(on_healthy_disk, 0, "new partitions on the fuller disk")
+
+        with Connection(broker.port) as stuck:
+            disk.order("held-sync")
+            topics = [{"TopicId": topic_id, "PartitionData": [{"Index": bad, "Records": _BULK}]}]
+            stuck.send("Produce", 13, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": topics})
+            await_equal(on_healthy_disk, 2, "new partitions on the healthy disk while a sync hangs")
+            disk.order()
+            expect_equal(error_codes(stuck.receive()), set(), "the append that has waited")
