@@ -100,8 +100,8 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
   if (!follows(info)) condition.refill = Refill::kNone;
   if (condition.refill == Refill::kMissedDeletions) {
     return refill(partition, info, Files::kKeepForRefill,
-                  "was behind for longer than delete.retention.ms and may have missed deletions. Its files are kept in "
-                  "a -stray directory until it is in sync");
+                  "was behind for longer than delete.retention.ms, or was interrupted in its first copy, and may have "
+                  "missed deletions. Its files are kept in a -stray directory until it is in sync");
   }
   if (condition.refill == Refill::kMissingSegments) {
     return refill(partition, info, Files::kKeepAsStray,

@@ -13,6 +13,7 @@
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/placeholders.h"
 
 namespace pelton::broker {
 namespace {
@@ -123,11 +124,16 @@ void FollowedPartition::on_repair_written(Status outcome, bool last, bool has_ba
   if (last || !outcome) repair_.reset();
   if (last && has_batches) {
     if (outcome) log_info("Copied missing segments of {} from its leader", partition_.id().directory_name());
-    partition_.replica()->condition().gaps.filled = outcome.has_value();
-    return partition_.log().fail({ENOENT});  // The log is loaded again, with the new files.
+    return reload(/*expected=*/outcome.has_value());
   }
   if (!outcome && fetcher_ != nullptr) return back_off(proto::ErrorCode::kKafkaStorageError);
   advance();
+}
+
+// Only a load finds new gaps and the segments that fill them.
+void FollowedPartition::reload(bool expected) {
+  partition_.replica()->condition().gaps.reloading = expected;
+  partition_.log().fail({ENOENT});
 }
 
 void FollowedPartition::request_refill(Refill reason) {
@@ -160,7 +166,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
   if (error != proto::ErrorCode::kNone) return back_off(error);
-  const Bytes records = row.records.bytes;
+  Bytes records = row.records.bytes;
   if (repair_) {
     shard_.counters_.bytes_in += records.size();
     if (role_.throttled) ReplicationThrottle(shard_.here_, ReplicationThrottle::Kind::kFollower).record(records.size());
@@ -168,10 +174,10 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
     return repair_->next_offset() == repair_offset_ ? advance() : write_repair();
   }
   if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
+  records = clip_gap_marker(records);
   if (resolve_overlap(records)) return;
   if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
-                              shard_.here_.shard.loop().wall_ms(),
-                              shard_.here_.config.cluster.replica_lag_time_max_ms)) {
+                              shard_.here_.shard.loop().wall_ms())) {
     return request_refill(Refill::kMissedDeletions);
   }
   leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
@@ -207,6 +213,7 @@ void FollowedPartition::append() {
   shard_.counters_.bytes_in += appended.bytes;
   if (role_.throttled) ReplicationThrottle(here, ReplicationThrottle::Kind::kFollower).record(appended.bytes);
   min_fetch_offset_ = 0;
+  ends_in_gap_ = appended.ends_in_gap;
   partition_.replica()->watch_disk();
   waiter_.offset = log.next_offset();
   partition_.wait_written(waiter_);
@@ -222,8 +229,10 @@ void FollowedPartition::on_warmed() {
 
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
+  if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) return reload(/*expected=*/true);
   if (fetcher_ == nullptr) return;
   if (error != proto::ErrorCode::kNone) return back_off(error);
+  missed_deletions_.on_stored(partition_);
   backoff_ms_ = 0;
   failure_logged_ = false;
   advance();
@@ -239,6 +248,14 @@ void FollowedPartition::on_diverged(const proto::FetchResponse::EpochEndOffset& 
   if (leader.end_offset < 0) return back_off(proto::ErrorCode::kUnknownServerError);
   const int64_t own_end = partition_.log().end_of_epoch(leader.epoch).end_offset;
   cut(own_end < 0 ? leader.end_offset : std::min(own_end, leader.end_offset), /*restart=*/false, "diverged");
+}
+
+// An Apache Kafka leader sends a stored gap marker whole. It must not replace the records that this replica still has.
+Bytes FollowedPartition::clip_gap_marker(Bytes records) {
+  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
+  if (!first || !storage::is_gap_marker(*first)) return records;
+  clipped_marker_ = storage::rest_of_gap_marker(*first, offered_end_);
+  return clipped_marker_.empty() ? records : Bytes(clipped_marker_);
 }
 
 // Returns true if the first batch reaches across the end of the log, which then goes back to the start of that batch.

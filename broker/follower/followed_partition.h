@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/follower/follower_session.h"
 #include "broker/follower/follower_shard.h"
@@ -73,9 +74,11 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void stand_by();
   void write_repair();
   void on_repair_written(Status outcome, bool last, bool has_batches);
+  void reload(bool expected);
   void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
+  Bytes clip_gap_marker(Bytes records);
   bool resolve_overlap(Bytes records);
   void append();
   void on_warmed();
@@ -98,9 +101,11 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   uint64_t failing_since_ns_ = 0;
   bool failure_logged_ = false;
   bool warming_ = false;
+  bool ends_in_gap_ = false;  // The last appended batch is a gap marker.
 
   std::shared_ptr<HeldResponse> response_;
-  Bytes records_;  // They lie in `response_` and have not been appended yet.
+  Bytes records_;  // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
+  std::vector<uint8_t> clipped_marker_;
   CommitWaiter waiter_;
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
   std::unique_ptr<storage::ColdRead> cold_;

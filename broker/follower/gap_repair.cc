@@ -7,7 +7,8 @@ namespace pelton::broker {
 
 GapRepair::GapRepair(Partition& partition)
     : partition_(partition),
-      files_(std::make_shared<storage::GapFill>(partition.log().directory(), partition.config().segment_bytes)) {}
+      files_(std::make_shared<storage::GapFill>(partition.log().directory(), partition.config().segment_bytes,
+                                                partition.log().findings().gap_markers)) {}
 
 std::optional<int64_t> GapRepair::next_offset() const {
   const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(cursor_);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "broker/partition/partition.h"
 
@@ -21,11 +22,19 @@ class MissedDeletions {
 
   // Call it for each response without an error, before its batches are appended. It returns true if the replica has to
   // be refilled instead, and otherwise advances ReplicaCondition::caught_up_ms.
-  bool check(Partition& partition, const Response& response, int64_t now_ms, int64_t max_lag_ms);
+  bool check(Partition& partition, const Response& response, int64_t now_ms);
+  // Call it when those batches have been written, because an idle partition gets no further response.
+  void on_stored(Partition& partition);
 
  private:
-  // The log was empty and has not caught up since. Like a consumer, it only has to keep reading.
-  bool from_start_ = false;
+  // The log was empty and has not caught up since. Only the leader from which it started keeps the deletions of the
+  // records that it has sent, and only while the copy goes on.
+  struct CopyFromStart {
+    int32_t leader_epoch = -1;
+    int64_t fetched_ms = 0;
+  };
+
+  std::optional<CopyFromStart> copy_;
   int64_t last_high_watermark_ = -1;
 };
 

@@ -4,6 +4,7 @@
 
 #include "broker/config/resources.h"
 #include "broker/partition/partition_set.h"
+#include "broker/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
@@ -23,6 +24,10 @@ constexpr uint64_t kTurnNs = 20'000'000;
 constexpr uint64_t kDiskOverdueNs = 5'000'000'000;
 
 constinit EventKind compaction_event{"compaction_completed", "Compacted a partition"};
+
+bool must_keep_deletions(Partition& partition) {
+  return partition.replica() != nullptr && partition.replica()->keeps_deletions();
+}
 
 }  // namespace
 
@@ -118,6 +123,7 @@ void Compactor::begin_next() {
     log_generation_ = partition->log_generation();
     truncations_ = partition->log().truncations();
     replica_removed_ = false;
+    plan->keep_deletions = keeps_deletions_ = must_keep_deletions(*partition);
     plan->max_key_bytes = memory_budgets(here_.config, here_.shard.count()).compaction_keys;
     totals_ = {.began_ns = here_.shard.loop().now_ns()};
     for (const auto& segment : plan->segments) totals_.planned_bytes += segment.size;
@@ -153,8 +159,10 @@ void Compactor::worked(Shard&) {
 void Compactor::apply_step() {
   uint64_t pause = pause_ns();
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
-  step_pending_ = false;
-  if (!round_is_valid(partition) || !take_step(*partition)) end_round();
+  bool is_new_segment = !std::exchange(step_pending_, false) && step_ == storage::Compaction::Step::kRewritten;
+  // A follower may have begun to copy the log after the round was planned.
+  bool outdated = is_new_segment && !keeps_deletions_ && partition != nullptr && must_keep_deletions(*partition);
+  if (outdated || !round_is_valid(partition) || !take_step(*partition)) end_round();
   if (!step_pending_) here_.shard.loop().timers().cancel(disk_overdue_);
   wait(step_pending_ ? std::min((here_.shard.loop().now_ns() - began_ns_) / 8, kTurnNs) : pause);
 }

@@ -1,6 +1,7 @@
 #include "broker/partition/isr_state.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pelton::broker {
 namespace {
@@ -44,6 +45,7 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
   for (FollowerState& follower : followers_) {
     const bool member = lists_broker(members, follower.id);
     if (member == in_isr(follower.id)) continue;
+    if (member) follower.copying_ns.reset();
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
   }
   isr_.assign(members.begin(), members.end());
@@ -53,7 +55,9 @@ void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
   epoch_start_ = epoch_start;
   leader_end_ = leader_end;
   for (FollowerState& follower : followers_) {
-    follower = {{.id = follower.id}};
+    // A log that is loaded again keeps its leader epoch, so the copy goes on.
+    const FollowerState before = std::exchange(follower, {{.id = follower.id}});
+    follower.copying_ns = before.copying_ns;
     if (in_isr(follower.id)) follower.caught_up_ns = now_ns;
   }
 }
@@ -78,15 +82,25 @@ void IsrState::on_fetch(const FollowerFetch& fetch, uint64_t now_ns) {
   auto follower = std::ranges::find(followers_, fetch.id, &FollowerState::id);
   if (follower == followers_.end()) return;
   // The broker may have lost its log in a restart, so its earlier progress proves nothing.
-  if (fetch.broker_epoch != follower->broker_epoch && !in_isr(fetch.id)) *follower = {};
+  if (fetch.broker_epoch != follower->broker_epoch && !in_isr(fetch.id)) {
+    follower->caught_up_ns = follower->fetched_ns = std::nullopt;
+  }
   if (fetch.end_offset >= leader_end_) {
     follower->caught_up_ns = now_ns;
   } else if (fetch.end_offset >= follower->leader_end_at_fetch) {
     follower->caught_up_ns = std::max(follower->caught_up_ns, follower->fetched_ns);
   }
   static_cast<FollowerFetch&>(*follower) = fetch;
+  // An emptied follower can fetch before this broker has seen it leave the ISR.
+  const bool in_sync = in_isr(fetch.id) && fetch.end_offset >= follower->leader_end_at_fetch;
+  const bool copying = fetch.end_offset <= fetch.log_start_offset || (follower->copying_ns && !in_sync);
+  follower->copying_ns = copying ? std::optional(now_ns) : std::nullopt;
   follower->fetched_ns = now_ns;
   follower->leader_end_at_fetch = leader_end_;
+}
+
+bool IsrState::is_being_copied(uint64_t since_ns) const {
+  return std::ranges::any_of(followers_, [&](const FollowerState& each) { return each.copying_ns >= since_ns; });
 }
 
 int64_t IsrState::committed_end(int64_t own_end, const IsrContext& context) const {

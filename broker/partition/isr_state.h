@@ -29,6 +29,8 @@ struct FollowerState : FollowerFetch {
   std::optional<uint64_t> caught_up_ns;
   std::optional<uint64_t> fetched_ns;
   int64_t leader_end_at_fetch = -1;
+  // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
+  std::optional<uint64_t> copying_ns;
 };
 
 struct IsrMember {
@@ -99,6 +101,8 @@ class IsrState {
   [[nodiscard]] bool maybe_in_isr(int32_t id) const;
   // Returns whether the follower is in the ISR and at the log end, so that repeating its fetch changes nothing.
   [[nodiscard]] bool is_settled(int32_t id) const;
+  // Returns whether a follower that copies the log from its start has fetched at or after this time.
+  [[nodiscard]] bool is_being_copied(uint64_t since_ns) const;
   [[nodiscard]] std::span<const FollowerState> followers() const { return followers_; }
   [[nodiscard]] size_t replica_count() const { return followers_.size() + 1; }
   [[nodiscard]] size_t min_isr() const;

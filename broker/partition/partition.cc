@@ -255,7 +255,7 @@ void Partition::on_suspended(SysError error) {
 
 void Partition::on_log_failed(SysError error) {
   if (!retired_ && owner_ != nullptr && error.code == ENOENT) {
-    if (!replica_ || !std::exchange(replica_->condition().gaps.filled, false)) {
+    if (!replica_ || !std::exchange(replica_->condition().gaps.reloading, false)) {
       notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
                            id_.directory_name());
     }

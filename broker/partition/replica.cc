@@ -44,6 +44,17 @@ bool Replica::hides(int64_t offset, int32_t reader) const {
   });
 }
 
+// The lower limit keeps a very short retention from restarting a refill for ever.
+int64_t Replica::max_copy_pause_ms() const {
+  return std::max<int64_t>(partition_.config().delete_retention_ms,
+                           shard_.here_.config.cluster.replica_lag_time_max_ms);
+}
+
+bool Replica::keeps_deletions() const {
+  const uint64_t now_ns = shard_.here_.shard.loop().now_ns();
+  return isr_ && isr_->is_being_copied(now_ns - std::min(now_ns, ns_of_ms(max_copy_pause_ms())));
+}
+
 void Replica::watch_disk() { shard_.stalls_.watch(stall_entry_, partition_); }
 
 void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {

@@ -33,6 +33,10 @@ class Replica : public ListHook<ReplicaShard> {
   // Returns whether the reader, which is a follower's id or negative, must not read at this offset, because it would
   // skip records that another replica may have.
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
+  // Returns how long a copy from the start of a compacted log may pause. Its leader keeps all deletions meanwhile.
+  [[nodiscard]] int64_t max_copy_pause_ms() const;
+  // Returns whether compaction has to keep tombstones and markers, because a follower may have copied what they delete.
+  [[nodiscard]] bool keeps_deletions() const;
   // Call it after an append, so that a write or sync that never returns is noticed.
   void watch_disk();
   // Marks the copy as verified on an operator's request.

@@ -26,7 +26,7 @@ struct GapSearch {
 
   int64_t missing_offsets = 0;
   uint64_t found_ns = 0;
-  bool filled = false;         // The log is failed only in order to load the copied segments.
+  bool reloading = false;      // The log is failed only in order to load copied segments or gap markers.
   std::vector<int32_t> tried;  // These brokers did not have all missing offsets when they led.
   size_t handovers = 0;
   int32_t handover_epoch = -1;

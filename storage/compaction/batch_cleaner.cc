@@ -114,7 +114,7 @@ bool BatchCleaner::stays(const proto::BatchView& batch, const proto::RecordView&
 }
 
 bool BatchCleaner::is_past_horizon(const proto::BatchView& batch) const {
-  return batch.has_delete_horizon() && plan_.now_ms > batch.base_timestamp();
+  return !plan_.keep_deletions && batch.has_delete_horizon() && plan_.now_ms > batch.base_timestamp();
 }
 
 int64_t BatchCleaner::new_horizon() const {

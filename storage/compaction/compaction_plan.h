@@ -50,6 +50,7 @@ struct CompactionPlan {
   std::unordered_map<int64_t, int64_t> newest_batches;  // last offset by producer
   int64_t now_ms = 0;
   int64_t delete_retention_ms = 0;
+  bool keep_deletions = false;  // Tombstones and markers stay even after their delete horizon.
   int32_t index_interval_bytes = 0;
   size_t max_key_bytes = 0;
   uint64_t max_segment_bytes = std::numeric_limits<int32_t>::max();  // no start opens a larger one

@@ -1,5 +1,6 @@
 #include "storage/dir/gap_fill.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "proto/records/batch.h"
@@ -53,12 +54,29 @@ Status GapFill::append(FileSystem& files, Bytes batches) {
 
 // The load that follows syncs the directory. Until then, a power loss leaves each gap either filled or visible.
 Status GapFill::commit(FileSystem& files) {
+  if (const Status removed = remove_markers(files); !removed) return removed;
   for (const File& file : files_) {
     Status done = sync_once(files, {.path = path(file.base_offset, kFillSuffix)});
     if (done) done = put_in_place(files, file);
     if (!done) return done;
   }
   return {};
+}
+
+// Segments must never overlap, so the removal is durable before any new file gets its name.
+Status GapFill::remove_markers(FileSystem& files) const {
+  if (gap_markers_.empty() || files_.empty()) return {};
+  for (const OffsetRange& marker : gap_markers_) {
+    const auto overlaps = [&](const File& file) {
+      return file.base_offset < marker.end && marker.begin < file.next_offset;
+    };
+    if (std::ranges::none_of(files_, overlaps)) continue;
+    for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kLogSuffix}) {
+      const Status removed = files.unlink(path(marker.begin, suffix));
+      if (!removed && removed.error().code != ENOENT) return removed;
+    }
+  }
+  return sync_once(files, {.path = directory_, .is_directory = true});
 }
 
 Status GapFill::put_in_place(FileSystem& files, const File& file) const {

@@ -13,13 +13,14 @@
 
 #include "reactor/base/bytes.h"
 #include "reactor/core/file_system.h"
+#include "storage/log/log.h"
 
 namespace pelton::storage {
 
 class GapFill {
  public:
-  GapFill(std::string directory, uint64_t segment_bytes)
-      : directory_(std::move(directory)), segment_bytes_(segment_bytes) {}
+  GapFill(std::string directory, uint64_t segment_bytes, std::vector<OffsetRange> gap_markers)
+      : directory_(std::move(directory)), segment_bytes_(segment_bytes), gap_markers_(std::move(gap_markers)) {}
 
   // Appends valid batches with ascending offsets that belong into the gap that begins at `gap_begin`. A batch that does
   // not continue the previous one starts a new segment, so that a load still finds the offsets that remain missing.
@@ -37,10 +38,12 @@ class GapFill {
 
   [[nodiscard]] std::string path(int64_t base_offset, const char* suffix) const;
   Status append(FileSystem& files, Bytes batches);
+  Status remove_markers(FileSystem& files) const;
   Status put_in_place(FileSystem& files, const File& file) const;
 
   std::string directory_;
   uint64_t segment_bytes_;
+  std::vector<OffsetRange> gap_markers_;
   std::vector<File> files_;
 };
 

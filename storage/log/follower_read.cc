@@ -19,7 +19,9 @@ namespace {
 // This bounds the time for which one read checks headers, and the size of a corrected copy.
 constexpr uint32_t kMaxCheckedBytes = uint32_t{4} << 20;
 
-bool contradicts_epochs(const proto::BatchView& batch, const LeaderEpochs& epochs) {
+bool needs_correction(const proto::BatchView& batch, const LeaderEpochs& epochs) {
+  // A stored gap marker is read only if its gap has been accepted, and then becomes a plain placeholder.
+  if (is_gap_marker(batch)) return true;
   const int32_t own = batch.partition_leader_epoch();
   if (is_placeholder(batch) && epochs.epoch_of(batch.base_offset()) != epochs.epoch_of(batch.last_offset()))
     return true;
@@ -32,7 +34,7 @@ Result<bool> needs_correction(Log::Parts& log, const FileSlice& slice) {
   HeaderReader headers(log.files, slice.file, slice.position, slice.position + slice.length);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    if (contradicts_epochs(headers.header(), log.epochs)) return true;
+    if (needs_correction(headers.header(), log.epochs)) return true;
   }
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   return false;
@@ -45,10 +47,11 @@ Result<std::vector<uint8_t>> corrected_batches(Log::Parts& log, const FileSlice&
   ReadStep step = batches.next();
   for (; step == ReadStep::kBatch; step = batches.next()) {
     const proto::BatchView batch(batches.batch());
-    if (contradicts_epochs(batch, log.epochs)) {
+    if (needs_correction(batch, log.epochs)) {
       if (is_placeholder(batch) && batch.base_offset() >= 0 && batch.next_offset() <= log.written_end.offset) {
-        // The follower may have received the placeholders for the earlier epochs already.
-        const bool resumes = out.empty() && log.epochs.epoch_of(offset - 1) != log.epochs.epoch_of(offset);
+        // The follower may have received the placeholders for the earlier epochs, or have some records of a gap.
+        const bool resumes =
+            out.empty() && (is_gap_marker(batch) || log.epochs.epoch_of(offset - 1) != log.epochs.epoch_of(offset));
         append_placeholders(resumes ? offset : batch.base_offset(), batch.next_offset(), log.epochs, out);
         continue;
       }
@@ -87,6 +90,16 @@ Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset) {
   return slice_in_memory(placeholders, log.written_end);
 }
 
+// Returns the markers for the rest of a gap, as far as they fit into `max_bytes`, but at least one.
+FileSlice mark_gap(Log::Parts& log, const OffsetRange& rest, uint32_t max_bytes) {
+  std::vector<uint8_t> markers;
+  append_placeholders(rest.begin, std::min(rest.end, rest.begin + kMaxPlaceholderOffsets), log.epochs, markers,
+                      PlaceholderKind::kGapMarker);
+  markers.resize(
+      std::min(markers.size(), std::max<size_t>(max_bytes / proto::kBatchHeaderSize, 1) * proto::kBatchHeaderSize));
+  return slice_in_memory(markers, {rest.end, rest.end, 0});
+}
+
 Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset) {
   const Result<bool> needed = needs_correction(log, slice);
   if (!needed) return std::unexpected(needed.error());
@@ -108,6 +121,9 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   Result<FileSlice, proto::ErrorCode> read = log.read(offset, max_bytes, log.written_end, first_batch_whole, needed);
   if (!read) return read;
   const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
+  if (const std::optional<OffsetRange> gap = gap_from(offset); gap && gap->begin <= offset) {
+    return has_room ? mark_gap(log, {offset, gap->end}, max_bytes) : FileSlice();
+  }
   const bool may_be_gap = read->length == 0 && has_room && offset < log.written_end.offset;
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
   Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);

@@ -68,6 +68,7 @@ struct AppendResult {
 struct ReplicatedAppend {
   proto::ErrorCode error = proto::ErrorCode::kNone;
   size_t bytes = 0;  // This many bytes from the front were queued, even if an error followed.
+  bool ends_in_gap = false;  // They end with a gap marker. Only the next load reports that gap.
 };
 
 // What the log knows of a producer.
@@ -98,6 +99,7 @@ struct OffsetRange {
 // What the load of a replicated log has found out.
 struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
+  std::vector<OffsetRange> gap_markers;  // These segments lie inside the gaps and hold only a gap marker.
   bool adopted = false;           // An operator has accepted this copy as it is.
   int64_t modified_ms = 0;        // This is the time of the last write to a compacted log.
 };

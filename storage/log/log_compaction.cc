@@ -84,11 +84,11 @@ void Log::Parts::forget_durable_markers() {
 
 // A removed segment may be put back, so the tombstones after it have to stay.
 std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
-  std::optional<CompactionPlan> plan = parts_->plan_compaction(now_ms, stable);
+  std::optional<CompactionPlan> plan = parts_->plan_compaction(now_ms, stable, findings_.gaps);
   for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
     const CompactionPlan::Source& source = plan->segments[i];
     if (source.end > parts_->log_start_offset && stops_compaction(*parts_, *parts_->segments[i])) {
-      return parts_->plan_compaction(now_ms, {source.base_offset, source.base_offset, 0});
+      return parts_->plan_compaction(now_ms, {source.base_offset, source.base_offset, 0}, findings_.gaps);
     }
   }
   return plan;
@@ -96,7 +96,8 @@ std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosi
 
 void Log::set_merge_done() { parts_->merged_end = parts_->clean_end; }
 
-std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const LogPosition& stable) {
+std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const LogPosition& stable,
+                                                          std::span<const OffsetRange> gaps) {
   // A round syncs the directory, and a failed sync is never retried.
   if (failed || closed || truncation || storage.files->unsynced().failure_of(*directory) < 0) return std::nullopt;
   if (unfinished_swap) return empty_plan(*this);
@@ -120,6 +121,9 @@ std::optional<CompactionPlan> Log::Parts::plan_compaction(int64_t now_ms, const 
     }
     (is_dirty ? dirty : clean) += segment.size();
     plan.segments.push_back({segment.base_offset(), segment.size(), end});
+    // A load finds a gap only between segments.
+    auto ends_in = [end](const OffsetRange& gap) { return gap.begin < end && end <= gap.end; };
+    if (std::ranges::any_of(gaps, ends_in)) plan.segments.back().merge_class = CompactionPlan::kNeverMerged;
     plan.end = end;
   }
   double ratio = dirty == 0 ? 0 : static_cast<double>(dirty) / static_cast<double>(clean + dirty);

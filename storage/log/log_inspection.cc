@@ -12,6 +12,7 @@
 #include <unordered_map>
 
 #include "reactor/base/log.h"
+#include "storage/format/placeholders.h"
 #include "storage/log/kept_files.h"
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"
@@ -289,16 +290,40 @@ class Inspector {
 
   Status find_gaps() {
     // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
-    if (const auto& epochs = log_.epochs.entries(); !epochs.empty()) {
-      note_gap(epochs.front().start_offset, *log_.segments.front());
-    }
+    const auto& epochs = log_.epochs.entries();
+    int64_t end = log_.segments.front()->base_offset();
+    if (!epochs.empty()) end = std::min(end, epochs.front().start_offset);
     size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
-    for (size_t i = 0; i < last; ++i) {
-      if (log_.segments[i + 1]->base_offset() <= load_.log_start_offset) continue;
+    for (size_t i = 0; i <= last; ++i) {
+      if (i < last && log_.segments[i + 1]->base_offset() <= load_.log_start_offset) {
+        end = log_.segments[i + 1]->base_offset();
+        continue;
+      }
+      Result<bool> is_marker = note_gap_marker(*log_.segments[i]);
+      if (!is_marker) return std::unexpected(is_marker.error());
+      if (*is_marker) {
+        if (i == last) note_gap(end, found_.next_offset);
+        continue;
+      }
+      note_gap(end, log_.segments[i]->base_offset());
+      if (i == last) break;
       if (Status found = find_end(i); !found || found_.refusal) return found;
-      note_gap(ends_[i], *log_.segments[i + 1]);
+      end = ends_[i];
     }
     return {};
+  }
+
+  // Returns whether the segment holds only a gap marker.
+  Result<bool> note_gap_marker(Segment& segment) {
+    if (segment.size() != proto::kBatchHeaderSize) return false;
+    Result<FileFd> fd = segment.file();
+    if (!fd) return std::unexpected(fd.error());
+    HeaderReader headers(log_.files, *fd, 0, segment.size());
+    const ReadStep step = headers.next();
+    if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+    if (step != ReadStep::kBatch || !is_gap_marker(headers.header())) return false;
+    found_.gap_markers.push_back({segment.base_offset(), headers.header().next_offset()});
+    return true;
   }
 
   // Sets ends_[index]. The offset index leads there, unless it is wrong or the file has been shortened.
@@ -319,10 +344,11 @@ class Inspector {
   }
 
   // Pelton's compaction and replication leave their gaps inside segments, unless the offsets would not fit.
-  void note_gap(int64_t end_before, const Segment& next) {
-    OffsetRange gap{std::max(end_before, load_.log_start_offset), next.base_offset()};
-    if (gap.begin >= gap.end || log_.files.exists(next.path(kAcceptedGapSuffix))) return;
-    if (log_.config.compact_policy) {
+  void note_gap(int64_t end_before, int64_t next_base) {
+    OffsetRange gap{std::max(end_before, load_.log_start_offset), next_base};
+    if (gap.begin >= gap.end || log_.files.exists(log_.path(segment_file_name(next_base, kAcceptedGapSuffix)))) return;
+    const bool has_marker = !found_.gap_markers.empty() && found_.gap_markers.back().end > gap.begin;
+    if (log_.config.compact_policy && !has_marker) {
       bool left_index = log_.files.exists(log_.path(segment_file_name(end_before, kOffsetIndexSuffix)));
       bool was_emptied = log_.files.exists(log_.path(segment_file_name(end_before, kLogSuffix)));
       bool inherited = log_.home != nullptr && log_.home->inherited && (!left_index || was_emptied);

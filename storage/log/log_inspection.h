@@ -39,6 +39,7 @@ struct Inspection {
   int64_t next_offset = 0;
   std::vector<size_t> reindex;                      // Segments before recover_from that need new indexes.
   std::vector<OffsetRange> gaps;                    // The segments with these offsets are missing.
+  std::vector<OffsetRange> gap_markers;             // These segments hold only a gap marker.
   std::vector<std::pair<size_t, uint64_t>> padded;  // Closed segments that end in zeros, and their sizes without those.
 };
 

@@ -148,7 +148,8 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   std::shared_ptr<SegmentRenames> renames;
 
   // --- log_compaction.cc ---
-  std::optional<CompactionPlan> plan_compaction(int64_t now_ms, const LogPosition& stable);
+  std::optional<CompactionPlan> plan_compaction(int64_t now_ms, const LogPosition& stable,
+                                                std::span<const OffsetRange> gaps);
   Status find_aborted_behind(int64_t end, std::vector<AbortedTransaction>& aborted);
   Status put_in_place(int64_t base_offset, uint64_t size);
   // Call for the marker of a transaction that began in an earlier segment than tail().

@@ -3,6 +3,7 @@
 #include <limits>
 #include <optional>
 
+#include "storage/format/placeholders.h"
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
@@ -26,13 +27,21 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
   } else if (gap + batch.last_offset_delta() > std::numeric_limits<int32_t>::max()) {
     return proto::ErrorCode::kCorruptMessage;
   }
+  const bool is_marker = is_gap_marker(batch);
+  if (is_marker) {
+    if (!log.may_roll()) return proto::ErrorCode::kKafkaStorageError;
+    if (log.tail().size() > 0) log.start_roll();
+    log.journal.direct_until = batch.next_offset();  // A repair replaces the segment, so no journal entry may name it.
+  }
   if (gap > 0) {
     // An epoch in which this replica led without a record must not claim the gap.
     log.epochs.truncate_from_end(log.next_offset);
     // A journal entry has consecutive offsets that continue the segment.
     log.journal.direct_until = batch.next_offset();
   }
-  return log.queue_batch(batch, AppendOrigin::kClient, now_ms);
+  const proto::ErrorCode error = log.queue_batch(batch, AppendOrigin::kClient, now_ms);
+  if (is_marker && error == proto::ErrorCode::kNone) log.start_roll();
+  return error;
 }
 
 }  // namespace
@@ -44,9 +53,12 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
   proto::BatchIterator each(batches);
   while (const std::optional<proto::BatchView> batch = each.next()) {
     if (batch->partition_leader_epoch() > max_leader_epoch) return result;
+    const bool is_marker = is_gap_marker(*batch);
+    if (result.ends_in_gap && !is_marker) return result;
     result.error = append_replicated_batch(*parts_, *batch, now_ms);
     if (result.error != proto::ErrorCode::kNone) return result;
     result.bytes = each.position();
+    result.ends_in_gap = is_marker;
   }
   if (each.error()) {
     const bool old_format = each.error() == proto::BatchError::kOldMagic;

@@ -27,7 +27,13 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
     if (log.epochs.truncate_from_end(log.next_offset)) log.epochs_unsaved = true;
     return;
   }
-  std::erase_if(findings_.gaps, [&](const OffsetRange& gap) { return restart || gap.end >= offset; });
+  std::vector<OffsetRange>& markers = findings_.gap_markers;
+  std::erase_if(markers, [&](const OffsetRange& marker) { return restart || marker.end > offset; });
+  // The log ends after its last remaining batch, so only a marker keeps a gap at the end.
+  for (OffsetRange& gap : findings_.gaps) {
+    if (restart || gap.end >= offset) gap.end = markers.empty() ? gap.begin : markers.back().end;
+  }
+  std::erase_if(findings_.gaps, [](const OffsetRange& gap) { return gap.end <= gap.begin; });
   ++log.truncations;
   log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep});
 }

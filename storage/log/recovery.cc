@@ -41,7 +41,7 @@ class Loader {
     if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
     if (Loaded settled = settle(); !settled) return settled;
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
-    if (Status noted = note_findings(std::move(found->gaps)); !noted) return failed(noted.error());
+    if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
     for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
     return {};
@@ -309,6 +309,11 @@ class Loader {
   // then delete their copies of those records.
   Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
     if (gaps.empty()) return {};
+    // A gap marker has to stay alone in its segment.
+    if (gaps.back().end > parts_.active().base_offset()) {
+      if (Status finished = parts_.active().finish(); !finished) return failed(finished.error());
+      if (Loaded created = start_empty(gaps.back().end); !created) return created;
+    }
     if (gaps.front().begin < oldest_base()) {
       if (Loaded created = start_empty(gaps.front().begin); !created) return created;
       parts_.segments.back()->set_name_durable();  // Without the file, the next load finds the same gap.
@@ -325,14 +330,15 @@ class Loader {
   }
 
   // An adoption counts for one load, because the copy may be outdated at a later one.
-  Status note_findings(std::vector<OffsetRange> gaps) {
+  Status note_findings(const Inspection& found) {
     if (options_.findings == nullptr || !parts_.config.replicated) return {};
     bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
     if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
       return removed;
     }
     LoadFindings& findings = *options_.findings;
-    findings.gaps = std::move(gaps);
+    findings.gaps = found.gaps;
+    findings.gap_markers = found.gap_markers;
     findings.adopted = findings.adopted || has_marker || accept_loss_;
     // A recovery or a journal replay may have written to the segment.
     if (parts_.config.compact_policy && options_.clean) {

@@ -245,6 +245,47 @@ void empty_replica_does_not_copy_a_gap(Script& s) {
   s.require_log(kLetters);
 }
 
+// Ends with broker 2 as a new copy of broker 1, which lacks a segment, while the complete broker 3 is down.
+int64_t copy_a_gap(Script& s, const char* policy) {
+  fill_segments(s, {{"min.insync.replicas", "1"}, {"cleanup.policy", policy}});
+  shut_down_all(s);
+  const auto base = static_cast<int64_t>(2 * s.world.below(3));
+  s.remove_segment(1, s.route, base);
+  s.machine(2).disk.wipe();
+  restart(s, {2, 1});
+  s.run_for(4 * kHandoverNs);
+  s.await_isr({1, 2});
+  s.require(s.stored(2).size() == kLetters.size() - 2, "the new replica has copied what the leader has");
+  return base;
+}
+
+void copied_gap_is_repaired(Script& s) {
+  const int64_t base = copy_a_gap(s, s.world.chance(0.3) ? "compact" : "delete");
+  s.commit("i");
+  if (s.world.chance(0.5)) {
+    s.crash(2, CrashKind::kPowerLoss);
+    restart(s, {2});
+  }
+  s.require(s.replica(2, s.route)->log().gap_from(0) == storage::OffsetRange{base, base + 2}, "the gap is known");
+  restart(s, {3});
+  s.await("every replica to have every segment",
+          [&] { return std::ranges::all_of(kBrokerIds, [&](int32_t id) { return s.stored(id) == "abcdefghi"; }); });
+  s.require_log("abcdefghi");
+}
+
+void accepted_gap_is_not_copied(Script& s) {
+  const int64_t base = copy_a_gap(s, "delete");
+  const std::string directory = s.replica(2, s.route)->log().directory();
+  for (int32_t id : {1, 2}) s.shut_down(id);
+  CHECK(s.machine(2)
+            .disk.open(fmt::format("{}/{:020}.accepted-gap", directory, base + 2), OpenMode::kCreate)
+            .has_value());
+  s.machine(1).disk.wipe();
+  restart(s, {2, 1});
+  s.await_isr({1, 2});
+  for (int32_t id : {1, 2}) s.require(!s.replica(id, s.route)->log().gap_from(0), "an accepted gap is no damage");
+}
+
 void restart_ends_eligibility_of_a_refill(Script& s) {
   fill_segments(s, {{"min.insync.replicas", "3"}});
   s.shut_down(2);
@@ -344,6 +385,40 @@ void missed_tombstone(Script& s) {
   s.await("the old files to be deleted", [&] { return strays(s, 3) == 0; });
 }
 
+// A new replica copies a key, and is then throttled while the key is deleted and its tombstone expires.
+void slow_copy_misses_no_tombstone(Script& s) {
+  create_compacted(s, "1000");
+  for (char letter = '!'; letter < 'a'; ++letter) s.commit({&letter, 1});
+  const auto set_rate = [&](const char* rate) {
+    s.controller.configure(ConfigOwner::kBroker, "3", {{"follower.replication.throttled.rate", rate}});
+  };
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"follower.replication.throttled.replicas", "*"}});
+  set_rate("300");
+  s.shut_down(3);
+  s.machine(3).disk.wipe();
+  restart(s, {3});
+  s.await("the first segment", [&] { return s.replica(3, s.route) != nullptr && s.stored(3).contains('a'); });
+  delete_key(s, "a");
+  write_until_compacted(s, kHandoverNs);
+  const auto forgot_key = [&](int32_t id) {
+    return std::ranges::none_of(stored_records(s, id, s.route),
+                                [](const auto& entry) { return entry.second.key == "a"; });
+  };
+  s.require(!has(s.state().isr, 3) && forgot_key(2), "the copy outlasts the tombstone");
+  s.require(!forgot_key(1) && strays(s, 3) == 0, "the leader keeps the tombstone, and the copy goes on");
+  const uint64_t interruption = s.world.below(3);
+  if (interruption == 1) s.move_leader(2);
+  if (interruption == 2) {
+    s.shut_down(3);
+    s.move_leader(2);
+    restart(s, {3});
+  }
+  set_rate("100000000");
+  compare_replicas(s);
+  write_until_compacted(s, kHandoverNs);
+  s.require(std::ranges::all_of(kBrokerIds, forgot_key), "every replica removes the key in the end");
+}
+
 // Neither a short absence with compaction nor a long one of the whole cluster is a reason for a refill.
 void needless_refills(Script& s) {
   create_compacted(s, "30000");
@@ -381,11 +456,14 @@ constexpr DirectedCase kDiskCases[] = {
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
     {"missing_segment", missing_segment},
     {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},
+    {"copied_gap_is_repaired", copied_gap_is_repaired},
+    {"accepted_gap_is_not_copied", accepted_gap_is_not_copied},
     {"restart_ends_eligibility_of_a_refill", restart_ends_eligibility_of_a_refill},
     {"different_segments_missing", different_segments_missing},
     {"segment_missing_everywhere", segment_missing_everywhere},
     {"retention_is_no_damage", retention_is_no_damage},
     {"missed_tombstone", missed_tombstone},
+    {"slow_copy_misses_no_tombstone", slow_copy_misses_no_tombstone},
     {"needless_refills", needless_refills},
 };
 

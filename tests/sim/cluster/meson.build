@@ -57,11 +57,14 @@ foreach name : [
   'failed_sync',
   'missing_segment',
   'empty_replica_does_not_copy_a_gap',
+  'copied_gap_is_repaired',
+  'accepted_gap_is_not_copied',
   'restart_ends_eligibility_of_a_refill',
   'different_segments_missing',
   'segment_missing_everywhere',
   'retention_is_no_damage',
   'missed_tombstone',
+  'slow_copy_misses_no_tombstone',
   'needless_refills',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []

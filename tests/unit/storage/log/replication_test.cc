@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/records/batch_header.h"
+#include "storage/format/placeholders.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/harness.h"
 
@@ -190,6 +191,22 @@ TEST_F(Replication, FollowersReachTheEndOfALogThatEndsInAGap) {
   h_.append({}, 2);
   h_.settle();
   EXPECT_EQ(follow(2), (Spans{{9, 9, 2}}));
+}
+
+TEST_F(Replication, GapMarkersStayAGapThroughACrashAndATruncation) {
+  fill(2);
+  std::vector<uint8_t> marker;
+  append_placeholders(0, 5, LeaderEpochs(), marker, PlaceholderKind::kGapMarker);
+  EXPECT_TRUE(replicate(2, 1, rest_of_gap_marker(proto::BatchView(marker), 2)).ends_in_gap);
+  EXPECT_TRUE(replicate(5, 2, marker).ends_in_gap);
+  EXPECT_FALSE(replicate(10, 2).ends_in_gap);
+  h_.settle();
+  expect_end_after_crash(11);
+  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 10}));
+  EXPECT_EQ(follow(3), (Spans{{3, 4, 1}, {5, 9, 2}, {10, 10, 2}}));
+  h_.log->truncate(5);
+  h_.run_truncation();
+  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 5}));
 }
 
 TEST_F(Replication, AnOutdatedEpochFileIsRebuiltAfterACleanShutdown) {
