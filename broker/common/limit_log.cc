@@ -28,8 +28,9 @@ std::string_view explanation_of(Limit limit) {
       return "too many batches wait for decompression or compression; the client will retry, and fewer requests in "
              "flight avoid the error";
     case Limit::kStalledBatches:
-      return "batches that wait for a disk, a recovery or a transaction coordinator hold the receive buffers, and "
-             "this one would wait too; the client will retry, check the partition's disk and the other brokers";
+      return "batches that wait for a disk, a recovery or a transaction coordinator hold the receive buffers or the "
+             "request memory, and this one would wait too; the client will retry, check the partition's disk and the "
+             "other brokers";
     case Limit::kCoordinatorQueue:
       return "10000 requests already wait for its partition of the internal topic; the client will retry, check "
              "the latency of the disk";

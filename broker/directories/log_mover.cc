@@ -107,7 +107,7 @@ void LogMover::stop() {
 
 void LogMover::end(ReplicaKey key) {
   if (current_ == key) end_turn();
-  here_.partitions->file_users().moving.keys.erase(key);
+  here_.partitions->file_users().moving.erase(key);
   moves_.erase(key);
 }
 
@@ -170,7 +170,7 @@ void LogMover::check_progress() {
 
 void LogMover::begin_turn(ReplicaKey key) {
   current_ = key;
-  here_.partitions->file_users().moving.keys.insert(key);
+  here_.partitions->file_users().moving.insert(key);
   here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
 }
 

@@ -118,7 +118,7 @@ void Compactor::begin_next() {
     // Finishing a swap frees space, and retention waits for it.
     if (!plan || (partition->log().home()->short_of_space() && !plan->unfinished_swap)) continue;
     const ReplicaKey key{partition_.first, partition_.second};
-    if (here_.partitions->file_users().moving == key) continue;
+    if (here_.partitions->file_users().moving.contains(key)) continue;
     here_.partitions->file_users().compacting.insert(key);
     log_generation_ = partition->log_generation();
     truncations_ = partition->log().truncations();

@@ -89,15 +89,10 @@ class PartitionSet final : private PartitionOwner {
   storage::LogRemoval& removal() { return removal_; }
   // Hands over the unfinished copies that load() has found, including those of other shards.
   std::vector<storage::FutureLog> take_future_logs() { return std::exchange(future_logs_, {}); }
-  // The logs whose copy has begun. The object compares equal to each of their keys.
-  struct MovingLogs {
-    bool operator==(const ReplicaKey& key) const { return keys.contains(key); }
-    std::set<ReplicaKey> keys;
-  };
   // A move and a compaction of one log wait for each other. The removal of a log's files waits for its switch.
   struct FileUsers {
     std::multiset<ReplicaKey> compacting;  // There is at most one for each log directory.
-    MovingLogs moving;
+    std::set<ReplicaKey> moving;
     const Partition* switching = nullptr;
   };
   FileUsers& file_users() { return file_users_; }

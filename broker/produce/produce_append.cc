@@ -67,7 +67,9 @@ bool disk_is_stalled(BrokerShard& here, const storage::Log& log) {
 // A batch needs its frame until it is written. It must not wait for a stalled log in the overdraft of the receive pool.
 bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partition) {
   if (slot.pressure == BufferPressure::kNone) return false;
-  const bool stalled = here.produce->stalled_logs().sample(partition, here.shard.loop().now_ns());
+  StalledLogs& logs = here.produce->stalled_logs();
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  const bool stalled = logs.sample(partition, now_ns) || logs.sample_unprepared(*here.partitions, partition, now_ns);
   if (slot.pressure != BufferPressure::kOverdrawn) return false;
   if (!stalled && !disk_is_stalled(here, partition.log())) return false;
   log_limit(Limit::kStalledBatches, partition.id().directory_name());

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "broker/partition/partition.h"
+#include "broker/partition/partition_set.h"
 
 namespace pelton::broker {
 
@@ -27,6 +27,20 @@ class StalledLogs {
     return now_ns - known.since_ns >= kStalledNs;
   }
 
+  // Returns whether the batch would wait for its log to be opened, created or read, on a disk that has kept another log
+  // waiting like that for too long.
+  bool sample_unprepared(PartitionSet& partitions, Partition& partition, uint64_t now_ns) {
+    if (!is_being_prepared(partition) && partition.log().ready_for_append()) return false;
+    Unprepared& oldest = unprepared_[partition.log().home()];
+    Partition* other = partitions.find(oldest.key.topic_id, oldest.key.index);
+    if (other == nullptr || !is_being_prepared(*other)) {
+      oldest = {{partition.topic_id(), partition.id().partition}, now_ns};
+      return false;
+    }
+    // A long recovery of one log does not show that reads hang.
+    return now_ns - oldest.since_ns >= kStalledNs && (is_being_prepared(partition) || other->warming());
+  }
+
  private:
   static constexpr size_t kMaxSamples = 16 * 1024;
 
@@ -35,6 +49,17 @@ class StalledLogs {
     uint64_t since_ns;
   };
 
+  struct Unprepared {
+    ReplicaKey key;
+    uint64_t since_ns = 0;
+  };
+
+  static bool is_being_prepared(Partition& partition) {
+    const storage::Log& log = partition.log();
+    return log.unopened() || (!log.failed() && (partition.warming() || !log.has_files()));
+  }
+
+  boost::unordered_flat_map<const storage::LogDir*, Unprepared> unprepared_;
   // The keys are only compared, so they may outlive their partitions.
   boost::unordered_flat_map<const Partition*, Sample> samples_;
 };

@@ -17,26 +17,30 @@ _PARTITIONS_PER_TOPIC = 1000
 
 
 @contextlib.contextmanager
-def _started_with_held_load(broker, partition):
-    """Starts the killed broker. The load of the partition ends only after the block."""
-    with open(broker.data_dir / partition / f"{0:020}.log", "rb") as segment:
-        fcntl.fcntl(segment, fcntl.F_SETSIG, signal.SIGURG)  # The default signal, SIGIO, would end this process.
-        try:
-            fcntl.fcntl(segment, fcntl.F_SETLEASE, fcntl.F_WRLCK)
-        except OSError as problem:
-            raise Impossible(f"the file system has no leases: {problem}") from None
+def _started_with_held_load(broker, *partitions):
+    """Starts the killed broker. The loads of the partitions end only after the block."""
+    with contextlib.ExitStack() as stack:
+        segments = [stack.enter_context(open(broker.data_dir / name / f"{0:020}.log", "rb")) for name in partitions]
+        for segment in segments:
+            fcntl.fcntl(segment, fcntl.F_SETSIG, signal.SIGURG)  # The default signal, SIGIO, would end this process.
+            try:
+                fcntl.fcntl(segment, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            except OSError as problem:
+                raise Impossible(f"the file system has no leases: {problem}") from None
         broker.start()
-        await_that(lambda: fcntl.fcntl(segment, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "the load has not begun")
+        await_that(
+            lambda: any(fcntl.fcntl(each, fcntl.F_GETLEASE) != fcntl.F_WRLCK for each in segments), "no load has begun"
+        )
         yield
 
 
-def _killed_broker(context, overrides=None):
-    """Returns a killed broker and the id of its topic, whose 2 partitions hold 1 record each."""
+def _killed_broker(context, overrides=None, partitions=2):
+    """Returns a killed broker and the id of its topic, whose partitions hold 1 record each."""
     broker = context.measured({"pelton.shards": 1} | (overrides or {}))
     with Connection(broker.port) as connection:
         # A synced topic could have journal entries, for which the startup itself would open the segment.
-        topic_id = connection.create_topic("t", 2, {"flush.messages": 1000})
-        for partition in (0, 1):
+        topic_id = connection.create_topic("t", partitions, {"flush.messages": 1000})
+        for partition in range(partitions):
             expect_equal(connection.produce(topic_id, partition, _RECORD)["ErrorCode"], 0, "Produce")
     broker.kill9()
     return broker, topic_id

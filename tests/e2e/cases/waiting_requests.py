@@ -78,6 +78,20 @@ def unopened_log(context):
 
 
 @case(brokers=_PELTON)
+def many_unopened_logs(context):
+    """Each producer has a log of its own that does not open."""
+    broker, _ = _killed_broker(context, _SMALL, partitions=_PRODUCERS + 1)
+    batch = kafka_codec.batch([(None, _VALUE)])
+    with contextlib.ExitStack() as stack:
+        with _started_with_held_load(broker, *(f"t-{number}" for number in range(_PRODUCERS))):
+            _expect_served(broker, "t", partition=_PRODUCERS)
+            futures = stack.enter_context(_producers(broker, lambda number: [_request("t", batch, [number])]))
+            await_that(lambda: any(each.done() for each in futures), "no batch is refused")
+            _expect_served(broker, "t", partition=_PRODUCERS)
+        expect_equal(_errors(futures), {0, _TIMED_OUT}, "errors")
+
+
+@case(brokers=_PELTON)
 def many_logs_on_a_hung_disk(context):
     """Each producer has a partition of its own, so no batch finds an earlier one waiting for its log."""
     batch = kafka_codec.batch([(None, _VALUE)])
