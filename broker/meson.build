@@ -1,44 +1,22 @@
-broker_folders = [
-  'common',
-  'config',
-  'acl',
-  'metadata',
-  'security',
-  'shard',
-  'request',
-  'auth',
-  'sasl',
-  'oauth',
-  'quota',
-  'peer',
-  'partition',
-  'isr',
-  'follower',
-  'net',
-  'listener',
-  'forward',
-  'controller',
-  'maintenance',
-  'directories',
-  'cluster',
-  'coordinator',
-  'transaction',
-  'produce',
-  'fetch',
-  'assignor',
-  'consumer_group',
-  'group',
-  'handlers',
-  'service',
-  'metrics',
-  'status',
-  'server',
-]
+broker_folders = {
+  'core' : ['common', 'config', 'acl', 'metadata', 'shard', 'request'],
+  'security' : ['tls', 'auth', 'sasl', 'oauth', 'quota'],
+  'network' : ['peer', 'net', 'listener'],
+  'replica' : ['partition', 'isr', 'follower', 'directories', 'maintenance'],
+  'control' : ['publication', 'forward', 'controller', 'cluster'],
+  'data' : ['produce', 'fetch'],
+  'coordinator' : ['runtime', 'transaction', 'assignor', 'consumer', 'group'],
+  'api' : ['services', 'data', 'group', 'transaction', 'admin', 'dispatch'],
+  'monitoring' : ['metrics', 'status'],
+  'server' : ['startup', 'service', 'main'],
+}
 broker_sources = []
-foreach folder : broker_folders
-  subdir(folder)
-  unit = folder_units ? custom_target(input : sources, output : 'broker_' + folder + '.cc', kwargs : unit_of) : sources
-  broker_sources += unit
+foreach area, folders : broker_folders
+  foreach folder : folders
+    subdir(area / folder)
+    name = area + '_' + folder + '.cc'
+    broker_sources += folder_units ? custom_target(input : sources, output : name, kwargs : unit_of) : sources
+  endforeach
 endforeach
 # libcurl is loaded with dlopen, so only its headers are a dependency.
 curl_headers = dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true)
@@ -49,7 +27,7 @@ broker_lib = static_library(
   dependencies : [storage_dep, client_net_dep, dependency('re2'), dependency('nlohmann_json'), curl_headers],
   # ccache has to see the headers inside the precompiled one, or it returns stale objects after one of them changes.
   cpp_args : compiler.get_supported_arguments('-fpch-deps'),
-  cpp_pch : folder_units ? 'server/precompiled.h' : [],
+  cpp_pch : folder_units ? 'server/main/precompiled.h' : [],
 )
 broker_dep = declare_dependency(link_with : broker_lib, dependencies : [storage_dep, client_net_dep])
 
@@ -66,7 +44,7 @@ endif
 # Read once, at the start: optimising it would take longer than any other file does.
 command_line_lib = static_library(
   'command_line',
-  'service/command_line.cc',
+  'server/service/command_line.cc',
   include_directories : root_include,
   override_options : ['optimization=0'],
   dependencies : [base_dep, dependency('CLI11')],
@@ -81,7 +59,7 @@ version_lib = static_library(
   vcs_tag(
     command : import('fs').exists(meson.project_source_root() / '.git') ? describe_commit : ['false'],
     fallback : 'unknown',
-    input : 'service/version.cc.in',
+    input : 'server/service/version.cc.in',
     output : 'version.cc',
   ),
   cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
@@ -90,7 +68,7 @@ version_lib = static_library(
 
 broker_program = executable(
   'pelton',
-  'server/main.cc',
+  'server/main/main.cc',
   cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
   link_args : broker_link_args,
   link_with : [command_line_lib, version_lib],

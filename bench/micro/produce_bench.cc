@@ -7,7 +7,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include "broker/produce/prepare.h"
+#include "broker/data/produce/prepare.h"
 #include "proto/records/batch_builder.h"
 
 namespace pelton::broker {

@@ -7,8 +7,8 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
+#include "client/call/queries.h"
 #include "client/config/property_reader.h"
-#include "client/consumer/queries.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_topics.h"
 

@@ -8,7 +8,7 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
-#include "client/consumer/queries.h"
+#include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/create_acls.h"
 #include "proto/messages/delete_acls.h"

@@ -6,7 +6,7 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
-#include "client/consumer/queries.h"
+#include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/describe_configs.h"
 #include "proto/messages/incremental_alter_configs.h"

@@ -5,8 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "client/call/caller.h"
 #include "client/config/client_config.h"
-#include "client/consumer/caller.h"
 
 namespace pelton::client::detail {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "client/admin/admin_core.h"
+#include "client/call/queries.h"
 #include "client/config/errors.h"
-#include "client/consumer/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/consumer_group_describe.h"
 #include "proto/messages/consumer_protocol.h"

@@ -3,8 +3,8 @@
 
 #include <string_view>
 
+#include "client/call/queries.h"
 #include "client/config/errors.h"
-#include "client/consumer/queries.h"
 #include "pelton/error.h"
 
 namespace pelton::client::detail {

@@ -5,7 +5,7 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
-#include "client/consumer/queries.h"
+#include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/alter_user_scram_credentials.h"
 #include "proto/messages/describe_user_scram_credentials.h"

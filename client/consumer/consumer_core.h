@@ -11,13 +11,13 @@
 #include <thread>
 #include <vector>
 
+#include "client/call/caller.h"
+#include "client/call/queries.h"
 #include "client/consumer/assignment.h"
-#include "client/consumer/caller.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetcher.h"
 #include "client/consumer/group_state.h"
 #include "client/consumer/membership.h"
-#include "client/consumer/queries.h"
 #include "client/consumer/record_reader.h"
 #include "client/runtime/runtime.h"
 #include "pelton/consumer.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "client/consumer/queries.h"
+#include "client/call/queries.h"
 
 namespace pelton::client::detail {
 

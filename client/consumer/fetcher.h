@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/call/caller.h"
 #include "client/consumer/assignment.h"
-#include "client/consumer/caller.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetch_session.h"
 #include "client/consumer/membership.h"

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "client/call/queries.h"
 #include "client/config/errors.h"
 #include "client/consumer/fetcher.h"
-#include "client/consumer/queries.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::client::detail {

@@ -1,8 +1,8 @@
 // The part of the Fetcher that finds start offsets, with OffsetFetch and ListOffsets.
 #include <algorithm>
 
+#include "client/call/queries.h"
 #include "client/consumer/fetcher.h"
-#include "client/consumer/queries.h"
 
 namespace pelton::client::detail {
 

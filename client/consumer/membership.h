@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "client/call/caller.h"
+#include "client/call/queries.h"
 #include "client/consumer/assignment.h"
-#include "client/consumer/caller.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/group_state.h"
-#include "client/consumer/queries.h"
 #include "proto/messages/consumer_group_heartbeat.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/timer_wheel.h"

@@ -1,6 +1,5 @@
 sources = files(
   'assignment.cc',
-  'caller.cc',
   'consumer.cc',
   'consumer_config.cc',
   'consumer_core.cc',
@@ -10,6 +9,5 @@ sources = files(
   'fetcher_fetches.cc',
   'fetcher_lookups.cc',
   'membership.cc',
-  'queries.cc',
   'record_reader.cc',
 )

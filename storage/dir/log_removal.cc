@@ -8,7 +8,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/journal_replay.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 

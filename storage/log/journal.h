@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "reactor/core/loop.h"
+#include "storage/journal/journal_ring.h"
 #include "storage/log/disk_congestion.h"
-#include "storage/log/journal_ring.h"
 #include "storage/log/log.h"
 
 namespace pelton::storage {

@@ -11,9 +11,9 @@
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/kept_files.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/recovery.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 namespace {

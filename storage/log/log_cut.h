@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "storage/format/durable_marks.h"
-#include "storage/log/kept_files.h"
 #include "storage/log/loaded_log.h"
 #include "storage/log/log_truncation.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 

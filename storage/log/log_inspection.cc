@@ -13,9 +13,9 @@
 
 #include "reactor/base/log.h"
 #include "storage/format/placeholders.h"
-#include "storage/log/kept_files.h"
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 namespace {

@@ -3,10 +3,10 @@
 
 #include "reactor/base/log.h"
 #include "storage/format/transaction_index.h"
-#include "storage/log/kept_files.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 

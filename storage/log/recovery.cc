@@ -7,13 +7,13 @@
 
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/journal_replay.h"
-#include "storage/log/kept_files.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_inspection.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/segment_scan.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/kept_files.h"
 #include "storage/segment/segment_rewrite.h"
 
 namespace pelton::storage {

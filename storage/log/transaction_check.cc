@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "reactor/base/log.h"
-#include "storage/log/kept_files.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 namespace {

@@ -1,5 +1,6 @@
 sources = files(
   'descriptor_cache.cc',
+  'kept_files.cc',
   'read_windows.cc',
   'segment.cc',
   'segment_indexes.cc',

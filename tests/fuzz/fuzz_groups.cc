@@ -5,9 +5,9 @@
 #include <optional>
 #include <vector>
 
-#include "broker/group/group_coordinator.h"
-#include "broker/group/group_records.h"
-#include "broker/metadata/replay.h"
+#include "broker/coordinator/group/group_coordinator.h"
+#include "broker/coordinator/group/group_records.h"
+#include "broker/core/metadata/replay.h"
 #include "reactor/base/check.h"
 #include "storage/log/log.h"
 

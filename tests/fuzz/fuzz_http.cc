@@ -1,5 +1,5 @@
 // What comes to the metrics port: a request's head, in pieces. Once its end is there, more bytes change nothing.
-#include "broker/status/http_message.h"
+#include "broker/monitoring/status/http_message.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "broker/oauth/initial_response.h"
-#include "broker/oauth/jwt.h"
+#include "broker/security/oauth/initial_response.h"
+#include "broker/security/oauth/jwt.h"
 #include "proto/sasl/base64.h"
 #include "proto/sasl/jaas.h"
 #include "proto/sasl/plain.h"

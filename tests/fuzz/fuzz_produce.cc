@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "broker/produce/prepare.h"
+#include "broker/data/produce/prepare.h"
 #include "proto/records/batch.h"
 #include "reactor/base/check.h"
 

@@ -4,9 +4,9 @@
 #include <array>
 #include <utility>
 
-#include "broker/config/load_config.h"
-#include "broker/fetch/fetch_session.h"
-#include "broker/shard/broker_shard.h"
+#include "broker/core/config/load_config.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/fetch_session.h"
 #include "reactor/base/check.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"

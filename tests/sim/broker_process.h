@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/server/server.h"
+#include "broker/server/main/server.h"
 #include "reactor/tls/tls_context.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_io.h"

@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/shard/broker_shard.h"
+#include "broker/core/shard/broker_shard.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/fetch.h"
 #include "tests/sim/broker_process.h"

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/config/config_value.h"
-#include "broker/config/providers.h"
+#include "broker/core/config/config_value.h"
+#include "broker/core/config/providers.h"
 #include "client/config/client_config.h"
 #include "reactor/base/nearest_name.h"
 #include "tools/cli/terminal.h"

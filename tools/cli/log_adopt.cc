@@ -8,7 +8,7 @@
 #include <thread>
 #include <tuple>
 
-#include "broker/metadata/member_file.h"
+#include "broker/core/metadata/member_file.h"
 #include "reactor/base/printable.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"

@@ -1,8 +1,8 @@
 #include "tools/cli/log_catalog.h"
 
-#include "broker/metadata/metadata_files.h"
-#include "broker/metadata/registrant.h"
-#include "broker/metadata/replay.h"
+#include "broker/core/metadata/metadata_files.h"
+#include "broker/core/metadata/registrant.h"
+#include "broker/core/metadata/replay.h"
 
 namespace pelton::cli::logs {
 

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "broker/metadata/member_file.h"
+#include "broker/core/metadata/member_file.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/format/checkpoint.h"

@@ -11,7 +11,7 @@
 
 #include "reactor/base/uuid.h"
 #include "storage/file/open_file.h"
-#include "storage/log/journal_restore.h"
+#include "storage/journal/journal_restore.h"
 #include "tools/cli/log_catalog.h"
 #include "tools/cli/log_plan.h"
 

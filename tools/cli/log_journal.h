@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <span>
 
-#include "storage/log/journal_restore.h"
+#include "storage/journal/journal_restore.h"
 #include "tools/cli/log_plan.h"
 
 namespace pelton::cli::logs {

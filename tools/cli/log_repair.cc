@@ -14,7 +14,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
-#include "storage/log/journal_replay.h"
+#include "storage/journal/journal_replay.h"
 #include "tools/cli/log_backup.h"
 #include "tools/cli/log_indexes.h"
 #include "tools/cli/terminal.h"

@@ -8,7 +8,7 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/format/placeholders.h"
-#include "storage/log/kept_files.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::cli::logs {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/service/version.h"
+#include "broker/server/service/version.h"
 #include "tools/cli/command.h"
 #include "tools/cli/log_commands.h"
 #include "tools/cli/terminal.h"

@@ -64,7 +64,7 @@ def host_headers(context):
 def headers_and_invalid_requests(context):
     """The embedded files are the sources, every response has the protective headers, and mistakes are explained."""
     broker = context.measured()
-    files = {f"/status/{file.name}": file.read_bytes() for file in (_ROOT / "broker/status/page").iterdir()}
+    files = {f"/status/{file.name}": file.read_bytes() for file in (_ROOT / "broker/monitoring/status/page").iterdir()}
     for path in ["/", "/api/overview", "/api/topics?limit=0", *files]:
         _, headers, body = status.request(broker, path, {"Origin": "http://foreign.example"} | _BROWSER)
         expect(headers["Content-Security-Policy"].startswith("default-src 'none';"), f"{path}: {headers}")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Holds the tables of broker/config against the key definitions in Apache Kafka's jars.
+"""Holds the tables of broker/core/config against the key definitions in Apache Kafka's jars.
 
 Compared: which keys there are; their type, default, valid values, importance, update mode and synonyms; which of
 the texts in `texts` each key takes, and how it writes them; which of the property files in `blocks` are taken.

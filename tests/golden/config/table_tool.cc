@@ -1,4 +1,4 @@
-// Tells what the tables of broker/config know, in the form of ConfigKeys.java, for agreement.py to compare.
+// Tells what the tables of broker/core/config know, in the form of ConfigKeys.java, for agreement.py to compare.
 
 #include <cstdio>
 #include <fstream>
@@ -9,11 +9,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "broker/config/client_metrics_keys.h"
-#include "broker/config/group_keys.h"
-#include "broker/config/keys.h"
-#include "broker/config/load_config.h"
-#include "broker/config/topic_keys.h"
+#include "broker/core/config/client_metrics_keys.h"
+#include "broker/core/config/group_keys.h"
+#include "broker/core/config/keys.h"
+#include "broker/core/config/load_config.h"
+#include "broker/core/config/topic_keys.h"
 
 namespace pelton::broker {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <openssl/pem.h>
 
-#include "broker/security/principal_mapping.h"
+#include "broker/security/tls/principal_mapping.h"
 #include "reactor/tls/subject_name.h"
 #include "reactor/tls/tls_objects.h"
 

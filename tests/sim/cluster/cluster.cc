@@ -6,9 +6,9 @@
 #include <cstdlib>
 #include <tuple>
 
-#include "broker/config/load_config.h"
-#include "broker/partition/partition_set.h"
-#include "broker/partition/replica.h"
+#include "broker/core/config/load_config.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
 
 namespace pelton::sim {

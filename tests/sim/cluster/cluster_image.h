@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/metadata/metadata_record.h"
+#include "broker/core/metadata/metadata_record.h"
 #include "proto/messages/metadata_records.h"
 #include "tests/sim/cluster/partition_rules.h"
 

@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "broker/metadata/well_known.h"
+#include "broker/core/metadata/well_known.h"
 #include "proto/messages/api_versions.h"
 
 namespace pelton::sim {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/partition/replica.h"
+#include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "broker/partition/replica.h"
+#include "broker/replica/partition/replica.h"
 
 namespace pelton::sim {
 

@@ -7,7 +7,7 @@
 #include <functional>
 #include <vector>
 
-#include "broker/metadata/metadata_record.h"
+#include "broker/core/metadata/metadata_record.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/fetch_snapshot.h"
 #include "tests/sim/world/world.h"

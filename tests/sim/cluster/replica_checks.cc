@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/partition/partition.h"
+#include "broker/replica/partition/partition.h"
 #include "proto/records/batch.h"
 
 namespace pelton::sim {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "broker/partition/partition.h"
+#include "broker/replica/partition/partition.h"
 #include "tests/sim/cluster/replica_checks.h"
 
 namespace pelton::sim {

@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "broker/partition/partition.h"
-#include "broker/shard/broker_shard.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition.h"
 #include "tests/sim/client/committed_reader.h"
 #include "tests/sim/client/committer.h"
 #include "tests/sim/client/consumer.h"

@@ -15,8 +15,8 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/partition/partition_set.h"
-#include "broker/server/server.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/server/main/server.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/frame.h"
 #include "proto/messages/produce.h"

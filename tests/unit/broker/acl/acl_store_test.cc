@@ -1,4 +1,4 @@
-#include "broker/acl/acl_store.h"
+#include "broker/core/acl/acl_store.h"
 
 #include <gtest/gtest.h>
 
@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/acl/acl_scan.h"
-#include "broker/acl/host_key.h"
+#include "broker/core/acl/acl_scan.h"
+#include "broker/core/acl/host_key.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::acl_store_test {

@@ -1,4 +1,4 @@
-#include "broker/assignor/assignor.h"
+#include "broker/coordinator/assignor/assignor.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "broker/auth/audit_log.h"
+#include "broker/security/auth/audit_log.h"
 #include "tests/support/test_io.h"
 
 namespace pelton::broker::audit_budget_test {

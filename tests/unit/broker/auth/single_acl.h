@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "broker/acl/acl_store.h"
+#include "broker/core/acl/acl_store.h"
 #include "proto/messages/metadata_records.h"
 #include "tests/unit/broker/served_broker.h"
 

@@ -1,4 +1,4 @@
-#include "broker/cluster/observed_log.h"
+#include "broker/control/cluster/observed_log.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/cluster/join_checks.h"
-#include "broker/metadata/changed_partitions.h"
+#include "broker/control/cluster/join_checks.h"
+#include "broker/core/metadata/changed_partitions.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::observed_log_test {

@@ -1,4 +1,4 @@
-#include "broker/common/notices.h"
+#include "broker/core/common/notices.h"
 
 #include <string>
 

@@ -1,4 +1,4 @@
-#include "broker/common/shutdown_progress.h"
+#include "broker/core/common/shutdown_progress.h"
 
 #include <gtest/gtest.h>
 

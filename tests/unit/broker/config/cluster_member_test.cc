@@ -1,4 +1,4 @@
-#include "broker/config/cluster_member.h"
+#include "broker/core/config/cluster_member.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "broker/config/describe.h"
-#include "broker/config/dynamic_config.h"
-#include "broker/config/load_config.h"
-#include "broker/config/topic_replication.h"
+#include "broker/core/config/describe.h"
+#include "broker/core/config/dynamic_config.h"
+#include "broker/core/config/load_config.h"
+#include "broker/core/config/topic_replication.h"
 
 namespace pelton::broker::cluster_member_test {
 namespace {

@@ -1,13 +1,13 @@
-#include "broker/config/describe.h"
+#include "broker/core/config/describe.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <gtest/gtest.h>
 
-#include "broker/config/dynamic_config.h"
-#include "broker/config/keys.h"
-#include "broker/config/load_config.h"
+#include "broker/core/config/dynamic_config.h"
+#include "broker/core/config/keys.h"
+#include "broker/core/config/load_config.h"
 
 namespace pelton::broker::config_describe_test {
 namespace {

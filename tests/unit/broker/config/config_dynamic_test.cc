@@ -1,12 +1,12 @@
-#include "broker/config/dynamic_config.h"
+#include "broker/core/config/dynamic_config.h"
 
 #include <utility>
 
 #include <gtest/gtest.h>
 
-#include "broker/config/client_metrics_keys.h"
-#include "broker/config/group_keys.h"
-#include "broker/config/load_config.h"
+#include "broker/core/config/client_metrics_keys.h"
+#include "broker/core/config/group_keys.h"
+#include "broker/core/config/load_config.h"
 
 namespace pelton::broker::config_dynamic_test {
 namespace {

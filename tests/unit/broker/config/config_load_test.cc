@@ -1,4 +1,4 @@
-#include "broker/config/load_config.h"
+#include "broker/core/config/load_config.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -8,11 +8,11 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "broker/config/direct_listeners.h"
-#include "broker/config/dynamic_listeners.h"
-#include "broker/config/keys.h"
-#include "broker/config/log_dir_paths.h"
-#include "broker/config/ssl_texts.h"
+#include "broker/core/config/direct_listeners.h"
+#include "broker/core/config/dynamic_listeners.h"
+#include "broker/core/config/keys.h"
+#include "broker/core/config/log_dir_paths.h"
+#include "broker/core/config/ssl_texts.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker::config_load_test {

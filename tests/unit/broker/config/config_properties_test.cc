@@ -1,4 +1,4 @@
-#include "broker/config/properties.h"
+#include "broker/core/config/properties.h"
 
 #include <gtest/gtest.h>
 

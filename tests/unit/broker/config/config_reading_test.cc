@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/config/dynamic_config.h"
-#include "broker/config/load_config.h"
+#include "broker/core/config/dynamic_config.h"
+#include "broker/core/config/load_config.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker::config_reading_test {

@@ -1,10 +1,10 @@
-#include "broker/config/topic_keys.h"
+#include "broker/core/config/topic_keys.h"
 
 #include <algorithm>
 
 #include <gtest/gtest.h>
 
-#include "broker/config/keys.h"
+#include "broker/core/config/keys.h"
 
 namespace pelton::broker::config_topic_test {
 namespace {

@@ -1,11 +1,11 @@
-#include "broker/config/resources.h"
+#include "broker/core/config/resources.h"
 
 #include <gtest/gtest.h>
 
 #include <cstddef>
 #include <optional>
 
-#include "broker/config/broker_config.h"
+#include "broker/core/config/broker_config.h"
 
 namespace pelton::broker {
 namespace {

@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "broker/consumer_group/consumer_groups.h"
-#include "broker/coordinator/coordinator_partition.h"
-#include "broker/metadata/metadata_record.h"
-#include "broker/metadata/replay.h"
+#include "broker/coordinator/consumer/consumer_groups.h"
+#include "broker/coordinator/runtime/coordinator_partition.h"
+#include "broker/core/metadata/metadata_record.h"
+#include "broker/core/metadata/replay.h"
 #include "proto/messages/metadata_records.h"
 #include "tests/unit/broker/coordinator/fakes.h"
 

@@ -1,4 +1,4 @@
-#include "broker/consumer_group/metadata_hash.h"
+#include "broker/coordinator/consumer/metadata_hash.h"
 #include "proto/messages/consumer_group_records.h"
 #include "tests/unit/broker/consumer_group/fixture.h"
 

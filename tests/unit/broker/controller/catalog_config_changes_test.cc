@@ -1,4 +1,4 @@
-#include "broker/controller/config_changes.h"
+#include "broker/control/controller/config_changes.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -1,12 +1,12 @@
 // What a snapshot says, held against the state it was made from and against one that Apache Kafka wrote.
-#include "broker/controller/snapshot_records.h"
+#include "broker/control/controller/snapshot_records.h"
 
 #include <algorithm>
 #include <fstream>
 
 #include <gtest/gtest.h>
 
-#include "broker/metadata/snapshot_file.h"
+#include "broker/core/metadata/snapshot_file.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"

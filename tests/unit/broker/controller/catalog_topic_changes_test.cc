@@ -1,8 +1,8 @@
-#include "broker/controller/topic_changes.h"
+#include "broker/control/controller/topic_changes.h"
 
 #include <gtest/gtest.h>
 
-#include "broker/controller/internal_topics.h"
+#include "broker/control/controller/internal_topics.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::catalog_topic_changes_test {

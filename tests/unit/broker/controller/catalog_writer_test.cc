@@ -1,6 +1,6 @@
 // The catalog's writer in a whole broker of three shards, on the poll backend and real files; the test
 // turns all loops.
-#include "broker/controller/writer.h"
+#include "broker/control/controller/writer.h"
 
 #include <filesystem>
 #include <fstream>
@@ -11,11 +11,11 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/controller/metadata_log.h"
-#include "broker/controller/registration.h"
-#include "broker/controller/topic_changes.h"
-#include "broker/partition/partition_set.h"
-#include "broker/server/server.h"
+#include "broker/control/controller/metadata_log.h"
+#include "broker/control/controller/registration.h"
+#include "broker/control/controller/topic_changes.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/server/main/server.h"
 #include "tests/support/test_io.h"
 #include "tests/unit/reactor/temp_dir.h"
 

@@ -1,9 +1,9 @@
-#include "broker/controller/feature_change.h"
+#include "broker/control/controller/feature_change.h"
 
 #include <gtest/gtest.h>
 
-#include "broker/config/features.h"
-#include "broker/controller/registration.h"
+#include "broker/control/controller/registration.h"
+#include "broker/core/config/features.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::feature_change_test {

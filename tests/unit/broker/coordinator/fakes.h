@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/coordinator_partition.h"
+#include "broker/coordinator/runtime/coordinator_partition.h"
 #include "proto/records/batch.h"
 #include "storage/producer/producer_state.h"
 

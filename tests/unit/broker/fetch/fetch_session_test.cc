@@ -1,4 +1,4 @@
-#include "broker/fetch/fetch_session.h"
+#include "broker/data/fetch/fetch_session.h"
 
 #include <vector>
 

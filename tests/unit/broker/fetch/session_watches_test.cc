@@ -1,12 +1,12 @@
 // A fetch in a large session visits only the partitions that have changed, and responds as if it had visited them all.
-#include "broker/fetch/session_watches.h"
+#include "broker/data/fetch/session_watches.h"
 
 #include <deque>
 #include <random>
 #include <string>
 #include <vector>
 
-#include "broker/acl/acl.h"
+#include "broker/core/acl/acl.h"
 #include "proto/messages/alter_client_quotas.h"
 #include "proto/messages/create_acls.h"
 #include "proto/messages/delete_acls.h"

@@ -5,7 +5,7 @@
 
 #include <poll.h>
 
-#include "broker/partition/watch_turns.h"
+#include "broker/replica/partition/watch_turns.h"
 #include "proto/messages/delete_topics.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/produce.h"

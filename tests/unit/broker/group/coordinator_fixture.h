@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "broker/coordinator/coordinator_partition.h"
-#include "broker/group/group_coordinator.h"
-#include "broker/metadata/replay.h"
+#include "broker/coordinator/group/group_coordinator.h"
+#include "broker/coordinator/runtime/coordinator_partition.h"
+#include "broker/core/metadata/replay.h"
 #include "proto/records/batch.h"
 #include "tests/unit/broker/coordinator/fakes.h"
 

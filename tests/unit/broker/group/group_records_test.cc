@@ -1,7 +1,7 @@
 // The bytes of records, and what of foreign logs is understood.
-#include "broker/group/group_records.h"
+#include "broker/coordinator/group/group_records.h"
 
-#include "broker/coordinator/java_string.h"
+#include "broker/coordinator/runtime/java_string.h"
 #include "proto/messages/offset_records.h"
 #include "tests/unit/broker/group/group_fixture.h"
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/controller/topic_changes.h"
+#include "broker/control/controller/topic_changes.h"
 #include "proto/messages/consumer_protocol.h"
 #include "tests/unit/broker/group/group_fixture.h"
 

@@ -1,6 +1,6 @@
 // The clock behind the replication throttles.
 
-#include "broker/isr/replication_throttle.h"
+#include "broker/replica/isr/replication_throttle.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/metadata/replay.h"
+#include "broker/core/metadata/replay.h"
 
 #include <algorithm>
 #include <fstream>
@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/controller/internal_topics.h"
-#include "broker/metadata/placement.h"
+#include "broker/control/controller/internal_topics.h"
+#include "broker/core/metadata/placement.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"

@@ -1,4 +1,4 @@
-#include "broker/metadata/kept_metadata.h"
+#include "broker/core/metadata/kept_metadata.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/metadata/persistent_map.h"
+#include "broker/core/metadata/persistent_map.h"
 
 #include <gtest/gtest.h>
 

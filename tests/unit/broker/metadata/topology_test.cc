@@ -1,9 +1,9 @@
-#include "broker/metadata/topology.h"
+#include "broker/core/metadata/topology.h"
 
 #include <gtest/gtest.h>
 
-#include "broker/metadata/replay.h"
-#include "broker/request/request.h"
+#include "broker/core/metadata/replay.h"
+#include "broker/core/request/request.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::topology_test {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/metrics/metric_text.h"
+#include "broker/monitoring/metrics/metric_text.h"
 
 namespace pelton::broker::label_values_test {
 namespace {

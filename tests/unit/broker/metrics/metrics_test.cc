@@ -3,12 +3,12 @@
 
 #include <gtest/gtest.h>
 
-#include "broker/common/request_metrics.h"
-#include "broker/common/response_errors.h"
-#include "broker/metrics/metric_text.h"
-#include "broker/metrics/metrics_page.h"
-#include "broker/metrics/process_stats.h"
-#include "broker/status/http_message.h"
+#include "broker/core/common/request_metrics.h"
+#include "broker/core/common/response_errors.h"
+#include "broker/monitoring/metrics/metric_text.h"
+#include "broker/monitoring/metrics/metrics_page.h"
+#include "broker/monitoring/metrics/process_stats.h"
+#include "broker/monitoring/status/http_message.h"
 #include "proto/messages/fetch.h"
 #include "reactor/base/latency.h"
 

@@ -1,4 +1,4 @@
-#include "broker/net/tls_connections.h"
+#include "broker/network/net/tls_connections.h"
 
 #include <gtest/gtest.h>
 #include <openssl/err.h>

@@ -1,5 +1,5 @@
 // The parts of the SASL state machine that depend on time or on shards. The clock moves only when a test moves it.
-#include "broker/net/connection_set.h"
+#include "broker/network/net/connection_set.h"
 #include "proto/messages/list_offsets.h"
 #include "proto/messages/sasl_authenticate.h"
 #include "proto/messages/sasl_handshake.h"

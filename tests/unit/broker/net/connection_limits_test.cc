@@ -1,11 +1,11 @@
 // A whole broker whose limits are asked by real connections; what a client cannot see is looked at between turns.
 
-#include "broker/net/connection_limits.h"
+#include "broker/network/net/connection_limits.h"
 
 #include <sys/resource.h>
 
-#include "broker/net/connection_set.h"
-#include "broker/request/request_memory.h"
+#include "broker/core/request/request_memory.h"
+#include "broker/network/net/connection_set.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace pelton::broker::connection_limits_test {

@@ -1,6 +1,6 @@
 // A connection whose requests all go to one other shard moves there.
-#include "broker/group/group_lookup.h"
-#include "broker/net/connection_set.h"
+#include "broker/coordinator/group/group_lookup.h"
+#include "broker/network/net/connection_set.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/heartbeat.h"

@@ -1,6 +1,6 @@
 // How long connections have to wait so that their rate stays below a limit.
 
-#include "broker/net/connection_rate.h"
+#include "broker/network/net/connection_rate.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Frames out of a byte stream that arrives in pieces of any size, over real sockets.
 
-#include "broker/net/frame_reader.h"
+#include "broker/network/net/frame_reader.h"
 
 #include <algorithm>
 #include <random>

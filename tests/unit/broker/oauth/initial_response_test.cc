@@ -1,4 +1,4 @@
-#include "broker/oauth/initial_response.h"
+#include "broker/security/oauth/initial_response.h"
 
 #include <gtest/gtest.h>
 

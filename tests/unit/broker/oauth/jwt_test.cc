@@ -1,4 +1,4 @@
-#include "broker/oauth/jwt.h"
+#include "broker/security/oauth/jwt.h"
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>

@@ -1,4 +1,4 @@
-#include "broker/oauth/key_source.h"
+#include "broker/security/oauth/key_source.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // The leader's rules for the high watermark and for ISR changes.
 
-#include "broker/partition/isr_state.h"
+#include "broker/replica/partition/isr_state.h"
 
 #include <gtest/gtest.h>
 

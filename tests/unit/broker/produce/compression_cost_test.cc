@@ -1,4 +1,4 @@
-#include "broker/produce/compression_cost.h"
+#include "broker/data/produce/compression_cost.h"
 
 #include <gtest/gtest.h>
 

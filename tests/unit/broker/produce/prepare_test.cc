@@ -1,4 +1,4 @@
-#include "broker/produce/prepare.h"
+#include "broker/data/produce/prepare.h"
 
 #include <gtest/gtest.h>
 #include <time.h>

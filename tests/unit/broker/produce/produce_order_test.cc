@@ -1,4 +1,4 @@
-#include "broker/produce/produce_order.h"
+#include "broker/data/produce/produce_order.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/produce/record_check.h"
+#include "broker/data/produce/record_check.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Tests how long a refused batch holds later ones back, with a clock that the test advances.
 
-#include "broker/produce/refused_batches.h"
+#include "broker/data/produce/refused_batches.h"
 
 #include <gtest/gtest.h>
 

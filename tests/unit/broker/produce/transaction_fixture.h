@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/transaction_channel.h"
-#include "broker/produce/produce_shard.h"
+#include "broker/core/shard/transaction_channel.h"
+#include "broker/data/produce/produce_shard.h"
 #include "storage/format/transaction_index.h"
 #include "tests/unit/broker/served_broker.h"
 

@@ -1,6 +1,6 @@
 // Tests the lookup and the measurement of quotas against a simulated clock.
 
-#include "broker/quota/client_meter.h"
+#include "broker/security/quota/client_meter.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "broker/quota/address_quotas.h"
+#include "broker/security/quota/address_quotas.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker::quota::client_meter_test {

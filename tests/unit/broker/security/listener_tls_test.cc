@@ -1,4 +1,4 @@
-#include "broker/security/listener_tls.h"
+#include "broker/security/tls/listener_tls.h"
 
 #include <fstream>
 
@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "broker/config/load_config.h"
-#include "broker/listener/tls_watch.h"
+#include "broker/core/config/load_config.h"
+#include "broker/network/listener/tls_watch.h"
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"
 

@@ -1,5 +1,5 @@
 // What Apache Kafka's own class says of the same rules: tests/golden/principals.
-#include "broker/security/principal_mapping.h"
+#include "broker/security/tls/principal_mapping.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

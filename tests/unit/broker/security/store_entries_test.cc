@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/config/config_layers.h"
-#include "broker/security/listener_tls.h"
+#include "broker/core/config/config_layers.h"
+#include "broker/security/tls/listener_tls.h"
 #include "reactor/tls/tls_session.h"
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/controller/writer.h"
-#include "broker/partition/partition_walk.h"
+#include "broker/control/controller/writer.h"
+#include "broker/replica/partition/partition_walk.h"
 #include "proto/messages/metadata.h"
 #include "tests/unit/broker/served_broker.h"
 

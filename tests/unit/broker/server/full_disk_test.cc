@@ -5,8 +5,8 @@
 #include <string_view>
 #include <thread>
 
-#include "broker/controller/registration.h"
-#include "broker/controller/writer.h"
+#include "broker/control/controller/registration.h"
+#include "broker/control/controller/writer.h"
 #include "proto/messages/delete_records.h"
 #include "proto/messages/delete_topics.h"
 #include "proto/messages/fetch.h"

@@ -1,5 +1,5 @@
 // The transactions that are open in a log at startup.
-#include "broker/server/transaction_recovery.h"
+#include "broker/server/main/transaction_recovery.h"
 
 #include "tests/unit/broker/produce/transaction_fixture.h"
 

@@ -1,7 +1,7 @@
 // The start of a whole broker after a crash.
 #include <filesystem>
 
-#include "broker/controller/writer.h"
+#include "broker/control/controller/writer.h"
 #include "proto/messages/metadata.h"
 #include "proto/messages/offset_for_leader_epoch.h"
 #include "tests/unit/broker/served_broker.h"

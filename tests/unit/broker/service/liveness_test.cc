@@ -1,4 +1,4 @@
-#include "broker/service/liveness.h"
+#include "broker/monitoring/metrics/liveness.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/service/systemd_notify.h"
+#include "broker/server/service/systemd_notify.h"
 
 #include <cstdlib>
 #include <string>

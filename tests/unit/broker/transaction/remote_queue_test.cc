@@ -1,4 +1,4 @@
-#include "broker/transaction/remote_queue.h"
+#include "broker/coordinator/transaction/remote_queue.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/transaction/remote_requests.h"
+#include "broker/coordinator/transaction/remote_requests.h"
 
 namespace pelton::broker::transaction::remote_queue_test {
 namespace {

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/coordinator_partition.h"
-#include "broker/transaction/transaction_coordinator.h"
+#include "broker/coordinator/runtime/coordinator_partition.h"
+#include "broker/coordinator/transaction/transaction_coordinator.h"
 #include "tests/unit/broker/coordinator/fakes.h"
 
 namespace pelton::broker::transaction {

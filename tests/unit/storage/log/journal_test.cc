@@ -12,8 +12,8 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/format/checkpoint.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/append_queue.h"
-#include "storage/log/journal_replay.h"
 #include "storage/segment/descriptor_cache.h"
 #include "tests/unit/storage/harness.h"
 

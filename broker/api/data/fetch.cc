@@ -1,0 +1,587 @@
+// Fetch: finds what the request (with its session) asks for, lets DelayedFetch read and wait, and
+// answers with file ranges.
+
+#include "proto/messages/fetch.h"
+
+#include <algorithm>
+#include <limits>
+#include <optional>
+#include <utility>
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "broker/api/services/handlers.h"
+#include "broker/core/metadata/leader_hints.h"
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/delayed_fetch.h"
+#include "broker/data/fetch/fetch_session.h"
+#include "broker/data/fetch/session_watches.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/security/auth/authorize.h"
+#include "broker/security/quota/connection_quota.h"
+
+namespace pelton::broker::fetch_api {
+namespace {
+
+using proto::ErrorCode;
+using proto::FetchRequest;
+using proto::FetchResponse;
+
+constexpr int16_t kFirstVersionWithTopicIds = 13;
+constexpr int16_t kFirstVersionWithRack = 11;
+// This is enough to decode a full fetch of about 100,000 partitions.
+constexpr size_t kReplicaDecodeBytes = size_t{8} << 20;
+constexpr int8_t kReadCommitted = 1;
+
+struct FetchState {
+  const FetchRequest* asked;
+  std::shared_ptr<FetchSession> session;  // null: sessionless
+  bool incremental = false;               // answer only what changed
+  int32_t replica = -1;                   // the broker that asks
+  ReadsTo reads_to = ReadsTo::kHighWatermark;
+  bool by_id = false;
+  bool may_replicate = false;  // The client is a replica and is authorized as one.
+  int64_t authorized_at = 0;   // The end offset of the catalog under which the slots were authorized.
+  // While another shard is looked for that has the session.
+  ShardId home = kNoShard;
+  std::shared_ptr<FetchSession> taken;
+  DelayedFetch* delayed = nullptr;
+  SessionWatches* watches = nullptr;  // It is null if the fetch visits every partition.
+};
+
+bool ends_session(const FetchRequest& asked) {
+  return asked.session_epoch == kFinalEpoch || asked.session_epoch == kInitialEpoch;
+}
+
+void refuse(FetchSlot& slot, ErrorCode error) {
+  slot.shard = kNoShard;
+  slot.error = error;
+}
+
+bool follows(const PartitionInfo& partition, int32_t broker) {
+  return broker != partition.leader && std::ranges::find(partition.replicas, broker) != partition.replicas.end();
+}
+
+// By name, a partition that was not found has no id.
+bool same_topic(const FetchState& fetch, const FetchSlot& a, const FetchSlot& b) {
+  return fetch.by_id ? a.topic_id == b.topic_id : a.topic == b.topic;
+}
+
+using FoundTopic = Result<const TopicInfo*, ErrorCode>;
+
+// The permission is checked first, so that the error does not reveal whether a forbidden topic exists.
+FoundTopic find_topic(BrokerShard& here, Request& request, const FetchState& fetch, const FetchSlot& slot) {
+  if (fetch.replica >= 0 && !fetch.may_replicate) return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  const TopicInfo* info = fetch.by_id ? here.catalog->find(slot.topic_id) : here.catalog->find(slot.topic);
+  if (fetch.by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
+  std::string_view name = fetch.by_id ? info->name : slot.topic;
+  if (fetch.replica < 0 && !authorize(request, Operation::kRead, ResourceType::kTopic, name))
+    return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  if (info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicOrPartition);
+  return info;
+}
+
+void locate(const BrokerShard& here, const FetchState& fetch, const FoundTopic& topic, FetchSlot& slot) {
+  if (!topic) return refuse(slot, topic.error());
+  const PartitionInfo* partition = (*topic)->partition(slot.index);
+  if (partition == nullptr) return refuse(slot, ErrorCode::kUnknownTopicOrPartition);
+  // In a cluster, the partition checks its followers.
+  if (fetch.replica >= 0 && here.isr == nullptr && !follows(*partition, fetch.replica))
+    return refuse(slot, ErrorCode::kNotLeaderOrFollower);
+  slot.topic_id = (*topic)->id;
+  slot.shard = partition->shard;
+}
+
+// Leaves in each slot the shard that owns it, or its error.
+void locate_all(BrokerShard& here, Request& request, const FetchState& fetch, std::span<FetchSlot*> slots) {
+  FoundTopic topic;
+  for (size_t i = 0; i < slots.size(); ++i) {
+    if (i == 0 || !same_topic(fetch, *slots[i - 1], *slots[i])) topic = find_topic(here, request, fetch, *slots[i]);
+    locate(here, fetch, topic, *slots[i]);
+  }
+}
+
+// Removes everything that was read from a slot.
+void withhold(FetchSlot& slot, ErrorCode error) {
+  refuse(slot, error);
+  slot.high_watermark = slot.last_stable_offset = slot.log_start_offset = -1;
+  slot.diverging = {};
+  slot.preferred_replica = -1;
+  slot.send_bytes = 0;
+}
+
+// A permission may have been revoked while the fetch waited. The records of a topic that was deleted meanwhile are
+// withheld too, because a topic id without a name cannot be authorized.
+void authorize_again(BrokerShard& here, Request& request, FetchState& fetch, std::span<FetchSlot*> slots) {
+  fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
+  FoundTopic topic;
+  const FetchSlot* checked = nullptr;
+  for (FetchSlot* each : slots) {
+    FetchSlot& slot = *each;
+    if (slot.shard == kNoShard) continue;
+    if (checked == nullptr || !same_topic(fetch, *checked, slot)) topic = find_topic(here, request, fetch, slot);
+    checked = &slot;
+    if (!topic && (topic.error() == ErrorCode::kTopicAuthorizationFailed || slot.error == ErrorCode::kNone))
+      withhold(slot, topic.error());
+  }
+}
+
+template <class SlotOrSessionPartition>
+void ask(const FetchRequest::FetchPartition& partition, SlotOrSessionPartition& cached) {
+  cached.fetch_offset = partition.fetch_offset;
+  cached.max_bytes = partition.partition_max_bytes;
+  cached.current_leader_epoch = partition.current_leader_epoch;
+  cached.last_fetched_epoch = partition.last_fetched_epoch;
+  cached.follower_log_start = partition.log_start_offset;
+  cached.follower_high_watermark = partition.high_watermark;
+}
+
+void update_session(FetchSession& session, const FetchRequest& asked) {
+  for (const auto& topic : asked.topics) {
+    for (const auto& partition : topic.partitions) {
+      if (auto* cached = session.find({topic.topic, topic.topic_id, partition.partition})) {
+        ask(partition, *cached);
+        session.changed(*cached);
+        continue;
+      }
+      SessionPartition added;
+      added.topic = topic.topic;
+      added.topic_id = topic.topic_id;
+      added.index = partition.partition;
+      ask(partition, added);
+      session.add(std::move(added));
+    }
+  }
+  for (const auto& topic : asked.forgotten_topics_data)
+    for (int32_t index : topic.partitions)
+      session.forget({topic.topic, topic.topic_id, index});
+}
+
+void refuse_session(Request& request, ErrorCode error) {
+  // The search for the session took time, for which request_percentage throttles the client.
+  if (request.quota != nullptr) (void)request.quota->admit_fetch(request.here(), request, 0);
+  FetchResponse response;
+  response.error_code = static_cast<int16_t>(error);
+  response.session_id = kNoSession;
+  request.respond(response);
+}
+
+// What the request's partitions are and take in a session; nothing when a name is longer than a topic's can be: it
+// finds nothing, and is not kept.
+struct SessionNeeds {
+  size_t partitions = 0;
+  size_t bytes = 0;
+};
+std::optional<SessionNeeds> session_needs(const FetchRequest& asked) {
+  SessionNeeds needs;
+  for (const auto& topic : asked.topics) {
+    if (!has_topic_length(topic.topic)) return std::nullopt;
+    needs.partitions += topic.partitions.size();
+    needs.bytes += topic.partitions.size() * session_partition_bytes(topic.topic);
+  }
+  return needs;
+}
+
+// Without one, when there is no room for it, the fetch goes on all the same.
+void begin_session(BrokerShard& here, FetchState& fetch) {
+  auto needs = session_needs(*fetch.asked);
+  if (!needs || needs->partitions == 0) return;
+  uint64_t now = here.shard.loop().now_ns();
+  fetch.session =
+      here.sessions->create(here.shard.io().random(), now, needs->partitions, needs->bytes, fetch.may_replicate);
+  if (fetch.session == nullptr) return;
+  fetch.session->uses_topic_ids = fetch.by_id;
+  update_session(*fetch.session, *fetch.asked);
+  if (!here.sessions->resized(*fetch.session)) fetch.session.reset();
+}
+
+// The session that the request means. False: it has been answered with an error.
+bool enter_session(BrokerShard& here, Request& request, FetchState& fetch) {
+  const FetchRequest& asked = *fetch.asked;
+  if (ends_session(asked)) {
+    if (asked.session_id != kNoSession) here.sessions->close(asked.session_id);
+    if (asked.session_epoch != kFinalEpoch) begin_session(here, fetch);
+    return true;
+  }
+  ErrorCode error = ErrorCode::kNone;
+  uint64_t now = here.shard.loop().now_ns();
+  fetch.session = here.sessions->resume(asked.session_id, asked.session_epoch, fetch.by_id, now, error);
+  if (fetch.session == nullptr) {
+    refuse_session(request, error);
+    return false;
+  }
+  fetch.incremental = true;
+  bool keepable = session_needs(asked).has_value();
+  if (keepable) update_session(*fetch.session, asked);
+  if (!keepable || !here.sessions->resized(*fetch.session)) {
+    // The client begins again, with a session of its real size if there is room, or without one.
+    here.sessions->close(asked.session_id);
+    refuse_session(request, ErrorCode::kFetchSessionIdNotFound);
+    return false;
+  }
+  if (fetch.session->size() == 0) {  // all forgotten: what it would keep is nothing
+    here.sessions->close(asked.session_id);
+    fetch.session.reset();
+    fetch.incremental = false;
+  }
+  return true;
+}
+
+std::span<FetchSlot> slots_of_session(Request& request, FetchSession& session) {
+  auto slots = request.make_states<FetchSlot>(session.size());
+  size_t next = 0;
+  std::string_view topic;
+  for (const SessionPartition& cached : session.partitions()) {
+    FetchSlot& slot = slots[next++];
+    if (cached.topic != topic) topic = request.arena().copy(cached.topic);
+    copy_to_slot(cached, slot);
+    slot.topic = topic;
+  }
+  return slots;
+}
+
+// Whether a partition that the client was told of is refused now (its topic has been deleted): news, with which nobody
+// waits. Told once, it is refused as any other that was never there.
+bool was_lost(const FetchSlot* slot) { return slot->shard == kNoShard && slot->told_high_watermark >= 0; }
+
+// Finds the slot of a partition that the request names again: the last naming counts, in the first's
+// place, as in Apache Kafka.
+class SlotsByPartition {
+ public:
+  explicit SlotsByPartition(std::span<FetchSlot> slots) : slots_(slots) {}
+
+  FetchSlot& slot_for(std::string_view topic, Uuid topic_id, int32_t index) {
+    if (used_ < kFew) {
+      for (size_t i = 0; i < used_; ++i) {
+        FetchSlot& slot = slots_[i];
+        if (slot.index == index && slot.topic_id == topic_id && slot.topic == topic) return slot;
+      }
+      return slots_[used_++];
+    }
+    if (places_.empty())
+      for (size_t i = 0; i < used_; ++i)
+        places_.emplace(Key{slots_[i].topic, slots_[i].topic_id, slots_[i].index}, i);
+    auto [place, added] = places_.try_emplace(Key{topic, topic_id, index}, used_);
+    if (added) ++used_;
+    return slots_[place->second];
+  }
+  std::span<FetchSlot> used() const { return slots_.first(used_); }
+
+ private:
+  // Up to here a walk is cheaper than a table, and needs no memory.
+  static constexpr size_t kFew = 32;
+  using Key = FetchSession::Key;
+
+  std::span<FetchSlot> slots_;
+  size_t used_ = 0;
+  boost::unordered_flat_map<Key, size_t, FetchSession::KeyHash> places_;
+};
+
+std::span<FetchSlot> slots_of_request(Request& request, const FetchRequest& asked) {
+  size_t count = 0;
+  for (const auto& topic : asked.topics) count += topic.partitions.size();
+  SlotsByPartition slots(request.make_states<FetchSlot>(count));
+  for (const auto& topic : asked.topics) {
+    for (const auto& partition : topic.partitions) {
+      FetchSlot& slot = slots.slot_for(topic.topic, topic.topic_id, partition.partition);
+      slot.topic = topic.topic;
+      slot.topic_id = topic.topic_id;
+      slot.index = partition.partition;
+      ask(partition, slot);
+    }
+  }
+  return slots.used();
+}
+
+// Returns the slots that the fetch starts with, each with its shard or its error.
+std::span<FetchSlot*> make_slots(BrokerShard& here, Request& request, FetchState& fetch) {
+  if (fetch.incremental) fetch.watches = here.sessions->watches_of(fetch.session, here.shard.count());
+  if (fetch.watches != nullptr) {
+    int64_t replica_epoch = fetch.asked->replica_state.replica_epoch;
+    fetch.watches->begin_fetch(request, {fetch.reads_to, fetch.replica, fetch.may_replicate, replica_epoch});
+    locate_all(here, request, fetch, fetch.watches->slots());
+    fetch.watches->assign_watches();
+    return fetch.watches->slots();
+  }
+  auto all = fetch.session != nullptr ? slots_of_session(request, *fetch.session)
+                                      : slots_of_request(request, *fetch.asked);
+  auto slots = request.arena().array<FetchSlot*>(all.size());
+  for (size_t i = 0; i < all.size(); ++i) slots[i] = &all[i];
+  locate_all(here, request, fetch, slots);
+  return slots;
+}
+
+// An incremental answer names only the partitions of which there is news.
+bool is_told(const FetchState& fetch, const FetchSlot& slot) {
+  return !fetch.incremental || slot.send_bytes > 0 || slot.is_urgent() ||
+         slot.told_high_watermark != slot.high_watermark || slot.told_log_start_offset != slot.log_start_offset;
+}
+
+void note_told(FetchState& fetch, const FetchSlot& slot) {
+  if (fetch.session == nullptr) return;
+  FetchSession::Key key{slot.topic, fetch.by_id ? slot.topic_id : Uuid{}, slot.index};
+  SessionPartition* cached = fetch.session->find(key);
+  if (cached == nullptr) return;
+  // A follower ignores the offsets that come with a diverging epoch.
+  bool adopted = slot.error == ErrorCode::kNone && (fetch.replica < 0 || slot.diverging.leader_epoch < 0);
+  cached->high_watermark = adopted ? slot.high_watermark : -1;
+  cached->log_start_offset = adopted ? slot.log_start_offset : -1;
+  if (slot.send_bytes > 0 && fetch.incremental) fetch.session->move_to_end(key);
+}
+
+std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request,
+                                                                  const FetchSlot& slot) {
+  if (slot.send_bytes == 0) return {};
+  auto told = request.arena().array<FetchResponse::AbortedTransaction>(slot.aborted.size());
+  for (size_t i = 0; i < told.size(); ++i) {
+    told[i].producer_id = proto::ProducerId(slot.aborted[i].producer_id);
+    told[i].first_offset = slot.aborted[i].first_offset;
+  }
+  return told;
+}
+
+void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, FetchResponse::PartitionData& data) {
+  data.partition_index = slot.index;
+  data.error_code = static_cast<int16_t>(slot.error);
+  data.high_watermark = slot.high_watermark;
+  data.last_stable_offset = slot.last_stable_offset;
+  data.log_start_offset = slot.log_start_offset;
+  data.diverging_epoch = {slot.diverging.leader_epoch, slot.diverging.end_offset};
+  data.preferred_read_replica = proto::BrokerId(slot.preferred_replica);
+  // An empty list where nothing is aborted and where the partition was refused; null, "not looked up", in
+  // every other case: Apache Kafka's choice.
+  bool looked_up = fetch.reads_to == ReadsTo::kLastStable && slot.error == ErrorCode::kNone;
+  if (slot.shard != kNoShard && !looked_up) data.aborted_transactions = std::nullopt;
+  if (looked_up) data.aborted_transactions = aborted_transactions(request, slot);
+  if (slot.send_bytes == 0) {
+    // Zero bytes, not null: librdkafka sees no end of a partition otherwise.
+    data.records = proto::Records::of({});
+    return;
+  }
+  auto& ranges = request.reply().ranges();
+  data.records =
+      proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
+  ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
+}
+
+// The answer's topics: consecutive partitions of one topic share an entry, as in Apache Kafka.
+class AnswerTopics {
+ public:
+  AnswerTopics(const BrokerShard& here, Request& request, const FetchState& fetch, size_t partitions)
+      : here_(here),
+        request_(request),
+        fetch_(fetch),
+        hints_(*here.catalog, request.connection(), here.config),
+        topics_(request.arena().array<FetchResponse::FetchableTopicResponse>(partitions)),
+        data_(request.arena().array<FetchResponse::PartitionData>(partitions)) {}
+
+  void add(const FetchSlot& slot) {
+    fill(request_, fetch_, slot, data_[told_]);
+    if (slot.error != ErrorCode::kNone) add_hint(slot, data_[told_]);
+    if (last_ == nullptr || !same_topic(fetch_, *last_, slot)) {
+      // The name of a watched slot may be destroyed with the watches, before the response is encoded.
+      topics_[topic_count_].topic = fetch_.watches != nullptr ? request_.arena().copy(slot.topic) : slot.topic;
+      topics_[topic_count_].topic_id = slot.topic_id;
+      topics_[topic_count_].partitions = data_.subspan(told_, 0);
+      ++topic_count_;
+    }
+    auto& partitions = topics_[topic_count_ - 1].partitions;
+    partitions = {partitions.data(), partitions.size() + 1};
+    ++told_;
+    last_ = &slot;
+  }
+  std::span<FetchResponse::FetchableTopicResponse> topics() const {
+    return topics_.first(topic_count_);
+  }
+  std::span<FetchResponse::NodeEndpoint> endpoints() const {
+    return hints_.endpoints<FetchResponse::NodeEndpoint>(request_.arena());
+  }
+
+ private:
+  void add_hint(const FetchSlot& slot, FetchResponse::PartitionData& data) {
+    bool moved = slot.error == ErrorCode::kNotLeaderOrFollower && here_.config.cluster.enabled;
+    if (!moved && slot.error != ErrorCode::kFencedLeaderEpoch) return;
+    const TopicInfo* topic = here_.catalog->find(slot.topic_id);
+    if (topic != nullptr) hints_.add(*topic->partition(slot.index), data.current_leader);
+  }
+
+  const BrokerShard& here_;
+  Request& request_;
+  const FetchState& fetch_;
+  LeaderHints hints_;
+  std::span<FetchResponse::FetchableTopicResponse> topics_;
+  std::span<FetchResponse::PartitionData> data_;
+  size_t topic_count_ = 0, told_ = 0;
+  const FetchSlot* last_ = nullptr;
+};
+
+// Charges the records to the client's quota, and returns whether they may be sent.
+bool admit(BrokerShard& here, Request& request, std::span<FetchSlot*> slots) {
+  uint64_t bytes = 0;
+  for (const FetchSlot* slot : slots) bytes += slot->send_bytes;
+  return request.quota->admit_fetch(here, request, bytes);
+}
+
+// As in Apache Kafka, the response has no partitions, and a throttled full fetch creates no session.
+void respond_throttled(BrokerShard& here, Request& request, const FetchState& fetch) {
+  if (fetch.watches != nullptr) here.sessions->end_fetch(*fetch.watches);
+  if (fetch.session != nullptr && !fetch.incremental) here.sessions->close(fetch.session->id);
+  FetchResponse response;
+  response.session_id = fetch.incremental ? fetch.session->id : kNoSession;
+  request.uses_session(response.session_id);
+  request.respond(response);
+}
+
+// The response's limit may have cut a slice that another shard has read. Its records then count in proportion.
+void count_sent(BrokerShard& here, const FetchState& fetch, const FetchSlot& slot) {
+  if (slot.send_bytes == 0) return;
+  if (fetch.replica >= 0 && here.isr != nullptr) {
+    here.isr->counters().replication_bytes_out += slot.send_bytes;
+    if (slot.throttle == FetchSlot::Throttle::kNone) return;
+    return ReplicationThrottle(here, ReplicationThrottle::Kind::kLeader).record(slot.send_bytes);
+  }
+  bool cut = slot.send_bytes < slot.slice.length;
+  uint64_t records = cut ? slot.records * slot.send_bytes / slot.slice.length : slot.records;
+  here.partitions->count_sent(slot.topic_id, slot.send_bytes, records);
+}
+
+void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
+  auto& fetch = *static_cast<FetchState*>(request.state);
+  std::span<FetchSlot*> slots = op.slots();
+  if (here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at) {
+    if (fetch.watches != nullptr) slots = fetch.watches->add_unauthorized(request);
+    authorize_again(here, request, fetch, slots);
+  }
+  if (request.quota != nullptr && !admit(here, request, slots)) return respond_throttled(here, request, fetch);
+  size_t count = 0;
+  for (const FetchSlot* slot : slots) count += is_told(fetch, *slot) ? 1 : 0;
+  AnswerTopics topics(here, request, fetch, count);
+  // What was read first, then what was refused, each in request order.
+  for (bool refused : {false, true}) {
+    for (const FetchSlot* slot : slots) {
+      if ((slot->shard == kNoShard) != refused || !is_told(fetch, *slot)) continue;
+      note_told(fetch, *slot);
+      topics.add(*slot);
+      count_sent(here, fetch, *slot);
+    }
+  }
+  if (fetch.watches != nullptr) here.sessions->end_fetch(*fetch.watches);
+  FetchResponse response;
+  response.responses = topics.topics();
+  response.session_id = fetch.session != nullptr ? fetch.session->id : kNoSession;
+  request.uses_session(response.session_id);
+  response.node_endpoints = topics.endpoints();
+  request.respond(response);
+}
+
+FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked) {
+  auto& fetch = request.make_state<FetchState>();
+  request.state = &fetch;
+  fetch.asked = &asked;
+  fetch.by_id = request.version() >= kFirstVersionWithTopicIds;
+  // A replica reads past the high watermark: for brokers only (CVE-2018-1288).
+  fetch.replica = std::max(asked.replica_id.value, asked.replica_state.replica_id.value);
+  if (asked.isolation_level == kReadCommitted) fetch.reads_to = ReadsTo::kLastStable;
+  if (fetch.replica >= 0) fetch.reads_to = ReadsTo::kLogEnd;
+  fetch.may_replicate = fetch.replica >= 0 && authorize_broker(request);
+  if (fetch.may_replicate && request.quota != nullptr) std::exchange(request.quota, nullptr)->exempt();
+  fetch.authorized_at = here.catalog->end_offset();
+  fetch.home = here.shard.id();
+  return fetch;
+}
+
+// The session was entered; the answer comes when there is enough, or after `most_wait_ms`.
+void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
+  auto& fetch = *static_cast<FetchState*>(request.state);
+  const FetchRequest* asked = fetch.asked;
+  auto slots = make_slots(here, request, fetch);
+  DelayedFetch::Limits limits;
+  // A client that has gone is not always noticed (its pipeline may be full): nobody waits longer than an
+  // idle connection lives.
+  limits.max_wait_ms = std::min(asked->max_wait_ms, most_wait_ms);
+  if (here.config.connections_max_idle_ms > 0)
+    limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
+  if (fetch.incremental && std::ranges::any_of(slots, was_lost)) limits.max_wait_ms = 0;
+  limits.max_bytes = std::min(asked->max_bytes, here.config.fetch_max_bytes);
+  if (request.quota != nullptr) limits.max_bytes = request.quota->limit_fetch(here, request, limits.max_bytes);
+  limits.min_bytes = std::min(asked->min_bytes, limits.max_bytes);
+  limits.reads_to = fetch.reads_to;
+  limits.behind_others = !Connection::of(request).is_next(request);
+  limits.reader = &Connection::of(request);
+  limits.leader_only = fetch.replica >= 0 || request.version() < kFirstVersionWithRack;
+  limits.follower = fetch.replica;
+  limits.follower_epoch = asked->replica_state.replica_epoch;
+  if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
+  fetch.delayed = &request.make_state<DelayedFetch>(here, request, limits, &respond);
+  fetch.delayed->start(slots, fetch.watches);
+}
+
+void resume(BrokerShard& here, Request& request, std::shared_ptr<FetchSession> session, bool incremental) {
+  auto* asked = request.decode<FetchRequest>();
+  if (asked == nullptr) return;
+  FetchState& fetch = begin(here, request, *asked);
+  fetch.session = std::move(session);
+  fetch.incremental = incremental;
+  read_and_wait(here, request, 0);
+}
+
+void shelve(BrokerShard& here, Request& request) {
+  auto& fetch = *static_cast<FetchState*>(request.state);
+  if (fetch.replica >= 0 || !ShelvedFetch::takes(request)) return;
+  if (auto wait = fetch.delayed->take_wait())
+    ShelvedFetch::shelve(here, request, *wait, fetch.session, fetch.incremental, &resume);
+}
+
+void read(BrokerShard& here, Request& request) {
+  auto& fetch = *static_cast<FetchState*>(request.state);
+  if (!enter_session(here, request, fetch)) return;
+  request.set_shelve(&shelve);
+  read_and_wait(here, request, std::numeric_limits<int32_t>::max());
+}
+
+ShardId next_of(BrokerShard& here) {
+  return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count());
+}
+
+// From shard to shard until one has the session, and home with it. A client that comes back by another connection
+// ends its old session so, before it waits for its eviction.
+void look_for_session(BrokerShard& here, Request& request) {
+  auto& fetch = *static_cast<FetchState*>(request.state);
+  if (here.shard.id() == fetch.home) {
+    here.sessions->put(std::move(fetch.taken), here.shard.loop().now_ns());
+    return read(here, request);
+  }
+  int32_t id = fetch.asked->session_id;
+  if (!ends_session(*fetch.asked)) fetch.taken = here.sessions->take(id);
+  bool found = fetch.taken != nullptr || (ends_session(*fetch.asked) && here.sessions->close(id));
+  request.hop(found ? fetch.home : next_of(here), &look_for_session);
+}
+
+// Produce requests that wait for followers may hold all request memory. Only decoding shows whether a fetch comes from
+// a follower, so every fetch on their listener may overdraw the budget, up to twice its size.
+void allow_overdraft(BrokerShard& here, Request& request) {
+  const RequestMemory& memory = here.connections->memory();
+  size_t needed = std::min(proto::Arena::limit_for(request.body().size()), kReplicaDecodeBytes);
+  if (memory.left() >= needed || memory.used_bytes() >= 2 * memory.limit_bytes()) return;
+  if (request.connection().listener != here.config.inter_broker_listener) return;
+  request.arena().set_limit(request.arena().reserved() + needed);
+}
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  if (here.config.cluster.enabled) allow_overdraft(here, request);
+  auto* asked = request.decode<FetchRequest>();
+  if (asked == nullptr) return;
+  begin(here, request, *asked);
+  // Who ends its session goes: a fetch of its own that still waits in front of this would only keep it.
+  if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) Connection::of(request).end_waits();
+  bool elsewhere = asked->session_id != kNoSession && !here.sessions->contains(asked->session_id);
+  if (elsewhere && here.shard.count() > 1) return request.hop(next_of(here), &look_for_session);
+  read(here, request);
+}
+
+}  // namespace pelton::broker::fetch_api

@@ -1,0 +1,102 @@
+// OffsetForLeaderEpoch: where a leader epoch ended, so that a client can find out that its log diverged.
+
+#include "proto/messages/offset_for_leader_epoch.h"
+
+#include "broker/api/services/handlers.h"
+#include "broker/api/services/topic_permission.h"
+#include "broker/core/request/fan_out.h"
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/leader_check.h"
+#include "broker/replica/partition/partition_set.h"
+
+namespace pelton::broker::offset_for_leader_epoch_api {
+namespace {
+
+using proto::ErrorCode;
+using proto::OffsetForLeaderEpochRequest;
+using proto::OffsetForLeaderEpochResponse;
+
+struct EpochSlot : FanOut<EpochSlot>::SlotBase {
+  Uuid topic_id;
+  int32_t index = 0;
+  int32_t current_leader_epoch = -1;
+  int32_t leader_epoch = -1;
+  ErrorCode error = ErrorCode::kNone;
+  storage::EpochEnd end;
+};
+
+struct EpochState {
+  const OffsetForLeaderEpochRequest* asked;
+  std::span<EpochSlot> slots;
+};
+
+bool look_up(BrokerShard& here, EpochSlot& slot) {
+  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
+  slot.error = check_leader(partition, slot.current_leader_epoch);
+  if (slot.error == ErrorCode::kNone) slot.end = partition->log().end_of_epoch(slot.leader_epoch);
+  return true;
+}
+
+void respond(BrokerShard&, Request& request) {
+  auto& epochs = *static_cast<EpochState*>(request.state);
+  auto topics = request.arena().array<OffsetForLeaderEpochResponse::OffsetForLeaderTopicResult>(
+      epochs.asked->topics.size());
+  size_t next = 0;
+  for (size_t i = 0; i < topics.size(); ++i) {
+    const auto& asked = epochs.asked->topics[i];
+    topics[i].topic = asked.topic;
+    topics[i].partitions = request.arena().array<OffsetForLeaderEpochResponse::EpochEndOffset>(
+        asked.partitions.size());
+    for (auto& answer : topics[i].partitions) {
+      const EpochSlot& slot = epochs.slots[next++];
+      answer.partition = slot.index;
+      answer.error_code = static_cast<int16_t>(slot.error);
+      answer.leader_epoch = slot.end.leader_epoch;
+      answer.end_offset = slot.end.end_offset;
+    }
+  }
+  OffsetForLeaderEpochResponse response;
+  response.topics = topics;
+  request.respond(response);
+}
+
+void locate(BrokerShard& here, std::string_view topic, EpochSlot& slot) {
+  const PartitionInfo* info = here.catalog->find_partition(topic, slot.index);
+  if (info == nullptr) {
+    slot.error = ErrorCode::kUnknownTopicOrPartition;
+    return;
+  }
+  slot.topic_id = here.catalog->find(topic)->id;
+  slot.shard = info->shard;
+}
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  auto* asked = request.decode<OffsetForLeaderEpochRequest>();
+  if (asked == nullptr) return;
+  size_t count = 0;
+  for (const auto& topic : asked->topics) count += topic.partitions.size();
+  auto slots = request.make_states<EpochSlot>(count);
+  request.state = &request.make_state<EpochState>(EpochState{asked, slots});
+  bool is_broker = authorize_quietly(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
+  TopicPermission permission(request, Operation::kDescribe);
+  size_t next = 0;
+  for (const auto& topic : asked->topics) {
+    for (const auto& partition : topic.partitions) {
+      EpochSlot& slot = slots[next++];
+      slot.index = partition.partition;
+      slot.current_leader_epoch = partition.current_leader_epoch;
+      slot.leader_epoch = partition.leader_epoch;
+      if (is_broker || permission.allows(topic.topic)) {
+        locate(here, topic.topic, slot);
+      } else {
+        slot.error = ErrorCode::kTopicAuthorizationFailed;
+      }
+    }
+  }
+  request.make_state<FanOut<EpochSlot>>(here, request, &look_up, &respond).start(slots);
+}
+
+}  // namespace pelton::broker::offset_for_leader_epoch_api

@@ -1,0 +1,301 @@
+// Produce: looks at each partition's batch on the connection's shard (large compressed ones on a helper
+// thread), appends on the owner's, answers when the batches are written (acks=1) or committed (acks=all).
+
+#include <algorithm>
+#include <span>
+
+#include "broker/api/services/handlers.h"
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/produce/batch_check.h"
+#include "broker/data/produce/output_watch.h"
+#include "broker/data/produce/produce_answer.h"
+#include "broker/data/produce/produce_append.h"
+#include "broker/data/produce/produce_job.h"
+#include "broker/data/produce/produce_shard.h"
+#include "broker/data/produce/produce_state.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/network/net/postponed_produce.h"
+#include "broker/security/auth/authorize.h"
+#include "broker/security/quota/connection_quota.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker::produce_api {
+namespace {
+
+using proto::BatchView;
+using proto::ErrorCode;
+using proto::ProduceRequest;
+
+constexpr int16_t kFirstVersionWithTopicIds = 13;
+// May write to internal topics: Apache Kafka's own tools use it.
+constexpr std::string_view kAdminClientId = "__admin_client";
+// Every shard processes this many refused batches of a request at most.
+constexpr size_t kMaxReportedRefusals = 4096;
+
+using FoundTopic = Result<const TopicInfo*, ErrorCode>;
+
+// The permission is checked first, so that the error does not reveal whether a forbidden topic exists.
+FoundTopic find_topic(const BrokerShard& here, const Request& request, const ProduceRequest::TopicProduceData& topic) {
+  bool by_id = request.version() >= kFirstVersionWithTopicIds;
+  const TopicInfo* info = by_id ? here.catalog->find(topic.topic_id) : here.catalog->find(topic.name);
+  if (by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
+  if (!authorize(request, Operation::kWrite, ResourceType::kTopic, by_id ? info->name : topic.name))
+    return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
+  if (info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicOrPartition);
+  return info;
+}
+
+void locate(const Request& request, const FoundTopic& topic, ProduceSlot& slot) {
+  if (!topic) return slot.refuse(topic.error());
+  const TopicInfo* info = *topic;
+  if (info->internal && request.client_id() != kAdminClientId)
+    return slot.refuse(ErrorCode::kInvalidTopicException, "the topic is internal to the broker");
+  slot.topic_id = info->id;
+  const PartitionInfo* partition = info->partition(slot.index);
+  if (partition == nullptr) return slot.refuse(ErrorCode::kUnknownTopicOrPartition);
+  slot.topic = info;
+  slot.shard = partition->shard;
+}
+
+// Finds the partitions and cuts out the batches.
+void locate_all(ProduceState& state, bool transaction_allowed) {
+  size_t next = 0;
+  Bytes body = state.request.body();
+  for (const auto& topic : state.asked.topic_data) {
+    FoundTopic found = transaction_allowed ? find_topic(state.home, state.request, topic)
+                                           : std::unexpected(ErrorCode::kTransactionalIdAuthorizationFailed);
+    for (const auto& partition : topic.partition_data) {
+      ProduceSlot& slot = state.slots[next++];
+      slot.index = partition.index;
+      slot.acks = state.asked.acks;
+      slot.version = state.request.version();
+      slot.timeout_ms = state.asked.timeout_ms;
+      locate(state.request, found, slot);
+      if (slot.shard == kNoShard) continue;
+      Bytes records = partition.records.bytes;
+      size_t at = records.empty() ? 0 : static_cast<size_t>(records.data() - body.data());
+      slot.batch = state.request.body().subspan(at, records.size());
+      check_frame(slot, state.request.version());
+    }
+  }
+}
+
+// Bytes that are no batch of this format are not, whatever bits they have.
+bool is_transactional(Bytes records) {
+  auto size = proto::peek_batch_size(records);
+  return size && *size <= records.size() && BatchView(records).transactional();
+}
+
+bool has_transactional(const ProduceRequest& asked) {
+  for (const auto& topic : asked.topic_data)
+    for (const auto& partition : topic.partition_data)
+      if (is_transactional(partition.records.bytes)) return true;
+  return false;
+}
+
+// Transactional batches need a transactional id that the client may write. The batch header decides, because a client
+// can omit the id from the request.
+bool may_write_transactional(const ProduceState& state) {
+  if (!has_transactional(state.asked)) return true;
+  const auto& id = state.asked.transactional_id;
+  return id && authorize(state.request, Operation::kWrite, ResourceType::kTransactionalId, *id);
+}
+
+// The transactional batches of a request belong to one producer.
+bool has_several_producers(const ProduceState& state) {
+  const ProduceSlot* first = nullptr;
+  for (const ProduceSlot& slot : state.slots) {
+    if (slot.shard == kNoShard || slot.superseded) continue;
+    BatchView batch{Bytes(slot.batch)};
+    if (!batch.transactional() || !batch.has_producer_id()) continue;
+    if (first == nullptr) {
+      first = &slot;
+      continue;
+    }
+    BatchView other{Bytes(first->batch)};
+    if (batch.producer_id() != other.producer_id() || batch.producer_epoch() != other.producer_epoch())
+      return true;
+  }
+  return false;
+}
+
+// What concerns every batch, or the whole request.
+void check_request(ProduceState& state) {
+  bool several_producers = has_several_producers(state);
+  bool acks_known = state.asked.acks >= -1 && state.asked.acks <= 1;
+  for (ProduceSlot& slot : state.slots) {
+    if (several_producers) {
+      slot.refuse(ErrorCode::kInvalidProducerIdMapping,
+                  "all transactional batches in a request must have the same producer");
+    } else if (slot.superseded) {
+      slot.shard = kNoShard;
+    } else if (!acks_known && slot.shard != kNoShard) {
+      slot.refuse(ErrorCode::kInvalidRequiredAcks);
+    }
+  }
+}
+
+void check_batch(ProduceState& state, ProduceSlot& slot) {
+  const storage::LogConfig& config = slot.topic->log_config;
+  check_header(slot, config);
+  if (slot.error != ErrorCode::kNone) return;
+  if (BatchView(slot.batch).transactional()) {
+    slot.transactional_id = state.asked.transactional_id.value_or(std::string_view());
+    // A commit is acknowledged before its markers are written, so the batches before it must be durable already.
+    if (slot.acks == 1) slot.acks = -1;
+  }
+  prepare_slot(state, slot, config);
+}
+
+// Collects the batches that will not reach their partition's shard and that the client will send again.
+std::span<const SequencedBatch> refused_batches(ProduceState& state) {
+  auto is_refused = [](const ProduceSlot& slot) {
+    return slot.shard == kNoShard && !slot.superseded && is_sent_again(slot.error);
+  };
+  const auto refused = static_cast<size_t>(std::ranges::count_if(state.slots, is_refused));
+  if (refused == 0) return {};
+  auto batches = state.request.arena().array<SequencedBatch>(std::min(refused, kMaxReportedRefusals));
+  size_t next = 0, used = 0;
+  for (const auto& topic : state.asked.topic_data) {
+    for (const auto& partition : topic.partition_data) {
+      const ProduceSlot& slot = state.slots[next++];
+      if (!is_refused(slot) || used == batches.size()) continue;
+      const Uuid topic_id = slot.topic_id.is_zero() ? topic.topic_id : slot.topic_id;
+      auto batch = SequencedBatch::of(topic_id, topic.name, slot.index, partition.records.bytes);
+      if (batch) batches[used++] = *batch;
+    }
+  }
+  return batches.first(used);
+}
+
+// The refusals travel like batches, so each shard has them before the connection's next batch and before the response.
+void report_refusals(ProduceState& state, FanOut<ProduceSlot>& fan_out, uint64_t muted_ns) {
+  std::span<const SequencedBatch> batches = refused_batches(state);
+  if (batches.empty()) return;
+  const auto& refusals =
+      state.request.make_state<OriginRefusals>(OriginRefusals{batches, state.home.catalog->end_offset()});
+  ShardId shard = 0;
+  for (ProduceSlot& carrier : state.request.make_states<ProduceSlot>(state.home.shard.count())) {
+    carrier.shard = shard++;
+    carrier.refusals = &refusals;
+    carrier.muted_ns = muted_ns;
+    fan_out.add(carrier);
+  }
+}
+
+BufferPressure buffer_pressure(const ProduceState& state) {
+  const bool holds_output = state.rebuilt_bytes > 0;
+  if (holds_output && state.home.produce->overdue_outputs() > 0) return BufferPressure::kOverdrawn;
+  // Small requests hold no receive buffer. They outlive their connections, so each retry would add to those that wait.
+  const RequestMemory& memory = state.home.connections->memory();
+  if (memory.used_bytes() >= memory.limit_bytes() / 4 * 3) return BufferPressure::kOverdrawn;
+  const ReceivePool& pool = state.home.connections->receive_pool();
+  if (pool.has_plenty()) return holds_output ? BufferPressure::kHigh : BufferPressure::kNone;
+  return pool.has_overdraft() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;
+}
+
+void append_all(ProduceOrder::Place& place) {
+  auto& state = static_cast<ProduceState&>(place);
+  if (state.asked.acks == -1) ++state.home.delayed_produces;
+  if (state.rebuilt_bytes > 0) state.output_watch = &state.request.make_state<OutputWatch>(state);
+  const BufferPressure pressure = buffer_pressure(state);
+  const uint64_t muted_ns = ns_of_ms(state.request.throttle_ms());
+  bool has_refusals = false;
+  for (ProduceSlot& slot : state.slots) {
+    slot.pressure = pressure;
+    slot.muted_ns = muted_ns;
+    has_refusals = has_refusals || slot.shard == kNoShard;
+  }
+  auto& fan_out = state.request.make_state<FanOut<ProduceSlot>>(state.home, state.request, &append_slot,
+                                                                &answer_produce, &release_batches);
+  if (has_refusals) report_refusals(state, fan_out, muted_ns);
+  fan_out.start(state.slots);
+}
+
+ProduceState& state_of(Request& request) { return *static_cast<ProduceState*>(request.state); }
+
+void refuse_for_quota(ProduceSlot& slot) {
+  slot.refuse(ErrorCode::kRequestTimedOut, "the client's quota is exceeded; retry after the throttle time");
+}
+
+bool postpone(ProduceState& state, Postponement::Quota quota, Request::Continue resume, Request::Continue refuse) {
+  return state.request.quota != nullptr &&
+         postpone_produce(state.home, state.request, {quota, state.asked.acks, state.asked.timeout_ms, resume, refuse});
+}
+
+// Jobs are charged when they end. Near the quota, the connection's next request waits until then.
+void pause_near_quota(ProduceState& state) {
+  uint64_t estimate_ns = 0;
+  for (const ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) estimate_ns += slot.job->estimate_ns();
+  if (!state.request.quota->has_room_for_jobs(state.home, state.request, estimate_ns))
+    Connection::of(state.request).wait_for(state.request);
+}
+
+void submit_jobs(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  if (request.quota != nullptr) pause_near_quota(state);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) slot.job->submit();
+  if (state.pending_jobs == 0) here.produce->order().ready(state);
+}
+
+void refuse_jobs(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.job != nullptr) refuse_for_quota(slot);
+  here.produce->order().ready(state);
+}
+
+// Appends the batches when their jobs have ended and the connection's earlier requests have been appended.
+void append_in_order(ProduceState& state) {
+  ProduceOrder& order = state.home.produce->order();
+  if (!state.has_jobs && order.free(state.connection)) return append_all(state);
+  order.enter(state);
+  if (!state.has_jobs) return order.ready(state);
+  if (!postpone(state, Postponement::Quota::kWorkerTime, &submit_jobs, &refuse_jobs))
+    submit_jobs(state.home, state.request);
+}
+
+void find_batches(ProduceState& state) {
+  state.now_ms = state.home.shard.loop().wall_ms();
+  locate_all(state, may_write_transactional(state));
+  mark_superseded(state);
+  check_request(state);
+}
+
+void produce(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  if (request.quota != nullptr) request.quota->charge_produce(here, request, state.asked.acks);
+  find_batches(state);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.shard != kNoShard) check_batch(state, slot);
+  append_in_order(state);
+}
+
+void refuse_batches(BrokerShard&, Request& request) {
+  ProduceState& state = state_of(request);
+  find_batches(state);
+  for (ProduceSlot& slot : state.slots)
+    if (slot.shard != kNoShard) refuse_for_quota(slot);
+  append_in_order(state);
+}
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  auto* asked = request.decode<ProduceRequest>();
+  if (asked == nullptr) return;
+  // As in Apache Kafka, the time that a request with acks=0 uses on shards does not count for request_percentage.
+  if (request.quota != nullptr && asked->acks == 0) request.quota->exempt();
+  size_t count = 0;
+  for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
+  auto& state = request.make_state<ProduceState>(here, request, *asked, request.make_states<ProduceSlot>(count));
+  request.state = &state;
+  state.start = &append_all;
+  state.connection = request.connection().id;
+  if (!postpone(state, Postponement::Quota::kByteRate, &produce, &refuse_batches)) produce(here, request);
+}
+
+}  // namespace pelton::broker::produce_api

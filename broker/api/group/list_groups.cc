@@ -1,0 +1,149 @@
+// ListGroups: the committed groups of all shards, visited one after another, some of them in each turn.
+
+#include "proto/messages/list_groups.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/api/services/handlers.h"
+#include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/runtime/java_string.h"
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/large_answers.h"
+#include "broker/security/auth/authorize.h"
+
+namespace pelton::broker::list_groups_api {
+namespace {
+
+using proto::ErrorCode;
+using proto::ListGroupsRequest;
+using proto::ListGroupsResponse;
+using ListEntry = group::GroupCoordinator::ListEntry;
+
+constexpr size_t kGroupsPerTurn = 2'000;
+
+bool equal_ignoring_case(std::string_view a, std::string_view b) {
+  auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
+  return std::ranges::equal(a, b, {}, lower, lower);
+}
+
+// Removes control characters and spaces from both ends, like String.trim() in Java.
+std::string_view trimmed(std::string_view text) {
+  while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
+  while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
+  return text;
+}
+
+// An empty filter lets everything through.
+bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
+  auto is_type = [&](std::string_view name) { return equal_ignoring_case(name, to_string(status.type)); };
+  auto is_state = [&](std::string_view name) { return equal_ignoring_case(trimmed(name), status.state); };
+  return (asked.types_filter.empty() || std::ranges::any_of(asked.types_filter, is_type)) &&
+         (asked.states_filter.empty() || std::ranges::any_of(asked.states_filter, is_state));
+}
+
+struct Listing {
+  Listing(Request& request, const ListGroupsRequest& asked) : answer(request) {
+    for (group::GroupStatus status : group::all_group_statuses()) {
+      if (passes(asked, status)) wanted.push_back(status);
+    }
+  }
+  LargeAnswer answer;
+  std::vector<group::GroupStatus> wanted;
+  bool sees_all = false;  // may describe the cluster, and with it every group
+  std::vector<ListGroupsResponse::ListedGroup> groups;
+  ErrorCode error = ErrorCode::kNone;
+  ShardId shard = 0;      // that is being visited
+  int32_t partition = 0;  // on it, from here on
+  std::optional<std::string> after;  // in it, after this group
+};
+
+void list_one(Request& request, Listing& listing, const ListEntry& group) {
+  group::GroupStatus status = *group.status;
+  if (std::ranges::find(listing.wanted, status) == listing.wanted.end()) return;
+  if (!listing.sees_all &&
+      !authorize_quietly(request, Operation::kDescribe, ResourceType::kGroup, group.id))
+    return;
+  proto::Arena& arena = request.arena();
+  std::string_view type = group.protocol_type;
+  if (!listing.answer.has_room(group.id.size() + type.size())) {
+    listing.error = ErrorCode::kInvalidRequest;
+    return;
+  }
+  listing.answer.grow(sizeof(ListGroupsResponse::ListedGroup) + group.id.size() + type.size());
+  listing.groups.push_back({.group_id = arena.copy(group.id),
+                            .protocol_type = arena.copy(type),
+                            .group_state = status.state,
+                            .group_type = to_string(status.type)});
+}
+
+void respond(Request& request, Listing& listing) {
+  ListGroupsResponse response;
+  response.error_code = proto::wire(listing.error);
+  if (listing.error == ErrorCode::kNone) response.groups = listing.groups;
+  request.respond(response);
+}
+
+// Whether every group of this shard is in the list.
+bool list_some(BrokerShard& here, Request& request, Listing& listing) {
+  size_t left = kGroupsPerTurn;
+  while (left > 0 && listing.error == ErrorCode::kNone) {
+    auto listed = here.groups->list_from(listing.partition);
+    if (listed.index < 0) return true;
+    // A group that is missing from the list would look deleted: better no list.
+    if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;
+    std::optional<std::string> last;
+    if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
+      std::vector<std::pair<uint64_t, ListEntry>> slice;
+      for (auto entry = listed.coordinator->next_list_entry(listing.after); entry && !last;
+           entry = listed.coordinator->next_list_entry(entry->id)) {
+        if (entry->status) slice.emplace_back(kafka_hash_order(entry->id), *entry);
+        if (--left == 0) last = entry->id;
+      }
+      std::ranges::sort(slice, {}, [](const auto& entry) { return entry.first; });
+      for (const auto& [order, group] : slice) list_one(request, listing, group);
+    }
+    listing.partition = last ? listed.index : listed.index + 1;
+    listing.after = std::move(last);
+  }
+  return listing.error != ErrorCode::kNone;
+}
+
+void go_on(BrokerShard& home, Request& request);
+
+void list_here(BrokerShard& here, Request& request) {
+  auto& listing = *static_cast<Listing*>(request.state);
+  listing.shard = here.shard.id();
+  if (listing.answer.must_begin(0)) return listing.answer.begin(&go_on);
+  if (!list_some(here, request, listing)) return request.hop(here.shard.id(), &list_here);
+  auto next = static_cast<ShardId>(here.shard.id() + 1);
+  if (listing.error != ErrorCode::kNone || next == here.shard.count() || request.connection().direct())
+    return respond(request, listing);
+  listing.partition = 0;
+  request.hop(next, &list_here);
+}
+
+void go_on(BrokerShard&, Request& request) {
+  request.hop(static_cast<Listing*>(request.state)->shard, &list_here);
+}
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  auto* asked = request.decode<ListGroupsRequest>();
+  if (asked == nullptr) return;
+  auto& listing = request.make_state<Listing>(request, *asked);
+  request.state = &listing;
+  listing.sees_all =
+      authorize_quietly(request, Operation::kDescribe, ResourceType::kCluster, kClusterResource);
+  if (listing.wanted.empty()) return respond(request, listing);
+  // On a direct listener every broker has its groups, and is asked.
+  if (here.shard.id() == 0 || request.connection().direct()) return list_here(here, request);
+  request.hop(0, &list_here);
+}
+
+}  // namespace pelton::broker::list_groups_api

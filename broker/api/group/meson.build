@@ -1,0 +1,16 @@
+sources = files(
+  'consumer_group_describe.cc',
+  'consumer_group_heartbeat.cc',
+  'delete_groups.cc',
+  'describe_groups.cc',
+  'find_coordinator.cc',
+  'heartbeat.cc',
+  'join_group.cc',
+  'leave_group.cc',
+  'list_groups.cc',
+  'offset_commit.cc',
+  'offset_delete.cc',
+  'offset_fetch.cc',
+  'sync_group.cc',
+  'txn_offset_commit.cc',
+)

@@ -1,0 +1,3 @@
+sources = files(
+  'authorized_operations.cc',
+)

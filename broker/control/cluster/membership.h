@@ -1,0 +1,44 @@
+// Membership: takes this broker into a KRaft cluster, keeps every shard's catalog current, and takes it out again.
+//
+// It belongs to kCatalogShard and outlives the event loops. docs/design/membership.md describes the steps.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "broker/control/cluster/membership_status.h"
+#include "broker/core/shard/broker_shard.h"
+
+namespace pelton::broker {
+
+struct BrokerRegistration;
+
+class Membership {
+ public:
+  // Each function runs at most once.
+  struct Hooks {
+    // Prepares the log directories for the registration, and returns the incarnation id. The argument may be null.
+    std::function<Result<Uuid, std::string>(const BrokerRegistration* previous)> prepare;
+    // Loads the partitions of the first catalog on every shard. The broker is registered and fenced.
+    std::function<Result<void, std::string>(std::shared_ptr<const CatalogSnapshot>)> load;
+    // Every shard shows the broker as unfenced.
+    std::function<void()> serve;
+    // The broker cannot join or stay, and must be stopped. The argument is one sentence for the operator.
+    std::function<void(std::string)> failed;
+  };
+
+  // Sets here.membership and here.producer_ids. `previous_epoch` is -1 unless the last shutdown was clean.
+  static std::unique_ptr<Membership> create(BrokerShard& here, int64_t previous_epoch, Hooks hooks);
+  virtual ~Membership() = default;
+
+  // May be called before the event loop runs.
+  virtual void join() = 0;
+  // Starts the controlled shutdown. The event loop then runs until has_left() is true.
+  virtual void leave() = 0;
+  [[nodiscard]] virtual bool has_left() const = 0;
+  [[nodiscard]] virtual const MembershipStatus& status() const = 0;
+};
+
+}  // namespace pelton::broker

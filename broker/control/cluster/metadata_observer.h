@@ -1,0 +1,85 @@
+// MetadataObserver: finds the active controller and fetches the metadata log from it, as a Raft observer.
+//
+// It alternates between one request and the replay of its response, so a slow replay needs no queue. It belongs to
+// kCatalogShard and never waits for a disk or for another shard.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "broker/control/cluster/membership_status.h"
+#include "broker/control/cluster/observed_log.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/peer.h"
+#include "reactor/base/log.h"
+
+namespace pelton::proto {
+struct FetchResponse;
+struct FetchSnapshotResponse;
+}  // namespace pelton::proto
+
+namespace pelton::broker {
+
+class MetadataObserver {
+ public:
+  class Listener {
+   public:
+    virtual void on_controller(const PeerAddress& address) = 0;
+    // Every committed record of a response has been applied.
+    virtual void on_metadata() = 0;
+    // The broker cannot continue. `reason` is one sentence for the operator.
+    virtual void fail(std::string reason) = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+
+  MetadataObserver(BrokerShard& here, MembershipStatus& status, Listener& listener);
+
+  void start();
+  void stop();
+
+  // Returns null while a batch is partly applied. A snapshot replaces the object, so the caller must not keep it.
+  CatalogReplay* state() { return log_.state(); }
+  [[nodiscard]] bool caught_up() const;
+  // Returns why the last request failed, or an empty text if it succeeded.
+  [[nodiscard]] const std::string& problem() const { return problem_; }
+
+ private:
+  std::unique_ptr<CatalogReplay> make_state();
+  void connect_to(PeerAddress address);
+  void send_next();
+  void fetch();
+  void fetch_snapshot();
+  void on_fetched(const proto::FetchResponse& response);
+  void on_rejected(const proto::FetchResponse& response);
+  void on_snapshot_piece(const proto::FetchSnapshotResponse& response);
+  void confirm_leader();
+  void fail_for_lost_history();
+  void try_next_controller(const std::string& problem);
+  void report_invalid(const std::string& problem);
+  void apply(Shard& shard);
+
+  BrokerShard& here_;
+  const BrokerConfig static_config_;
+  MembershipStatus& status_;
+  Listener& listener_;
+  ObservedLog log_;
+  std::unique_ptr<Peer> peer_;
+  PeerAddress address_;
+  size_t next_controller_ = 0;  // It counts the configured addresses that have been tried.
+  int32_t leader_id_ = -1;
+  int32_t leader_epoch_ = 0;
+  int32_t logged_epoch_ = -1;
+  int64_t failures_ = 0;  // It counts the requests since the last successful one.
+  bool stopped_ = false;
+  std::string problem_;
+  LogLimiter errors_;
+  Timer retry_ = Timer::bind<&MetadataObserver::send_next>(this);
+  Message apply_ = Message::bind<&MetadataObserver::apply>(this);
+};
+
+}  // namespace pelton::broker

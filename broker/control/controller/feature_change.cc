@@ -1,0 +1,82 @@
+#include "broker/control/controller/feature_change.h"
+
+#include <algorithm>
+#include <array>
+
+#include <fmt/format.h>
+
+#include "broker/control/controller/registration.h"
+#include "broker/core/config/features.h"
+#include "proto/messages/metadata_records.h"
+
+namespace pelton::broker {
+namespace {
+
+// Levels of metadata.version that brought records which the level before cannot read.
+constexpr auto kLevelsWithNewRecords = std::to_array<int16_t>({7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33});
+
+bool loses_records(int16_t from, int16_t to) {
+  return std::ranges::any_of(kLevelsWithNewRecords, [&](int16_t level) { return level > to && level <= from; });
+}
+
+int16_t level_of(const CatalogReplay& state, std::string_view feature) {
+  auto found = state.features().find(feature);
+  return found == state.features().end() ? int16_t{0} : found->second;
+}
+
+// `feature` is null for metadata.version.
+std::string check(const Feature* feature, int16_t current, int16_t level, UpgradeType type) {
+  int16_t min_level = feature != nullptr ? int16_t{0} : kMinMetadataVersion;
+  int16_t max_level = feature != nullptr ? feature->max_level : kMetadataVersion;
+  if (level < min_level || level > max_level) {
+    return fmt::format("this broker supports levels {} to {}", min_level, max_level);
+  }
+  if (level > current && type != UpgradeType::kUpgrade) return "a downgrade cannot raise the level";
+  if (level >= current) return {};
+  if (type == UpgradeType::kUpgrade) return "an upgrade cannot lower the level";
+  if (feature != nullptr || !loses_records(current, level)) return {};
+  return type == UpgradeType::kSafeDowngrade ? "the downgrade might lose metadata"
+                                             : "a downgrade that loses metadata is not supported";
+}
+
+}  // namespace
+
+std::string plan_feature_change(const CatalogReplay& state, std::string_view feature, int16_t level,
+                                UpgradeType type, MetadataRecords& records) {
+  if (type < UpgradeType::kUpgrade || type > UpgradeType::kUnsafeDowngrade) {
+    return fmt::format("feature {}: unknown upgrade type", feature);
+  }
+  const Feature* known = std::ranges::find(kFeatures, feature, &Feature::name);
+  if (known == kFeatures.end()) {
+    if (feature != kMetadataVersionFeature) return fmt::format("this broker does not support feature {}", feature);
+    known = nullptr;
+  }
+  int16_t current = level_of(state, feature);
+  std::string wrong = check(known, current, level, type);
+  if (!wrong.empty()) return fmt::format("cannot change {} from level {} to {}: {}", feature, current, level, wrong);
+  if (level == current) return {};
+  proto::FeatureLevelRecord record;
+  record.name = feature;
+  record.feature_level = level;
+  records.add(record);
+  return {};
+}
+
+void plan_initial_features(const CatalogReplay& state, const BrokerConfig& config, int16_t metadata_version,
+                           MetadataRecords& records) {
+  FeatureLevels levels = parse_feature_levels(config.format_features).value_or(FeatureLevels{});
+  for (size_t i = 0; i < kFeatures.size(); ++i) {
+    const Feature& feature = kFeatures.at(i);
+    // A directory from an older Apache Kafka must stay readable for that release.
+    if (metadata_version < feature.metadata_version || level_of(state, feature.name) > 0 || levels.at(i) == 0) continue;
+    records.add(proto::FeatureLevelRecord{.name = feature.name, .feature_level = levels.at(i)});
+  }
+}
+
+void plan_feature_upgrade(const CatalogReplay& state, const BrokerConfig& config, MetadataRecords& records) {
+  const BrokerRegistration* registration = state.broker(config.node_id);
+  if (registration == nullptr || registrant_of(*registration) != Registrant::kPeltonWithoutFeatures) return;
+  plan_initial_features(state, config, level_of(state, kMetadataVersionFeature), records);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,200 @@
+#include "broker/control/controller/removed_topics.h"
+
+#include <algorithm>
+#include <deque>
+#include <iterator>
+#include <utility>
+
+#include "broker/core/shard/disk_failure_listener.h"
+#include "broker/core/shard/disk_threads.h"
+#include "broker/replica/partition/partition_set.h"
+#include "storage/dir/log_starts.h"
+#include "storage/file/lookup_files.h"
+#include "storage/log/log_deletion.h"
+#include "storage/log/sync_queue.h"
+
+namespace pelton::broker {
+
+// The work of one call of forget().
+class RemovedTopics::Removal {
+ public:
+  explicit Removal(RemovedTopics& all)
+      : all_(all),
+        here_(all.here_),
+        number_(++all.started_),
+        partitions_(std::exchange(all.partitions_, {})),
+        directories_(std::exchange(all.directories_, {})) {
+    for (const storage::TopicPartition& id : partitions_) topics_.insert(id.topic);
+  }
+  Removal(const Removal&) = delete;
+  Removal& operator=(const Removal&) = delete;
+  ~Removal() {
+    for (Rewrite& each : rewrites_) here_.storage.files->work().cancel(each.queue(), &each);
+  }
+
+  void start() {
+    here_.shard.send(0, visit_);
+    if (!here_.log_dirs.several()) return;
+    Loop& loop = here_.shard.loop();
+    const bool short_of_space = std::ranges::any_of(directories_, &storage::LogDir::short_of_space);
+    loop.timers().start(overdue_, loop.now_ns() + disk_wait_limit_ns(short_of_space));
+  }
+  bool holds(std::string_view topic) const { return topics_.contains(topic); }
+  bool ended() const { return topics_.empty(); }
+  // A removal from several directories does not show which of them is slow.
+  bool is_overdue_in(const storage::LogDir& directory) const {
+    return is_overdue_ && !ended() && directories_.size() == 1 && directories_.contains(&directory);
+  }
+
+ private:
+  // Durably removes the lines from the checkpoints of one log directory.
+  struct Rewrite {
+    Rewrite(Removal& its_removal, storage::LogDir& its_directory) : removal(its_removal), directory(its_directory) {}
+    // Names the queue in DirectoryWork.
+    std::string queue() const { return directory.path() + "/checkpoints"; }
+    void start();
+    void sync();
+    void on_synced(Status outcome);
+
+    Removal& removal;
+    storage::LogDir& directory;
+    storage::LogStartWaiter starts_forgotten;
+    storage::SyncWaiter synced;
+  };
+
+  void visit(Shard& shard);
+  void await_renames(BrokerShard& there);
+  void rewrite_checkpoints();
+  void leave(Status outcome);
+  void on_overdue() {
+    is_overdue_ = true;
+    all_.overdue_(number_);
+  }
+
+  RemovedTopics& all_;
+  BrokerShard& here_;
+  const uint64_t number_;
+  std::vector<storage::TopicPartition> partitions_;
+  std::set<const storage::LogDir*> directories_;
+  storage::LogDeletion::TopicNames topics_;
+  std::deque<Rewrite> rewrites_;
+  size_t pending_ = 0;
+  bool is_overdue_ = false;
+  Status outcome_;
+  ShardId visited_ = 0;  // Counts the shards that visit_ has reached.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // The shards' storage outlives this object.
+  Message visit_ = Message::bind<&Removal::visit>(this);
+  Timer overdue_ = Timer::bind<&Removal::on_overdue>(this);
+};
+
+// The message visits every shard and then returns.
+void RemovedTopics::Removal::visit(Shard& shard) {
+  auto& there = shard.context<BrokerShard>();
+  if (visited_ == shard.count()) return rewrite_checkpoints();
+  there.partitions->after_departures(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) await_renames(there);
+  });
+}
+
+void RemovedTopics::Removal::await_renames(BrokerShard& there) {
+  there.storage.deletions->after_renames(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
+    if (alive.expired()) return;
+    ++visited_;
+    there.shard.send(visited_ == there.shard.count() ? kCatalogShard : visited_, visit_);
+  });
+}
+
+void RemovedTopics::Removal::rewrite_checkpoints() {
+  pending_ = 1;
+  for (storage::LogDir* directory : here_.log_dirs.online()) {
+    // A partition may be in another directory than the catalog says, for example right after a move.
+    auto has_line = [&](const storage::TopicPartition& id) { return directory->checkpoint_of(id).has_value(); };
+    if (!directories_.contains(directory) && std::ranges::none_of(partitions_, has_line)) continue;
+    directories_.insert(directory);
+    ++pending_;
+    rewrites_.emplace_back(*this, *directory).start();
+  }
+  leave({});
+}
+
+void RemovedTopics::Removal::Rewrite::start() {
+  starts_forgotten.owner = this;
+  starts_forgotten.done = [](void* self, Status outcome) {
+    auto& rewrite = *static_cast<Rewrite*>(self);
+    if (!outcome) return rewrite.removal.leave(outcome);
+    rewrite.sync();
+  };
+  removal.here_.storage.files->work().run(
+      queue(), this, [this](FileSystem&) { return directory.forget(removal.partitions_); },
+      [this](Status forgotten) {
+        if (!forgotten) return removal.leave(forgotten);
+        removal.here_.log_starts->wait(starts_forgotten, {&directory});
+      });
+}
+
+void RemovedTopics::Removal::Rewrite::sync() {
+  if (directory.offline()) return removal.leave({});
+  storage::SyncQueue& syncs = *removal.here_.storage.syncs;
+  auto shared = syncs.directory(directory.path());
+  if (!shared) return on_synced(std::unexpected(shared.error()));
+  synced.owner = this;
+  synced.done = [](void* self, int32_t result) {
+    static_cast<Rewrite*>(self)->on_synced(result < 0 ? Status(sys_error(-result)) : Status());
+  };
+  syncs.want(**shared, directory.checkpoint_paths(), synced);
+  syncs.start();
+}
+
+// Where the disk has failed nothing is made any more before the next start.
+void RemovedTopics::Removal::Rewrite::on_synced(Status outcome) {
+  BrokerShard& here = removal.here_;
+  bool lost = !outcome && !storage::is_transient(outcome.error()) &&
+              here.log_dir_failures->report(here, directory, outcome.error());
+  removal.leave(lost ? Status() : outcome);
+}
+
+void RemovedTopics::Removal::leave(Status outcome) {
+  if (outcome_) outcome_ = outcome;
+  if (--pending_ > 0) return;
+  here_.shard.loop().timers().cancel(overdue_);
+  topics_.clear();
+  std::vector<storage::TopicPartition> partitions = std::move(partitions_);
+  if (!outcome_) {
+    std::ranges::move(partitions, std::back_inserter(all_.partitions_));
+    all_.directories_.merge(directories_);
+  }
+  all_.done_(number_, outcome_);
+}
+
+RemovedTopics::RemovedTopics(BrokerShard& here, Overdue overdue, Done done)
+    : here_(here), overdue_(std::move(overdue)), done_(std::move(done)) {}
+
+RemovedTopics::~RemovedTopics() = default;
+
+void RemovedTopics::note(const CatalogSnapshot& shown, const CatalogReplay& state) {
+  for (Uuid id : state.removed_topics()) {
+    const TopicInfo* topic = shown.find(id);
+    if (topic == nullptr) continue;
+    for (const PartitionInfo& info : topic->partitions) {
+      partitions_.push_back({topic->name, info.index});
+      const storage::LogDirs& all = here_.log_dirs;
+      const storage::LogDir* home = all.several() ? all.for_new(info.directory) : &all.metadata();
+      if (home != nullptr) directories_.insert(home);
+    }
+  }
+}
+
+void RemovedTopics::forget() {
+  std::erase_if(removals_, [](const auto& removal) { return removal->ended(); });
+  removals_.emplace_back(std::make_unique<Removal>(*this))->start();
+}
+
+bool RemovedTopics::holds(std::string_view topic) const {
+  return std::ranges::any_of(removals_, [&](const auto& removal) { return removal->holds(topic); });
+}
+
+bool RemovedTopics::is_overdue_in(const storage::LogDir& directory) const {
+  return std::ranges::any_of(removals_, [&](const auto& removal) { return removal->is_overdue_in(directory); });
+}
+
+}  // namespace pelton::broker

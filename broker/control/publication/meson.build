@@ -1,0 +1,3 @@
+sources = files(
+  'publication.cc',
+)

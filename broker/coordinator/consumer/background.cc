@@ -1,0 +1,165 @@
+// The work of a group that may run on a worker thread: computing its target and resolving its regular expressions.
+// Heartbeats start both, and a group has at most one job of each kind in flight. If the worker pool is full, the next
+// heartbeat tries again.
+#include <algorithm>
+#include <utility>
+
+#include "broker/coordinator/consumer/consumer_groups.h"
+#include "broker/coordinator/consumer/group_settings.h"
+#include "broker/coordinator/consumer/target_computation.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker::consumer_group {
+namespace {
+
+constexpr uint64_t kMinResolutionIntervalNs = ns_of_ms(1000);
+constexpr uint64_t kOversizedRetryNs = ns_of_ms(10'000);
+
+// A timestamp in the future, after the clock was set back, does not delay the assignment.
+bool is_within_interval(int64_t timestamp_ms, int32_t interval_ms, int64_t now_ms) {
+  return timestamp_ms > 0 && timestamp_ms <= now_ms && now_ms - timestamp_ms < interval_ms;
+}
+
+bool same_target(const assignor::SharedAssignment& left, const assignor::SharedAssignment& right) {
+  if (left == right) return true;
+  if (left && right) return *left == *right;
+  return (left ? left : right)->empty();
+}
+
+}  // namespace
+
+assignor::Kind ConsumerGroups::assignor_of(const Group& group) const {
+  std::optional<assignor::Kind> kind = assignor::find_kind(group.preferred_assignor().value_or(""));
+  if (!kind) kind = assignor::find_kind(config().assignors.front());
+  return kind.value_or(assignor::Kind::kUniform);
+}
+
+template <class Job>
+bool ConsumerGroups::offload(Group& group, std::shared_ptr<Job> job,
+                             void (ConsumerGroups::*store)(Group&, const Job&)) {
+  auto done = [self = std::weak_ptr(self_), id = group.id(), incarnation = group.transient.incarnation, job, store] {
+    std::shared_ptr<ConsumerGroups*> groups = self.lock();
+    Group* found = groups ? (*groups)->find(id) : nullptr;
+    if (found != nullptr && found->transient.incarnation == incarnation) ((*groups)->*store)(*found, *job);
+  };
+  return environment_.offload([job = std::move(job)] { job->run(); }, std::move(done));
+}
+
+void ConsumerGroups::update_target(Group& group) {
+  if (group.target_epoch() >= group.epoch() || group.transient.assigning) return;
+  if (environment_.now_ns() < group.transient.assign_after_ns) return;
+  GroupSettings settings = settings_of(catalog(), group.id());
+  // Members take the target's epoch, and clients treat an epoch below 1 as a request to join or leave. Such a target,
+  // which an upgrade at generation 0 or an interrupted deletion leaves behind, is replaced at once.
+  if (group.target_epoch() < Group::kInitialEpoch) {
+    settings.assignment_interval_ms = 0;
+    settings.offload_assignor = false;
+  }
+  if (is_within_interval(group.target_timestamp_ms(), settings.assignment_interval_ms, environment_.wall_ms())) return;
+
+  auto computation = std::make_shared<TargetComputation>(group, host_.catalog(), assignor_of(group));
+  if (settings.offload_assignor && computation->is_large()) {
+    group.transient.assigning = offload(group, std::move(computation), &ConsumerGroups::store_target);
+    return;
+  }
+  computation->run();
+  store_target(group, *computation);
+}
+
+// Members may have come and gone during the computation. The result is still a valid target for its epoch, and the
+// group epoch is then ahead of it, so a group with constant changes keeps making progress.
+void ConsumerGroups::store_target(Group& group, const TargetComputation& computation) {
+  group.transient.assigning = false;
+  if (group.target_epoch() >= computation.epoch()) return;
+  RecordBuffer records;
+  for (size_t i = 0; i < computation.members().size(); ++i) {
+    const assignor::Member& input = computation.members()[i];
+    // The replacement of a static member takes over its target without a new group epoch.
+    const Member* member = group.find(input.id);
+    if (member == nullptr && input.instance_id) member = group.find_static(*input.instance_id);
+    if (member == nullptr) continue;
+    const assignor::SharedAssignment& target = computation.targets()[i];
+    auto stored = group.targets().find(member->id);
+    if (stored == group.targets().end() || !same_target(stored->second, target))
+      add_member_target(records, group.id(), member->id, target.get());
+  }
+  // The records may need several batches. The epoch goes last, so the target is computed again after a crash.
+  if (!writer_.write_each(records)) {
+    log_warn("The assignment of a member of consumer group {} exceeds max.message.bytes of __consumer_offsets",
+             group.id());
+    group.transient.assign_after_ns = environment_.now_ns() + kOversizedRetryNs;
+    return;
+  }
+  records.clear();
+  add_target_epoch(records, group.id(), computation.epoch(), environment_.wall_ms());
+  write(records);
+}
+
+void ConsumerGroups::resolve_regexes(Group& group, const Client& client) {
+  Group::Transient& state = group.transient;
+  if (group.subscribed_regexes().empty() || state.resolving) return;
+  uint64_t now_ns = environment_.now_ns();
+  bool is_outdated = state.resolved_topics != topics_version_ ||
+                     group.subscribed_regexes().size() != group.resolved_regexes().size() ||
+                     now_ns - state.resolved_ns > ns_of_ms(config().regex_refresh_interval_ms);
+  if (!is_outdated || now_ns < state.resolve_after_ns) return;
+  TopicFilter filter = client.make_topic_filter ? client.make_topic_filter() : nullptr;
+  auto job = std::make_shared<RegexResolution>(group, host_.catalog(), std::move(filter), environment_.wall_ms());
+  if (!offload(group, std::move(job), &ConsumerGroups::store_regexes)) return;
+  state.resolving = true;
+  state.resolved_ns = now_ns;
+  state.resolve_after_ns = now_ns + kMinResolutionIntervalNs;
+  state.resolved_topics = topics_version_;
+}
+
+void ConsumerGroups::store_regexes(Group& group, const RegexResolution& resolution) {
+  group.transient.resolving = false;
+  std::span entries = resolution.entries();
+  bool is_complete = std::ranges::all_of(entries, [](const auto& entry) { return entry.resolved.has_value(); });
+  if (!write_regexes(group, entries)) {
+    // An expression with too many matches must not hold up the others.
+    for (size_t i = 0; i < entries.size(); ++i)
+      is_complete = write_regexes(group, entries.subspan(i, 1)) && is_complete;
+  }
+  if (is_complete) return;
+  group.transient.resolved_topics = 0;
+  group.transient.resolve_after_ns = environment_.now_ns() + kOversizedRetryNs;
+  uint64_t suppressed = 0;
+  if (regex_log_.allow(environment_.now_ns(), suppressed)) {
+    log_warn(
+        "The topics that match the regular expressions of consumer group {} are not up to date: they exceed a size "
+        "limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
+        group.id(), suppressed);
+  }
+}
+
+bool ConsumerGroups::write_regexes(Group& group, std::span<const RegexResolution::Entry> entries) {
+  RecordBuffer records;
+  TopicDelta delta;
+  size_t growth = 0;
+  bool changes_topics = false;
+  for (const auto& [regex, resolved] : entries) {
+    if (!resolved || !group.subscribed_regexes().contains(regex)) continue;
+    auto old = group.resolved_regexes().find(regex);
+    bool is_new = old == group.resolved_regexes().end();
+    if (!is_new && old->second.topics == resolved->topics) continue;
+    add_regex(records, group.id(), regex, *resolved);
+    if (!writer_.fits(records)) return false;
+    count_topics(delta, resolved->topics, 1);
+    if (!is_new) count_topics(delta, old->second.topics, -1);
+    size_t old_bytes = is_new ? 0 : memory_bytes(old->second.topics);
+    growth += std::max(memory_bytes(resolved->topics), old_bytes) - old_bytes;
+    changes_topics = changes_topics || !is_new || !resolved->topics.empty();
+  }
+  if (records.empty()) return true;
+  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return false;
+  add_epoch_records(records, group, delta, changes_topics);
+  const int32_t epoch_before = group.epoch();
+  if (!write(records)) return false;
+  if (group.epoch() != epoch_before) note_rebalance(group, group.epoch(), {.reason = "regex_resolved"});
+  group.transient.hash_is_stale = false;
+  return true;
+}
+
+}  // namespace pelton::broker::consumer_group

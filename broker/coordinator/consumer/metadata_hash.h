@@ -1,0 +1,22 @@
+// The metadata hash of a group (KIP-1101). A group whose stored hash differs from the computed one is rebalanced, so
+// the value must equal Apache Kafka's, or every group would rebalance when a directory moves between the brokers.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "broker/core/metadata/snapshot.h"
+
+namespace pelton::broker::consumer_group {
+
+// Returns a broker's rack, if it is registered and has one.
+using RackOf = std::function<std::optional<std::string_view>(int32_t broker)>;
+
+int64_t topic_hash(const TopicInfo& topic, const RackOf& rack_of);
+// The names are sorted. Topics that do not exist are ignored, and the hash of no topics is 0.
+int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_view> topics);
+
+}  // namespace pelton::broker::consumer_group

@@ -1,0 +1,45 @@
+// Reads and writes the consumer protocol that classic members embed in JoinGroup and SyncGroup as opaque bytes. Clients
+// choose these bytes, so every function that reads them can fail.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/coordinator/assignor/assignor.h"
+#include "broker/core/metadata/snapshot.h"
+#include "reactor/base/bytes.h"
+
+namespace pelton::broker::group {
+
+inline constexpr std::string_view kConsumerProtocolType = "consumer";
+
+// Adds the topics of one member's metadata. Returns false if the metadata does not start with a subscription.
+bool add_subscribed_topics(Bytes metadata, std::set<std::string, std::less<>>& topics);
+
+struct EmbeddedSubscription {
+  std::vector<std::string> topics;  // These are sorted and unique.
+  std::optional<std::string> rack_id;
+  assignor::Assignment owned;
+};
+
+struct EmbeddedAssignment {
+  assignor::Assignment partitions;
+  bool has_user_data = false;
+};
+
+// Both functions omit partitions that the catalog does not have. They read a version above the latest as the latest.
+std::optional<EmbeddedSubscription> read_subscription(Bytes metadata, const CatalogSnapshot& catalog);
+// Empty bytes are an empty assignment.
+std::optional<EmbeddedAssignment> read_assignment(Bytes assignment, const CatalogSnapshot& catalog);
+
+// Encodes the assignment in the version of the member's `metadata`, without deleted topics. Returns no value if the
+// metadata has no valid version.
+std::optional<std::vector<uint8_t>> write_assignment(assignor::Assignment assignment, Bytes metadata,
+                                                     const CatalogSnapshot& catalog);
+
+}  // namespace pelton::broker::group

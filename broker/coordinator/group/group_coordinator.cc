@@ -1,0 +1,43 @@
+#include "broker/coordinator/group/group_coordinator.h"
+
+#include <algorithm>
+
+namespace pelton::broker::group {
+
+GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Environment& environment,
+                                   coordinator::RecordWriter& writer, MemoryGauge& memory,
+                                   const TopicDirectory& directory)
+    : config_(config),
+      environment_(environment),
+      writer_(writer),
+      memory_(memory),
+      directory_(directory),
+      groups_(config, environment, writer, memory, *this),
+      offsets_(memory),
+      migration_(config, environment, writer, memory, directory, groups_, consumer_groups_),
+      consumer_groups_(migration_, environment, writer, memory),
+      adapter_(environment, writer, consumer_groups_, migration_, group_changes_) {}
+
+void GroupCoordinator::topics_changed(const TopicChanges& changes) {
+  consumer_groups_.topics_changed(changes);
+  auto has_offsets = [this](const TopicInfo* topic) { return offsets_.has_topic(topic->name); };
+  if (std::ranges::any_of(changes.removed, has_offsets)) topics_deleted();
+}
+
+void GroupCoordinator::loaded() {
+  groups_.loaded();
+  consumer_groups_.loaded();
+  start_expiry_timer();
+  // Topics may have been deleted before their groups' offsets were. In a cluster, the expiry check finds them.
+  if (!config_.catalog_may_lag) topics_deleted();
+}
+
+void GroupCoordinator::unloaded(proto::ErrorCode error) {
+  environment_.timers().cancel(expiry_timer_);
+  environment_.timers().cancel(sweep_timer_);
+  groups_.unloaded(error);
+  consumer_groups_.unloaded();
+  verifier_.unloaded(error);
+}
+
+}  // namespace pelton::broker::group

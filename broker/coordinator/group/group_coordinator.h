@@ -1,0 +1,206 @@
+// The state machine of one partition of __consumer_offsets: classic groups, consumer groups and committed offsets. A
+// group id names at most one group. It can be tested without a network and a log.
+// group_routing.cc, group_replay.cc, group_reads.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the
+// parts.
+//
+// Owner: the coordinator partition, on its shard.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/coordinator/consumer/consumer_groups.h"
+#include "broker/coordinator/group/classic_adapter.h"
+#include "broker/coordinator/group/classic_groups.h"
+#include "broker/coordinator/group/committed_offsets.h"
+#include "broker/coordinator/group/group.h"
+#include "broker/coordinator/group/group_config.h"
+#include "broker/coordinator/group/group_migration.h"
+#include "broker/coordinator/group/offset_store.h"
+#include "broker/coordinator/group/offset_verifier.h"
+#include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/runtime/memory_gauge.h"
+#include "broker/coordinator/runtime/state_machine.h"
+
+namespace pelton::broker::group {
+
+// One partition of an OffsetCommit; topics were checked against the catalog before.
+struct OffsetCommitPartition {
+  std::string_view topic;
+  Uuid topic_id;
+  int32_t partition = 0;
+  int64_t offset = 0;
+  int32_t leader_epoch = -1;
+  std::optional<std::string_view> metadata;
+  int16_t* error_code = nullptr;  // where the partition's answer goes
+};
+
+struct OffsetCommit {
+  int16_t version = 0;
+  std::string_view group_id;
+  int32_t generation = -1;
+  std::string_view member_id;
+  std::optional<std::string_view> instance_id;
+  int64_t retention_ms = -1;
+  std::span<const OffsetCommitPartition> partitions;
+  std::optional<coordinator::Producer> producer;  // TxnOffsetCommit sets it, after OffsetVerifier::verify().
+};
+
+// One partition of an OffsetDelete.
+struct OffsetDeletePartition {
+  std::string_view topic;
+  int32_t partition = 0;
+  int16_t* error_code = nullptr;
+};
+
+class GroupCoordinator final : public coordinator::StateMachine, public GroupOwner {
+ public:
+  // All outlive it.
+  GroupCoordinator(const GroupConfig& config, coordinator::Environment& environment,
+                   coordinator::RecordWriter& writer, MemoryGauge& memory,
+                   const TopicDirectory& directory);
+
+  ClassicGroups& groups() { return groups_; }
+  consumer_group::ConsumerGroups& consumer_groups() { return consumer_groups_; }
+  std::optional<Group> find_group(std::string_view group_id) const;
+  // Visits up to `limit` groups whose ids come after `after`, in the order of their ids. visit() must not add or remove
+  // groups. Returns the id after which to continue, or no value at the end.
+  template <class Visit>
+  std::optional<std::string> visit_after(std::optional<std::string_view> after, size_t limit, Visit&& visit) const {
+    for (; limit > 0; --limit) {
+      std::optional<Group> group = next_group(after);
+      if (!group) return std::nullopt;
+      visit(*group);
+      after = group->id();
+    }
+    return std::optional<std::string>(after);
+  }
+  const OffsetStore& offsets() const { return offsets_; }
+  OffsetVerifier& verifier() { return verifier_; }
+
+  // --- The functions above also show uncommitted records. These are for responses ---
+  const CommittedOffsets& committed_offsets() const { return committed_offsets_; }
+  // Returns the position of the group's last uncommitted record that is not an offset, or -1.
+  int64_t last_group_change(std::string_view group_id) const { return group_changes_.last_position(group_id); }
+  // Returns false while the creation, deletion or conversion of the group is not committed.
+  bool type_is_committed(std::string_view group_id) const;
+  // Calls `then` when the group's present state is committed, or at once with an error if that will take long.
+  void confirm_description(std::string_view group_id, coordinator::Continuation& then);
+  // The views are valid until the next record is written or committed.
+  struct ListEntry {
+    std::string_view id;
+    std::optional<GroupStatus> status;  // It has no value if the group's creation is not committed.
+    std::string_view protocol_type;
+  };
+  // Returns the committed state of the first group id after `after`.
+  std::optional<ListEntry> next_list_entry(std::optional<std::string_view> after) const;
+
+  // An error of the whole commit is returned, `then` is not called. Otherwise each partition has
+  // its error code, and `then` is told when what could be committed is.
+  proto::ErrorCode commit_offsets(const OffsetCommit& commit, coordinator::Continuation& then);
+  // Writes the marker, which commits or discards the pending offsets of its producer.
+  void complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then);
+
+  // --- The classic protocol, for groups of either kind ---
+  void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
+  void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
+  proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
+  // Fills one response for each member, or returns an error. The caller then waits for the group's records.
+  proto::ErrorCode leave(std::string_view group_id, std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
+                         std::span<proto::LeaveGroupResponse::MemberResponse> responses);
+
+  // --- deletion. With kNone tombstones are written; whoever answers waits for what is pending ---
+  // kGroupIdNotFound, kNonEmptyGroup.
+  proto::ErrorCode delete_group(std::string_view group_id);
+  // An error of the whole, or each partition's where it says.
+  proto::ErrorCode delete_offsets(std::string_view group_id,
+                                  std::span<const OffsetDeletePartition> partitions);
+
+  // --- sweeps: looks at all groups, some of them each millisecond ---
+  // Offsets that have expired, and groups that are left with nothing.
+  void expire_offsets() { start_sweep(Sweep::kExpiry); }
+  // Topics are gone: so are, a little later, the offsets of their groups.
+  void topics_deleted() { start_sweep(Sweep::kTopics); }
+  // Call it after each new catalog.
+  void topics_changed(const TopicChanges& changes);
+  // Memory is short: groups without members and offsets go now.
+  void relieve() { start_sweep(Sweep::kUnused); }
+
+  // --- coordinator::StateMachine ---
+  bool replay(const coordinator::ReplayedRecord& record) override;
+  void replay_transaction_end(int64_t producer_id, bool committed) override;
+  void before_write(const coordinator::ReplayedRecord& record) override;
+  void before_marker(int64_t producer_id, int64_t position) override;
+  void committed(int64_t end) override;
+  void loaded() override;
+  void unloaded(proto::ErrorCode error) override;
+
+  // All 50 coordinators of a shard may sweep in the same event loop iteration.
+  static constexpr size_t kGroupsPerSlice = 16;
+
+ private:
+  // --- GroupOwner ---
+  void group_unused(const ClassicGroup& group) override;
+
+  std::optional<Group> next_group(std::optional<std::string_view> after) const;
+
+  // group_replay.cc
+  bool replay_offset(const coordinator::ReplayedRecord& record, int16_t type);
+  bool replay_group(const coordinator::ReplayedRecord& record);
+  bool replay_consumer_group(const coordinator::ReplayedRecord& record, int16_t type);
+  void note_foreign_record(const coordinator::ReplayedRecord& record);
+
+  // group_reads.cc
+  void before_group_change(std::string_view group_id, int64_t position);
+
+  // group_offsets.cc
+  proto::ErrorCode check_commit(const OffsetCommit& commit) const;
+  bool memory_admits(const OffsetCommit& commit);
+  bool add_commit_records(const OffsetCommit& commit);
+
+  // group_sweep.cc
+  enum Sweep : unsigned { kExpiry = 1, kTopics = 2, kUnused = 4 };
+  void start_sweep(Sweep what);
+  void sweep_slice();
+  void sweep_group(const Group& group, int64_t now_ms);
+  // Whether no offset is left that keeps the group.
+  bool expire_group_offsets(const Group& group, int64_t now_ms);
+  void forget_lost_topics(const Group& group);
+  void forget_lost_topics(const Group& group, const TopicOffsets& topics);
+  void expiry_due();
+  void start_expiry_timer();
+
+  const GroupConfig& config_;
+  coordinator::Environment& environment_;
+  coordinator::RecordWriter& writer_;
+  MemoryGauge& memory_;
+  const TopicDirectory& directory_;
+  ClassicGroups groups_;
+  OffsetStore offsets_;
+  CommittedOffsets committed_offsets_{offsets_};
+  GroupChanges group_changes_;
+  GroupMigration migration_;
+  consumer_group::ConsumerGroups consumer_groups_;
+  ClassicAdapter adapter_;
+  OffsetVerifier verifier_{writer_};
+  RecordBuffer records_;
+  // These are the keys of live records of unknown types, by group id. Such a group and its offsets never expire here,
+  // because it may have members, and the tombstone of a classic group would remove it from a broker that knows it.
+  std::map<std::string, std::set<std::string>, std::less<>> foreign_keys_;
+  bool warned_of_other_protocols_ = false;
+  Timer expiry_timer_ = Timer::bind<&GroupCoordinator::expiry_due>(this);
+
+  // The sweep that is under way; what is asked for meanwhile follows it.
+  unsigned sweeping_ = 0;
+  unsigned wanted_ = 0;
+  std::optional<std::string> swept_to_;
+  Timer sweep_timer_ = Timer::bind<&GroupCoordinator::sweep_slice>(this);
+};
+
+}  // namespace pelton::broker::group

@@ -1,0 +1,67 @@
+// Finds groups of either kind, and sends each request of the classic protocol to the kind of group that it names.
+#include "broker/coordinator/group/group_coordinator.h"
+
+namespace pelton::broker::group {
+
+std::optional<Group> GroupCoordinator::find_group(std::string_view group_id) const {
+  if (const ClassicGroup* classic = groups_.find(group_id)) return Group(*classic);
+  if (const consumer_group::Group* consumer = consumer_groups_.find(group_id)) return Group(*consumer);
+  return std::nullopt;
+}
+
+std::optional<Group> GroupCoordinator::next_group(std::optional<std::string_view> after) const {
+  const ClassicGroup* classic = groups_.next(after);
+  const auto& consumers = consumer_groups_.all();
+  auto consumer = after ? consumers.upper_bound(*after) : consumers.begin();
+  if (consumer != consumers.end() && (classic == nullptr || consumer->first < classic->id()))
+    return Group(*consumer->second);
+  if (classic != nullptr) return Group(*classic);
+  return std::nullopt;
+}
+
+void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter) {
+  // Only a classic group that exists can be joined without a record.
+  if (proto::ErrorCode error = writer_.write_error();
+      error != proto::ErrorCode::kNone && groups_.find(request.group_id) == nullptr) {
+    return waiter.reject(error, request.member_id);
+  }
+  consumer_group::Group* group = consumer_groups_.find(request.group_id);
+  if (group == nullptr) return groups_.join(context, request, waiter);
+  if (!group->empty()) return adapter_.join(*group, context, request, waiter);
+
+  // An empty consumer group gives way to a classic group under every migration policy.
+  if (!request.member_id.empty()) return waiter.reject(proto::ErrorCode::kUnknownMemberId, request.member_id);
+  RecordBuffer tombstones;
+  Group(*group).add_tombstones(tombstones);
+  if (!writer_.write_each(tombstones)) return waiter.reject(proto::ErrorCode::kUnknownServerError);
+  const std::string group_id(request.group_id);  // The response ends the life of the request.
+  groups_.join(context, request, waiter);
+  // If the join was rejected, the offsets still need a group through which they are listed, deleted and expired.
+  bool has_offsets = offsets_.find(group_id) != nullptr || offsets_.has_pending(group_id);
+  if (!has_offsets || groups_.find(group_id) != nullptr) return;
+  RecordBuffer created;
+  add_new_group(created, groups_.put(group_id));
+  writer_.write(created, coordinator::Replay::kNo, nullptr);
+}
+
+void GroupCoordinator::sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter) {
+  consumer_group::Group* group = consumer_groups_.find(request.group_id);
+  return group != nullptr ? adapter_.sync(*group, request, waiter) : groups_.sync(request, waiter);
+}
+
+proto::ErrorCode GroupCoordinator::heartbeat(const proto::HeartbeatRequest& request) {
+  consumer_group::Group* group = consumer_groups_.find(request.group_id);
+  return group != nullptr ? adapter_.heartbeat(*group, request) : groups_.heartbeat(request);
+}
+
+proto::ErrorCode GroupCoordinator::leave(std::string_view group_id,
+                                         std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
+                                         std::span<proto::LeaveGroupResponse::MemberResponse> responses) {
+  consumer_group::Group* group = consumer_groups_.find(group_id);
+  if (group == nullptr) return groups_.leave(group_id, members, responses);
+  proto::ErrorCode error = writer_.write_error();
+  if (error == proto::ErrorCode::kNone) adapter_.leave(*group, members, responses);
+  return error;
+}
+
+}  // namespace pelton::broker::group

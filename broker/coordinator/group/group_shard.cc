@@ -1,0 +1,103 @@
+#include "broker/coordinator/group/group_shard.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/config/resources.h"
+#include "broker/core/metadata/well_known.h"
+#include "broker/core/shard/broker_shard.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker::group {
+
+using proto::ErrorCode;
+
+namespace {
+
+// Returns one shard's share.
+size_t memory_limit(const BrokerConfig& config, size_t shards) {
+  constexpr size_t kLeast = size_t{1} << 20;
+  return std::max(memory_budgets(config, shards).groups / shards, kLeast);
+}
+
+coordinator::CoordinatorShard::Options group_shard_options(const BrokerConfig& config) {
+  return {.topic = kOffsetsTopic,
+          .write = {.codec = static_cast<proto::Codec>(config.offsets_topic_compression_codec),
+                    .timeout_ms = config.offsets_commit_timeout_ms},
+          .load_buffer_bytes = static_cast<size_t>(config.offsets_load_buffer_size),
+          // Consumers can then fetch their offsets while a failed log rejects commits.
+          .reload_delay_ms = 0,
+          .keys = "groups",
+          .state = "group state",
+          .contents = "the offsets of all groups"};
+}
+
+GroupCoordinator* as_group_coordinator(coordinator::StateMachine* machine) {
+  return static_cast<GroupCoordinator*>(machine);
+}
+
+GroupShard::Found as_found_group(const coordinator::CoordinatorShard::Found& found) {
+  return {.error = found.error, .coordinator = as_group_coordinator(found.machine), .writer = found.writer};
+}
+
+}  // namespace
+
+GroupShard::GroupShard(BrokerShard& here)
+    : here_(here),
+      config_(GroupConfig::of(here.config)),
+      memory_(memory_limit(here.config, here.shard.count()), this),
+      coordinators_(here, group_shard_options(here.config), *this) {}
+
+GroupShard::~GroupShard() = default;
+
+GroupShard::Found GroupShard::find(std::string_view group_id) { return as_found_group(coordinators_.find(group_id)); }
+
+GroupShard::Found GroupShard::find_loaded(std::string_view group_id) {
+  return as_found_group(coordinators_.find_loaded(group_id));
+}
+
+GroupShard::Listed GroupShard::list_from(int32_t index) {
+  auto listed = coordinators_.list_from(index);
+  return {.index = listed.index, .error = listed.error, .coordinator = as_group_coordinator(listed.machine)};
+}
+
+void GroupShard::complete_transaction(int32_t partition, const coordinator::Marker& marker,
+                                      coordinator::ErrorCallback done) {
+  if (marker.producer_id < 0 || marker.producer_epoch < 0) return done(ErrorCode::kInvalidProducerEpoch);
+  auto found = coordinators_.find_partition(partition);
+  if (found.error != ErrorCode::kNone) return done(found.error);
+  as_group_coordinator(found.machine)->complete_transaction(marker,
+                                                            coordinator::continue_with(std::move(done)));
+}
+
+void GroupShard::on_catalog_applied(BrokerShard& here) {
+  coordinators_.follow_catalog();
+  // A coordinator that is still loading checks its topics when it has loaded.
+  if (applied_) {
+    auto changes = here.catalog->changes_since(applied_.get());
+    coordinators_.for_each_loaded([&](auto& machine) { as_group_coordinator(&machine)->topics_changed(changes); });
+  }
+  applied_ = here.catalog;
+}
+
+const std::shared_ptr<const CatalogSnapshot>& GroupShard::catalog() const { return here_.catalog; }
+
+bool GroupShard::exists(std::string_view name, Uuid id) const {
+  const TopicInfo* topic = here_.catalog->find(name);
+  return topic != nullptr && (id.is_zero() || topic->id == id);
+}
+
+void GroupShard::memory_is_short() {
+  uint64_t passed_over = 0;
+  if (!short_log_.allow(here_.shard.loop().now_ns(), passed_over)) return;
+  log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; delete "
+           "unused groups, or raise pelton.groups.max.bytes and restart the broker ({} similar messages suppressed)",
+           memory_.used(), here_.shard.id(), memory_.limit(), passed_over);
+  coordinators_.for_each_loaded([](auto& machine) { as_group_coordinator(&machine)->relieve(); });
+}
+
+std::unique_ptr<coordinator::StateMachine> GroupShard::make(coordinator::RecordWriter& writer) {
+  return std::make_unique<GroupCoordinator>(config_, coordinators_.environment(), writer, memory_, *this);
+}
+
+}  // namespace pelton::broker::group

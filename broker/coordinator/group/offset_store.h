@@ -1,0 +1,99 @@
+// OffsetStore: the committed offsets of the groups of one coordinator partition, and those of
+// transactions that have not ended. Changed only by replaying records.
+//
+// Owner: the group coordinator, on its shard.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "broker/coordinator/runtime/memory_gauge.h"
+#include "reactor/base/uuid.h"
+
+namespace pelton::broker::group {
+
+struct CommittedOffset {
+  int64_t offset = -1;
+  int32_t leader_epoch = -1;
+  std::string metadata;
+  int64_t commit_timestamp = -1;
+  std::optional<int64_t> expire_timestamp;  // given by old clients
+  Uuid topic_id;                            // zero: not known
+  int64_t record_offset = -1;               // of the record in the log
+};
+
+using PartitionOffsets = std::map<int32_t, CommittedOffset>;
+using TopicOffsets = std::map<std::string, PartitionOffsets, std::less<>>;
+using GroupOffsets = std::map<std::string, TopicOffsets, std::less<>>;
+
+class OffsetStore {
+ public:
+  explicit OffsetStore(MemoryGauge& memory) : charge_(memory) {}
+
+  void put(std::string_view group, std::string_view topic, int32_t partition,
+           CommittedOffset offset);
+  // An offset of an open transaction.
+  void put_pending(int64_t producer_id, std::string_view group, std::string_view topic,
+                   int32_t partition, CommittedOffset offset);
+  void remove(std::string_view group, std::string_view topic, int32_t partition);
+  void end_transaction(int64_t producer_id, bool committed);
+
+  const CommittedOffset* find(std::string_view group, std::string_view topic,
+                              int32_t partition) const;
+  // nullptr when the group has none.
+  const TopicOffsets* find(std::string_view group) const;
+  const GroupOffsets& all() const { return offsets_; }
+  bool has_pending(std::string_view group, std::string_view topic, int32_t partition) const;
+  bool has_pending(std::string_view group) const;
+  // Returns null if the producer's transaction has no offsets here.
+  const GroupOffsets* pending_of(int64_t producer_id) const {
+    auto found = pending_.find(producer_id);
+    return found == pending_.end() ? nullptr : &found->second;
+  }
+  // Returns whether any group has a committed or pending offset for the topic.
+  bool has_topic(std::string_view topic) const { return topic_uses_.contains(topic); }
+  // visit(const TopicOffsets&) for each open transaction's offsets of the group.
+  template <class Visit>
+  void for_each_pending(std::string_view group, Visit&& visit) const {
+    for (int64_t producer_id : producers_of(group)) visit(pending_.at(producer_id).find(group)->second);
+  }
+  // What another offset takes in memory, about, in a topic and a group that have some.
+  static size_t bytes_of(const CommittedOffset& offset);
+
+ private:
+  // The views refer to the keys in pending_.
+  struct PendingKey {
+    std::string_view group;
+    std::string_view topic;
+    int32_t partition = INT32_MIN;
+    int64_t producer_id = INT64_MIN;
+
+    friend auto operator<=>(const PendingKey&, const PendingKey&) = default;
+  };
+  static constexpr size_t kPendingKeyBytes = kNodeBytes + sizeof(PendingKey);
+
+  std::set<int64_t> producers_of(std::string_view group) const;
+  // Returns the end of the index if no transaction has an offset for the partition.
+  std::set<PendingKey>::const_iterator first_pending(std::string_view group, std::string_view topic,
+                                                     int32_t partition) const;
+  void put_into(GroupOffsets& offsets, std::string_view group, std::string_view topic,
+                int32_t partition, CommittedOffset offset);
+  void erase_from(GroupOffsets& offsets, std::string_view group, std::string_view topic,
+                  int32_t partition);
+  void add_topic_use(std::string_view topic);
+  void remove_topic_use(std::string_view topic);
+  void add_bytes(size_t bytes) { charge_.set(charge_.bytes() + bytes); }
+  void take_off_bytes(size_t bytes) { charge_.set(charge_.bytes() - bytes); }
+
+  MemoryCharge charge_;
+  GroupOffsets offsets_;
+  std::map<int64_t, GroupOffsets> pending_;  // by producer id
+  std::set<PendingKey> pending_index_;       // It has one entry for each offset in pending_.
+  std::map<std::string, size_t, std::less<>> topic_uses_;  // It counts the entries of all TopicOffsets maps.
+};
+
+}  // namespace pelton::broker::group

@@ -1,0 +1,55 @@
+#include "broker/core/common/descriptors.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <sys/resource.h>
+
+namespace pelton::broker {
+namespace {
+
+constexpr size_t kMost = 2'000'000;
+constexpr size_t kSetAside = 96;
+constexpr size_t kSetAsideOfShard = 26;
+constexpr size_t kFewestSegments = 16;  // of a shard
+constexpr size_t kFewestConnections = 32;
+constexpr size_t kParts = 15;
+
+size_t limit_now() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = 1'024;
+  return std::min<size_t>(limit.rlim_cur, kMost);
+}
+
+// What nobody shares: taken by the broker itself, whatever its clients do.
+size_t needed(size_t shards) { return kSetAside + shards * (kSetAsideOfShard + kFewestSegments); }
+
+}  // namespace
+
+std::expected<void, std::string> raise_descriptor_limit(size_t shards) {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);  // when it fails what there is has to do
+  }
+  size_t fewest = needed(shards) + kFewestConnections * kParts / 10;
+  if (limit_now() >= fewest) return {};
+  return std::unexpected(fmt::format(
+      "the open file limit is {}, but a broker with {} shards needs {}: raise the limit (ulimit -n, systemd "
+      "LimitNOFILE=, docker --ulimit nofile=) or lower pelton.shards",
+      limit_now(), shards, fewest));
+}
+
+DescriptorShares share_descriptors(size_t limit, size_t shards) {
+  size_t rest = limit - std::min(limit, needed(shards));
+  size_t lendable = 4 * (rest / kParts) / shards;
+  size_t waiting = rest / kParts / 2;
+  return {.segments = kFewestSegments + lendable,
+          .lendable = lendable,
+          .connections = std::max(rest - waiting, kFewestConnections),
+          .waiting = std::max<size_t>(waiting, 1)};
+}
+
+DescriptorShares share_descriptors(size_t shards) { return share_descriptors(limit_now(), shards); }
+
+}  // namespace pelton::broker

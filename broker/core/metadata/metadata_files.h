@@ -1,0 +1,51 @@
+// Replays the metadata log straight from its files, without recovering or otherwise changing them.
+//
+// This blocks and is for startup, which has to know what a directory contains before it may write to it.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/metadata/replay.h"
+#include "broker/core/metadata/snapshot_file.h"
+#include "reactor/base/result.h"
+#include "reactor/core/file_system.h"
+
+namespace pelton::broker {
+
+// A snapshot with this suffix replaces all other files of the log (controller/metadata_repair.h).
+inline constexpr const char* kRepairSuffix = ".repair";
+std::optional<SnapshotName> parse_repair_name(std::string_view file);
+
+// Returns whether the operator has accepted the loss of the records that are missing directly before `offset`.
+bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset);
+// Returns whether the operator asks this startup to continue without the records that it cannot read.
+bool accepts_loss(FileSystem& files, const std::string& directory);
+
+struct MetadataFilesOptions {
+  // Batches from this offset on are not replayed, unless the snapshot contains them.
+  int64_t end_offset = std::numeric_limits<int64_t>::max();
+  // Also checks the batches that the snapshot replaces. Recovery would truncate the log at damage in those.
+  bool verify_whole_log = false;
+};
+
+struct MetadataFiles {
+  // The log has no records. The state then holds those of the bootstrap snapshot, if there is one.
+  bool empty = false;
+  // This is the value of the last LeaderChangeMessage after the snapshot, or empty.
+  std::vector<uint8_t> leader_change;
+  // This describes where invalid bytes ended the replay. It is empty if the replay reached the end.
+  std::string damage;
+  bool damage_before_snapshot = false;
+};
+
+// Replays the newest snapshot in `directory`, and the log after it up to the first invalid batch, into the empty
+// `state`. A missing directory is an empty log. The error is one sentence for the user.
+Result<MetadataFiles, std::string> replay_metadata_files(FileSystem& files, const std::string& directory,
+                                                         const MetadataFilesOptions& options, CatalogReplay& state);
+
+}  // namespace pelton::broker

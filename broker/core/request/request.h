@@ -1,0 +1,280 @@
+// Request: one request from its frame to its reply.
+//
+// Home shard: that of its connection. It may hop to other shards (the owner of a group, the catalog's
+// writer); whoever holds it reads and writes it alone, and it comes home by itself when it is answered.
+// Lifetime: from the frame's last byte until its reply has left (or the connection is gone); owned by
+// its connection, which waits for requests that are away before it dies.
+// Invariant: answered exactly once: respond, respond_nothing or close_connection.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <memory>
+#include <new>
+#include <span>
+#include <type_traits>
+#include <utility>
+
+#include "broker/core/common/close_reason.h"
+#include "broker/core/common/connection_info.h"
+#include "broker/core/common/frame_hold.h"
+#include "broker/core/common/request_logging.h"
+#include "broker/core/common/request_metrics.h"
+#include "broker/core/common/response_errors.h"
+#include "broker/core/request/reply.h"
+#include "broker/core/request/request_log.h"
+#include "broker/core/request/request_origin.h"
+#include "broker/core/request/time_meter.h"
+#include "proto/messages/api.h"
+#include "proto/messages/error_code.h"
+#include "proto/messages/frame.h"
+#include "proto/wire/arena.h"
+#include "proto/wire/wire.h"
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/shard.h"
+#include "reactor/net/send_piece.h"
+
+namespace pelton::broker {
+
+struct BrokerShard;
+class RequestMemory;
+namespace quota {
+class ConnectionQuota;
+}
+
+inline constexpr ShardId kNoShard = UINT16_MAX;
+
+struct InFlightTag;
+
+// A place in the line of a connection's answers: a request, or what waits in its place (ShelvedFetch).
+class InFlight : public ListHook<InFlightTag> {
+ public:
+  // With its answer and at home; then it is a request. Not read from Request::phase_: while the request is away another
+  // shard writes that, and the message that brings the request home is still on its way.
+  bool answered() const { return home_with_answer_; }
+  bool is_request() const { return is_request_; }
+
+  // Called on the home shard, at any time until the request ends, when the client has closed its side, ends its fetch
+  // session or has sent what is no request: an answer that waits for more should come now. Set on the home shard.
+  using OnEndWait = void (*)(void* owner);
+  void set_on_end_wait(void* owner, OnEndWait on_end_wait) {
+    wait_owner_ = owner;
+    on_end_wait_ = on_end_wait;
+  }
+  void end_wait() {
+    if (on_end_wait_ != nullptr) on_end_wait_(wait_owner_);
+  }
+
+ protected:
+  ~InFlight() = default;
+  bool home_with_answer_ = false;
+  bool is_request_ = false;
+
+ private:
+  void* wait_owner_ = nullptr;
+  OnEndWait on_end_wait_ = nullptr;
+};
+
+class Request : public InFlight {
+ public:
+  using Continue = void (*)(BrokerShard& here, Request& request);
+
+  // --- what was asked; views live as long as the request, or until release_frame() ---
+  proto::ApiKey api_key() const { return api_key_; }
+  int16_t version() const { return version_; }
+  std::string_view client_id() const { return client_id_; }
+  MutableBytes body() const { return body_; }
+  const ConnectionInfo& connection() const { return *info_; }
+  proto::Arena& arena() { return arena_; }
+  ShardId home() const { return home_; }
+  // Returns the shard that holds the request now.
+  BrokerShard& here() const { return *here_; }
+
+  // What decoding may take at most, in bytes: hundreds of thousands of topics or partitions. What handlers make of
+  // them is several times as much.
+  static constexpr size_t kMostDecoded = 16 * 1024 * 1024;
+  // And in elements of arrays (topics, partitions, groups, ...), together: what most handlers do with one takes 0.1 to
+  // 0.4 us, and they do all of it in one turn. Both limits grow on a broker that has more topics and partitions.
+  static constexpr size_t kMostElements = 100'000;
+
+  // Decodes the body as T (in the arena). nullptr: malformed; the connection is being closed and the
+  // request needs no answer.
+  template <class T>
+  T* decode() {
+    T* message = arena_.make<T>();
+    proto::WireReader in(body_, arena_);
+    message->decode(in, version_);
+    if (!decoded(in.error())) return nullptr;
+    if (logs_requests()) {
+      logged_ = std::make_unique<LoggedRequest>();
+      if (may_be_logged(api_key_, body_.size())) message->dump(logged_->asked, version_);
+    }
+    return message;
+  }
+
+  // State of the handler that must outlive the call; destroyed with the request, on its home shard.
+  template <class T, class... Args>
+  T& make_state(Args&&... args) {
+    static_assert(alignof(T) <= alignof(std::max_align_t));
+    auto place = arena_.array<Aligned>((sizeof(T) + sizeof(Aligned) - 1) / sizeof(Aligned));
+    T* object = new (place.data()) T(std::forward<Args>(args)...);
+    if constexpr (!std::is_trivially_destructible_v<T>)
+      at_end(object, 1, [](void* first, size_t) { static_cast<T*>(first)->~T(); });
+    return *object;
+  }
+  // `count` default-constructed ones.
+  template <class T>
+  std::span<T> make_states(size_t count) {
+    static_assert(alignof(T) <= alignof(std::max_align_t));
+    if (count == 0) return {};
+    auto place = arena_.array<Aligned>((count * sizeof(T) + sizeof(Aligned) - 1) / sizeof(Aligned));
+    T* objects = reinterpret_cast<T*>(place.data());
+    std::uninitialized_default_construct_n(objects, count);
+    at_end(objects, count,
+           [](void* first, size_t n) { std::destroy_n(static_cast<T*>(first), n); });
+    return {objects, count};
+  }
+
+  // --- answers; may be called on any shard, by whoever holds the request ---
+  // The response's external records are reply().ranges(), indexed by their token; what pins their files is
+  // state of the request (make_state), which goes when the reply has left.
+  template <class T>
+  void respond(const T& response) {
+    respond_as(response, version_);
+  }
+  // An answer in another version than asked (ApiVersions answers an unknown version in version 0).
+  template <class T>
+  void respond_as(const T& response, int16_t version) {
+    T sent = response;  // A message holds only views, so the copy is cheap.
+    if constexpr (requires { sent.throttle_time_ms; }) sent.throttle_time_ms = throttle_ms_;
+    reply_.encode(sent, static_cast<int16_t>(api_key_), version, correlation_id_);
+    visit_errors(response, [this](int16_t error) { count_error(error); });
+    if (logged_ && reply_.bytes().size() <= kMostLogged) sent.dump(logged_->answered, version);
+    finish();
+  }
+  // A body that was encoded before, in this version. It has no errors to count, and the request log does not show it.
+  void respond_encoded(Bytes body);
+  // Raises the throttle time that the response reports. respond_encoded() cannot report one.
+  void throttle(int32_t ms) { throttle_ms_ = std::max(throttle_ms_, ms); }
+  int32_t throttle_ms() const { return throttle_ms_; }
+  // Responds without a header, as SaslHandshake version 0 requires for the tokens that follow it.
+  void respond_raw(Bytes token);
+  // acks=0: no bytes for this one.
+  void respond_nothing();
+  // The client broke the protocol: answers before it still leave, then the connection ends. `why` is a
+  // literal, logged at a limited rate.
+  void close_connection(const char* why, CloseReason reason = CloseReason::kBadRequest);
+
+  using Work = RequestWork;
+  // The request's work lies on one shard (kNoShard: on several), so a connection whose requests all go to
+  // one other shard can move there. Call on the home shard.
+  void works_on(ShardId shard, Work work = Work::kPartitions);
+  // The fetch session of the connection, which moves with it. Call on the home shard.
+  void uses_session(int32_t session_id);
+
+  // Called on the home shard after the handler has returned, when many requests are under way: one that waits may give
+  // its place to something smaller (ShelvedFetch), and is gone then. Set by the handler.
+  using Shelve = void (*)(BrokerShard& here, Request& request);
+  void set_shelve(Shelve how) { shelve_ = how; }
+
+  // Runs `next` on shard `to` with this request (in a later turn, also when `to` is this shard).
+  void hop(ShardId to, Continue next);
+
+  // What the handler keeps between hops and waits; points into the arena.
+  void* state = nullptr;
+  // It is null if no quota applies. Only the home shard may use it.
+  quota::ConnectionQuota* quota = nullptr;
+  // It is null unless request_percentage applies. It does not change after a part of the request has left its shard.
+  std::shared_ptr<const TimeMeter> time_meter;
+
+  Reply& reply() { return reply_; }
+
+  // --- for ConnectionSet and Connection, on the home shard ---
+  Request(ShardId home, RequestMemory& memory);
+  ~Request();
+  void begin(RequestOrigin& connection, FrameHold hold, MutableBytes frame, const proto::RequestHead& head);
+  // Forgets the request: destroys handler state, releases the frame.
+  void end();
+  // Releases the receive buffer early. body() becomes empty, and client_id() stays valid while anything needs it.
+  void release_frame();
+  bool frame_released() const { return frame_released_; }
+  // Returns the block that the request holds, or null.
+  const FrameBlock* frame_block() const { return hold_.get(); }
+  // Something else has its place: there is no answer to come.
+  void give_up();
+  void shelve() {
+    if (shelve_ != nullptr) shelve_(*here_, *this);
+  }
+  RequestOrigin& origin() const { return *connection_; }
+  int32_t correlation_id() const { return correlation_id_; }
+  const char* close_reason() const { return close_reason_; }
+  CloseReason close_category() const { return close_category_; }
+  // Charges its shard's memory with what it takes now; does nothing while the request is away.
+  void charge();
+  SendReply& sending() { return sending_; }
+  RequestTimes& times() { return times_; }
+  const RequestTimes& times() const { return times_; }
+  // What the request log says of it; null: nothing.
+  const LoggedRequest* logged() const { return logged_.get(); }
+
+ private:
+  // The decode limit is the arena's; what handlers build from a decoded request is bounded by it.
+  static constexpr size_t kStateLimit = size_t{1} << 30;
+  struct alignas(std::max_align_t) Aligned {
+    std::byte bytes[alignof(std::max_align_t)];
+  };
+  using Destroy = void (*)(void* first, size_t count);
+  struct StateEnd {
+    void* first;
+    size_t count;
+    Destroy destroy;
+    StateEnd* next;
+  };
+
+  void at_end(void* first, size_t count, Destroy destroy) {
+    auto* end = arena_.make<StateEnd>();
+    *end = {first, count, destroy, state_ends_};
+    state_ends_ = end;
+  }
+
+  bool decoded(proto::DecodeError error);
+  void count_error(int16_t error);
+  void finish();
+  void arrived(Shard& here);  // message delivery: runs next_ or goes home
+  void on_sent(SendEnd end);
+
+  ShardId home_;
+  RequestMemory& memory_;  // The budget of the home shard.
+  RequestOrigin* connection_ = nullptr;
+  FrameHold hold_;
+  const ConnectionInfo* info_ = nullptr;
+  proto::ApiKey api_key_{};
+  int16_t version_ = 0;
+  int32_t correlation_id_ = 0;
+  int32_t throttle_ms_ = 0;
+  std::string_view client_id_;
+  MutableBytes body_;
+  proto::Arena arena_;
+  Reply reply_;
+  BrokerShard* here_ = nullptr;  // the shard that holds the request now
+  Continue next_ = nullptr;
+  Message message_;
+  SendReply sending_;
+  RequestTimes times_;
+  std::unique_ptr<LoggedRequest> logged_;
+  const char* close_reason_ = nullptr;
+  CloseReason close_category_ = CloseReason::kBadRequest;
+  // Home alone:
+  size_t charged_ = 0;
+  bool away_ = false;            // another shard holds it
+  bool frame_released_ = false;
+  bool little_memory_ = false;   // its decoding may take less than its size would allow
+  Shelve shelve_ = nullptr;
+  StateEnd* state_ends_ = nullptr;
+  enum class Phase : uint8_t { kFree, kRunning, kAnswered } phase_ = Phase::kFree;  // who holds it
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,37 @@
+#include "broker/core/shard/broker_shard.h"
+
+#include <utility>
+
+#include "broker/core/common/descriptors.h"
+
+namespace pelton::broker {
+
+BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
+                         const storage::LogDirs& its_log_dirs,
+                         const std::vector<std::unique_ptr<BrokerShard>>& peers)
+    : shard(its_shard),
+      config(config_),
+      log_dirs(its_log_dirs),
+      storage(its_shard, share_descriptors(its_shard.count()).segments),
+      notices(its_shard.loop()),
+      config_(its_config),
+      peers_(peers) {
+  shard.set_context(this);
+}
+
+BrokerShard::~BrokerShard() = default;
+
+void BrokerShard::use_catalog(std::shared_ptr<const CatalogSnapshot> newest) {
+  bool same = catalog != nullptr && catalog->broker_config() == newest->broker_config();
+  if (!same) config_ = *newest->broker_config();
+  catalog = std::move(newest);
+  kept_metadata.clear();
+  if (same) return;
+  for (MetadataListener* listener : metadata_listeners) listener->on_config_changed();
+}
+
+void BrokerShard::notify_catalog_applied() {
+  for (MetadataListener* listener : metadata_listeners) listener->on_catalog_applied(*this);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,172 @@
+// BrokerShard: everything of the broker that one shard owns. Handlers get it as `here`.
+//
+// Owner: its shard's thread; nothing in it is touched from another. Shared constants (config, log
+// directory, start time) are const or say themselves which calls are allowed.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "broker/core/common/close_reason.h"
+#include "broker/core/common/notices.h"
+#include "broker/core/common/request_metrics.h"
+#include "broker/core/common/tls_facts.h"
+#include "broker/core/config/broker_config.h"
+#include "broker/core/metadata/kept_metadata.h"
+#include "broker/core/metadata/snapshot.h"
+#include "broker/core/shard/disk_failure_listener.h"
+#include "broker/core/shard/full_disk_listener.h"
+#include "broker/core/shard/metadata_listener.h"
+#include "broker/core/shard/unopened_logs.h"
+#include "broker/security/tls/tls_contexts.h"
+#include "reactor/core/shard.h"
+#include "storage/dir/log_dirs.h"
+#include "storage/log/shard_storage.h"
+
+namespace pelton {
+class HelperThreads;     // reactor/workers/helper_threads.h
+}
+
+namespace pelton::storage {
+class LogStarts;           // log_starts.h
+}
+
+namespace pelton::broker {
+
+// Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
+class AuditLog;          // auth/audit_log.h
+class Authorizer;        // auth/authorizer.h
+class CatalogWriter;     // controller/writer.h
+class DiskSpace;         // controller/disk_space.h
+class FetchSessions;     // fetch/fetch_session.h
+class PartitionSet;      // partition/partition_set.h
+class ProduceShard;      // produce/produce_shard.h
+class ConnectionLimits;  // net/connection_limits.h
+class ConnectionSet;     // net/connection_set.h
+class Listening;         // listener/listening.h
+class TlsWatch;          // listener/tls_watch.h
+class ClusterService;    // cluster_service.h
+class Membership;        // cluster/membership.h
+class PeerShard;         // peer/peer_shard.h
+class IsrShard;          // isr/isr_shard.h
+class FollowerShard;     // follower/follower_shard.h
+class Forwarder;         // forward/forwarder.h
+class DirectoryShard;    // directories/directory_shard.h
+class ProducerIdSource;  // producer_id_source.h
+namespace group {
+class GroupShard;        // group/group_shard.h
+}
+namespace coordinator {
+class TransactionChannel;  // coordinator/transaction_channel.h
+}
+namespace quota {
+class QuotaShard;  // quota/quota_shard.h
+}
+namespace sasl {
+class SaslShard;  // sasl/sasl_shard.h
+}
+namespace transaction {
+class TransactionShard;  // transaction/transaction_shard.h
+}
+
+struct ShardCounters {
+  uint64_t requests = 0;
+  uint64_t requests_hopped = 0;       // requests, or parts of requests, sent to another shard
+  uint64_t connections_accepted = 0;
+  uint64_t connections_moved_here = 0;
+  uint64_t bytes_in = 0;
+  uint64_t bytes_out = 0;
+  uint64_t bytes_from_files = 0;
+  uint64_t logins = 0;                // SASL authentications that succeeded, the first of each connection.
+  uint64_t reauthentications = 0;
+  uint64_t failed_logins = 0;
+  uint64_t denials = 0;               // Authorizations that failed, apart from those that filter a list.
+  uint64_t throttled_requests = 0;
+  uint64_t throttle_ms = 0;           // The sum of their throttle times.
+  TlsCounters tls;
+  CloseCounts connections_closed{};           // those that never became one too
+};
+
+struct BrokerShard {
+  Shard& shard;
+  // This shard's own copy of the newest configuration; changes in use_catalog(), between two turns' work.
+  const BrokerConfig& config;
+  const storage::LogDirs& log_dirs;
+  storage::ShardStorage storage;
+  Notices notices;  // before those that tell
+
+  // The newest snapshot this shard has applied; never null after start-up.
+  std::shared_ptr<const CatalogSnapshot> catalog;
+  KeptMetadata kept_metadata;  // of that one
+  PartitionSet* partitions = nullptr;
+  UnopenedLogs* unopened_logs = nullptr;  // It is null when no log of this shard is unopened.
+  FetchSessions* sessions = nullptr;
+  ProduceShard* produce = nullptr;
+  group::GroupShard* groups = nullptr;
+  transaction::TransactionShard* transactions = nullptr;
+  coordinator::TransactionChannel* transaction_channel = nullptr;
+  Authorizer* authorizer = nullptr;  // It is null without authorizer.class.name.
+  AuditLog* audit = nullptr;
+  sasl::SaslShard* sasl = nullptr;
+  quota::QuotaShard* quotas = nullptr;
+  TlsContexts tls_contexts;
+  ConnectionSet* connections = nullptr;
+  CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only
+  storage::LogStarts* log_starts = nullptr;           // on kCatalogShard only
+  ConnectionLimits* connection_limits = nullptr;      // on kCatalogShard only
+  TlsWatch* tls_watch = nullptr;                      // on kCatalogShard only
+  Listening* listening = nullptr;                     // on kCatalogShard only
+  HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
+  DiskFailureListener* log_dir_failures = nullptr;  // likewise
+  FullDiskListener* full_disks = nullptr;  // It is null in a server without threads, which keeps no disk reserve.
+  DiskSpace* disk_space = nullptr;         // It is the same object as full_disks, on kCatalogShard only.
+  std::vector<MetadataListener*> metadata_listeners;
+  ProducerIdSource* producer_ids = nullptr;  // It exists on kCatalogShard only.
+
+  // These are null or empty on a single node. In a cluster, catalog_writer is null instead.
+  Membership* membership = nullptr;  // It exists on kCatalogShard only.
+  PeerShard* peer_shard = nullptr;
+  IsrShard* isr = nullptr;
+  FollowerShard* followers = nullptr;
+  Forwarder* forwarder = nullptr;
+  DirectoryShard* directories = nullptr;
+  std::vector<ClusterService*> cluster_services;
+  int64_t broker_epoch = -1;  // It is set before the shard gets its first partition.
+
+  ShardCounters counters;
+  RequestMetrics request_metrics;
+  uint64_t requests_in_flight = 0;          // of its connections: begun, and their answers have not left
+  // What waits for something else than its shard (in Apache Kafka: in a purgatory): fetches for data, produces with
+  // acks=all until their batches are committed; and the partitions that they watch, each by itself.
+  uint64_t delayed_fetches = 0;
+  uint64_t delayed_produces = 0;
+  uint64_t fetch_watches = 0;
+  uint64_t produce_watches = 0;
+  uint64_t unsent_bytes = 0;                // in memory, of answers that have not left
+  // All that other shards read: for choosing where a connection goes.
+  std::atomic<size_t> open_connections{0};
+  std::atomic<size_t> member_connections{0};  // those of them whose last work was a coordinator's
+  bool stopping = false;                    // waits end with what there is
+
+  // peers: those of all shards by id, this one included; complete before the loops run.
+  BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
+              const std::vector<std::unique_ptr<BrokerShard>>& peers);
+  virtual ~BrokerShard();
+
+  const BrokerShard& peer(ShardId id) const { return *peers_[id]; }
+  // Shows handlers of this shard what `newest` says, its configuration of the broker too.
+  void use_catalog(std::shared_ptr<const CatalogSnapshot> newest);
+  // Calls MetadataListener::on_catalog_applied on every listener.
+  void notify_catalog_applied();
+
+ private:
+  BrokerConfig config_;
+  const std::vector<std::unique_ptr<BrokerShard>>& peers_;
+};
+
+inline constexpr ShardId kCatalogShard = 0;
+
+}  // namespace pelton::broker

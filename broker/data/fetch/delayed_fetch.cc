@@ -1,0 +1,140 @@
+#include "broker/data/fetch/delayed_fetch.h"
+
+#include <algorithm>
+
+#include "broker/data/fetch/fetch_part.h"
+#include "broker/data/fetch/session_watches.h"
+
+namespace pelton::broker {
+
+DelayedFetch::DelayedFetch(BrokerShard& home, Request& request, const Limits& limits, Done done)
+    : home_(home),
+      request_(request),
+      limits_(limits),
+      done_(done),
+      timer_(Timer::bind<&DelayedFetch::expire>(this)) {}
+
+void DelayedFetch::start(std::span<FetchSlot*> slots, SessionWatches* watches) {
+  slots_ = slots;
+  watches_ = watches;
+  for (FetchSlot* slot : slots_)
+    if (slot->shard != kNoShard) part_on(slot->shard).add(*slot);
+  if (watches_ != nullptr) add_watches();
+  if (part_count_ == 0) return finish();
+  request_.works_on(part_count_ == 1 ? parts_->shard() : kNoShard);
+  request_.set_on_end_wait(this, [](void* self) { static_cast<DelayedFetch*>(self)->expire(); });
+  expected_ = part_count_;
+  watching_ = alone();  // the part may wait from now on
+  commanding_ = true;
+  for (FetchPart* part = parts_; part != nullptr; part = part->next) alone() ? part->serve() : part->read();
+  commanding_ = false;
+  if (expected_ == 0) decide();
+}
+
+FetchPart& DelayedFetch::part_on(ShardId shard) {
+  FetchPart* part = parts_;
+  while (part != nullptr && part->shard() != shard) part = part->next;
+  if (part == nullptr) {
+    part = &request_.make_state<FetchPart>(*this, shard);
+    part->next = parts_;
+    parts_ = part;
+    ++part_count_;
+  }
+  return *part;
+}
+
+void DelayedFetch::add_watches() {
+  for (const auto& watches : watches_->shards())
+    if (watches->idle() > 0) part_on(watches->shard());
+  for (FetchPart* part = parts_; part != nullptr; part = part->next) part->use(watches_->watches_on(part->shard()));
+}
+
+void DelayedFetch::reported() {
+  --expected_;
+  if (commanding_) return;
+  if (expected_ == 0) return decide();
+  // One part is satisfied or has news while others wait: bring them in.
+  if (watching_) collect();
+}
+
+void DelayedFetch::decide() {
+  watching_ = false;
+  if (watches_ != nullptr) slots_ = watches_->collect_changed();
+  if (alone() || waited_ || satisfied()) return finish();
+  watch();
+}
+
+bool DelayedFetch::satisfied() {
+  if (limits_.max_wait_ms <= 0 || home_.stopping) return true;
+  // A partition that was refused before any read does not keep the others from waiting.
+  for (const FetchSlot* slot : slots_)
+    if (slot->shard != kNoShard && slot->is_urgent()) return true;
+  // As in Apache Kafka: at first what would be sent counts, and after that what each partition has up to its limit.
+  uint64_t bytes = delayed_ ? 0 : share_bytes();
+  for (const FetchPart* part = parts_; part != nullptr; part = part->next) {
+    if (part->segment_ended()) return true;
+    bytes += part->available();
+  }
+  return bytes >= static_cast<uint64_t>(std::max(limits_.min_bytes, 0));
+}
+
+void DelayedFetch::watch() {
+  Loop& loop = home_.shard.loop();
+  if (!timer_.active()) loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), wait_ns()));
+  if (!delayed_) ++home_.delayed_fetches;
+  watching_ = delayed_ = true;
+  expected_ = part_count_;
+  commanding_ = true;
+  // One of several comes home for anything new.
+  for (FetchPart* part = parts_; part != nullptr; part = part->next)
+    part->watch(std::min(enough_bytes(), part->available() + 1));
+  commanding_ = false;
+  if (expected_ == 0) return decide();
+  if (expected_ < part_count_) collect();
+}
+
+void DelayedFetch::collect() {
+  watching_ = false;
+  expected_ += part_count_;  // one acknowledgement each, besides the reports still to come
+  commanding_ = true;
+  for (FetchPart* part = parts_; part != nullptr; part = part->next) part->collect();
+  commanding_ = false;
+  if (expected_ == 0) decide();
+}
+
+std::optional<ShelvedFetch::Wait> DelayedFetch::take_wait() {
+  bool here = watches_ == nullptr && alone() && slots_.size() == 1 && parts_->shard() == home_.shard.id();
+  return here ? parts_->take_wait() : std::nullopt;
+}
+
+void DelayedFetch::expire() {
+  waited_ = true;
+  if (watching_) collect();
+}
+
+uint64_t DelayedFetch::share_bytes() {
+  int64_t left = limits_.max_bytes;
+  uint64_t sent = 0;
+  for (FetchSlot* each : slots_) {
+    FetchSlot& slot = *each;
+    uint32_t take = static_cast<uint32_t>(std::clamp<int64_t>(left, 0, slot.slice.length));
+    // Each part has read its first batch whole; only the first of all is given beyond its limits.
+    bool whole = std::min<int64_t>(take, slot.max_bytes) >= slot.slice.first_batch_bytes;
+    if (!whole) take = sent > 0 ? 0 : slot.slice.first_batch_bytes;
+    take = std::min(take, slot.slice.length);
+    slot.send_bytes = take;
+    sent += take;
+    left -= take;
+  }
+  return sent;
+}
+
+void DelayedFetch::finish() {
+  home_.shard.loop().timers().cancel(timer_);
+  if (delayed_) --home_.delayed_fetches;
+  if (watches_ != nullptr) watches_->move_changed_into(request_);
+  share_bytes();
+  done_(home_, request_, *this);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,416 @@
+#include "broker/data/fetch/fetch_part.h"
+
+#include <algorithm>
+
+#include "broker/core/common/leader_epoch.h"
+#include "broker/core/shard/unopened_logs.h"
+#include "broker/data/fetch/fetch_session.h"
+#include "broker/data/fetch/replica_reads.h"
+#include "broker/data/fetch/shard_watches.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "storage/segment/read_windows.h"
+
+namespace pelton::broker {
+
+using proto::ErrorCode;
+
+FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
+    : fetch_(fetch),
+      shard_(shard),
+      timer_(Timer::bind<&FetchPart::expire>(this)),
+      command_message_(Message::bind<&FetchPart::commanded>(this)),
+      collect_message_(Message::bind<&FetchPart::collected>(this)),
+      report_message_(Message::bind<&FetchPart::reported_home>(this)),
+      ack_message_(Message::bind<&FetchPart::reported_home>(this)) {}
+
+void FetchPart::add(FetchSlot& slot) {
+  slot.part = this;
+  (last_ != nullptr ? last_->next : first_) = &slot;
+  last_ = &slot;
+}
+
+void FetchPart::use(ShardWatches& watches) {
+  standing_ = &watches;
+  watches.waiter().owner = this;
+  watches.waiter().moved = [](void* self) { static_cast<FetchPart*>(self)->on_changed(); };
+}
+
+void FetchPart::watch(uint64_t trigger) {
+  trigger_ = trigger;
+  command(Command::kWatch);
+}
+
+void FetchPart::command(Command next_command) {
+  command_ = next_command;
+  BrokerShard& home = fetch_.home_;
+  if (shard_ == home.shard.id()) {
+    here_ = &home;
+    return carry_out();
+  }
+  ++home.counters.requests_hopped;
+  home.shard.send(shard_, command_message_);
+}
+
+void FetchPart::commanded(Shard& at) {
+  const MeteredScope metered(at.io(), fetch_.request().time_meter);
+  here_ = &at.context<BrokerShard>();
+  carry_out();
+}
+
+void FetchPart::carry_out() {
+  waited_ = false;
+  if (command_ == Command::kWatch) return start_watching();
+  read_all();
+}
+
+void FetchPart::on_read() {
+  first_read_ = false;
+  if (waited_ || command_ == Command::kRead || enough()) return report();
+  Loop& loop = here_->shard.loop();
+  loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), fetch_.wait_ns()));
+  ++here_->delayed_fetches;
+  trigger_ = fetch_.enough_bytes();
+  start_watching();
+}
+
+bool FetchPart::enough() {
+  if (fetch_.limits_.max_wait_ms <= 0 || here_->stopping) return true;
+  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next)
+    if (slot->is_urgent()) return true;
+  return bytes_ >= static_cast<uint64_t>(std::max(fetch_.limits_.min_bytes, 0));
+}
+
+// Many may be due at the same time.
+void FetchPart::expire() {
+  trigger_ = 0;
+  here_->partitions->watch_turns().tell(standing_ != nullptr ? standing_->waiter() : first_->watch);
+}
+
+void FetchPart::collect() {
+  if (shard_ != fetch_.home_.shard.id()) return fetch_.home_.shard.send(shard_, collect_message_);
+  end_wait();
+  fetch_.reported();  // and this is acknowledged
+}
+
+void FetchPart::collected(Shard& at) {
+  end_wait();
+  at.send(fetch_.home_.shard.id(), ack_message_);
+}
+
+// Either the watch has ended by itself and its report is on the way, or it ends now; or the disk is asked for what
+// would decide whether to wait.
+void FetchPart::end_wait() {
+  waited_ = true;
+  if (watches_linked_) end_watching();
+}
+
+void FetchPart::report() {
+  if (here_ == &fetch_.home_) return fetch_.reported();
+  here_->shard.send(fetch_.home_.shard.id(), report_message_);
+}
+
+void FetchPart::reported_home(Shard& home) {
+  const MeteredScope metered(home.io(), fetch_.request().time_meter);
+  fetch_.reported();
+}
+
+// Adds the slot of one idle partition that has changed, and returns it. Returns null if there is none.
+FetchSlot* FetchPart::add_changed() {
+  FetchSlot* slot = standing_ != nullptr ? standing_->next_changed() : nullptr;
+  if (slot == nullptr) return nullptr;
+  sorted_ = first_ == nullptr;
+  add(*slot);
+  return slot;
+}
+
+void FetchPart::sort_slots() {
+  const std::vector<FetchSlot*>& slots = standing_->sorted(first_);
+  first_ = last_ = nullptr;
+  for (FetchSlot* slot : slots) {
+    slot->next = nullptr;
+    add(*slot);
+  }
+  sorted_ = true;
+}
+
+void FetchPart::read_all() {
+  while (add_changed() != nullptr) continue;
+  if (!sorted_) sort_slots();
+  bytes_ = 0;
+  reading_ = first_;
+  read_more();
+}
+
+void FetchPart::read_more() {
+  for (; reading_ != nullptr; reading_ = reading_->next) {
+    if (!read_slot(*reading_)) return;
+    bytes_ += reading_->slice.length;
+  }
+  cold_.reset();
+  on_read();
+}
+
+ErrorCode FetchPart::check_role(const FetchSlot& slot, const Partition* partition) const {
+  if (partition == nullptr) {
+    bool elsewhere = here_->config.cluster.enabled && here_->catalog->find(slot.topic_id) != nullptr;
+    return elsewhere ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kUnknownTopicOrPartition;
+  }
+  if (partition->retired()) return ErrorCode::kNotLeaderOrFollower;
+  ErrorCode error = check_leader_epoch(slot.current_leader_epoch, partition->leader_epoch());
+  if (error != ErrorCode::kNone || partition->replica() == nullptr) return error;
+  return check_reader(*here_, *partition, slot, fetch_.limits_);
+}
+
+bool FetchPart::check_divergence(FetchSlot& slot, const storage::Log& log) {
+  if (slot.last_fetched_epoch < 0) return true;
+  storage::EpochEnd end = log.end_of_epoch(slot.last_fetched_epoch);
+  if (end.leader_epoch < 0 || slot.fetch_offset < log.log_start_offset()) {
+    slot.error = ErrorCode::kOffsetOutOfRange;
+  } else if (end.leader_epoch < slot.last_fetched_epoch || end.end_offset < slot.fetch_offset) {
+    slot.diverging = end;
+  }
+  return !slot.is_urgent();
+}
+
+bool FetchPart::apply_cluster_rules(FetchSlot& slot, Partition& partition) {
+  const DelayedFetch::Limits& limits = fetch_.limits_;
+  if (limits.follower < 0) {
+    slot.preferred_replica = preferred_read_replica(*here_, partition, slot, fetch_);
+    return slot.preferred_replica < 0;
+  }
+  if (first_read_) note_follower(*here_, partition, slot, limits);
+  slot.has_news = has_news_for_follower(partition, slot);
+  slot.throttle = throttle_for(*here_, partition, limits.follower);
+  return true;
+}
+
+// Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
+bool FetchPart::may_become_idle(const Partition& partition) const {
+  if (fetch_.limits_.follower < 0 || partition.replica() == nullptr) return true;
+  return partition.replica()->isr_state()->is_settled(fetch_.limits_.follower);
+}
+
+void FetchPart::refuse(FetchSlot& slot, ErrorCode error) {
+  slot.error = error;
+  slot.high_watermark = slot.last_stable_offset = slot.log_start_offset = -1;
+}
+
+// The slots are read in order, but their logs can be opened in parallel.
+void FetchPart::request_opens(const FetchSlot* slot) {
+  for (; slot != nullptr; slot = slot->next) {
+    Partition* partition = here_->partitions->find(slot->topic_id, slot->index);
+    if (partition == nullptr || !partition->log().unopened()) continue;
+    here_->unopened_logs->when_open(slot->topic_id, slot->index, [] {});
+  }
+}
+
+bool FetchPart::read_slot(FetchSlot& slot) {
+  slot.slice = {};
+  slot.aborted.clear();
+  slot.caught_up = slot.has_news = false;
+  slot.diverging = {};
+  slot.preferred_replica = -1;
+  here_->sessions->count_visit();
+  refuse(slot, ErrorCode::kNone);  // it may have been read before a wait
+  Partition* partition = here_->partitions->find(slot.topic_id, slot.index);
+  slot.error = check_role(slot, partition);
+  if (slot.error != ErrorCode::kNone) return true;
+  storage::Log& log = partition->log();
+  if (log.unopened()) {
+    here_->unopened_logs->when_open(slot.topic_id, slot.index, [this] { read_more(); });
+    if (!std::exchange(opens_requested_, true)) request_opens(slot.next);
+    return false;
+  }
+  if (log.failed()) {
+    slot.error = ErrorCode::kKafkaStorageError;
+    return true;
+  }
+  bool reads = check_divergence(slot, log);
+  if (slot.error != ErrorCode::kNone) return true;
+  if (reads && partition->replica() != nullptr) reads = apply_cluster_rules(slot, *partition);
+  // Both are taken before the read: the answer never tells less than what it carries.
+  const storage::LogPosition& limit = read_limit(*partition, fetch_.limits_.reads_to);
+  slot.high_watermark = partition->high_watermark().offset;
+  slot.last_stable_offset = partition->last_stable().offset;
+  slot.log_start_offset = log.log_start_offset();
+  if (!reads) return true;
+  // An offset beyond the written end stays active, because it is out of range if the pending write is rolled back.
+  if (standing_ != nullptr && slot.fetch_offset >= limit.offset && slot.fetch_offset <= log.written_end().offset &&
+      may_become_idle(*partition)) {
+    slot.caught_up = true;
+    standing_->arm(*here_, slot, *partition, fetch_.limits_.reads_to);
+  }
+  // Most partitions of a large session have nothing new.
+  if (const storage::LogPosition& end = log.written_end(); slot.fetch_offset == end.offset) {
+    slot.start = end;
+    return true;
+  }
+  bool finished = storage::run_lookup(
+      here_->storage, cold_, this, [](void* self) { static_cast<FetchPart*>(self)->read_more(); },
+      [&] { read_records(slot, log, limit); });
+  if (finished && slot.slice.length > 0 && fetch_.limits_.follower < 0) count_records(slot, *partition, limit);
+  return finished;
+}
+
+void FetchPart::count_records(FetchSlot& slot, Partition& partition, const storage::LogPosition& limit) const {
+  // The first test avoids a walk over the segments for a consumer that lags.
+  bool complete = (limit.segment_base == slot.start.segment_base || limit.position == 0) &&
+                  partition.log().bytes_between(slot.start, limit) <= slot.slice.length;
+  slot.records = complete ? static_cast<uint64_t>(limit.offset - slot.fetch_offset) : 0;
+  partition.note_read(
+      {.reader = fetch_.limits_.reader, .start = slot.start, .bytes = slot.slice.length, .partial = !complete});
+}
+
+void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::LogPosition& limit) {
+  // More than the whole answer holds is not read here, whatever the other parts find.
+  uint64_t left = static_cast<uint64_t>(std::max(fetch_.limits_.max_bytes, 0));
+  if (slot.throttle == FetchSlot::Throttle::kLimited)
+    left = std::min(left, static_cast<uint64_t>(here_->config.cluster.leader_throttled_rate));
+  bool paused = slot.throttle == FetchSlot::Throttle::kPaused;
+  left -= paused ? left : std::min(left, bytes_);
+  uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot.max_bytes, 0)));
+  // What is read keeps its file open until the client has it. When many are, an answer has less than was asked for: at
+  // least one partition's records, so that a client that reads gets on.
+  bool first = bytes_ == 0 && !paused;
+  bool needed = first && !fetch_.limits_.behind_others;
+  bool follower = fetch_.limits_.follower >= 0;
+  auto slice = follower ? log.read_for_follower(slot.fetch_offset, static_cast<uint32_t>(most), first, needed)
+                        : log.read(slot.fetch_offset, static_cast<uint32_t>(most), limit, first, needed);
+  if (!slice) return refuse(slot, slice.error());
+  if (follower && ends_inside_batch(slot, *slice)) {
+    slot.diverging = {slot.last_fetched_epoch, slice->first_batch_offset};
+    *slice = {};
+  }
+  slot.slice = std::move(*slice);
+  // Only of an answer that leaves at once: it would pin its windows behind others, and a large one has to take turns.
+  bool leaves_at_once = !fetch_.limits_.behind_others && bytes_ + slot.slice.length <= kSmallRange;
+  if (leaves_at_once && !slot.slice.copy && here_->connections->send_options().path == SendPath::kAuto)
+    here_->storage.windows->copy(slot.slice);
+  slot.start = start_of(slot, log);
+  if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;
+  auto aborted = log.aborted_transactions(slot.fetch_offset, slot.slice);
+  if (!aborted) {
+    slot.slice = {};
+    return refuse(slot, aborted.error());
+  }
+  slot.aborted = std::move(*aborted);
+}
+
+// Looked up with the read, which may ask the disk: when the wait begins nothing may.
+storage::LogPosition FetchPart::start_of(const FetchSlot& slot, storage::Log& log) {
+  const storage::FileSlice& slice = slot.slice;
+  if (slice.length > 0) return {slot.fetch_offset, slice.segment_base, slice.position};
+  return log.position_of(slot.fetch_offset).value_or(log.written_end());
+}
+
+FetchWait FetchPart::wait_of(const FetchSlot& slot) const {
+  return {.topic_id = slot.topic_id,
+          .index = slot.index,
+          .max_bytes = slot.max_bytes,
+          .fetch_offset = slot.fetch_offset,
+          .start = slot.start,
+          .reads_to = fetch_.limits_.reads_to,
+          .leader_only = fetch_.limits_.leader_only,
+          .current_leader_epoch = slot.current_leader_epoch};
+}
+
+std::optional<ShelvedFetch::Wait> FetchPart::take_wait() {
+  if (!watches_linked_) return std::nullopt;
+  ShelvedFetch::Wait wait{.what = wait_of(*first_), .enough_bytes = trigger_, .deadline_ns = timer_.deadline_ns()};
+  stop_watching();
+  return wait;
+}
+
+bool FetchPart::measure(FetchSlot& slot) {
+  FetchProgress progress = progress_of(*here_, wait_of(slot));
+  if (slot.throttle == FetchSlot::Throttle::kPaused && (progress.segment_ended || !progress.answer_now)) progress = {};
+  if (fetch_.limits_.follower >= 0 && here_->isr != nullptr && !progress.answer_now)
+    progress.answer_now = has_news_for_follower(*here_->partitions->find(slot.topic_id, slot.index), slot);
+  slot.available = progress.bytes;
+  segment_ended_ = segment_ended_ || progress.segment_ended;
+  return !progress.answer_now;
+}
+
+void FetchPart::start_watching() {
+  available_ = 0;
+  bool wait = !here_->stopping;
+  if (standing_ != nullptr) {
+    while (add_changed() != nullptr) continue;
+    standing_->wait();
+    here_->fetch_watches += standing_->idle();
+  }
+  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next) {
+    slot->slice = {};  // a waiting fetch pins nothing
+    Partition* partition = here_->partitions->find(slot->topic_id, slot->index);
+    if (partition == nullptr) {
+      wait = false;
+      continue;
+    }
+    wait = measure(*slot) && wait;
+    available_ += slot->available;
+    watch(*slot, *partition);
+  }
+  watches_linked_ = true;
+  if (!wait || available_ >= trigger_) end_watching();
+}
+
+void FetchPart::watch(FetchSlot& slot, Partition& partition) {
+  slot.watch.owner = &slot;
+  slot.watch.moved = &FetchPart::moved;
+  watch_limit(partition, fetch_.limits_.reads_to, slot.watch);
+  ++here_->fetch_watches;
+}
+
+void FetchPart::end_watching() {
+  stop_watching();
+  waited_ = true;
+  read_all();
+}
+
+void FetchPart::moved(void* slot) {
+  auto* its = static_cast<FetchSlot*>(slot);
+  its->part->on_moved(*its);
+}
+
+void FetchPart::on_moved(FetchSlot& slot) {
+  --here_->fetch_watches;
+  uint64_t before = slot.available;
+  bool wait = measure(slot);
+  available_ += slot.available - before;
+  if (!wait || available_ >= trigger_) return end_watching();
+  watch(slot, *here_->partitions->find(slot.topic_id, slot.index));
+}
+
+// Idle partitions have changed, or the wait has expired. Those partitions are now watched like the other slots.
+void FetchPart::on_changed() {
+  bool wait = true;
+  while (FetchSlot* slot = add_changed()) {
+    --here_->fetch_watches;
+    wait = measure(*slot) && wait;
+    available_ += slot->available;
+    if (wait) watch(*slot, *here_->partitions->find(slot->topic_id, slot->index));
+  }
+  if (!wait || available_ >= trigger_) return end_watching();
+  standing_->wait();
+}
+
+void FetchPart::stop_watching() {
+  watches_linked_ = false;
+  if (standing_ != nullptr) {
+    standing_->waiter().unlink();
+    here_->fetch_watches -= standing_->idle();
+  }
+  if (command_ == Command::kServe) {
+    here_->shard.loop().timers().cancel(timer_);
+    --here_->delayed_fetches;
+  }
+  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next) {
+    if (!slot->watch.is_linked()) continue;  // it is being told, or its partition had gone before
+    slot->watch.unlink();
+    --here_->fetch_watches;
+  }
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,105 @@
+// FetchPart: the partitions of one fetch that one shard owns. See DelayedFetch.
+//
+// Lent to the owner shard from a command until its report. While it is lent, home touches nothing but
+// the collect message.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+
+#include "broker/data/fetch/delayed_fetch.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+class FetchPart {
+ public:
+  FetchPart(DelayedFetch& fetch, ShardId shard);
+
+  void add(FetchSlot& slot);
+  // Makes the part cover the idle partitions that a session has on this shard, besides its slots.
+  void use(ShardWatches& watches);
+  ShardId shard() const { return shard_; }
+  // Measured while waiting, the last time; 0 before. It can be more than one read gives (a read keeps to the request's
+  // limit), and less (a first batch is read whole).
+  uint64_t available() const { return available_; }
+  // A partition's log goes on in a newer segment than the one that is read from: more would not come of waiting, as
+  // an answer has bytes of one segment.
+  bool segment_ended() const { return segment_ended_; }
+  FetchPart* next = nullptr;
+
+  // --- called on home ---
+  // Reads, waits as long as the fetch may when that is not enough, and reads again: for a part that is alone.
+  void serve() { command(Command::kServe); }
+  void read() { command(Command::kRead); }
+  // Waits until `trigger` bytes are there, or something else needs an answer.
+  void watch(uint64_t trigger);
+  void collect();
+  // See DelayedFetch; for a part of one partition, at home.
+  std::optional<ShelvedFetch::Wait> take_wait();
+
+ private:
+  enum class Command : uint8_t { kServe, kRead, kWatch };
+
+  void command(Command next);
+  void commanded(Shard& at);    // command_message_, on the owner
+  void collected(Shard& at);    // collect_message_, on the owner
+  void reported_home(Shard&);   // report_message_ and ack_message_, on home
+  void carry_out();
+  bool enough();
+  void expire();
+  // Reads all slots and goes on with on_read(), at once or when the disk has given what their lookups need.
+  void read_all();
+  void read_more();
+  void on_read();
+  bool read_slot(FetchSlot& slot);  // false: the disk was asked
+  void read_records(FetchSlot& slot, storage::Log& log, const storage::LogPosition& limit);
+  void count_records(FetchSlot& slot, Partition& partition, const storage::LogPosition& limit) const;
+  static storage::LogPosition start_of(const FetchSlot& slot, storage::Log& log);
+  static void refuse(FetchSlot& slot, proto::ErrorCode error);
+  void request_opens(const FetchSlot* slot);
+  proto::ErrorCode check_role(const FetchSlot& slot, const Partition* partition) const;
+  // Both return false if the slot gets no records.
+  static bool check_divergence(FetchSlot& slot, const storage::Log& log);
+  bool apply_cluster_rules(FetchSlot& slot, Partition& partition);
+  bool may_become_idle(const Partition& partition) const;
+  void start_watching();
+  void watch(FetchSlot& slot, Partition& partition);
+  void end_watching();
+  void end_wait();
+  FetchWait wait_of(const FetchSlot& slot) const;
+  bool measure(FetchSlot& slot);  // bytes available; false: the slot needs an answer now
+  static void moved(void* slot);
+  void on_moved(FetchSlot& slot);
+  void stop_watching();
+  FetchSlot* add_changed();
+  void sort_slots();
+  void on_changed();
+  void report();
+
+  DelayedFetch& fetch_;
+  ShardWatches* standing_ = nullptr;  // It is null unless the session has standing watches.
+  BrokerShard* here_ = nullptr;   // the owner, from the first command on
+  FetchSlot* first_ = nullptr;
+  FetchSlot* last_ = nullptr;
+  FetchSlot* reading_ = nullptr;  // the next to be read
+  std::unique_ptr<storage::ColdRead> cold_;  // while the disk is asked
+  ShardId shard_;
+  bool sorted_ = true;            // The slots are in session order.
+  Command command_ = Command::kRead;
+  bool waited_ = false;           // long enough for this command: what is read now is reported
+  bool first_read_ = true;        // Only this read shows a follower's progress, which may be outdated after a wait.
+  bool watches_linked_ = false;
+  bool opens_requested_ = false;
+  bool segment_ended_ = false;
+  uint64_t trigger_ = 0;
+  uint64_t available_ = 0;
+  uint64_t bytes_ = 0;
+  Timer timer_;                   // of a part that is alone, on the owner
+  Message command_message_;
+  Message collect_message_;
+  Message report_message_;
+  Message ack_message_;
+};
+
+}  // namespace pelton::broker

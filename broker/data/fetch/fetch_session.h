@@ -1,0 +1,217 @@
+// FetchSessions: incremental fetch sessions (KIP-227): what a consumer asked for and was last told, so
+// that its next requests and our answers carry only what changed.
+//
+// Owner shard: that of the connection which used the session last. It moves with its connection, and to that of
+// another connection which uses its id (handlers/fetch.cc asks the shards in turn): as in Apache Kafka an id counts
+// in the whole broker, but not while a fetch of the other connection is at work on it.
+// Bounded: the partitions of a session, and on each shard the number of sessions and the bytes that they take together.
+// Each shard has its part of max.incremental.fetch.session.cache.slots for new ones, and looks for one to evict among
+// its own.
+// Who makes room (KIP-227): a session that nobody used for 120 s; else, for a new one of more partitions, the smallest
+// of those that are older than that. A replica's session is privileged: it takes the place of the smallest consumer's,
+// however young, and no consumer takes its place while it is used.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "broker/network/net/migrating_sessions.h"
+#include "proto/messages/error_code.h"
+#include "reactor/base/uuid.h"
+
+namespace pelton::broker {
+
+class SessionWatches;
+class WatchRegistry;
+
+inline constexpr int32_t kNoSession = 0;
+inline constexpr int32_t kInitialEpoch = 0;
+inline constexpr int32_t kFinalEpoch = -1;
+
+// A topic is named by id (Fetch v13+) or by name; the other is empty.
+struct SessionPartition {
+  // Never changed: the session's keys are views of the name.
+  std::string topic;
+  Uuid topic_id;
+  int32_t index = 0;
+  uint32_t member = 0;  // The partition's index in the session's watches, if the session has any.
+  // asked
+  int64_t fetch_offset = 0;
+  int32_t max_bytes = 0;
+  int32_t current_leader_epoch = -1;
+  int32_t last_fetched_epoch = -1;
+  int64_t follower_log_start = -1;
+  int64_t follower_high_watermark = INT64_MAX;
+  // last told
+  int64_t high_watermark = -1;
+  int64_t log_start_offset = -1;
+};
+
+class FetchSession {
+ public:
+  struct Key {
+    std::string_view topic;
+    Uuid topic_id;
+    int32_t index;
+    friend bool operator==(const Key&, const Key&) = default;
+  };
+  struct KeyHash {
+    size_t operator()(const Key& key) const noexcept {
+      return std::hash<std::string_view>{}(key.topic) ^ std::hash<Uuid>{}(key.topic_id) ^
+             (static_cast<size_t>(key.index) * 0x9E3779B97F4A7C15ull);
+    }
+  };
+
+  FetchSession();
+  ~FetchSession();
+
+  int32_t id = kNoSession;
+  int32_t epoch = kInitialEpoch;   // expected of the next request
+  bool uses_topic_ids = false;
+  bool privileged = false;
+  uint64_t created_ns = 0;
+  uint64_t last_used_ns = 0;
+
+  // In the order in which they are read and answered.
+  std::list<SessionPartition>& partitions() { return partitions_; }
+  size_t size() const { return partitions_.size(); }
+  // The memory that it takes.
+  size_t bytes() const;
+  SessionPartition* find(const Key& key);
+  SessionPartition& add(SessionPartition partition);
+  void forget(const Key& key);
+  // Call after changing the request parameters of a partition.
+  void changed(const SessionPartition& partition);
+  // A partition that had data is read last next time.
+  void move_to_end(const Key& key);
+
+ private:
+  friend class FetchSessions;
+
+  // Replaces the partitions with copies and returns the originals, which keep their addresses.
+  std::list<SessionPartition> replace_with_copies();
+
+  std::unique_ptr<SessionWatches> watches_;  // It is null if fetches visit every partition.
+  std::list<SessionPartition> partitions_;
+  size_t partition_bytes_ = 0;
+  boost::unordered_flat_map<Key, std::list<SessionPartition>::iterator, KeyHash> by_key_;
+};
+
+// What a partition takes, without the session's table. A longer name than a topic can have is no reason to keep one:
+// has_topic_length().
+size_t session_partition_bytes(std::string_view topic);
+bool has_topic_length(std::string_view topic);
+
+class FetchSessions final : public MigratingSessions {
+ public:
+  struct Bounds {
+    size_t sessions;
+    size_t bytes;  // of all sessions together
+  };
+  // `share`: what may be begun here, and grow here. `total`: what may be here with the sessions whose connections
+  // moved in, since those are in use and their clients would have to begin again.
+  FetchSessions(Bounds share, Bounds total);
+  ~FetchSessions();
+
+  // nullptr and an error, or the session at the expected epoch, which it moves on.
+  std::shared_ptr<FetchSession> resume(int32_t id, int32_t epoch, bool uses_topic_ids,
+                                       uint64_t now_ns, proto::ErrorCode& error);
+  // For `partitions` of `bytes`, which the caller adds. nullptr when no slot can be had: the client goes on without
+  // a session.
+  std::shared_ptr<FetchSession> create(uint64_t random, uint64_t now_ns, size_t partitions, size_t bytes,
+                                       bool privileged = false);
+  // To be called when partitions were added or forgotten. False: it has grown beyond what there is room for, and has
+  // been closed.
+  bool resized(const FetchSession& session);
+  bool contains(int32_t id) const { return sessions_.contains(id); }
+  // False: it is not here.
+  bool close(int32_t id);
+  std::shared_ptr<FetchSession> take(int32_t id) override;
+  void put(std::shared_ptr<FetchSession> session, uint64_t now_ns) override;
+
+  // Returns the standing watches for a fetch that has just resumed the session, and creates them if necessary. Returns
+  // null if the session is small, if another fetch is using it, or if there is no memory for them.
+  SessionWatches* watches_of(const std::shared_ptr<FetchSession>& session, size_t shards);
+  // Must be called when that fetch responds. The watches may be destroyed.
+  void end_fetch(SessionWatches& watches);
+  // Sets the number of partitions from which a session gets standing watches.
+  void set_min_watched(size_t partitions) { min_watched_ = partitions; }
+  // Returns the owner of the watches that sessions of any shard have on this shard's partitions.
+  WatchRegistry& registry();
+  // Counts the partitions that fetches have visited on this shard, with or without a session.
+  void count_visit() { ++visits_; }
+  uint64_t visits() const { return visits_; }
+
+  size_t size() const { return sessions_.size(); }
+  size_t partitions() const { return partitions_; }
+  size_t bytes() const { return bytes_ + watch_bytes_ + detached_bytes_; }
+  // Sessions that made room for others.
+  uint64_t evictions() const { return evictions_; }
+
+ private:
+  using ByUse = std::list<int32_t>;
+  // A session gives way to one of a higher rank.
+  struct Rank {
+    bool privileged;
+    size_t partitions;
+    auto operator<=>(const Rank&) const = default;
+  };
+  using Ranked = std::pair<Rank, int32_t>;
+  struct Entry {
+    std::shared_ptr<FetchSession> session;
+    ByUse::iterator used;
+    // As counted last.
+    size_t partitions = 0;
+    size_t bytes = 0;
+    bool evictable = false;  // in by_rank_
+    uint32_t watch_bytes = 0;
+
+    Ranked ranked() const { return {{session->privileged, partitions}, session->id}; }
+  };
+  using Entries = boost::unordered_flat_map<int32_t, Entry>;
+  // Watches that their session has given up while a fetch still uses them. Their memory counts until that fetch ends.
+  struct Detached {
+    std::unique_ptr<SessionWatches> watches;
+    size_t bytes;
+  };
+
+  bool make_room(uint64_t now_ns, Rank rank, size_t bytes, const Bounds& bounds);
+  bool evict_stale(uint64_t now_ns);
+  std::optional<Ranked> lowest_for(Rank rank) const;
+  bool evict_lower(Rank rank, size_t bytes, const Bounds& bounds);
+  void evict(int32_t id);
+  void insert(std::shared_ptr<FetchSession> session, uint64_t now_ns);
+  void touch(Entry& entry, uint64_t now_ns);
+  void count(Entry& entry);
+  void erase(Entries::iterator at);
+  void count_watches(Entry& entry);
+  void drop_watches(Entry& entry);
+  void detach_watches(Entry& entry);
+  void enforce_watch_memory();
+
+  Bounds share_;
+  Bounds total_;
+  size_t partitions_ = 0;
+  size_t bytes_ = 0;
+  // Watches use only the part of the share that sessions leave free, so they never cost a client its session.
+  size_t watch_bytes_ = 0;
+  size_t detached_bytes_ = 0;
+  size_t min_watched_ = 32;
+  uint64_t visits_ = 0;
+  boost::unordered_flat_map<const SessionWatches*, Detached> detached_;
+  std::unique_ptr<WatchRegistry> registry_;
+  uint64_t evictions_ = 0;
+  Entries sessions_;
+  ByUse by_use_;              // the one used last is at the end
+  std::set<Ranked> by_rank_;  // those that any higher one may evict: created long enough before their last use
+};
+
+}  // namespace pelton::broker

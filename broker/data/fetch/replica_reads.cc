@@ -1,0 +1,75 @@
+#include "broker/data/fetch/replica_reads.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/partition/replica.h"
+
+namespace pelton::broker {
+
+using proto::ErrorCode;
+
+ErrorCode check_reader(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
+                       const DelayedFetch::Limits& limits) {
+  if (!serves_reads(partition, limits.leader_only)) return ErrorCode::kNotLeaderOrFollower;
+  if (partition.replica()->hides(slot.fetch_offset, limits.follower)) return ErrorCode::kNotLeaderOrFollower;
+  if (limits.follower < 0) return ErrorCode::kNone;
+  const ErrorCode error = partition.replica()->isr_state()->check_follower(limits.follower, limits.follower_epoch,
+                                                                           *here.catalog->brokers());
+  return error != ErrorCode::kNone && slot.current_leader_epoch < 0 ? ErrorCode::kNotLeaderOrFollower : error;
+}
+
+void note_follower(BrokerShard& here, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits) {
+  const storage::Log& log = partition.log();
+  if (slot.fetch_offset < log.log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
+  here.isr->on_fetch(partition, {.id = limits.follower,
+                                 .broker_epoch = limits.follower_epoch,
+                                 .end_offset = slot.fetch_offset,
+                                 .log_start_offset = slot.follower_log_start});
+}
+
+// An empty follower goes back to the start of the batch by itself.
+bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice) {
+  const bool has_records =
+      slot.last_fetched_epoch >= 0 && slot.follower_log_start >= 0 && slot.follower_log_start < slot.fetch_offset;
+  return has_records && slice.length > 0 && slice.first_batch_offset >= 0 &&
+         slice.first_batch_offset < slot.fetch_offset;
+}
+
+FetchSlot::Throttle throttle_for(const BrokerShard& here, const Partition& partition, int32_t follower) {
+  using enum FetchSlot::Throttle;
+  if (!partition.replica()->leader_throttled()) return kNone;
+  if (partition.replica()->isr_state()->maybe_in_isr(follower)) return kCounted;
+  return ReplicationThrottle(here, ReplicationThrottle::Kind::kLeader).delay_ns() > 0 ? kPaused : kLimited;
+}
+
+// An offset that the session has already reported is no news, even if the follower could not adopt it.
+bool has_news_for_follower(Partition& partition, const FetchSlot& slot) {
+  if (slot.told_log_start_offset >= 0 && partition.log().log_start_offset() > slot.told_log_start_offset) return true;
+  const int64_t usable = std::min(partition.high_watermark().offset, slot.fetch_offset);
+  return usable > std::max(slot.follower_high_watermark, slot.told_high_watermark);
+}
+
+int32_t preferred_read_replica(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
+                               const DelayedFetch& fetch) {
+  const std::string_view rack = fetch.limits().rack;
+  auto in_rack = [&](int32_t id) {
+    const BrokerInfo* broker = here.catalog->find_broker(id);
+    return broker != nullptr && !broker->fenced && broker->rack == rack &&
+           broker->listener(fetch.request().connection().listener) != nullptr;
+  };
+  if (rack.empty() || !partition.is_leader() || in_rack(here.config.node_id)) return -1;
+  const IsrState& state = *partition.replica()->isr_state();
+  FollowerFetch best;
+  for (const FollowerFetch& follower : state.followers()) {
+    const bool holds_offset =
+        follower.log_start_offset <= slot.fetch_offset && slot.fetch_offset <= follower.end_offset;
+    if (holds_offset && follower.end_offset > best.end_offset && state.in_isr(follower.id) && in_rack(follower.id)) {
+      best = follower;
+    }
+  }
+  return best.id;
+}
+
+}  // namespace pelton::broker

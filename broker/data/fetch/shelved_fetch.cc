@@ -1,0 +1,92 @@
+#include "broker/data/fetch/shelved_fetch.h"
+
+#include <algorithm>
+#include <cstring>
+#include <new>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/fetch_session.h"
+#include "broker/network/net/connection.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/partition/partition_set.h"
+
+namespace pelton::broker {
+
+ShelvedFetch::ShelvedFetch(BrokerShard& here, Request& request, const Wait& wait,
+                           std::shared_ptr<FetchSession> session, bool incremental, Resume resume)
+    : here_(here),
+      connection_(Connection::of(request)),
+      resume_(resume),
+      session_(std::move(session)),
+      wait_(wait.what),
+      enough_bytes_(wait.enough_bytes),
+      timer_(Timer::bind<&ShelvedFetch::expire>(this)),
+      begun_ns_(request.times().begun),
+      returned_ns_(request.times().returned),
+      queue_ns_(static_cast<uint32_t>(std::min<uint64_t>(begun_ns_ - request.times().received, UINT32_MAX))),
+      correlation_id_(request.correlation_id()),
+      version_(request.version()),
+      client_id_bytes_(static_cast<uint16_t>(request.client_id().size())),
+      body_bytes_(static_cast<uint16_t>(request.body().size())),
+      incremental_(incremental) {
+  set_on_end_wait(this, [](void* self) { static_cast<ShelvedFetch*>(self)->unshelve(); });
+  watch_.owner = this;
+  watch_.moved = &ShelvedFetch::on_moved;
+}
+
+void ShelvedFetch::shelve(BrokerShard& here, Request& request, const Wait& wait,
+                          std::shared_ptr<FetchSession> session, bool incremental, Resume resume) {
+  std::string_view client = request.client_id();
+  MutableBytes body = request.body();
+  size_t bytes = sizeof(ShelvedFetch) + client.size() + body.size();
+  void* place = ::operator new(bytes);
+  auto* fetch = new (place) ShelvedFetch(here, request, wait, std::move(session), incremental, resume);
+  if (!client.empty()) std::memcpy(fetch->bytes(), client.data(), client.size());
+  std::memcpy(fetch->bytes() + client.size(), body.data(), body.size());
+  here.connections->memory().charge(fetch->charged_, bytes);
+  fetch->connection_.put_in_place_of(request, *fetch);
+  ++here.delayed_fetches;
+  ++here.fetch_watches;
+  watch_limit(*here.partitions->find(wait.what.topic_id, wait.what.index), wait.what.reads_to, fetch->watch_);
+  here.shard.loop().timers().start(fetch->timer_, wait.deadline_ns);
+}
+
+void ShelvedFetch::on_moved(void* self) {
+  auto* fetch = static_cast<ShelvedFetch*>(self);
+  FetchProgress progress = progress_of(fetch->here_, fetch->wait_);
+  if (progress.answer_now || progress.bytes >= fetch->enough_bytes_) return fetch->unshelve();
+  Partition& partition = *fetch->here_.partitions->find(fetch->wait_.topic_id, fetch->wait_.index);
+  watch_limit(partition, fetch->wait_.reads_to, fetch->watch_);
+}
+
+// Many may be due at the same time.
+void ShelvedFetch::expire() {
+  enough_bytes_ = 0;
+  here_.partitions->watch_turns().tell(watch_);
+}
+
+void ShelvedFetch::unshelve() {
+  --here_.delayed_fetches;
+  --here_.fetch_watches;
+  here_.connections->memory().charge(charged_, 0);
+  MutableBytes frame(bytes(), size_t{client_id_bytes_} + body_bytes_);
+  proto::RequestHead head{.api_key = static_cast<int16_t>(proto::ApiKey::kFetch),
+                          .api_version = version_,
+                          .correlation_id = correlation_id_,
+                          .client_id = as_text(Bytes(frame).first(client_id_bytes_)),
+                          .body = frame.subspan(client_id_bytes_)};
+  Request& request = connection_.take_up_again(*this, frame, head);
+  request.times().received = begun_ns_ - queue_ns_;
+  request.times().begun = begun_ns_;
+  request.times().returned = returned_ns_;
+  BrokerShard& here = here_;
+  Resume resume = resume_;
+  bool incremental = incremental_;
+  std::shared_ptr<FetchSession> session = std::move(session_);
+  this->~ShelvedFetch();
+  ::operator delete(this);
+  resume(here, request, std::move(session), incremental);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,81 @@
+// TimestampLookup: one lookup by time in one partition's log. What is small is searched at once, what would
+// hold the shard too long on a helper thread; segment after segment until the record is found. What is not in the page
+// cache is read first, off the shard's path.
+//
+// A long search reads the file on a file thread, and gives a helper only a batch that is in the page cache.
+//
+// Owner shard: the partition's. Lifetime: state of a request. While a job is under way its search belongs to
+// the thread of that job.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/log/cold_read.h"
+#include "storage/segment/timestamp_search.h"
+
+namespace pelton::broker {
+
+class TimestampLookup {
+ public:
+  using Found = Result<storage::TimestampOffset, proto::ErrorCode>;
+  using Done = void (*)(void* owner);
+
+  // done: called on this shard when start() has returned false.
+  // turn: of the connection that asks.
+  TimestampLookup(BrokerShard& here, Partition& partition, const HelperTurn& turn, void* owner, Done done);
+  ~TimestampLookup();
+
+  // The first record at or after `timestamp` that lies before `upper`; with kLargest the one with the largest
+  // timestamp. True: found() is there.
+  static constexpr int64_t kLargest = -1;
+  bool start(int64_t timestamp, const storage::LogPosition& upper);
+  // Offset -1: there is none.
+  const Found& found() const { return found_; }
+
+ private:
+  using Step = Result<std::optional<storage::TimestampOffset>>;
+
+  // True: found_ is final.
+  bool go_on();
+  enum class Next : uint8_t { kSegment, kEnd, kLater };
+  Next find_segment();
+  // False: the disk is asked, and read_ goes on.
+  bool search_inline();
+  static void on_cold_read(void* self);
+  void resume();
+  bool take_step();
+  proto::ErrorCode refused(SysError error);
+  void prefetch();
+  void on_prefetched(Status outcome);
+  void hand_over();
+  void continue_off_shard();
+  void work(HelperContext& context);
+  void worked(Shard&);
+  void on_later_turn(Shard&);
+
+  BrokerShard& here_;
+  Uuid topic_id_;
+  int32_t index_;
+  HelperTurn turn_;
+  void* owner_;
+  Done done_;
+  int64_t timestamp_ = 0;
+  storage::LogPosition upper_;
+  std::optional<storage::TimestampSearch> search_;
+  Step step_;
+  std::unique_ptr<storage::ColdRead> cold_;
+  bool searching_ = false;  // what waits for the disk is the search in search_, not that for a segment
+  std::string queue_;       // The prefetches of this partition run in this queue of DirectoryWork.
+  bool prefetching_ = false;
+  Found found_;
+  HelperJob job_;
+  Message later_turn_;
+};
+
+}  // namespace pelton::broker

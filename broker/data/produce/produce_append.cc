@@ -1,0 +1,203 @@
+#include "broker/data/produce/produce_append.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "broker/core/common/limit_log.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/produce/produce_shard.h"
+#include "broker/data/produce/warm_append.h"
+#include "broker/replica/partition/partition_set.h"
+#include "reactor/base/duration.h"
+#include "storage/dir/log_dir.h"
+#include "storage/log/sync_queue.h"
+
+namespace pelton::broker {
+namespace {
+
+using proto::ErrorCode;
+
+// With page-cache durability, as in Apache Kafka, a timeout of 0 is never noticed: the batch is committed at
+// once. A sync takes its time, so every client gives it at least so much.
+constexpr int32_t kShortestTimeoutMs = 1'000;
+// A written batch whose commit takes longer than this releases its frame. Doing that at every write would cost each
+// request a further cross-shard message.
+constexpr uint64_t kLateCommitNs = ns_of_ms(50);
+constexpr uint64_t kLateCommitUnderPressureNs = ns_of_ms(5);
+constexpr uint64_t kMaxWriteCheckIntervalNs = ns_of_ms(250);
+
+// A released batch has been written, so the log knows its producer.
+void note_result(BrokerShard& here, const ProduceSlot& slot) {
+  if (slot.error != ErrorCode::kNone && !slot.released && is_sent_again(slot.error)) remember_refusal(here, slot);
+}
+
+void on_append_done(void* owner, ErrorCode error) {
+  auto* slot = static_cast<ProduceSlot*>(owner);
+  slot->here->shard.loop().timers().cancel(slot->timeout);
+  if (slot->acks == -1) --slot->here->produce_watches;
+  slot->error = error;
+  finish_slot(*slot);
+}
+
+// Errors that Apache Kafka answers without the log's start offset.
+bool hides_start_offset(ErrorCode error) {
+  return error == ErrorCode::kRecordListTooLarge || error == ErrorCode::kKafkaStorageError ||
+         error == ErrorCode::kNotLeaderOrFollower;
+}
+
+uint64_t timeout_ns_of(const ProduceSlot& slot) { return ns_of_ms(std::max(slot.timeout_ms, kShortestTimeoutMs)); }
+
+void start_timeout(ProduceSlot& slot) {
+  Loop& loop = slot.here->shard.loop();
+  slot.appended_ns = loop.now_ns();
+  slot.deadline_ns = loop.now_ns() + timeout_ns_of(slot);
+  const uint64_t late_ns = slot.pressure == BufferPressure::kNone ? kLateCommitNs : kLateCommitUnderPressureNs;
+  loop.timers().start(slot.timeout, loop.now_ns() + late_ns);
+}
+
+// An idle log shows no stall, but the first batches of all logs on a hung disk would fill the overdraft.
+bool disk_is_stalled(BrokerShard& here, const storage::Log& log) {
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  if (log.failed() || log.home() == nullptr || now_ns < kStalledNs) return false;
+  // The directory of an open log is known, so this makes no system call.
+  const auto directory = here.storage.syncs->directory(log.home()->path());
+  return directory && (*directory)->congestion.stalled(now_ns - kStalledNs);
+}
+
+// A batch needs its frame until it is written. It must not wait for a stalled log in the overdraft of the receive pool.
+bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partition) {
+  if (slot.pressure == BufferPressure::kNone) return false;
+  StalledLogs& logs = here.produce->stalled_logs();
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  const bool stalled = logs.sample(partition, now_ns) || logs.sample_unprepared(*here.partitions, partition, now_ns);
+  if (slot.pressure != BufferPressure::kOverdrawn) return false;
+  if (!stalled && !disk_is_stalled(here, partition.log())) return false;
+  log_limit(Limit::kStalledBatches, partition.id().directory_name());
+  slot.error = ErrorCode::kRequestTimedOut;
+  slot.message = "too many batches are waiting for the partition's log";
+  return true;
+}
+
+bool admit_slot(ProduceSlot& slot, Partition& partition) {
+  if (proto::BatchView(slot.batch).transactional()) return slot.here->produce->verifier().admit(slot, partition);
+  return append_admitted(slot, partition);
+}
+
+// The log checks the sequence only if it has a batch of the producer.
+bool overtakes_refused(const RefusedBatches& refused, const SequencedBatch& batch, const storage::Log& log) {
+  if (log.failed() || !refused.overtakes(batch)) return false;
+  const std::optional<storage::ActiveProducer> producer = log.find_producer(batch.producer_id);
+  return !producer || producer->last_sequence == proto::kNoSequence;
+}
+
+void append_in_sequence(ProduceSlot& slot, Partition& partition) {
+  RefusedBatches& refused = slot.here->produce->refused();
+  std::optional<SequencedBatch> batch;
+  if (!refused.empty()) batch = SequencedBatch::of(slot.topic_id, partition.id().topic, slot.index, slot.batch);
+  if (batch && partition.is_leader() && overtakes_refused(refused, *batch, partition.log())) {
+    slot.error = ErrorCode::kOutOfOrderSequenceNumber;
+    slot.message = "an earlier batch of the producer was refused and must be sent first";
+    if (slot.muted_ns > 0) refused.remember(*batch, slot.muted_ns);
+    return;
+  }
+  slot.appended = partition.append(slot.batch, storage::AppendOrigin::kClient, slot.here->shard.loop().wall_ms());
+  slot.error = slot.appended.error;
+  if (batch && slot.error == ErrorCode::kNone) refused.forget(*batch);
+}
+
+bool start_append(BrokerShard& here, ProduceSlot& slot) {
+  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
+  if (partition == nullptr || !partition->is_leader()) {
+    slot.error = ErrorCode::kNotLeaderOrFollower;
+    return true;
+  }
+  if (slot.error != ErrorCode::kNone) {
+    slot.log_start_offset = partition->log().log_start_offset();
+    return true;
+  }
+  if (!partition->log().failed() && refuse_if_stalled(here, slot, *partition)) return true;
+  slot.here = &here;
+  return WarmAppend<ProduceSlot, &admit_slot, &finish_slot>::start(slot, *partition);
+}
+
+}  // namespace
+
+void remember_refusal(BrokerShard& here, const ProduceSlot& slot) {
+  if (auto batch = SequencedBatch::of(slot.topic_id, {}, slot.index, slot.batch)) {
+    here.produce->refused().remember(*batch, slot.muted_ns);
+  }
+}
+
+void finish_slot(ProduceSlot& slot) {
+  note_result(*slot.here, slot);
+  FanOut<ProduceSlot>::finish(slot);
+}
+
+bool append_admitted(ProduceSlot& slot, Partition& partition) {
+  BrokerShard& here = *slot.here;
+  if (slot.acks == -1 && partition.under_min_isr()) {
+    slot.error = ErrorCode::kNotEnoughReplicas;
+    slot.message = "the partition has fewer in-sync replicas than min.insync.replicas";
+  } else {
+    append_in_sequence(slot, partition);
+  }
+  if (!hides_start_offset(slot.error)) slot.log_start_offset = partition.log().log_start_offset();
+  if (slot.error != ErrorCode::kNone) {
+    note_result(here, slot);  // The batches that wait behind this one may be appended before it is finished.
+    return true;
+  }
+  slot.partition = &partition;
+  slot.waiter.offset = slot.appended.last_offset + 1;
+  slot.waiter.done = &on_append_done;
+  if (slot.acks == -1) {
+    ++here.produce_watches;
+    start_timeout(slot);
+    partition.wait_committed(slot.waiter);
+  } else {
+    // acks=0 waits too: the batch lies in the request's frame until it is written.
+    partition.wait_written(slot.waiter);
+  }
+  return false;
+}
+
+// The batch stays in the log and may be committed later; the client may send it again.
+void ProduceSlot::on_timeout() {
+  if (waiter.offset == CommitWaiter::kPartitionGone) return;
+  Loop& loop = here->shard.loop();
+  const uint64_t now_ns = loop.now_ns();
+  // Not written yet: the log needs its bytes.
+  if (!released && partition->log().written_end().offset < waiter.offset) {
+    if (now_ns >= deadline_ns) deadline_ns = now_ns + timeout_ns_of(*this);
+    return loop.timers().start(timeout, now_ns + std::min(now_ns - appended_ns, kMaxWriteCheckIntervalNs));
+  }
+  if (now_ns < deadline_ns) {
+    loop.timers().start(timeout, deadline_ns);
+    if (!released) FanOut<ProduceSlot>::release(*this);
+    return;
+  }
+  waiter.unlink();
+  --here->produce_watches;
+  error = ErrorCode::kRequestTimedOut;
+  message = "the batch was not committed in time";
+  FanOut<ProduceSlot>::finish(*this);
+}
+
+bool ProduceSlot::declines_to_wait(BrokerShard& owner) {
+  if (!refuse_if_stalled(owner, *this, *owner.partitions->find(topic_id, index))) return false;
+  note_result(owner, *this);
+  return true;
+}
+
+bool append_slot(BrokerShard& here, ProduceSlot& slot) {
+  if (const OriginRefusals* refusals = slot.refusals) {
+    for (const SequencedBatch& batch : refusals->batches) {
+      here.produce->refused().remember(batch, slot.muted_ns, refusals->catalog_offset);
+    }
+    return true;
+  }
+  if (!start_append(here, slot)) return false;
+  note_result(here, slot);
+  return true;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,23 @@
+#include "broker/data/produce/produce_shard.h"
+
+#include "broker/core/shard/broker_shard.h"
+
+namespace pelton::broker {
+
+ProduceShard::ProduceShard(BrokerShard& here)
+    : refused_(here.shard.loop()),
+      verifier_(here),
+      markers_(here),
+      hanging_(here.shard.loop(), LogLevel::kWarn, "hanging transactions were ended on this shard") {
+  here.metadata_listeners.push_back(&refused_);
+}
+
+void ProduceShard::log_hanging_transaction(const Partition& partition, const storage::ActiveProducer& producer,
+                                           bool committed) {
+  hanging_.tell("{}: {} the hanging transaction of producer {} (epoch {}) that began at offset {}: {}",
+                partition.id().directory_name(), committed ? "committed" : "aborted", producer.producer_id,
+                producer.epoch, producer.transaction_first_offset,
+                committed ? "its commit marker was lost" : "no coordinator is responsible for it");
+}
+
+}  // namespace pelton::broker

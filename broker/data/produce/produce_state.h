@@ -1,0 +1,117 @@
+// The state of one Produce request: a slot for each partition that it names.
+//
+// Home shard: the connection's. A slot is the owner shard's while its part is there, and its batch a
+// helper thread's while a ProduceJob has it. Lifetime: state of the request.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/request/fan_out.h"
+#include "broker/data/produce/prepare.h"
+#include "broker/data/produce/produce_order.h"
+#include "broker/data/produce/refused_batches.h"
+#include "broker/replica/partition/partition.h"
+#include "proto/messages/produce.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/workers/helper_threads.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+class OutputWatch;
+class ProduceJob;
+
+// The state of the memory that a request holds until its batches are written.
+enum class BufferPressure : uint8_t {
+  kNone,
+  kHigh,       // Half of the origin shard's receive buffers are in use, or the request holds worker memory.
+  kOverdrawn,  // Stalled requests have exhausted it. See ReceivePool::open_overdraft() and OutputWatch.
+};
+
+// The batches of a request that its origin shard has refused. See RefusedBatches::remember().
+struct OriginRefusals {
+  std::span<const SequencedBatch> batches;
+  int64_t catalog_offset = 0;
+};
+
+// Why single records were refused.
+struct RefusedRecords {
+  RecordRules rules;
+  std::vector<RecordError> errors;
+};
+
+// A batch written anew. Lives until the log has written it.
+struct RebuiltBatch {
+  std::vector<uint8_t> bytes;
+  size_t reserved = 0;  // of the request's loan
+};
+
+struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
+  ProduceSlot() : timeout(Timer::bind<&ProduceSlot::on_timeout>(this)) {}
+
+  // asked
+  const TopicInfo* topic = nullptr;  // of the snapshot of this turn
+  Uuid topic_id;
+  int32_t index = 0;
+  int16_t acks = 0;
+  int16_t version = 0;  // The version of the request.
+  int32_t timeout_ms = 0;
+  uint64_t muted_ns = 0;  // The request's throttle time.
+  std::string_view transactional_id;
+  MutableBytes batch;
+  bool superseded = false;  // a later entry of the request names the partition again: that one counts
+  BufferPressure pressure = BufferPressure::kNone;
+  std::unique_ptr<RebuiltBatch> rebuilt;     // Only the home shard uses this pointer.
+  ProduceJob* job = nullptr;                 // It is null if the batch needs no worker thread.
+  const OriginRefusals* refusals = nullptr;  // A slot with these has no batch, and only carries them to its shard.
+
+  // answered
+  proto::ErrorCode error = proto::ErrorCode::kNone;
+  std::string_view message;
+  std::unique_ptr<RefusedRecords> refused;
+  storage::AppendResult appended;
+  int64_t log_start_offset = -1;
+
+  // while it waits, on the owner's shard
+  BrokerShard* here = nullptr;
+  Partition* partition = nullptr;
+  std::unique_ptr<storage::ColdRead> cold;  // while the disk is asked for what the append needs
+  CommitWaiter waiter;
+  Timer timeout;  // It also fires when the commit is late, so that the frame can be released.
+  uint64_t appended_ns = 0;
+  uint64_t deadline_ns = 0;
+
+  void on_timeout();
+  // FanOut calls it for a log that has not been opened yet.
+  bool declines_to_wait(BrokerShard& owner);
+
+  // `shard` is kNoShard from then on: there is nothing to do.
+  void refuse(proto::ErrorCode its_error, std::string_view its_message = {}) {
+    shard = kNoShard;
+    error = its_error;
+    message = its_message;
+  }
+};
+
+struct ProduceState : ProduceOrder::Place {
+  ProduceState(BrokerShard& home_shard, Request& its_request, proto::ProduceRequest& its_asked,
+               std::span<ProduceSlot> its_slots)
+      : home(home_shard), request(its_request), asked(its_asked), slots(its_slots) {}
+
+  BrokerShard& home;
+  Request& request;
+  proto::ProduceRequest& asked;
+  std::span<ProduceSlot> slots;
+  int64_t now_ms = 0;
+  bool has_jobs = false;
+  int pending_jobs = 0;
+  HelperLoan loan;           // memory of rebuilt batches
+  size_t rebuilt_bytes = 0;  // of all slots
+  OutputWatch* output_watch = nullptr;
+};
+
+}  // namespace pelton::broker

@@ -1,8 +1,0 @@
-sources = files(
-  'background.cc',
-  'compaction_warnings.cc',
-  'compactor.cc',
-  'producer_expiry.cc',
-  'stale_copies.cc',
-  'strays.cc',
-)

@@ -1,0 +1,195 @@
+#include "broker/monitoring/metrics/shard_sample.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/transaction/transaction_shard.h"
+#include "broker/core/config/resources.h"
+#include "broker/core/metadata/snapshot.h"
+#include "broker/data/fetch/fetch_session.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/security/quota/quota_shard.h"
+
+namespace pelton::broker {
+namespace {
+
+// Of one turn: a partition takes some hundred nanoseconds, a group some microseconds.
+constexpr size_t kPartitionsPerSlice = 1'000;
+constexpr size_t kGroupsPerSlice = 50;
+constexpr size_t kTopicsPerSlice = 1'000;
+constexpr size_t kTransactionsPerSlice = 2'000;
+
+}  // namespace
+
+ShardSampler::ShardSampler(const SampleLimits& limits, std::shared_ptr<const CatalogSnapshot> catalog)
+    : limits_(limits), topic_(catalog->topics().begin()) {
+  sample_.catalog = std::move(catalog);
+}
+
+void ShardSampler::begin(BrokerShard& here) {
+  const LoopCounters& loop = here.shard.loop().counters();
+  sample_.shard = here.shard.id();
+  sample_.counters = here.counters;
+  sample_.storage = storage::counters(here.storage);
+  sample_.messages_sent = here.shard.messages_sent();
+  sample_.turns = loop.turns;
+  sample_.stalled_turns = loop.stalled_turns;
+  sample_.longest_turn_ns = loop.longest_turn_ns;
+  sample_.busy_poll_ns = loop.busy_poll_ns;
+  sample_.open_connections = here.connections->open_connections();
+  sample_.requests_in_flight = here.requests_in_flight;
+  sample_.unsent_bytes = here.unsent_bytes;
+  sample_.request_memory_used = here.connections->memory().used_bytes();
+  sample_.request_memory_limit = here.connections->memory().limit_bytes();
+  if (here.connection_limits != nullptr) {
+    sample_.listeners = here.connection_limits->listener_counts();
+    sample_.connections_most = here.connection_limits->most();
+    sample_.connections_waited = here.connection_limits->waited();
+  }
+  sample_.tls_connections = here.connections->tls_connections();
+  if (here.tls_watch != nullptr) sample_.tls_listeners = here.tls_watch->facts();
+  sample_.buffer_bytes_used = here.connections->buffer_bytes();
+  sample_.buffer_bytes_limit = here.connections->buffer_limit_bytes();
+  const MemoryGauge& group_memory = here.groups->memory();
+  sample_.group_memory_used = group_memory.used();
+  sample_.group_memory_limit = group_memory.limit();
+  sample_.group_requests_turned_away = group_memory.turned_away();
+  if (here.transactions != nullptr) {
+    const MemoryGauge& memory = here.transactions->memory();
+    sample_.transactions = here.transactions->counters();
+    sample_.transaction_memory_used = memory.used();
+    sample_.transaction_memory_limit = memory.limit();
+    sample_.transaction_requests_rejected = memory.turned_away();
+  }
+  if (sample_.shard == kCatalogShard) take_process(here);
+  sample_.delayed_fetches = here.delayed_fetches;
+  sample_.delayed_produces = here.delayed_produces;
+  sample_.fetch_watches = here.fetch_watches;
+  sample_.produce_watches = here.produce_watches;
+  sample_.fetch_sessions = here.sessions->size();
+  sample_.fetch_session_partitions = here.sessions->partitions();
+  sample_.fetch_session_bytes = here.sessions->bytes();
+  sample_.fetch_session_evictions = here.sessions->evictions();
+  sample_.partition_count = here.partitions->size();
+  sample_.offline_partitions = here.partitions->uncreated();
+  sample_.traffic = here.partitions->total_traffic();
+  sample_.requests = here.request_metrics.sample();
+  sample_.errors = here.request_metrics.errors();
+  if (here.quotas != nullptr) sample_.throttled = here.quotas->throttled();
+  sample_.membership = MembershipSample::of(here);
+  if (here.isr != nullptr) sample_.isr = here.isr->counters();
+  if (here.followers != nullptr) {
+    sample_.follower_counters = here.followers->counters();
+    sample_.followed = here.followers->status();
+  }
+  partitions_.start(here);
+}
+
+void ShardSampler::take_process(BrokerShard& here) {
+  ProcessSample& process = sample_.process.emplace();
+  process.configs = here.catalog->config_totals();
+  for (const auto& place : here.log_dirs.places()) process.offline_log_directories += place.online() ? 0 : 1;
+  const HostLimits& host = host_limits();
+  process.memory_limit = memory_budgets(here.config, here.shard.count(), host).memory;
+  process.cpu_limit = std::min<double>(host.cores, host.cpu_quota.value_or(host.cores));
+  if (here.helpers == nullptr) return;
+  process.helpers = here.helpers->usage();
+  process.helper_bytes_limit = here.helpers->byte_limit();
+}
+
+bool ShardSampler::take_slice(BrokerShard& here) {
+  return take_topics(here) && take_transactions(here) && take_partitions(here) && take_offsets(here);
+}
+
+bool ShardSampler::take_topics(BrokerShard& here) {
+  const size_t count = std::min(limits_.topics, sample_.catalog->topics().size());
+  for (size_t end = std::min(count, sample_.topics.size() + kTopicsPerSlice); sample_.topics.size() < end; ++topic_) {
+    Uuid id = topic_->second->id;
+    std::optional<TopicTraffic>& traffic = sample_.topics.emplace_back();
+    if (here.catalog->find(id) != nullptr) traffic = here.partitions->traffic(id);
+  }
+  return sample_.topics.size() == count;
+}
+
+bool ShardSampler::take_transactions(BrokerShard& here) {
+  if (sample_.transactions.open == 0 || transaction_coordinator_ < 0) return true;
+  auto found = here.transactions->list_from(transaction_coordinator_);
+  if (found.index != std::exchange(transaction_coordinator_, found.index)) next_transactional_id_.clear();
+  if (found.index < 0) return true;
+  const int64_t now_ms = here.shard.loop().wall_ms();
+  size_t visited = 0;
+  auto visit = [&](std::string_view, const transaction::TransactionMetadata& each) {
+    if (each.open() && each.start_ms >= 0)
+      sample_.oldest_transaction_ms = std::max(sample_.oldest_transaction_ms, now_ms - each.start_ms);
+    return ++visited < kTransactionsPerSlice;
+  };
+  std::optional<std::string> next;
+  if (found.coordinator != nullptr) next = found.coordinator->visit_from(next_transactional_id_, visit);
+  if (!next) ++transaction_coordinator_;
+  next_transactional_id_ = std::move(next).value_or("");
+  return false;
+}
+
+bool ShardSampler::take_partitions(BrokerShard& here) {
+  partitions_.step(here, kPartitionsPerSlice, [&](Partition& partition) { take_partition(here, partition); });
+  return partitions_.finished();
+}
+
+void ShardSampler::take_partition(const BrokerShard& here, Partition& partition) {
+  sample_.led.add(partition, here.shard.loop().now_ns());
+  const storage::Log& log = partition.log();
+  if (log.unopened()) {
+    ++sample_.unopened_partitions;
+    return;
+  }
+  if (sample_.impaired.add(partition) || log.failed()) ++sample_.offline_partitions;
+  if (sample_.partitions.size() == limits_.partitions) {
+    ++sample_.left_out;
+    return;
+  }
+  sample_.partitions.push_back({.topic = partition.id().topic,
+                                .index = partition.id().partition,
+                                .log_start = log.log_start_offset(),
+                                .log_end = log.written_end().offset,
+                                .high_watermark = partition.high_watermark().offset,
+                                .last_stable = partition.last_stable().offset,
+                                .bytes = log.size_bytes(),
+                                .leads = partition.is_leader(),
+                                .current = has_current_offsets(here, partition)});
+}
+
+bool ShardSampler::take_offsets(BrokerShard& here) {
+  group::GroupShard::Listed listed = here.groups->list_from(coordinator_);
+  if (listed.index < 0) return true;
+  auto take = [&](const group::Group& each) {
+    ++sample_.groups;
+    group::GroupStatus status = each.status();
+    GroupCount& count = sample_.groups_by_status[{to_string(status.type), status.state}];
+    ++count.groups;
+    count.members += each.member_count();
+    const group::TopicOffsets* topics = listed.coordinator->offsets().find(each.id());
+    if (topics == nullptr) return;
+    for (const auto& [topic, partitions] : *topics) {
+      size_t taken = std::min(partitions.size(), limits_.offsets - sample_.offsets.size());
+      taken = std::min(taken, limits_.group_name_bytes / std::max<size_t>(each.id().size(), 1));
+      limits_.group_name_bytes -= taken * each.id().size();
+      sample_.left_out += partitions.size() - taken;
+      for (const auto& [partition, committed] : std::views::take(partitions, static_cast<std::ptrdiff_t>(taken)))
+        sample_.offsets.push_back({std::string(each.id()), topic, partition, committed.offset});
+    }
+  };
+  if (listed.index != coordinator_) after_group_.reset();
+  coordinator_ = listed.index;
+  if (listed.coordinator != nullptr)
+    after_group_ = listed.coordinator->visit_after(after_group_, kGroupsPerSlice, take);
+  if (listed.coordinator == nullptr || !after_group_) {
+    after_group_.reset();
+    ++coordinator_;
+  }
+  return false;
+}
+
+}  // namespace pelton::broker

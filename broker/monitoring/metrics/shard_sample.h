@@ -1,0 +1,170 @@
+// ShardSample: what one shard tells for one scrape: plain copies, so that the page can be written
+// elsewhere. take() collects a slice of the shard's partitions and groups at a time.
+//
+// Owner: the scrape; filled on the shard that it samples, read after all shards have finished.
+// Invariant: bounded: past the limits the rest is counted and left out.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/coordinator/transaction/transaction_coordinator.h"
+#include "broker/core/common/request_metrics.h"
+#include "broker/core/config/config_size.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/monitoring/metrics/replication_summary.h"
+#include "broker/network/listener/tls_watch.h"
+#include "broker/network/net/connection_limits.h"
+#include "broker/network/net/tls_connections.h"
+#include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/partition/partition_walk.h"
+#include "broker/security/quota/throttle_counts.h"
+#include "reactor/workers/helper_threads.h"
+
+namespace pelton::broker {
+
+struct PartitionSample {
+  std::string topic;
+  int32_t index = 0;
+  int64_t log_start = 0;
+  int64_t log_end = 0;
+  int64_t high_watermark = 0;
+  int64_t last_stable = 0;
+  uint64_t bytes = 0;
+  bool leads = true;
+  bool current = true;  // It is false for a follower outside the ISR.
+};
+
+struct OffsetSample {
+  std::string group;
+  std::string topic;
+  int32_t partition = 0;
+  int64_t offset = 0;
+};
+
+struct GroupCount {
+  uint64_t groups = 0;
+  uint64_t members = 0;
+};
+// The key is the type and the state of the groups. Both texts are static.
+using GroupCounts = std::map<std::pair<std::string_view, std::string_view>, GroupCount>;
+
+// Of the whole process. Not nested below: an optional of a nested class with default member values cannot be
+// filled before the outer class is complete (clang refuses it).
+struct ProcessSample {
+  HelperThreads::Usage helpers;
+  uint64_t helper_bytes_limit = 0;
+  ConfigTotals configs;
+  uint64_t offline_log_directories = 0;
+  uint64_t memory_limit = 0;
+  double cpu_limit = 0;
+};
+
+struct ShardSample {
+  ShardId shard = 0;
+  ShardCounters counters;
+  storage::StorageCounters storage;
+  uint64_t messages_sent = 0;
+  uint64_t turns = 0;
+  uint64_t stalled_turns = 0;
+  uint64_t longest_turn_ns = 0;
+  uint64_t busy_poll_ns = 0;
+  uint64_t open_connections = 0;
+  uint64_t requests_in_flight = 0;
+  uint64_t unsent_bytes = 0;
+  uint64_t request_memory_used = 0;
+  uint64_t request_memory_limit = 0;
+  // Of all shards; told by the one that counts them.
+  std::vector<ConnectionLimits::ListenerCount> listeners;
+  uint64_t connections_most = 0;
+  uint64_t connections_waited = 0;
+  std::vector<TlsWatch::Facts> tls_listeners;
+  TlsConnections tls_connections;
+  uint64_t buffer_bytes_used = 0;
+  uint64_t buffer_bytes_limit = 0;
+  uint64_t delayed_fetches = 0;
+  uint64_t delayed_produces = 0;
+  uint64_t fetch_watches = 0;
+  uint64_t produce_watches = 0;
+  uint64_t group_memory_used = 0;
+  uint64_t group_memory_limit = 0;
+  uint64_t group_requests_turned_away = 0;
+  transaction::TransactionCounters transactions;
+  int64_t oldest_transaction_ms = 0;  // This is an age.
+  uint64_t transaction_memory_used = 0;
+  uint64_t transaction_memory_limit = 0;
+  uint64_t transaction_requests_rejected = 0;
+  std::optional<ProcessSample> process;  // told by the catalog's shard
+  uint64_t fetch_sessions = 0;
+  uint64_t fetch_session_partitions = 0;
+  uint64_t fetch_session_bytes = 0;
+  uint64_t fetch_session_evictions = 0;
+  uint64_t partition_count = 0;
+  uint64_t offline_partitions = 0;
+  uint64_t unopened_partitions = 0;
+  std::optional<MembershipSample> membership;
+  ImpairedReplicas impaired;
+  LeaderSummary led;
+  IsrCounters isr;
+  FollowerCounters follower_counters;
+  FollowerStatus followed;
+  RequestMetrics::ByApi requests;
+  std::vector<ErrorCount> errors;
+  quota::ThrottleCounts throttled;
+  TopicTraffic traffic;
+  // All samples of a scrape share one catalog. `topics` has an element for each of its first topics, which is empty if
+  // this shard does not have the topic yet or has already deleted it.
+  std::shared_ptr<const CatalogSnapshot> catalog;
+  std::vector<std::optional<TopicTraffic>> topics;
+  std::vector<PartitionSample> partitions;
+  std::vector<OffsetSample> offsets;
+  uint64_t groups = 0;
+  GroupCounts groups_by_status;
+  uint64_t left_out = 0;  // partitions and offsets beyond the limits
+};
+
+// How many series of one shard a scrape may hold.
+struct SampleLimits {
+  size_t partitions = 0;
+  size_t offsets = 0;
+  size_t topics = 10'000;
+  size_t group_name_bytes = 4 << 20;  // Each offset repeats the name of its group, which may have 32 KiB.
+};
+
+class ShardSampler {
+ public:
+  ShardSampler(const SampleLimits& limits, std::shared_ptr<const CatalogSnapshot> catalog);
+
+  void begin(BrokerShard& here);
+  // Collects some more; true: finished. Call once a turn.
+  bool take_slice(BrokerShard& here);
+  const ShardSample& sample() const { return sample_; }
+
+ private:
+  void take_process(BrokerShard& here);
+  bool take_topics(BrokerShard& here);
+  bool take_transactions(BrokerShard& here);
+  bool take_partitions(BrokerShard& here);
+  void take_partition(const BrokerShard& here, Partition& partition);
+  bool take_offsets(BrokerShard& here);
+
+  SampleLimits limits_;
+  ShardSample sample_;
+  // Where the slices are; things may come and go between two of them.
+  TopicsByName::Iterator topic_;
+  int32_t transaction_coordinator_ = 0;  // It is -1 when all have been visited.
+  std::string next_transactional_id_;
+  PartitionWalk partitions_;
+  int32_t coordinator_ = 0;
+  std::optional<std::string> after_group_;
+};
+
+}  // namespace pelton::broker

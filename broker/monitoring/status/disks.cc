@@ -1,0 +1,57 @@
+// The route /api/disks.
+#include <utility>
+
+#include "broker/monitoring/status/json.h"
+#include "broker/monitoring/status/query.h"
+
+namespace pelton::broker::status {
+namespace {
+
+class DisksQuery final : public Query {
+ public:
+  DisksQuery(Parameters& parameters, const Context& context)
+      : context_(context), limit_(parameters.limit()), cursor_(parameters.numeric_cursor()) {}
+
+  bool visit(BrokerShard& here, Slice&) override {
+    log_dirs_ = &here.log_dirs;  // Any thread may read it.
+    return true;
+  }
+
+  JsonResponse render() const override {
+    Json::array_t items;
+    for (uint64_t index = cursor_; index < context_.disks.size(); ++index) {
+      if (items.size() == limit_) return page_response(std::move(items), std::to_string(index));
+      const DiskSample& disk = context_.disks[index];
+      const storage::LogDirs::Place& place = log_dirs_->places()[index];
+      Json& item = items.emplace_back();
+      item["path"] = disk.path;
+      item["state"] = state_of(place);
+      item["holds_metadata"] =
+          !context_.catalog->broker_config()->cluster.enabled && place.directory.get() == &log_dirs_->metadata();
+      item["total_bytes"] = disk.space ? Json(disk.space->total_bytes) : Json();
+      item["usable_bytes"] = disk.space ? Json(disk.space->usable_bytes) : Json();
+      item["partitions"] = context_.totals ? Json(context_.totals->directories[index].partitions) : Json();
+      item["log_bytes"] = context_.totals ? Json(context_.totals->directories[index].bytes) : Json();
+    }
+    return page_response(std::move(items), std::nullopt);
+  }
+
+ private:
+  static const char* state_of(const storage::LogDirs::Place& place) {
+    if (!place.online()) return "offline";
+    return place.directory->short_of_space() ? "full" : "online";
+  }
+
+  Context context_;
+  size_t limit_;
+  uint64_t cursor_;
+  const storage::LogDirs* log_dirs_ = nullptr;
+};
+
+}  // namespace
+
+std::unique_ptr<Query> disks_query(Parameters& parameters, const Context& context) {
+  return std::make_unique<DisksQuery>(parameters, context);
+}
+
+}  // namespace pelton::broker::status

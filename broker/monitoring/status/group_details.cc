@@ -1,0 +1,231 @@
+// The routes /api/members and /api/offsets, which list the contents of one group.
+#include <algorithm>
+#include <utility>
+
+#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/group/group_lookup.h"
+#include "broker/monitoring/status/group_reading.h"
+#include "broker/monitoring/status/json.h"
+
+namespace pelton::broker::status {
+namespace {
+
+// Finds the group that the parameter `group` or `key` names, and lets the subclass read it on its coordinator's shard.
+class OneGroupQuery : public Query {
+ public:
+  OneGroupQuery(Parameters& parameters, const Context& context)
+      : catalog_(context.catalog), limit_(parameters.limit()), id_(read_id(parameters)) {
+    if (id_.abbreviated()) round_ = Round::kSearch;
+  }
+
+  bool visit(BrokerShard& here, Slice& slice) final {
+    if (round_ == Round::kSearch) return search_group(here, slice, walk_, id_);
+    if (round_ == Round::kPartitions) return visit_partitions(here, slice);
+    const std::optional<coordinator::Place> place = group::coordinator_place(*catalog_, id_.name());
+    if (id_.abbreviated() || !place || place->shard != here.shard.id()) return true;
+    const int32_t leader = catalog_->find(place->topic_id)->partition(place->partition)->leader;
+    if (here.config.cluster.enabled && leader >= 0 && leader != here.config.node_id) elsewhere_ = leader;
+    group::GroupCoordinator* coordinator = here.groups->find_loaded(id_.name()).coordinator;
+    unavailable_ = coordinator == nullptr;
+    const std::optional<group::Group> found = unavailable_ ? std::nullopt : coordinator->find_group(id_.name());
+    status_.reset();
+    if (!found) return true;
+    status_ = found->status();
+    members_ = found->member_count();
+    return visit_group(*coordinator, slice);
+  }
+
+  bool next_round() final {
+    if (round_ == Round::kPartitions) return false;
+    round_ = round_ == Round::kSearch ? Round::kGroup : Round::kPartitions;
+    return true;
+  }
+
+ protected:
+  virtual bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) = 0;
+  virtual bool visit_partitions(BrokerShard&, Slice&) { return true; }
+
+  JsonResponse respond(Json::array_t items, const std::optional<std::string>& next) const {
+    if (elsewhere_) return error_response(404, fmt::format("broker {} coordinates this group", *elsewhere_));
+    if (unavailable_) return error_response(503, "the group's coordinator is loading or offline");
+    if (!status_) return error_response(404, "the group does not exist");
+    Json body;
+    body["group"] = shortened(id_.name());
+    body["type"] = to_string(status_->type);
+    body["state"] = status_->state;
+    body["members"] = members_;
+    return page_response(std::move(items), next, std::move(body));
+  }
+
+  std::shared_ptr<const CatalogSnapshot> catalog_;
+  size_t limit_;
+  NameKey id_;
+
+ private:
+  enum class Round : uint8_t { kSearch, kGroup, kPartitions };
+
+  static NameKey read_id(Parameters& parameters) {
+    std::optional<NameKey> key = parameters.key("key");
+    std::optional<std::string> name = parameters.text("group");
+    if (key.has_value() == name.has_value()) parameters.reject("give either the parameter group or the parameter key");
+    return key ? std::move(*key) : NameKey(std::move(name).value_or(""));
+  }
+
+  Round round_ = Round::kGroup;
+  CoordinatorWalk walk_;
+  bool unavailable_ = false;
+  std::optional<int32_t> elsewhere_;
+  std::optional<group::GroupStatus> status_;
+  size_t members_ = 0;
+};
+
+class MembersQuery final : public OneGroupQuery {
+ public:
+  MembersQuery(Parameters& parameters, const Context& context)
+      : OneGroupQuery(parameters, context), after_(parameters.key("cursor")) {
+    searching_ = after_ && after_->abbreviated();
+  }
+
+  JsonResponse render() const override {
+    Json::array_t items;
+    for (const Row& row : rows_) {
+      Json& item = items.emplace_back();
+      item["id"] = row.id;
+      item["instance_id"] = or_null(row.instance_id);
+      item["client_id"] = row.client_id;
+      item["client_host"] = row.client_host;
+      item["assigned_partitions"] = or_null(row.assigned);
+      Json& assignment = item["assignment"] = Json::array();
+      for (const auto& [topic_id, partition] : row.assignment) {
+        const TopicInfo* topic = catalog_->find(topic_id);
+        if (topic == nullptr) continue;
+        if (assignment.empty() || assignment.back()["topic"] != topic->name) {
+          assignment.emplace_back()["topic"] = topic->name;
+        }
+        assignment.back()["partitions"].push_back(partition);
+      }
+    }
+    return respond(std::move(items), has_more_ ? std::optional(NameKey::encode(after_->name())) : std::nullopt);
+  }
+
+ private:
+  static constexpr size_t kMaxListedPartitions = 32;
+  // Decoding a classic assignment cannot be sliced. This size holds about 16,000 partitions.
+  static constexpr size_t kMaxDecodedBytes = 64 * 1024;
+
+  struct Row {
+    template <class Metadata>
+    Row(std::string_view member_id, const Metadata& metadata)
+        : id(shortened(member_id)),
+          instance_id(metadata.instance_id ? std::optional(shortened(*metadata.instance_id)) : std::nullopt),
+          client_id(shortened(metadata.client_id)),
+          client_host(shortened(metadata.client_host)) {}
+
+    template <class Topics>
+    void assign(const Topics& topics) {
+      assigned = 0;
+      for (const auto& topic : topics) {
+        *assigned += topic.partitions.size();
+        const size_t listed = std::min(topic.partitions.size(), kMaxListedPartitions - assignment.size());
+        for (size_t i = 0; i < listed; ++i) assignment.emplace_back(topic.topic_id, topic.partitions[i]);
+      }
+    }
+
+    std::string id;
+    std::optional<std::string> instance_id;
+    std::string client_id;
+    std::string client_host;
+    std::optional<size_t> assigned;  // It is empty if the assignment is opaque.
+    std::vector<std::pair<Uuid, int32_t>> assignment;
+  };
+
+  bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) override {
+    if (const consumer_group::Group* found = coordinator.consumer_groups().find(id_.name())) {
+      return list(found->members(), slice, [&](const consumer_group::Member& member) {
+        rows_.emplace_back(member.id, member.metadata).assign(member.current.assigned);
+        slice.spend(member.current.assigned.size() / 16);
+      });
+    }
+    const group::ClassicGroup& found = *coordinator.groups().find(id_.name());
+    return list(found.members(), slice, [&](const group::ClassicMember& member) {
+      Row& row = rows_.emplace_back(member.id(), member);
+      if (!found.uses_consumer_protocol() || member.assignment.size() > kMaxDecodedBytes) return;
+      slice.spend(member.assignment.size() / 16);
+      if (const auto decoded = group::read_assignment(member.assignment, *catalog_)) row.assign(decoded->partitions);
+    });
+  }
+
+  template <class Members, class Add>
+  bool list(const Members& members, Slice& slice, const Add& add) {
+    const auto next_id = [&](std::string_view after) -> std::optional<std::string_view> {
+      const auto found = members.upper_bound(after);
+      if (found == members.end()) return std::nullopt;
+      slice.spend_on_text(found->first.size());
+      return found->first;
+    };
+    while (searching_ && slice.has_room()) searching_ = !after_->search_step(next_id);
+    if (searching_) return false;
+    for (auto each = after_ ? members.upper_bound(after_->name()) : members.begin(); each != members.end(); ++each) {
+      has_more_ = rows_.size() == limit_;
+      if (has_more_) break;
+      if (!slice.has_room()) return false;
+      slice.spend(4);
+      slice.spend_on_text(each->first.size());
+      add(*each->second);
+      after_.emplace(std::string(each->first));
+    }
+    return true;
+  }
+
+  std::optional<NameKey> after_;
+  bool searching_ = false;
+  bool has_more_ = false;
+  std::vector<Row> rows_;
+};
+
+class OffsetsQuery final : public OneGroupQuery {
+ public:
+  OffsetsQuery(Parameters& parameters, const Context& context) : OneGroupQuery(parameters, context) {
+    if (const auto cursor = parameters.partition_cursor()) position_ = {cursor->first, cursor->second};
+  }
+
+  JsonResponse render() const override {
+    Json::array_t items;
+    std::optional<std::string> next;
+    for (const OffsetList::Entry& entry : offsets_.entries()) {
+      if (items.size() == limit_) {
+        next = fmt::format("{}:{}", entry.topic->name, entry.partition->index);
+        break;
+      }
+      Json& item = items.emplace_back();
+      item["topic"] = entry.topic->name;
+      item["partition"] = entry.partition->index;
+      item["committed_offset"] = entry.committed;
+      item["commit_time_ms"] = entry.commit_time_ms;
+      item["high_watermark"] = or_null(entry.high_watermark);
+      item["lag"] = or_null(entry.lag());
+    }
+    return respond(std::move(items), next);
+  }
+
+ private:
+  bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) override {
+    return offsets_.copy(coordinator.offsets().find(id_.name()), *catalog_, 0, limit_ + 1, position_, slice);
+  }
+  bool visit_partitions(BrokerShard& here, Slice& slice) override { return offsets_.read_high_watermarks(here, slice); }
+
+  OffsetPosition position_;
+  OffsetList offsets_;
+};
+
+}  // namespace
+
+std::unique_ptr<Query> members_query(Parameters& parameters, const Context& context) {
+  return std::make_unique<MembersQuery>(parameters, context);
+}
+
+std::unique_ptr<Query> offsets_query(Parameters& parameters, const Context& context) {
+  return std::make_unique<OffsetsQuery>(parameters, context);
+}
+
+}  // namespace pelton::broker::status

@@ -1,0 +1,146 @@
+// The routes /api/partitions and /api/under_replicated, which have the same items.
+#include <algorithm>
+#include <utility>
+
+#include "broker/monitoring/status/json.h"
+#include "broker/monitoring/status/partition_state.h"
+#include "broker/monitoring/status/query.h"
+
+namespace pelton::broker::status {
+namespace {
+
+// The subclass chooses the rows before they are read on the first shard.
+class PartitionRowsQuery : public Query {
+ public:
+  explicit PartitionRowsQuery(const Context& context) : catalog_(context.catalog) {}
+
+  // A whole page fits in one slice.
+  bool visit(BrokerShard& here, Slice&) override {
+    for (Row& row : rows_) {
+      if (row.info->shard != here.shard.id()) continue;
+      row.state = PartitionState::of(here, *row.topic, *row.info);
+      Partition* partition = here.partitions->find(row.topic->id, row.info->index);
+      if (partition != nullptr) row.led.add(*partition, here.shard.loop().now_ns());
+    }
+    return true;
+  }
+
+ protected:
+  struct Row {
+    const TopicInfo* topic = nullptr;
+    const PartitionInfo* info = nullptr;
+    PartitionState state;
+    LeaderSummary led;
+  };
+
+  Json::array_t items() const {
+    Json::array_t all;
+    for (const Row& row : rows_) all.push_back(item_of(row));
+    return all;
+  }
+
+  std::shared_ptr<const CatalogSnapshot> catalog_;
+  std::vector<Row> rows_;
+
+ private:
+  static Json item_of(const Row& row) {
+    const PartitionState& state = row.state;
+    const auto known = [&](auto field) { return state.extent ? Json((*state.extent).*field) : Json(); };
+    Json item;
+    item["topic"] = row.topic->name;
+    item["partition"] = row.info->index;
+    item["shard"] = state.kind == PartitionState::Kind::kRemote ? Json() : Json(row.info->shard);
+    item["state"] = state.name();
+    item["directory"] = state.directory != nullptr ? Json(state.directory->path()) : Json();
+    item["log_start_offset"] = known(&PartitionState::Extent::log_start);
+    item["last_stable_offset"] = known(&PartitionState::Extent::last_stable);
+    item["high_watermark"] = known(&PartitionState::Extent::high_watermark);
+    item["log_end_offset"] = known(&PartitionState::Extent::log_end);
+    item["size_bytes"] = known(&PartitionState::Extent::bytes);
+    item["leader"] = row.info->leader >= 0 ? Json(row.info->leader) : Json();
+    item["leader_epoch"] = row.info->leader_epoch;
+    item["replicas"] = row.info->replicas;
+    item["isr"] = row.info->isr;
+    item["under_min_isr"] = is_under_min_isr(*row.topic, *row.info);
+    Json& followers = item["followers"] = Json::array();
+    for (const auto& [id, lag] : row.led.followers) {
+      followers.push_back({{"id", id}, {"lag_records", or_null(lag.records)}, {"lag_ms", or_null(lag.ms)}});
+    }
+    return item;
+  }
+};
+
+class PartitionsQuery final : public PartitionRowsQuery {
+ public:
+  PartitionsQuery(Parameters& parameters, const Context& context)
+      : PartitionRowsQuery(context), topic_(catalog_->find(parameters.required_text("topic"))) {
+    const size_t count = topic_ != nullptr ? topic_->partitions.size() : 0;
+    const size_t first = std::min<uint64_t>(parameters.numeric_cursor(), count);
+    const size_t end = std::min(first + parameters.limit(), count);
+    for (size_t index = first; index < end; ++index) rows_.push_back({topic_, &topic_->partitions[index]});
+    if (end < count) next_ = std::to_string(end);
+  }
+
+  JsonResponse render() const override {
+    if (topic_ == nullptr) return error_response(404, "the topic does not exist");
+    return page_response(items(), next_, {{"topic", topic_->name}, {"total", topic_->partitions.size()}});
+  }
+
+ private:
+  const TopicInfo* topic_;
+  std::optional<std::string> next_;
+};
+
+class UnderReplicatedQuery final : public PartitionRowsQuery {
+ public:
+  UnderReplicatedQuery(Parameters& parameters, const Context& context)
+      : PartitionRowsQuery(context), limit_(parameters.limit()), topic_(catalog_->topics().begin()) {
+    if (const auto cursor = parameters.partition_cursor()) {
+      topic_ = catalog_->topics().lower_bound(cursor->first);
+      if (catalog_->find(cursor->first) != nullptr) index_ = static_cast<size_t>(cursor->second);
+    }
+  }
+
+  bool visit(BrokerShard& here, Slice& slice) override {
+    return !here.config.cluster.enabled || (select(slice) && PartitionRowsQuery::visit(here, slice));
+  }
+
+  JsonResponse render() const override { return page_response(items(), next_); }
+
+ private:
+  // Returns true when the partitions of the page have been chosen.
+  bool select(Slice& slice) {
+    for (; !next_ && topic_ != catalog_->topics().end(); ++topic_, index_ = 0) {
+      const TopicInfo& topic = *topic_->second;
+      for (; !next_ && index_ < topic.partitions.size(); ++index_) {
+        if (!slice.has_room()) return false;
+        slice.spend(1);
+        const PartitionInfo& info = topic.partitions[index_];
+        if (info.leader >= 0 && !is_under_replicated(info)) continue;
+        if (rows_.size() == limit_) {
+          next_ = fmt::format("{}:{}", topic.name, info.index);
+        } else {
+          rows_.push_back({&topic, &info});
+        }
+      }
+    }
+    return true;
+  }
+
+  size_t limit_;
+  TopicsByName::Iterator topic_;
+  size_t index_ = 0;
+  std::optional<std::string> next_;
+};
+
+}  // namespace
+
+std::unique_ptr<Query> partitions_query(Parameters& parameters, const Context& context) {
+  return std::make_unique<PartitionsQuery>(parameters, context);
+}
+
+std::unique_ptr<Query> under_replicated_query(Parameters& parameters, const Context& context) {
+  return std::make_unique<UnderReplicatedQuery>(parameters, context);
+}
+
+}  // namespace pelton::broker::status

@@ -1,0 +1,92 @@
+// Query collects the data of one JSON response. It visits the shards one after another, and a worker thread renders it.
+//
+// Only the thread that currently holds a query touches it. Topics, groups and connections may come and go between two
+// slices, so a query keeps copies and positions, and points only into its own catalog snapshot.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/monitoring/metrics/disk_sampler.h"
+#include "broker/monitoring/metrics/metrics_page.h"
+#include "broker/monitoring/metrics/replication_summary.h"
+#include "broker/monitoring/status/parameters.h"
+
+namespace pelton::broker::status {
+
+// The work that a query may do in one event loop iteration. A unit is about 200 ns.
+class Slice {
+ public:
+  static constexpr size_t kBytesPerUnit = 128;
+
+  bool has_room() const { return units_ > 0; }
+  void spend(size_t units) { units_ -= std::min(units, units_); }
+  // Charges for one item whose text of this size was scanned or copied.
+  void spend_on_text(size_t bytes) { spend(1 + bytes / kBytesPerUnit); }
+
+ private:
+  size_t units_ = 1000;
+};
+
+struct JsonResponse {
+  int status = 200;
+  std::string body;
+};
+
+class Query {
+ public:
+  virtual ~Query() = default;
+  // Returns true when the query has finished with this shard. Otherwise it is called again with a new slice.
+  virtual bool visit(BrokerShard& here, Slice& slice) = 0;
+  // It is called after the last shard. Returns true to visit all shards again.
+  virtual bool next_round() { return false; }
+  virtual JsonResponse render() const = 0;
+};
+
+// The figures that only a walk over all partitions and groups yields.
+struct Totals {
+  struct Directory {
+    uint64_t partitions = 0;
+    uint64_t bytes = 0;
+  };
+  std::vector<Directory> directories;  // They are in the order of LogDirs::places().
+  uint64_t offline_partitions = 0;
+  uint64_t unopened_partitions = 0;
+  uint64_t groups = 0;
+  LeaderSummary led;
+  ClusterCensus cluster;  // It is empty on a single node.
+};
+
+// What the listener's shard knows when a query starts.
+struct Context {
+  std::shared_ptr<const CatalogSnapshot> catalog;
+  ProcessFacts process;
+  std::vector<DiskSample> disks;
+  std::optional<Totals> totals;  // It is empty if no count has succeeded yet.
+};
+
+// A listing ends its page early when the items together span this many partitions. It always has one item.
+inline constexpr size_t kMaxPartitionsPerPage = 5000;
+
+// Each function reads the parameters of its route. The caller discards the query if they have an error.
+std::unique_ptr<Query> overview_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> topics_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> partitions_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> under_replicated_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> brokers_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> groups_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> members_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> offsets_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> connections_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> disks_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> config_query(Parameters& parameters, const Context& context);
+// Fills `totals`, which belongs to the query until it has finished. Its response is empty.
+std::unique_ptr<Query> totals_query(std::shared_ptr<Totals> totals);
+
+}  // namespace pelton::broker::status

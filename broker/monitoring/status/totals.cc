@@ -1,0 +1,71 @@
+// Counts the Totals, which StatusPage keeps for the overview, the brokers and the disks.
+#include <utility>
+
+#include "broker/monitoring/status/group_reading.h"
+#include "broker/monitoring/status/partition_state.h"
+#include "broker/monitoring/status/query.h"
+#include "broker/replica/partition/partition_walk.h"
+
+namespace pelton::broker::status {
+namespace {
+
+class TotalsQuery final : public Query {
+ public:
+  explicit TotalsQuery(std::shared_ptr<Totals> totals) : totals_(std::move(totals)) {}
+
+  bool visit(BrokerShard& here, Slice& slice) override {
+    if (counting_groups_) {
+      return coordinators_.advance(here, slice, [&](const group::GroupCoordinator& coordinator) {
+        coordinators_.after = coordinator.visit_after(coordinators_.after, kGroupsPerStep,
+                                                      [&](const group::Group&) { ++totals_->groups; });
+        slice.spend(kGroupsPerStep);
+        return !coordinators_.after;
+      });
+    }
+    totals_->directories.resize(here.log_dirs.places().size());
+    if (partitions_.finished()) {
+      partitions_.start(here);
+      if (here.config.cluster.enabled) cluster_ = here.catalog;
+      totals_->offline_partitions += here.partitions->uncreated();
+    }
+    partitions_.step(here, kPartitionsPerSlice, [&](Partition& partition) { count(here, partition); });
+    return partitions_.finished();
+  }
+
+  bool next_round() override { return !std::exchange(counting_groups_, true); }
+  JsonResponse render() const override {
+    if (cluster_) totals_->cluster = ClusterCensus::of(*cluster_);
+    return {};
+  }
+
+ private:
+  static constexpr size_t kPartitionsPerSlice = 500;
+  static constexpr size_t kGroupsPerStep = 16;
+
+  void count(const BrokerShard& here, Partition& partition) {
+    totals_->led.add(partition, here.shard.loop().now_ns());
+    const PartitionState state = PartitionState::of(&partition);
+    totals_->offline_partitions += state.kind == PartitionState::Kind::kOffline ? 1 : 0;
+    totals_->unopened_partitions += state.kind == PartitionState::Kind::kUnopened ? 1 : 0;
+    const auto& places = here.log_dirs.places();
+    for (size_t index = 0; index < places.size() && state.directory != nullptr; ++index) {
+      if (places[index].directory.get() != state.directory) continue;
+      ++totals_->directories[index].partitions;
+      totals_->directories[index].bytes += state.extent ? state.extent->bytes : 0;
+    }
+  }
+
+  std::shared_ptr<Totals> totals_;
+  std::shared_ptr<const CatalogSnapshot> cluster_;  // It is null on a single node.
+  bool counting_groups_ = false;
+  PartitionWalk partitions_;
+  CoordinatorWalk coordinators_;
+};
+
+}  // namespace
+
+std::unique_ptr<Query> totals_query(std::shared_ptr<Totals> totals) {
+  return std::make_unique<TotalsQuery>(std::move(totals));
+}
+
+}  // namespace pelton::broker::status

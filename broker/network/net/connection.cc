@@ -1,0 +1,285 @@
+#include "broker/network/net/connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/request/request_events.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/connection_set.h"
+#include "proto/messages/frame.h"
+#include "reactor/linux/posix_sockets.h"
+
+namespace pelton::broker {
+namespace {
+
+// What requests of one connection may take of the shard in a turn, but for the last of them.
+constexpr uint64_t kMostOfTurnNs = 2'000'000;
+// A request that takes so long can wait for the next turn when this one is long already.
+constexpr uint64_t kLongNs = 500'000;
+
+}  // namespace
+
+Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
+                       ConnectionInfo info, Admission& admission, const std::optional<SaslSession>& migrated)
+    : set_(set),
+      here_(here),
+      info_(std::move(info)),
+      details_(here.shard.loop().now_ns()),
+      socket_(socket),
+      admission_(admission),
+      stream_(std::move(stream)),
+      reader_(here.shard.io(), *stream_, set.receive_pool(), set.receive_turns(), *this,
+              static_cast<uint32_t>(here.config.socket_request_max_bytes)),
+      sender_(stream_->sender()),
+      responses_(set, here, sender_),
+      deadlines_(*this, here, reader_, responses_, migrated.has_value()),
+      affinity_(here),
+      flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
+      next_turn_(Completion::bind<&Connection::on_may_read>(this)),
+      move_timer_(Timer::bind<&Connection::update_reading>(this)),
+      mute_timer_(Timer::bind<&Connection::on_mute_timer>(this)),
+      memory_waiter_(Completion::bind<&Connection::on_may_read>(this)),
+      turn_time_(kMostOfTurnNs),
+      usual_ns_(kLongNs),  // Its requests count as long until they prove to be short.
+      end_(Completion::bind<&Connection::on_end>(this)) {
+  if (here.config.cluster.enabled && info_.listener == here.config.inter_broker_listener) reader_.allow_reserve();
+  if (!info_.sasl) return;
+  authenticator_ = std::make_unique<Authenticator>(*this, here, info_, migrated.value_or(SaslSession{}));
+  limit_for_login();
+}
+
+void Connection::start(Bytes begun) {
+  deadlines_.start();
+  if (!deadlines_.has_request()) progress_ = {.bytes = 0, .time_ns = started_ns()};
+  reader_.start(begun);
+}
+
+// ---------------------------------------------------------------- requests
+
+void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
+  count_frame(frame.size());
+  if (authenticator_ && authenticator_->expects_raw_token()) {
+    return start_login_request(hold, frame,
+                               {.api_key = static_cast<int16_t>(proto::ApiKey::kSaslAuthenticate), .body = frame});
+  }
+  auto head = proto::read_request_head(frame);
+  if (!head && head.error() == proto::DecodeError::kUnknownApi) log_unsupported_request(info_, frame);
+  if (!head) return end_at_bad_request("invalid request header: not a Kafka client?");
+  if (authenticator_) {
+    const Authenticator::Verdict verdict = authenticator_->admit(proto::ApiKey{head->api_key});
+    if (verdict == Authenticator::Verdict::kLogin) return start_login_request(hold, frame, *head);
+    if (verdict == Authenticator::Verdict::kRefused) return reader_.pause();
+  }
+  const ApiHandler* handler = find_handler(*head);
+  if (handler == nullptr) return log_unsupported_request(info_, frame);
+
+  Request& request = begin_request(hold, frame, *head);
+  quota_.before_handler(here_, request);
+  handler->handle(here_, request);
+  request.times().returned = here_.shard.io().now_ns();
+  const uint64_t took_ns = request.times().returned - request.times().begun;
+  quota_.after_handler(here_, took_ns);
+  if (is_muted()) mute();
+  count_in_turn(took_ns);
+  request.charge();
+  if (here_.requests_in_flight > here_.config.shelve_fetches_above) request.shelve();
+}
+
+// Quotas do not apply to a login, because the user is not known yet.
+void Connection::start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head) {
+  const ApiHandler* handler = find_handler(head);
+  if (handler == nullptr) return log_unsupported_request(info_, frame);
+  Request& request = begin_request(hold, frame, head);
+  login_request_ = &request;
+  reader_.pause();  // flush() resumes reading, with the limits of the authenticator's next state.
+  authenticator_->handle(request, *handler);
+  request.times().returned = here_.shard.io().now_ns();
+  count_in_turn(request.times().returned - request.times().begun);
+  request.charge();
+}
+
+void Connection::count_frame(size_t frame_bytes) {
+  if (!deadlines_.has_request() && !authenticator_) ListHook<NewConnectionTag>::unlink();
+  deadlines_.on_frame();
+  progress_.reset();
+  report_buffer_progress();
+  buffer_wait_.reset();
+  here_.counters.bytes_in += proto::kFrameSizeBytes + frame_bytes;
+}
+
+// Ends the connection and returns null if the listener does not serve the request.
+const ApiHandler* Connection::find_handler(const proto::RequestHead& head) {
+  const ApiHandler* handler = set_.find_handler(head.api_key, info_.controller);
+  if (handler == nullptr) {
+    end_at_bad_request("request for an API that this listener does not support");
+    return nullptr;
+  }
+  // An unknown version of ApiVersions gets a response in version 0, from which the client learns the known versions.
+  if (handler->key != proto::ApiKey::kApiVersions &&
+      (head.api_version < handler->min_version || head.api_version > handler->highest_version(here_.config))) {
+    end_at_bad_request("unsupported request version");
+    return nullptr;
+  }
+  return handler;
+}
+
+Request& Connection::begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head) {
+  Request& request = set_.take_request();
+  request.begin(*this, hold, frame, head);
+  responses_.add(request);
+  update_reading();
+  request.times().received = here_.shard.loop().now_ns();
+  request.times().begun = here_.shard.io().now_ns();
+  return request;
+}
+
+void Connection::before_frames() {
+  // Nothing is in flight, so that it need not be deaf while a long poll ends.
+  if (affinity_.migrates_with_next() && requests() == 0) begin_move(Pace::kSeldom);
+  if (usual_ns_ >= kLongNs && set_.turn_time().is_spent(here_.shard.loop().now_ns())) go_on_next_turn();
+}
+
+void Connection::count_in_turn(uint64_t took_ns) {
+  uint64_t turn = here_.shard.loop().now_ns();
+  usual_ns_ = std::max(took_ns, usual_ns_ - usual_ns_ / 8);
+  set_.turn_time().add(turn, took_ns);
+  turn_time_.add(turn, took_ns);
+  if (!turn_time_.is_spent(turn)) return;
+  // Those that are put off in this turn are in line for the next before it: see flush().
+  reader_.pause();
+  had_its_turn_ = true;
+  here_.shard.loop().at_turn_end(flush_);
+}
+
+void Connection::go_on_next_turn() {
+  reader_.pause();
+  if (!next_turn_.pending()) here_.shard.loop().post(next_turn_);
+}
+
+Request& Connection::take_up_again(InFlight& place, MutableBytes frame, const proto::RequestHead& head) {
+  Request& request = set_.take_request();
+  request.begin(*this, {}, frame, head);
+  responses_.restore(place, request);
+  quota_.attach(here_, request);
+  return request;
+}
+
+void Connection::on_part_of_frame() {
+  deadlines_.on_part_of_frame();
+  report_buffer_progress();
+}
+
+void Connection::release_frame(Request& request) {
+  responses_.release_frame(request);
+  if (reader_.paused()) here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+}
+
+void Connection::on_answered(Request& request) {
+  responses_.on_answered(request);
+  if (login_request_ == &request) {
+    login_request_ = nullptr;
+    if (!awaits_login()) ListHook<NewConnectionTag>::unlink();
+  } else {
+    quota_.on_response(here_, request);
+    if (is_muted()) mute();
+  }
+  if (waits_for_ == &request) {
+    waits_for_ = nullptr;
+    here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+    set_.large_answers().on_answered(request);
+  }
+  if (responses_.has_too_many_bytes()) reader_.pause();
+  // Responses are sent in request order, so only the first can start sending. A closed connection drops any of them.
+  if (closed() || responses_.is_first(request)) return here_.shard.loop().at_turn_end(flush_);
+  // An earlier request may wait for long. Other handlers may still use their frame after they have responded.
+  if (request.api_key() == proto::ApiKey::kProduce && request.frame_block() != nullptr) release_frame(request);
+}
+
+void Connection::wait_for(const Request& request) {
+  waits_for_ = &request;
+  reader_.pause();
+}
+
+bool Connection::peer_has_finished() const { return posix::peer_has_finished(socket_); }
+
+void Connection::flush() {
+  if (std::exchange(had_its_turn_, false)) go_on_next_turn();
+  if (closed()) {
+    responses_.drop_ready();
+  } else {
+    if (auto cut = responses_.send_ready()) end_at_cut(*cut);
+    sender_.flush();
+  }
+  update_reading();
+  move_if_ready();
+  end_if_done();
+}
+
+void Connection::on_sent(Request& request, SendEnd end) {
+  deadlines_.on_activity();
+  // A response that leaves is no progress of the request that the client is still sending.
+  if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
+  responses_.on_sent(request, end);
+  if (closed()) return end_if_done();
+  if (end == SendEnd::kDiskFailed && here_.config.cluster.enabled && sender_.read_fault().error == 0)
+    return close(CloseReason::kSendFailed, "a log was truncated while its records were being sent");
+  if (end == SendEnd::kDiskFailed) return close(CloseReason::kDiskFailed, "response data could not be read from disk");
+  if (end != SendEnd::kSent) return close(CloseReason::kSendFailed);
+  update_reading();
+  move_if_ready();
+  end_if_done();
+}
+
+void Connection::update_reading() {
+  if (ends()) return;
+  bool full = move_timer_.active() || mute_timer_.active() || waits_for_ != nullptr || had_its_turn_ ||
+              next_turn_.pending() || responses_.is_full();
+  if (authenticator_ && limit_for_login()) full = true;
+  // Who has nothing under way is always served: what it waits for would not free the memory.
+  if (set_.memory().is_short() && requests() > 0) {
+    full = true;
+    set_.memory_shedding().on_shortage();
+    if (!memory_waiter_.is_linked() && !memory_waiter_.retry.pending()) set_.memory().wait(memory_waiter_);
+  }
+  if (full && !reader_.paused()) reader_.pause();
+  if (full || !reader_.paused()) return;
+  // The pause was not the client's fault. A client that does not read stays as suspect as it was.
+  if (responses_.sending() == 0) progress_.reset();
+  reader_.resume();
+}
+
+// Sets the frame limits for the authenticator's state, and returns whether reading has to pause.
+bool Connection::limit_for_login() {
+  if (!authenticator_->in_progress()) {
+    reader_.expect(FrameKind::kRequest, static_cast<uint32_t>(here_.config.socket_request_max_bytes));
+    return false;
+  }
+  // A negative sasl.server.max.receive.size means no limit of its own, as in Apache Kafka.
+  reader_.expect(authenticator_->expects_raw_token() ? FrameKind::kRawToken : FrameKind::kLoginRequest,
+                 std::min(static_cast<uint32_t>(here_.config.sasl_max_frame_bytes),
+                          static_cast<uint32_t>(here_.config.socket_request_max_bytes)));
+  return authenticator_->is_busy() || (awaits_login() && requests() > 0);
+}
+
+// ---------------------------------------------------------------- quotas
+
+bool Connection::is_muted() const { return quota_.muted_until_ns() > here_.shard.loop().now_ns(); }
+
+// Only reading stops, so the client gets the response that reports the throttle time at once (KIP-219).
+void Connection::mute() {
+  if (ends()) return;
+  reader_.pause();
+  Loop& loop = here_.shard.loop();
+  // The timer fires early during a long mute, because the quota may have been raised.
+  loop.timers().start(mute_timer_,
+                      std::min(quota_.muted_until_ns(), loop.now_ns() + quota::ConnectionQuota::kRefreshIntervalNs));
+}
+
+void Connection::on_mute_timer() {
+  quota_.refresh(here_);
+  if (is_muted()) return mute();
+  deadlines_.on_unmuted();
+  here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading, or completes a migration.
+}
+
+}  // namespace pelton::broker

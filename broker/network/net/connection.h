@@ -1,0 +1,211 @@
+// Connection: one client's socket. It starts a request for each frame, decides when reading pauses, and ends or
+// migrates the socket. Its parts are ResponseQueue, ConnectionDeadlines, ShardAffinity and Authenticator.
+//
+// It belongs to the shard that adopted the socket. ConnectionSet creates it, and it destroys itself when the socket is
+// closed and none of its requests, receives or sends is in progress. The descriptor does not wait for requests.
+// A connection migrates when nothing is in flight. It waits for that at most one second, without reading.
+// A connection whose requests take long yields until the next event loop iteration. All such connections of a shard
+// yield when their requests together took long in this iteration.
+// Invariants: requests in flight, and bytes of answers that the client has not read, are bounded (reading
+// pauses at the bound); answers leave in the order of requests though requests overlap; after a bad frame or a
+// close only answers before it leave, and arrive though the client still sends. A client that does nothing, or reads
+// nothing, is closed after connections.max.idle.ms. It is closed earlier only by a configured deadline, or when it
+// stalls while it holds a resource that is short (stall.h).
+#pragma once
+
+#include <boost/intrusive/set_hook.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "broker/core/request/request.h"
+#include "broker/network/net/api_handler.h"
+#include "broker/network/net/authenticator.h"
+#include "broker/network/net/client_details.h"
+#include "broker/network/net/connection_deadlines.h"
+#include "broker/network/net/farewell.h"
+#include "broker/network/net/frame_reader.h"
+#include "broker/network/net/response_queue.h"
+#include "broker/network/net/shard_affinity.h"
+#include "broker/network/net/stall.h"
+#include "broker/network/net/turn_time.h"
+#include "broker/security/quota/connection_quota.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/net/byte_stream.h"
+#include "reactor/net/send_queue.h"
+
+namespace pelton::broker {
+
+class ConnectionSet;
+struct Admission;
+struct ConnectionTag;
+struct NewConnectionTag;
+using ConnectionIdHook = boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>,
+                                                         boost::intrusive::optimize_size<true>>;
+
+class Connection final : public FrameSink,
+                         public RequestOrigin,
+                         public ListHook<ConnectionTag>,
+                         public ListHook<NewConnectionTag>,
+                         public ConnectionIdHook {
+ public:
+  // `stream` reads and writes `socket`. Only a connection that has migrated here has a session.
+  Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
+             ConnectionInfo info, Admission& admission, const std::optional<SaslSession>& migrated);
+  ~Connection() override { CHECK(reader_.idle()); }
+
+  // Returns the connection that received the request. Connection is the only kind of RequestOrigin.
+  static Connection& of(const Request& request) { return static_cast<Connection&>(request.origin()); }
+
+  // begun: what the shard that it moved from had received, and not made requests of.
+  void start(Bytes begun);
+  // Closes at once: answers under way are dropped. `why` is for the log, nullptr = say nothing.
+  void close(CloseReason reason, const char* why = nullptr);
+  // Stops reading; closes when what is in flight is answered and sent (shutdown). Also instead of start().
+  void drain();
+  // The same for one whose listener is closed: what waits is answered with what there is.
+  void end_with_listener();
+  // Stops reading, makes waiting requests respond, and closes when the responses are sent or a deadline passes.
+  void end_soon(CloseReason reason, const char* why = nullptr);
+
+  const ConnectionInfo& info() const override { return info_; }
+  BrokerShard& broker_shard() override { return here_; }
+  ClientDetails& details() { return details_; }
+  const ClientDetails& details() const { return details_; }
+  Admission& admission() { return admission_; }
+  quota::ConnectionQuota& quota() { return quota_; }
+  uint64_t last_active_ns() const { return deadlines_.last_active_ns(); }
+  uint64_t started_ns() const { return deadlines_.started_ns(); }
+  bool ends() const { return state_ >= State::kEnding; }
+  bool closed() const { return state_ >= State::kClosed; }
+  // Returns whether the client has exceeded a quota, so that no request is started for a while.
+  bool is_muted() const;
+  int requests() const { return responses_.size(); }
+  // Returns whether every response before that of the request has been sent.
+  bool is_next(const Request& request) const { return responses_.sending() == 0 && responses_.is_first(request); }
+  uint64_t sent_bytes() const { return responses_.sent_bytes(); }
+  // Whether nothing more comes from the client. Asks the kernel: while reading is paused its end is not received.
+  bool peer_has_finished() const;
+
+  // Samples the client's progress, and returns a rank if the client has stalled. Call it repeatedly during a shortage.
+  std::optional<ShedRank> sample_stall();
+  bool waits_for_buffer() const { return reader_.waits_for_buffer(); }
+  // Returns when the current wait for a buffer began. Failed retries do not restart it.
+  std::optional<uint64_t> buffer_wait_start_ns() const;
+  // These estimate what closing the connection would free.
+  HeldFrames held_frames() const;
+  size_t held_response_bytes() { return responses_.held_bytes(); }
+
+  void release_answered_frames();
+
+  // For Request: see works_on and uses_session.
+  void note_target(ShardId shard, Request::Work work) override;
+  void note_session(int32_t session_id) override { session_id_ = session_id; }
+  void release_frame(Request& request) override;
+  // For Request: the answer is ready (or there is none), and it has left (or will not).
+  void on_answered(Request& request) override;
+  void on_sent(Request& request, SendEnd end) override;
+  // What waits for more is answered with what there is.
+  void end_waits() { responses_.end_waits(); }
+  // For LargeAnswer: no other request is begun until this one, the last that was, is answered.
+  void wait_for(const Request& request);
+  // Of a request without an answer yet: something else waits in its place, and the request is given back.
+  void put_in_place_of(Request& request, InFlight& instead) { responses_.replace(request, instead); }
+  // A request of these bytes takes the place.
+  Request& take_up_again(InFlight& place, MutableBytes frame, const proto::RequestHead& head);
+
+  // --- FrameSink ---
+  void before_frames() override;
+  void on_frame(const FrameHold& hold, MutableBytes frame) override;
+  void on_part_of_frame() override;
+  void on_wait_for_buffer() override;
+  void on_read_end(ReadEnd end) override;
+  void on_stopped() override { end_if_done(); }
+
+ private:
+  // A connection passes through the states in this order, and may skip some.
+  enum class State : uint8_t {
+    kOpen,
+    kEnding,    // No more requests are read. The connection closes when all responses have been sent.
+    kClosed,    // The socket is shut down.
+    kDetached,  // The descriptor is closed, or it has migrated to another shard.
+  };
+  struct Progress {
+    int64_t bytes;  // The sum of the bytes received and delivered.
+    uint64_t time_ns;
+  };
+
+  // Requests and responses (connection.cc).
+  void count_frame(size_t frame_bytes);
+  const ApiHandler* find_handler(const proto::RequestHead& head);
+  Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
+  void start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
+  bool awaits_login() const { return authenticator_ && !authenticator_->has_logged_in(); }
+  void count_in_turn(uint64_t took_ns);
+  void go_on_next_turn();
+  void flush();
+  void update_reading();
+  bool limit_for_login();
+  void on_may_read(int32_t) { update_reading(); }
+  void mute();
+  void on_mute_timer();
+
+  // Stalls (connection_stall.cc).
+  void report_buffer_progress();
+
+  // Migration and the ways to end (connection_end.cc).
+  void begin_move(Pace pace);
+  void move_if_ready();
+  void end_after_sending(CloseReason reason, const char* why = nullptr);
+  void end_at_bad_request(const char* why) { end_soon(CloseReason::kBadRequest, why); }
+  void end_at_cut(const ResponseQueue::Cut& cut);
+  void note_reason(CloseReason reason, const char* why);
+  uint64_t linger_ns() const;
+  void end_if_done();
+  Farewell& farewell();
+  bool tells_the_end() const;
+  bool takes_leave();
+  void on_farewell(int32_t) { end_if_done(); }
+  void on_end(int32_t result);
+
+  ConnectionSet& set_;
+  BrokerShard& here_;
+  ConnectionInfo info_;
+  ClientDetails details_;
+  SocketFd socket_;
+  Admission& admission_;
+  std::unique_ptr<ByteStream> stream_;
+  FrameReader reader_;
+  SendQueue& sender_;
+  ResponseQueue responses_;
+  ConnectionDeadlines deadlines_;
+  ShardAffinity affinity_;
+  quota::ConnectionQuota quota_;
+  std::unique_ptr<Authenticator> authenticator_;  // It is null unless the listener requires SASL.
+  const Request* login_request_ = nullptr;        // The authenticator has not responded to it yet.
+  TurnEnd flush_;
+  int32_t session_id_ = 0;  // The fetch session, which migrates with the connection.
+
+  // The reasons for which reading pauses, apart from a full response queue.
+  const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.
+  bool had_its_turn_ = false;           // Its requests took long, so next_turn_ is posted when this iteration ends.
+  Completion next_turn_;                // While it is pending, the requests of other connections go first.
+  Timer move_timer_;                    // While it runs, a migration waits for the requests in flight.
+  Timer mute_timer_;
+  BufferWaiter memory_waiter_;
+  TurnTime turn_time_;
+  uint64_t usual_ns_;  // The duration of its longest recent request. It decays slowly.
+
+  // The measurements for stalls.
+  std::optional<Progress> progress_;     // The last sample that showed progress in the current request or response.
+  std::optional<Progress> buffer_wait_;  // The start of the current request's last wait for a buffer.
+  uint64_t reported_bytes_ = 0;          // The bytes that had been received at the last report_buffer_progress().
+
+  State state_ = State::kOpen;
+  bool half_closed_ = false;           // The client has shut down its side of the socket.
+  std::optional<CloseReason> reason_;  // The first reason for ending.
+  Completion end_;
+  std::unique_ptr<Farewell> farewell_;  // It exists only while an ending connection's client may still send.
+};
+
+}  // namespace pelton::broker

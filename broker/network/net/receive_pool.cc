@@ -1,0 +1,105 @@
+#include "broker/network/net/receive_pool.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+namespace pelton::broker {
+
+void FrameHold::reset() {
+  if (block_ == nullptr) return;
+  FrameBlock* block = std::exchange(block_, nullptr);
+  if (--block->holds == 0) block->pool->release(block);
+}
+
+ReceivePool::~ReceivePool() {
+  while (free_ != nullptr) delete std::exchange(free_, free_->next_free);
+}
+
+FrameBlock* ReceivePool::empty_block() {
+  if (free_ != nullptr) return std::exchange(free_, free_->next_free);
+  auto* block = new FrameBlock;
+  block->pool = this;
+  return block;
+}
+
+FrameHold ReceivePool::adopt(const Lease& lease) {
+  FrameBlock* block = empty_block();
+  block->data = lease.data;
+  block->capacity = lease.capacity;
+  block->lease = lease;
+  held_bytes_ += block->capacity;
+  return FrameHold(block);
+}
+
+FrameHold ReceivePool::acquire(size_t capacity) {
+  if (capacity <= io_.lease_bytes()) {
+    if (auto lease = io_.lease()) return adopt(*lease);
+  }
+  size_t limit = limit_bytes();
+  if (capacity > kSmallFrame) return hold(buffers_.acquire(capacity, limit - limit / 4));
+  // The large frame that may exceed the limit must not use up the part that is reserved for small frames.
+  size_t exempt = 0;
+  for (const FrameBlock* block : beyond_)
+    if (block->capacity > kSmallFrame) exempt = std::max(exempt, block->capacity);
+  return hold(buffers_.acquire(capacity, limit + exempt));
+}
+
+FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower) {
+  if (grower_ != grower) {
+    if (grower_ != nullptr || (!beyond_.empty() && buffers_.used_bytes() > limit_bytes())) return {};
+    grower_ = grower;
+  }
+  FrameHold room = hold(buffers_.acquire(capacity, SIZE_MAX));
+  if (room) beyond_.push_back(room.get());
+  return room;
+}
+
+void ReceivePool::open_overdraft() {
+  overdraft_bytes_ = buffers_.limit_bytes() / 2;
+  // The frame that has passed the limit may be one of the stalled ones, and must not keep the next from growing.
+  if (buffers_.used_bytes() <= 2 * buffers_.limit_bytes()) beyond_.clear();
+  buffers_.wake_waiters();
+}
+
+FrameHold ReceivePool::take_over(size_t bytes) {
+  if (auto lease = io_.lease()) return adopt(*lease);
+  return hold(buffers_.acquire(bytes, SIZE_MAX));
+}
+
+FrameHold ReceivePool::acquire_reserve(size_t capacity) {
+  if (capacity > kReserveBytes - reserve_used_) return {};
+  FrameBlock* block = empty_block();
+  block->data = new uint8_t[capacity];
+  block->capacity = capacity;
+  block->lease = {};
+  reserve_used_ += capacity;
+  held_bytes_ += capacity;
+  return FrameHold(block);
+}
+
+FrameHold ReceivePool::hold(std::optional<Buffer> buffer) {
+  if (!buffer) return {};
+  FrameBlock* block = empty_block();
+  block->data = buffer->bytes().data();
+  block->capacity = buffer->bytes().size();
+  block->buffer = std::move(*buffer);
+  held_bytes_ += block->capacity;
+  return FrameHold(block);
+}
+
+void ReceivePool::release(FrameBlock* block) {
+  held_bytes_ -= block->capacity;
+  if (is_reserve(*block)) {
+    reserve_used_ -= block->capacity;
+    delete[] block->data;
+  } else if (block->is_lease()) {
+    io_.release(block->lease);
+  } else {
+    std::erase(beyond_, block);
+    block->buffer.reset();
+  }
+  block->next_free = std::exchange(free_, block);
+}
+
+}  // namespace pelton::broker

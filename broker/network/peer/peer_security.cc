@@ -1,0 +1,147 @@
+#include "broker/network/peer/peer_security.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/peer_shard.h"
+#include "broker/security/sasl/sasl_shard.h"
+#include "client/net/sasl_authenticator.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/log.h"
+#include "reactor/base/printable.h"
+#include "reactor/workers/helper_threads.h"
+
+namespace pelton::broker {
+
+struct PeerSecurity::Current {
+  Current(Loop& loop, std::shared_ptr<const PeerSettings> loaded)
+      : settings(std::move(loaded)), credentials(loop, settings->config) {}
+
+  std::shared_ptr<const PeerSettings> settings;
+  client::detail::SaslCredentials credentials;
+};
+
+// It uses the newest credentials for each new connection. A re-authentication must not change the principal.
+class PeerSecurity::Login final : public client::detail::Authenticator {
+ public:
+  explicit Login(const std::shared_ptr<Current>& newest) : newest_(newest) {}
+
+  void authenticate(client::detail::Connection& connection) override {
+    if (!connection.was_established()) {
+      used_ = newest_;
+      login_.emplace(*used_->settings->config.sasl, used_->credentials);
+    }
+    login_->authenticate(connection);
+  }
+  void cancel() override { login_->cancel(); }
+
+ private:
+  const std::shared_ptr<Current>& newest_;
+  std::shared_ptr<Current> used_;
+  std::optional<client::detail::SaslAuthenticator> login_;
+};
+
+// A worker thread reads the source of one listener every second, and owns all fields meanwhile.
+class PeerSecurity::Watch {
+ public:
+  Watch(BrokerShard& here, PeerListener listener, std::shared_ptr<const PeerSettings> settings)
+      : here_(here),
+        listener_(listener),
+        setup_(here.sasl->setup()),
+        in_use_(std::move(settings)),
+        tried_(in_use_->source) {
+    wait();
+  }
+
+ private:
+  struct Update {
+    void arrive(Shard& there) {
+      there.context<BrokerShard>().peer_shard->security().use(listener, std::move(settings));
+      delete this;
+    }
+
+    PeerListener listener;
+    std::shared_ptr<const PeerSettings> settings;
+    Message message = Message::bind<&Update::arrive>(this);
+  };
+
+  void wait() { here_.shard.loop().timers().start(timer_, here_.shard.loop().now_ns() + ns_of_ms(1'000)); }
+
+  void submit() {
+    if (here_.stopping) return;
+    config_ = here_.catalog->broker_config();
+    if (listener_ == PeerListener::kInterBroker) opened_ = here_.sasl->opened_with(in_use_->source.listener);
+    if (!here_.helpers->submit(here_.shard, job_, {})) wait();
+  }
+
+  // A source counts when it has been read twice in a row, because a file may be half written at first.
+  void load(HelperContext& /*context*/) {
+    loaded_ = nullptr;
+    PeerSource source = PeerSource::read(*config_, *setup_, listener_);
+    if (opened_) source.keep_accepted_login(in_use_->source, *opened_, *setup_);
+    if (std::exchange(previous_, source) != source || std::exchange(tried_, source) == source) return;
+    loaded_ = PeerSettings::load(source);
+    if (!loaded_ || in_use_->subject().empty() || (*loaded_)->subject() == in_use_->subject()) return;
+    if (SslTexts(config_->layers, source.listener).flag("ssl.allow.dn.changes")) return;
+    loaded_ = std::unexpected(
+        fmt::format("connections to listener {} of other nodes: the client certificate's subject changes, which needs "
+                    "ssl.allow.dn.changes=true or a restart",
+                    source.listener));
+  }
+
+  void publish(Shard& shard) {
+    if (here_.stopping) return;
+    wait();
+    if (!loaded_) return log_error("Keeping the previous security settings for {}", printable(loaded_.error()));
+    if (*loaded_ == nullptr) return;
+    in_use_ = *loaded_;
+    for (ShardId id = 0; id < shard.count(); ++id) shard.send(id, (new Update{listener_, in_use_})->message);
+    log_info("Loaded new security settings for connections to listener {} of other nodes", in_use_->source.listener);
+  }
+
+  BrokerShard& here_;
+  const PeerListener listener_;
+  const std::shared_ptr<const sasl::SaslSetup> setup_;
+  std::shared_ptr<const BrokerConfig> config_;
+  std::shared_ptr<const BrokerConfig> opened_;
+  std::shared_ptr<const PeerSettings> in_use_;
+  PeerSource tried_;
+  PeerSource previous_;
+  Result<std::shared_ptr<const PeerSettings>, std::string> loaded_;  // It is null if nothing has changed.
+  Timer timer_ = Timer::bind<&Watch::submit>(this);
+  HelperJob job_ = HelperJob::bind<&Watch::load, &Watch::publish>(this);
+};
+
+PeerSecurity::PeerSecurity(BrokerShard& here) : here_(here) {}
+
+PeerSecurity::~PeerSecurity() = default;
+
+void PeerSecurity::start(const AllPeerSettings& settings) {
+  for (size_t i = 0; i < settings.size(); ++i) {
+    if (settings[i] == nullptr) continue;
+    auto listener = static_cast<PeerListener>(i);
+    use(listener, settings[i]);
+    if (here_.shard.id() == kCatalogShard) watches_[i] = std::make_unique<Watch>(here_, listener, settings[i]);
+  }
+}
+
+void PeerSecurity::use(PeerListener listener, std::shared_ptr<const PeerSettings> settings) {
+  current_[std::to_underlying(listener)] = std::make_shared<Current>(here_.shard.loop(), std::move(settings));
+}
+
+void PeerSecurity::apply(PeerListener listener, client::detail::ClientConfig& config) const {
+  const auto& current = current_[std::to_underlying(listener)];
+  if (current == nullptr) return;
+  config.tls = current->settings->config.tls;
+  config.verify_host_name = current->settings->source.verify_host_name;
+}
+
+std::unique_ptr<client::detail::Authenticator> PeerSecurity::authenticator(PeerListener listener) {
+  const auto& current = current_[std::to_underlying(listener)];
+  if (current == nullptr || !current->settings->source.sasl) return nullptr;
+  return std::make_unique<Login>(current);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,71 @@
+#include "broker/replica/directories/adoptions.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/checkpoint.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kAdoptionPollNs = 1'000'000'000;
+// The job belongs to no single directory, so this is its key in DirectoryWork.
+constexpr const char* kAdoptionJobs = "adoptions";
+
+}  // namespace
+
+Adoptions::~Adoptions() {
+  if (polling_) here_.storage.files->work().detach(kAdoptionJobs, this);
+}
+
+bool Adoptions::watch(const ReplicaKey& key) {
+  const bool added = watched_.insert(key).second;
+  schedule();
+  return added;
+}
+
+void Adoptions::schedule() {
+  if (polling_ || timer_.active() || watched_.empty()) return;
+  here_.shard.loop().timers().start(timer_, here_.shard.loop().now_ns() + kAdoptionPollNs);
+}
+
+void Adoptions::poll() {
+  if (here_.stopping) return;
+  const auto markers = std::make_shared<std::vector<std::pair<ReplicaKey, std::string>>>();
+  std::erase_if(watched_, [&](const ReplicaKey& key) {
+    Partition* partition = here_.partitions->find(key.topic_id, key.index);
+    if (partition == nullptr || partition->replica()->condition().verified) return true;
+    const storage::Log& log = partition->log();
+    if (!log.failed()) markers->emplace_back(key, log.directory() + "/" + storage::kAdoptMarker);
+    return false;
+  });
+  if (markers->empty()) return schedule();
+  polling_ = true;
+  here_.storage.files->work().run(
+      kAdoptionJobs, this,
+      [markers](FileSystem& files) {
+        std::erase_if(*markers,
+                      [&](const auto& each) { return !files.exists(each.second) || !files.unlink(each.second); });
+        return Status();
+      },
+      [this, markers](Status /*outcome*/) {
+        polling_ = false;
+        for (const auto& [key, path] : *markers) adopt(key);
+        schedule();
+      });
+}
+
+void Adoptions::adopt(const ReplicaKey& key) {
+  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  if (partition == nullptr || here_.stopping) return;
+  partition->replica()->adopt();
+  here_.partitions->announce_condition(*partition);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,37 @@
+// Adoptions looks once per second for the marker with which an operator accepts an unverified copy of a replica.
+//
+// `pelton-cli log adopt` creates the marker, and its removal confirms the adoption. One shard owns the object.
+#pragma once
+
+#include <set>
+
+#include "broker/replica/partition/replica_key.h"
+#include "reactor/core/timer_wheel.h"
+
+namespace pelton::broker {
+
+struct BrokerShard;
+
+class Adoptions {
+ public:
+  explicit Adoptions(BrokerShard& here) : here_(here) {}
+  ~Adoptions();
+  Adoptions(const Adoptions&) = delete;
+  Adoptions& operator=(const Adoptions&) = delete;
+
+  // Watches the replica until it is verified or gone. Returns false if it is being watched already.
+  bool watch(const ReplicaKey& key);
+  [[nodiscard]] const std::set<ReplicaKey>& watched() const { return watched_; }
+
+ private:
+  void poll();
+  void adopt(const ReplicaKey& key);
+  void schedule();
+
+  BrokerShard& here_;
+  std::set<ReplicaKey> watched_;
+  bool polling_ = false;
+  Timer timer_ = Timer::bind<&Adoptions::poll>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,146 @@
+#include "broker/replica/directories/directory_assigner.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "broker/core/metadata/changed_partitions.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition_set.h"
+
+namespace pelton::broker {
+namespace {
+
+// This also keeps a request below the controller's limit of 2,250 assignments.
+constexpr size_t kMaxChecksPerIteration = 500;
+constexpr uint64_t kRepeatCheckNs = 1'000'000'000;
+
+}  // namespace
+
+DirectoryAssigner::DirectoryAssigner(BrokerShard& here)
+    : here_(here), enabled_(here.config.cluster.enabled || here.log_dirs.several()) {
+  if (!here.config.cluster.enabled) return;
+  guard_ = std::make_unique<ElectionGuard>(here);
+  here.partitions->add_listener(*this);
+}
+
+void DirectoryAssigner::on_catalog_applied() {
+  if (!enabled_) return;
+  const std::shared_ptr<const CatalogSnapshot> before = std::exchange(seen_, here_.catalog);
+  if (!before && !here_.config.cluster.enabled) return;  // The startup of a single node has corrected the catalog.
+  for_each_changed_partition(before.get(), *seen_, [&](const TopicInfo& topic, const PartitionInfo& info) {
+    if (info.shard == here_.shard.id() && has_local_replica(here_.config, info)) mark({topic.id, info.index});
+  });
+  const auto is_gone = [&](const ReplicaKey& key) {
+    const TopicInfo* topic = seen_->find(key.topic_id);
+    return topic == nullptr || !has_local_replica(here_.config, *topic->partition(key.index));
+  };
+  for (std::set<ReplicaKey>* keys : {&unopened_, &to_elect_}) std::erase_if(*keys, is_gone);
+  if (!ready_) schedule();
+}
+
+void DirectoryAssigner::anticipate(const std::optional<DirectoryAssignment>& move) {
+  if (move == anticipated_) return;
+  if (anticipated_) mark(anticipated_->replica);
+  anticipated_ = move;
+  if (move) mark(move->replica);
+}
+
+void DirectoryAssigner::stop() {
+  stopped_ = true;
+  if (guard_) guard_->stop();
+}
+
+void DirectoryAssigner::on_log_opened(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
+void DirectoryAssigner::on_log_offline(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
+
+void DirectoryAssigner::on_condition_changed(Partition& partition) {
+  mark({partition.topic_id(), partition.id().partition});
+}
+
+void DirectoryAssigner::mark(const ReplicaKey& key) {
+  to_check_.insert(key);
+  schedule();
+}
+
+void DirectoryAssigner::schedule() {
+  if (!check_.active()) here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns());
+}
+
+void DirectoryAssigner::repeat() {
+  to_check_.merge(to_repeat_);
+  to_check_.merge(to_watch_);
+  schedule();
+}
+
+void DirectoryAssigner::check_some() {
+  if (sending_ || stopped_ || !seen_) return;
+  std::vector<DirectoryAssignment> assignments;
+  for (size_t i = 0; i < kMaxChecksPerIteration && !to_check_.empty(); ++i) {
+    const ReplicaKey key = to_check_.extract(to_check_.begin()).value();
+    to_repeat_.erase(key);
+    to_watch_.erase(key);
+    unopened_.erase(key);
+    const std::optional<Uuid> directory = check(key);
+    if (!directory) continue;
+    assignments.push_back({*directory, key});
+    to_repeat_.insert(key);
+  }
+  Loop& loop = here_.shard.loop();
+  const bool repeats = !to_repeat_.empty() || !to_watch_.empty();
+  if (repeats && !repeat_.active()) loop.timers().start(repeat_, loop.now_ns() + kRepeatCheckNs);
+  if (!assignments.empty()) {
+    if (!channel_) channel_ = AssignmentChannel::create(here_);
+    sending_ = true;
+    channel_->send(std::move(assignments), [this] {
+      sending_ = false;
+      schedule();
+    });
+  } else if (!to_check_.empty()) {
+    schedule();
+  } else if (to_repeat_.empty() && unopened_.empty()) {
+    ready_ = true;
+  }
+}
+
+Uuid DirectoryAssigner::own_directory(const ReplicaKey& key, Partition& partition) const {
+  return anticipated_ && anticipated_->replica == key ? anticipated_->directory
+                                                      : partition.log().home()->directory_id();
+}
+
+std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
+  const TopicInfo* topic = here_.catalog->find(key.topic_id);
+  const PartitionInfo* info = topic != nullptr ? topic->partition(key.index) : nullptr;
+  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
+  if (guard_ && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
+  if (!assigned) return std::nullopt;
+  if (guard_) return check_in_cluster(key, partition, *info);
+  // An old metadata version has no directories.
+  if (partition == nullptr || partition->log().home() == nullptr || info->directory.is_zero()) return std::nullopt;
+  const Uuid wanted = own_directory(key, *partition);
+  return wanted != info->directory ? std::optional(wanted) : std::nullopt;
+}
+
+std::optional<Uuid> DirectoryAssigner::check_in_cluster(const ReplicaKey& key, Partition* partition,
+                                                        const PartitionInfo& info) {
+  if (partition != nullptr && partition->log().unopened()) {
+    unopened_.insert(key);
+    return std::nullopt;
+  }
+  const bool moving = anticipated_ && anticipated_->replica == key;
+  const ElectionGuard::Verdict verdict =
+      partition != nullptr ? guard_->judge(*partition, info, moving) : guard_->judge_uncreated(key, info);
+  if (verdict.check_again) to_watch_.insert(key);
+  if (!verdict.electable) return verdict.assign;
+  const Uuid wanted = own_directory(key, *partition);
+  if (wanted != info.directory) {
+    if (ready_) to_elect_.insert(key);
+    return wanted;
+  }
+  // Every assignment starts an election, but the controller judges the replica by its previous directory.
+  if (info.leader >= 0 || !guard_->is_candidate(info)) to_elect_.erase(key);
+  return to_elect_.contains(key) ? std::optional(wanted) : std::nullopt;
+}
+
+}  // namespace pelton::broker

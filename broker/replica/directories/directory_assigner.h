@@ -1,0 +1,63 @@
+// DirectoryAssigner keeps the directories in the metadata equal to those of one shard's logs.
+//
+// In a cluster, ElectionGuard may choose another id for a replica that must not lead.
+//
+// A replica is checked when its log or its metadata changes, and then every second until the two agree.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "broker/core/metadata/snapshot.h"
+#include "broker/replica/directories/assignment_channel.h"
+#include "broker/replica/directories/election_guard.h"
+#include "broker/replica/partition/replica_listener.h"
+
+namespace pelton::broker {
+
+class DirectoryAssigner final : private ReplicaListener {
+ public:
+  explicit DirectoryAssigner(BrokerShard& here);
+
+  void on_catalog_applied();
+  // Assigns a replica to the directory that it is about to move to, until the next call.
+  void anticipate(const std::optional<DirectoryAssignment>& move);
+  // See DirectoryShard::ready.
+  [[nodiscard]] bool ready() const { return ready_.load(); }
+  void stop();
+
+ private:
+  void on_log_opened(Partition& partition) override;
+  void on_log_offline(Partition& partition) override;
+  void on_condition_changed(Partition& partition) override;
+
+  void mark(const ReplicaKey& key);
+  void schedule();
+  void check_some();
+  void repeat();
+  // These return the directory that has to be sent for the replica, if any.
+  std::optional<Uuid> check(const ReplicaKey& key);
+  std::optional<Uuid> check_in_cluster(const ReplicaKey& key, Partition* partition, const PartitionInfo& info);
+  [[nodiscard]] Uuid own_directory(const ReplicaKey& key, Partition& partition) const;
+
+  BrokerShard& here_;
+  const bool enabled_;
+  std::unique_ptr<ElectionGuard> guard_;        // It is null on a single node.
+  std::unique_ptr<AssignmentChannel> channel_;  // It is created at its first use.
+  std::shared_ptr<const CatalogSnapshot> seen_;
+  std::set<ReplicaKey> to_check_;
+  std::set<ReplicaKey> to_repeat_;
+  std::set<ReplicaKey> unopened_;
+  std::set<ReplicaKey> to_watch_;  // These are checked every second too, but they do not delay readiness.
+  std::set<ReplicaKey> to_elect_;  // These have become electable, and their partition may have no leader.
+  std::optional<DirectoryAssignment> anticipated_;
+  bool sending_ = false;
+  bool stopped_ = false;
+  std::atomic<bool> ready_{false};
+  Timer check_ = Timer::bind<&DirectoryAssigner::check_some>(this);
+  Timer repeat_ = Timer::bind<&DirectoryAssigner::repeat>(this);
+};
+
+}  // namespace pelton::broker

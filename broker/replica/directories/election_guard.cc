@@ -1,0 +1,214 @@
+#include "broker/replica/directories/election_guard.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+
+namespace pelton::broker {
+namespace {
+
+// A replica with missing segments leaves a partition without a leader this long, for brokers that are starting too.
+constexpr uint64_t kAwaitOtherReplicasNs = 15'000'000'000;
+// After a handover it stays away this long, so that a successor with the same gap hands over to a third replica.
+constexpr uint64_t kMinHandoverNs = 3'000'000'000;
+constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
+
+bool has_broker(const std::vector<int32_t>& brokers, int32_t id) { return std::ranges::count(brokers, id) > 0; }
+
+std::string absolute_path(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+  return error ? path : absolute.string();
+}
+
+// The result tells a later startup which copy was the current one, if that is known.
+Uuid offline_id(Uuid directory) {
+  return is_unassigned_directory(directory) ? kLostDirectoryId : withdrawn_id(directory);
+}
+
+}  // namespace
+
+ElectionGuard::ElectionGuard(BrokerShard& here)
+    : here_(here),
+      health_(here),
+      adoptions_(here),
+      refills_(here.shard.loop(), LogLevel::kWarn, "replicas are being refilled on this shard"),
+      unverified_(here.shard.loop(), LogLevel::kError,
+                  "replicas on this shard cannot lead before they have rejoined the ISR or were adopted with "
+                  "'pelton-cli log adopt'") {}
+
+bool ElectionGuard::is_electable(const PartitionInfo& info) const {
+  return is_unassigned_directory(info.directory) || find_online_directory(here_.log_dirs, info.directory) != nullptr;
+}
+
+// Returns whether a startup would take the copy in `home` for the current one.
+bool ElectionGuard::vouches_for(const PartitionInfo& info, const storage::LogDir* home) const {
+  return is_unassigned_directory(info.directory) || find_named_directory(here_.log_dirs, info.directory) == home;
+}
+
+bool ElectionGuard::is_in_isr(const PartitionInfo& info) const { return has_broker(info.isr, here_.config.node_id); }
+
+bool ElectionGuard::is_candidate(const PartitionInfo& info) const {
+  const int32_t self = here_.config.node_id;
+  return is_in_isr(info) || (info.extra != nullptr && (has_broker(info.extra->eligible_leader_replicas, self) ||
+                                                       has_broker(info.extra->last_known_elr, self)));
+}
+
+// Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it
+// started next on this directory.
+void ElectionGuard::stop() {
+  for (const ReplicaKey& key : adoptions_.watched()) {
+    Partition* partition = here_.partitions->find(key.topic_id, key.index);
+    if (partition == nullptr || partition->replica()->condition().verified) continue;
+    const PartitionInfo* info = here_.catalog->find_partition(partition->id().topic, key.index);
+    if (info == nullptr || info->directory != kIncompleteDirectoryId || !is_candidate(*info)) continue;
+    for (storage::LogDir* directory : here_.log_dirs.online()) storage::LogRemoval::withhold_broker_epoch(*directory);
+    return;
+  }
+}
+
+bool ElectionGuard::follows(const PartitionInfo& info) const {
+  return info.leader >= 0 && info.leader != here_.config.node_id;
+}
+
+bool ElectionGuard::can_take_over(const PartitionInfo& info, int32_t broker) const {
+  return broker != here_.config.node_id && has_broker(info.isr, broker) && is_active_broker(here_, broker) &&
+         here_.catalog->find_broker(broker)->is_online(directory_of(info, broker));
+}
+
+bool ElectionGuard::has_successor(const PartitionInfo& info) const {
+  return follows(info) || std::ranges::any_of(info.isr, [&](int32_t broker) { return can_take_over(info, broker); });
+}
+
+// A late fetch can admit the replica to the ISR again. Repeating the assignment removes it.
+ElectionGuard::Verdict ElectionGuard::withdraw(Uuid id, const PartitionInfo& info) const {
+  const bool in_effect = info.directory == id && !(follows(info) && is_in_isr(info));
+  return {.assign = in_effect ? std::nullopt : std::optional(id)};
+}
+
+ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const PartitionInfo& info, bool moving) {
+  using Files = storage::LogRemoval::Files;
+  if (partition.log().failed()) return judge_offline(partition, info);
+  ReplicaCondition& condition = partition.replica()->condition();
+  if (!follows(info)) condition.refill = Refill::kNone;
+  if (condition.refill == Refill::kMissedDeletions) {
+    return refill(partition, info, Files::kKeepForRefill,
+                  "was behind for longer than delete.retention.ms, or was interrupted in its first copy, and may have "
+                  "missed deletions. Its files are kept in a -stray directory until it is in sync");
+  }
+  if (condition.refill == Refill::kMissingSegments) {
+    return refill(partition, info, Files::kKeepAsStray,
+                  "lacks segments. Its files are kept in a -stray directory. Keep that while another replica reports "
+                  "missing segments, because it may hold the only copy of them");
+  }
+  if (condition.damaged && follows(info)) {
+    return refill(partition, info, Files::kKeepAsStray,
+                  "has a damaged segment. Its files are kept in a -stray directory, which you can delete when it is in "
+                  "sync");
+  }
+  if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
+  // A move is a way off a bad disk, and needs the assignment to its target.
+  if (moving) return {.electable = true};
+  const bool for_gaps = partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
+  if (!for_gaps && !(condition.impairment && has_successor(info))) {
+    // A successor can become active without a change of this partition.
+    return {.electable = true, .check_again = condition.impairment.has_value()};
+  }
+  Verdict verdict = withdraw(withdrawn_id(partition.log().home()->directory_id()), info);
+  verdict.check_again = for_gaps;
+  return verdict;
+}
+
+ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const PartitionInfo& info) {
+  const storage::LogDir* home = partition.log().home();
+  if (home != nullptr && !partition.replica()->condition().verified && vouches_for(info, home)) {
+    return {.assign = kIncompleteDirectoryId};
+  }
+  if (is_electable(info)) {
+    const bool is_current = home != nullptr && partition.replica()->condition().verified;
+    return {.assign = offline_id(is_current ? home->directory_id() : info.directory)};
+  }
+  // Heartbeats take care of an offline directory.
+  if (home == nullptr || home->offline() || !follows(info)) return {};
+  if (!here_.partitions->has_lost_records(partition)) return withdraw(info.directory, info);
+  return refill(partition, info, storage::LogRemoval::Files::kKeepAsStray,
+                "is missing or damaged. Any remaining files are kept in a -stray directory, which you can delete when "
+                "it is in sync");
+}
+
+// The metadata must show the replica as incomplete first, so that a crash cannot make the empty log pass for the old
+// one.
+ElectionGuard::Verdict ElectionGuard::refill(Partition& partition, const PartitionInfo& info,
+                                             storage::LogRemoval::Files files, const char* reason) {
+  if (const Verdict verdict = withdraw(kIncompleteDirectoryId, info); verdict.assign) return verdict;
+  const std::string name = partition.id().directory_name();
+  if (!here_.partitions->discard(partition, files)) return {.check_again = true};
+  refills_.tell("{} is refilled from broker {}, because it {}", name, info.leader, reason);
+  return {};
+}
+
+// An ISR that has lost all its members keeps the last one, so membership alone does not show that this copy is
+// complete.
+bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
+  ReplicaCondition& condition = partition.replica()->condition();
+  const bool rejoined = info.directory == kIncompleteDirectoryId && is_in_isr(info) && condition.caught_up;
+  if (!rejoined && info.replicas.size() > 1) return false;
+  if (rejoined && partition.config().compact_policy) {
+    for (storage::LogDir* directory : here_.log_dirs.online()) {
+      here_.partitions->removal().delete_refilled(*directory, partition.id(), partition.topic_id());
+    }
+  }
+  condition.verified = true;
+  return true;
+}
+
+ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, const PartitionInfo& info) {
+  const bool refilling = follows(info) && info.directory == kIncompleteDirectoryId;
+  const bool is_new = adoptions_.watch({partition.topic_id(), partition.id().partition});
+  if ((is_new && !refilling) || info.leader < 0) {
+    unverified_.tell(
+        "{0} may lack committed records, because the cluster's metadata does not name this copy. It cannot lead until "
+        "it has rejoined the ISR. If the partition has no leader, start the brokers of the other replicas and elect "
+        "one of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
+        absolute_path(partition.log().directory()));
+  }
+  if (refilling) return {.check_again = is_in_isr(info)};
+  // Until this copy starts to fetch, the one that the metadata names may return and is still complete.
+  if (follows(info) || vouches_for(info, partition.log().home())) return {.assign = kIncompleteDirectoryId};
+  return {.assign = is_electable(info) ? std::optional(withdrawn_id(info.directory)) : std::nullopt};
+}
+
+// Only a leader serves a follower's fetches, so each other replica has to lead before it can supply the missing
+// offsets.
+bool ElectionGuard::withdraws_for_gaps(GapSearch& gaps, const PartitionInfo& info) const {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (follows(info)) return !gaps.has_tried(info.leader) || now_ns < gaps.handover_ns + kMinHandoverNs;
+  if (info.leader < 0) {
+    const auto is_away = [&](int32_t id) { return id != here_.config.node_id && !is_active_broker(here_, id); };
+    return now_ns < gaps.found_ns + kAwaitOtherReplicasNs && std::ranges::any_of(info.replicas, is_away);
+  }
+  const auto is_untried = [&](int32_t broker) { return can_take_over(info, broker) && !gaps.has_tried(broker); };
+  if (std::ranges::none_of(info.isr, is_untried)) return false;
+  if (std::exchange(gaps.handover_epoch, info.leader_epoch) != info.leader_epoch) {
+    ++gaps.handovers;
+    gaps.handover_ns = now_ns;
+  }
+  return gaps.handovers <= info.replicas.size();
+}
+
+ElectionGuard::Verdict ElectionGuard::judge_uncreated(const ReplicaKey& key, const PartitionInfo& info) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  const uint64_t since_ns = uncreated_since_ns_.try_emplace(key, now_ns).first->second;
+  if (now_ns < since_ns + kUncreatedGraceNs || !is_electable(info) || !has_successor(info))
+    return {.check_again = true};
+  return {.assign = offline_id(info.directory)};
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,81 @@
+// LogMover moves the logs of one shard between log directories, one at a time (storage/dir/log_move.h).
+//
+// A move that makes no progress yields to one on another route, which is a pair of source and target. It keeps its copy
+// and continues later. A route has at most one pass in flight, so a disk that hangs holds few workers.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "broker/replica/isr/replication_throttle.h"
+#include "broker/replica/partition/replica_key.h"
+#include "broker/replica/partition/replica_listener.h"
+#include "reactor/core/timer_wheel.h"
+#include "storage/dir/future_logs.h"
+#include "storage/dir/log_move.h"
+
+namespace pelton::broker {
+
+class DirectoryAssigner;
+
+class LogMover final : private ReplicaListener {
+ public:
+  LogMover(BrokerShard& here, DirectoryAssigner& assigner);
+
+  // Replaces any earlier move of the partition, so a move to its present directory is a cancellation.
+  void move(Partition& partition, storage::LogDir& target);
+  // Returns null unless the replica is moving or waits for its turn.
+  [[nodiscard]] const storage::LogMove* find(const ReplicaKey& key) const;
+  // Starts the moves again that an earlier process, possibly Apache Kafka, has left unfinished.
+  void resume(std::vector<storage::FutureLog> futures);
+  void stop();
+  [[nodiscard]] bool idle() const { return stage_ != Stage::kSwitching; }
+
+ private:
+  enum class Stage : uint8_t { kWaiting, kCopying, kDraining, kSwitching };
+  struct Route {
+    int yields = 0;              // A completed move resets the count.
+    const void* pass = nullptr;  // This move, which may have been destroyed, has left a pass in flight.
+  };
+
+  void on_log_opened(Partition& partition) override;
+  void on_log_offline(Partition& partition) override;
+  void on_replica_removed(Partition& partition) override;
+
+  void wait(uint64_t delay_ns);
+  void step();
+  void copy();
+  Route& route_of(const storage::LogMove& pending);
+  std::optional<ReplicaKey> choose_next();
+  void check_progress();
+  void begin_turn(ReplicaKey key);
+  void end_turn();
+  void on_copied(ReplicaKey key, Status outcome);
+  void switch_when_drained();
+  void on_switched(Partition& partition, Status outcome);
+  void abandon(ReplicaKey key, SysError error);
+  void end(ReplicaKey key);
+  Partition& current_partition();
+  ThrottleClock& shared_clock();
+
+  BrokerShard& here_;
+  DirectoryAssigner& assigner_;
+  std::map<ReplicaKey, std::unique_ptr<storage::LogMove>> moves_;
+  std::multimap<ReplicaKey, storage::FutureLog> interrupted_;  // These wait until their source is open.
+  std::map<std::pair<const storage::LogDir*, const storage::LogDir*>, Route> routes_;
+  std::optional<ReplicaKey> current_;
+  int checks_without_progress_ = 0;
+  Stage stage_ = Stage::kWaiting;
+  uint64_t drain_deadline_ns_ = 0;
+  storage::LogDir* next_target_ = nullptr;  // It was requested during the switch.
+  bool stopped_ = false;
+  ThrottleClock clock_;  // All shards use that of kCatalogShard.
+  Timer check_ = Timer::bind<&LogMover::check_progress>(this);
+  Timer step_ = Timer::bind<&LogMover::step>(this);
+};
+
+}  // namespace pelton::broker

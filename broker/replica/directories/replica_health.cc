@@ -1,0 +1,166 @@
+#include "broker/replica/directories/replica_health.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/duration.h"
+#include "storage/file/lookup_files.h"
+#include "storage/file/open_file.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kHealthCheckMs = 250;
+// A first shortage may end by itself, and costs no change of leader if it does.
+constexpr int64_t kShortageGraceMs = 2'000;
+constexpr int64_t kProbeIntervalMs = 1'000;
+// A probe does not prove that the next request succeeds, so each relapse doubles the time until the first one.
+constexpr int64_t kFirstAbsenceMs = 2'000;
+constexpr int kMaxDoublings = 3;
+constexpr int64_t kForgetTroubleMs = 120'000;
+constexpr int64_t kFullReportIntervalMs = 2'000;
+constexpr size_t kMaxProbesPerJob = 64;
+constexpr size_t kProbeBytes = size_t{256} << 10;
+
+const char* describe(Impairment cause) {
+  switch (cause) {
+    case Impairment::kNoResources:
+      return "it lacks disk space, file descriptors or memory";
+    case Impairment::kStalled:
+      return "its disk has not completed a write or sync for several seconds";
+    case Impairment::kUnreadable:
+      return "its records cannot be read";
+    case Impairment::kFailed:
+      break;
+  }
+  return "its log has failed";
+}
+
+bool can_write(FileSystem& files, const std::string& path, Bytes contents) {
+  Status wrote = sys_error(EIO);
+  if (const auto file = storage::OpenFile::open(files, path, OpenMode::kCreate)) {
+    const iovec piece{const_cast<uint8_t*>(contents.data()), contents.size()};
+    wrote = files.pwritev(file->fd(), &piece, 1, 0);
+  }
+  std::ignore = files.unlink(path);
+  return wrote.has_value();
+}
+
+// DirectoryWork runs the jobs of one key in order, and a probe that hangs must not delay other jobs.
+std::string probe_key(const storage::LogDir& home) { return home.path() + "/.probe"; }
+
+}  // namespace
+
+ReplicaHealth::ReplicaHealth(BrokerShard& here)
+    : here_(here),
+      impaired_(here.shard.loop(), LogLevel::kWarn, "replicas cannot work on this shard"),
+      recovered_(here.shard.loop(), LogLevel::kInfo, "replicas work again on this shard") {
+  here.partitions->add_listener(*this);
+  here.partitions->read_watch().start();
+}
+
+ReplicaHealth::~ReplicaHealth() {
+  for (const storage::LogDir* home : probing_) here_.storage.files->work().detach(probe_key(*home), this);
+}
+
+void ReplicaHealth::on_impaired(Partition& partition, Impairment cause) {
+  Trouble& trouble = troubles_[{partition.topic_id(), partition.id().partition}];
+  Loop& loop = here_.shard.loop();
+  if (std::exchange(trouble.active, true)) {
+    // A probe only writes, so it would succeed while the reads still hang.
+    const uint64_t retry_ns = loop.now_ns() + ns_of_ms(kFirstAbsenceMs);
+    if (cause == Impairment::kUnreadable) trouble.next_ns = std::max(trouble.next_ns, retry_ns);
+    return;
+  }
+  const bool has_grace = trouble.episodes == 0 && cause == Impairment::kNoResources;
+  const int64_t absence_ms = kFirstAbsenceMs << std::min(trouble.episodes++, kMaxDoublings);
+  trouble.cause = cause;
+  trouble.confirm_ns = loop.now_ns() + (has_grace ? ns_of_ms(kShortageGraceMs) : 0);
+  trouble.next_ns = loop.now_ns() + ns_of_ms(has_grace ? kProbeIntervalMs : absence_ms);
+  if (!timer_.active()) loop.timers().start(timer_, loop.now_ns());
+}
+
+void ReplicaHealth::on_replica_removed(Partition& partition) {
+  troubles_.erase({partition.topic_id(), partition.id().partition});
+}
+
+void ReplicaHealth::check() {
+  if (here_.stopping) return;
+  Loop& loop = here_.shard.loop();
+  const uint64_t now_ns = loop.now_ns();
+  std::erase_if(troubles_, [&](const auto& entry) { return !entry.second.active && now_ns >= entry.second.next_ns; });
+  const bool reports_full = here_.full_disks != nullptr && now_ns >= next_full_report_ns_;
+  if (reports_full) next_full_report_ns_ = now_ns + ns_of_ms(kFullReportIntervalMs);
+  for (storage::LogDir* home : here_.log_dirs.online()) {
+    std::vector<std::pair<uint64_t, ReplicaKey>> due;
+    bool is_full = false;
+    for (const auto& [key, trouble] : troubles_) {
+      Partition* partition = trouble.active ? here_.partitions->find(key.topic_id, key.index) : nullptr;
+      if (partition == nullptr || partition->log().home() != home) continue;
+      if (now_ns >= trouble.confirm_ns) confirm(*partition, trouble.cause);
+      is_full = is_full || trouble.cause == Impairment::kNoResources;
+      const bool stalled = trouble.cause == Impairment::kStalled && StallWatch::has_unfinished_work(*partition);
+      if (now_ns >= trouble.next_ns && !stalled && !partition->log().failed()) due.emplace_back(trouble.next_ns, key);
+    }
+    // No append reports the full disk any more, but deletions must still take effect at once.
+    if (is_full && reports_full) here_.full_disks->report_full(here_, *home, /*blocks_retention=*/false);
+    if (due.empty() || home->short_of_space() || probing_.contains(home)) continue;
+    std::vector<ReplicaKey> keys(std::min(due.size(), kMaxProbesPerJob));
+    std::ranges::partial_sort(due, due.begin() + std::ssize(keys));
+    for (size_t i = 0; i < keys.size(); ++i) keys[i] = due[i].second;
+    probe(*home, std::move(keys));
+  }
+  if (!troubles_.empty()) loop.timers().start(timer_, now_ns + ns_of_ms(kHealthCheckMs));
+}
+
+void ReplicaHealth::confirm(Partition& partition, Impairment cause) {
+  if (std::exchange(partition.replica()->condition().impairment, cause)) return;
+  impaired_.tell("{} cannot work because {}. Another in-sync replica takes over if there is one. Check {}",
+                 partition.id().directory_name(), describe(cause), partition.log().home()->path());
+  here_.partitions->announce_condition(partition);
+}
+
+void ReplicaHealth::probe(storage::LogDir& home, std::vector<ReplicaKey> keys) {
+  std::vector<std::string> paths;
+  for (const ReplicaKey& key : keys) {
+    const storage::Log& log = here_.partitions->find(key.topic_id, key.index)->log();
+    paths.push_back(fmt::format("{}/.probe{}.tmp", log.has_files() ? log.directory() : home.path(), here_.shard.id()));
+  }
+  const auto works = std::make_shared<std::vector<bool>>();
+  probing_.insert(&home);
+  here_.storage.files->work().run(
+      probe_key(home), this,
+      [works, probes = std::move(paths), state = here_.shard.io().random() | 1](FileSystem& files) mutable {
+        // A file system that compresses would not store zeros.
+        std::vector<uint8_t> noise(kProbeBytes);
+        for (uint8_t& byte : noise) byte = static_cast<uint8_t>((state *= 0x9E3779B97F4A7C15) >> 56);
+        for (const std::string& path : probes) works->push_back(can_write(files, path, noise));
+        return Status();
+      },
+      [this, &home, works, probed = std::move(keys)](Status /*outcome*/) {
+        probing_.erase(&home);
+        for (size_t i = 0; i < works->size(); ++i) on_probed(probed[i], (*works)[i]);
+      });
+}
+
+void ReplicaHealth::on_probed(const ReplicaKey& key, bool works) {
+  const auto found = troubles_.find(key);
+  if (found == troubles_.end() || !found->second.active || here_.stopping) return;
+  Partition& partition = *here_.partitions->find(key.topic_id, key.index);
+  Trouble& trouble = found->second;
+  trouble.active = !works || partition.log().failed();
+  trouble.next_ns = here_.shard.loop().now_ns() + ns_of_ms(trouble.active ? kProbeIntervalMs : kForgetTroubleMs);
+  if (trouble.active || !std::exchange(partition.replica()->condition().impairment, std::nullopt)) return;
+  recovered_.tell("{} can work again", partition.id().directory_name());
+  here_.partitions->announce_condition(partition);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,231 @@
+#include "broker/replica/follower/fetcher.h"
+
+#include <algorithm>
+#include <functional>
+#include <limits>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/isr/replication_throttle.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kListLatest = -1;
+constexpr int64_t kListEarliest = -2;
+constexpr int16_t kFirstVersionWithReplicaState = 15;
+
+// The other partitions wait this long for one that writes or syncs.
+constexpr int64_t kSlowStoreMs = 25;
+// While a partition is expected, a fetch waits for this share of the time that it has been expected.
+constexpr uint64_t kExpectedWaitDivisor = 4;
+constexpr uint64_t kMinFetchWaitMs = 2;
+constexpr uint64_t kMaxExpectationMs = 2000;
+// A fetch that may wait longer than this is abandoned for a new partition, unless it returns within the grace period.
+constexpr int64_t kMaxJoinDelayMs = 50;
+constexpr int64_t kInterruptGraceMs = 5;
+// A throttled partition notices a new rate after this time.
+constexpr int64_t kMaxThrottlePauseMs = 1000;
+constexpr int64_t kFetcherBackoffStepMs = 20;
+constexpr uint32_t kFailuresToReport = 20;
+
+}  // namespace
+
+Fetcher::Fetcher(FollowerShard& shard, int32_t leader)
+    : shard_(shard), here_(shard.here_), loop_(here_.shard.loop()), leader_(leader) {
+  for (auto& response : responses_) response = std::make_shared<HeldResponse>();
+  connect();
+}
+
+void Fetcher::connect() {
+  const ClusterConfig& config = here_.config.cluster;
+  const int64_t timeout_ms = int64_t{config.replica_socket_timeout_ms} + config.replica_fetch_wait_max_ms;
+  peer_ = std::make_unique<Peer>(here_, leader_, std::min<int64_t>(timeout_ms, std::numeric_limits<int32_t>::max()));
+}
+
+void Fetcher::join() {
+  ++members_;
+  retry_ns_ = 0;
+  expect_partition();
+  if (poll_ends_ns_ > loop_.now_ns() + ns_of_ms(kMaxJoinDelayMs) && !interrupt_.active()) {
+    loop_.timers().start(interrupt_, loop_.now_ns() + ns_of_ms(kInterruptGraceMs));
+  }
+}
+
+// A leader serves the requests of a connection one by one, so only a new connection gets past a waiting fetch.
+void Fetcher::interrupt() {
+  connect();
+  in_flight_ = false;
+  poll_ends_ns_ = 0;
+  advance();
+}
+
+void Fetcher::leave(FollowedPartition& partition) {
+  withdraw(partition);
+  if (--members_ == 0) shard_.collect_soon();
+}
+
+bool Fetcher::failing() const { return failures_ >= kFailuresToReport; }
+
+void Fetcher::expect_partition() { expecting_since_ns_ = loop_.now_ns(); }
+
+void Fetcher::offer(FollowedPartition& partition) {
+  session_.offer(partition);
+  update_throttle(partition);
+  loop_.at_turn_end(advance_);
+}
+
+void Fetcher::update_throttle(FollowedPartition& partition) {
+  if (!partition.offered()) return;
+  partition.ListHook<Fetcher>::unlink();
+  if (partition.obeys_throttle()) throttled_.push_back(partition);
+}
+
+void Fetcher::withdraw(FollowedPartition& partition) {
+  session_.withdraw(partition);
+  partition.ListHook<Fetcher>::unlink();
+  loop_.at_turn_end(advance_);
+}
+
+void Fetcher::list_offsets(FollowedPartition& partition) {
+  withdraw(partition);
+  need_end_.push_back(partition);
+}
+
+void Fetcher::list_start(FollowedPartition& partition) {
+  withdraw(partition);
+  need_start_.push_back(partition);
+}
+
+void Fetcher::advance() {
+  if (in_flight_) return;
+  const uint64_t now_ns = loop_.now_ns();
+  loop_.timers().cancel(wake_);
+  if (now_ns < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
+  if (!need_end_.empty()) return send_list_offsets(need_end_, kListLatest);
+  if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
+  if (!throttled_.empty()) {
+    const uint64_t delay_ns = ReplicationThrottle(here_, ReplicationThrottle::Kind::kFollower).delay_ns();
+    while (delay_ns > 0 && !throttled_.empty()) {
+      throttled_.front().pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
+    }
+  }
+  if (session_.empty()) return;
+  const uint64_t slow_ns = fetched_ns_ + ns_of_ms(kSlowStoreMs);
+  if (!storing_.empty() && now_ns < slow_ns) return loop_.timers().start(wake_, slow_ns);
+  auto* const unused = std::ranges::find(responses_, size_t{0}, &HeldResponse::users);
+  if (unused == responses_.end()) return loop_.timers().start(wake_, now_ns + ns_of_ms(kSlowStoreMs));
+  std::swap(*unused, responses_.front());
+  send_fetch();
+}
+
+void Fetcher::send_fetch() {
+  in_flight_ = peer_->call<proto::FetchRequest, proto::FetchResponse>(std::bind_front(&Fetcher::build_fetch, this),
+                                                                      std::bind_front(&Fetcher::on_fetched, this));
+}
+
+void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version) {
+  // The leader would send the same batches again for a partition that stayed in the session.
+  if (!storing_.empty()) expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
+  while (!storing_.empty()) withdraw(storing_.front());
+
+  const ClusterConfig& config = here_.config.cluster;
+  if (version >= kFirstVersionWithReplicaState) {
+    request.replica_state = {proto::BrokerId{here_.config.node_id}, here_.broker_epoch};
+  } else {
+    request.replica_id = proto::BrokerId{here_.config.node_id};
+  }
+  const uint64_t expected_ms = (loop_.now_ns() - expecting_since_ns_) / ns_of_ms(1);
+  request.max_wait_ms = config.replica_fetch_wait_max_ms;
+  if (expected_ms < kMaxExpectationMs) {
+    const auto short_ms = static_cast<int32_t>(std::max(expected_ms / kExpectedWaitDivisor, kMinFetchWaitMs));
+    request.max_wait_ms = std::min(request.max_wait_ms, short_ms);
+  }
+  request.min_bytes = config.replica_fetch_min_bytes;
+  request.max_bytes = config.replica_fetch_response_max_bytes;
+  session_.build(request, arena);
+  poll_ends_ns_ = loop_.now_ns() + ns_of_ms(request.max_wait_ms);
+  requested_ms_ = loop_.wall_ms();
+  ++shard_.counters_.fetches;
+}
+
+void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
+  in_flight_ = false;
+  poll_ends_ns_ = 0;
+  fetched_ns_ = loop_.now_ns();
+  loop_.timers().cancel(interrupt_);
+  loop_.at_turn_end(advance_);
+  if (result.error) return back_off();
+  if (const auto error = static_cast<proto::ErrorCode>(result.message.error_code); error != proto::ErrorCode::kNone) {
+    // The leader may have evicted the session, and a full request follows at once.
+    if (!session_.sent_full_request()) return;
+    if (failures_ == 0) {
+      shard_.failures_.tell("Broker {} rejects this broker's fetches: {}. Retrying", leader_, proto::name(error));
+    }
+    return back_off();
+  }
+  failures_ = 0;
+  session_.confirm(result.message.session_id);
+  const std::shared_ptr<HeldResponse>& response = responses_.front();
+  for (const auto& topic : result.message.responses) {
+    for (const auto& row : topic.partitions) {
+      FollowedPartition* partition = shard_.find(topic.topic_id, row.partition_index);
+      if (partition == nullptr || partition->fetcher() != this || !FollowerSession::take(*partition)) continue;
+      partition->ListHook<Fetcher>::unlink();
+      storing_.push_back(*partition);
+      partition->on_fetched(row, response);
+    }
+  }
+  if (response->users > 0) response->buffer = result.response->retain();
+}
+
+void Fetcher::back_off() {
+  const int64_t longest_ms = here_.config.cluster.replica_fetch_backoff_ms;
+  retry_ns_ = loop_.now_ns() + ns_of_ms(std::min(failures_++ * kFetcherBackoffStepMs, longest_ms));
+}
+
+void Fetcher::send_list_offsets(Queue& partitions, int64_t timestamp) {
+  using Listing = proto::ListOffsetsRequest;
+  listing_.swap(partitions);
+  const auto build = [this, timestamp](Listing& request, proto::Arena& arena, int16_t /*version*/) {
+    request.replica_id = proto::BrokerId{here_.config.node_id};
+    request.topics = group_by_topic<Listing::ListOffsetsTopic>(
+        arena, listing_, std::mem_fn(&SessionMember::topic_id),
+        [&](FollowedPartition& partition, Listing::ListOffsetsTopic& topic, Listing::ListOffsetsPartition& row) {
+          topic.name = partition.topic();
+          row = {partition.index(), partition.leader_epoch(), timestamp};
+        });
+  };
+  in_flight_ = peer_->call<Listing, proto::ListOffsetsResponse>(
+      build, [this, timestamp](const auto& result) { on_listed(result.message, timestamp); });
+}
+
+// The response is empty if the request has failed.
+void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp) {
+  in_flight_ = false;
+  loop_.at_turn_end(advance_);
+  std::map<std::pair<std::string_view, int32_t>, int64_t> offsets;
+  for (const auto& topic : response.topics) {
+    for (const auto& row : topic.partitions) {
+      const bool valid = row.error_code == 0 && row.offset >= 0 && row.offset < (int64_t{1} << 62);
+      if (valid) offsets[{topic.name, row.partition_index}] = row.offset;
+    }
+  }
+  while (!listing_.empty()) {
+    FollowedPartition& partition = listing_.front();
+    listing_.pop_front();
+    const auto found = offsets.find({partition.topic(), partition.index()});
+    if (found == offsets.end()) {
+      partition.back_off(proto::ErrorCode::kOffsetOutOfRange);
+    } else if (timestamp == kListEarliest) {
+      partition.on_leader_start(found->second);
+    } else if (partition.on_leader_end(found->second)) {
+      need_start_.push_back(partition);
+    }
+  }
+}
+
+}  // namespace pelton::broker

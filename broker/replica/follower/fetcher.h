@@ -1,0 +1,87 @@
+// Fetcher runs the fetch loop of one shard against one leader, on one connection and with one request in flight.
+//
+// A round is: fetch, write, one group sync, fetch. FollowerShard owns the fetcher and destroys it when it is empty().
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+#include "broker/network/peer/peer.h"
+#include "broker/replica/follower/followed_partition.h"
+#include "broker/replica/follower/follower_session.h"
+#include "proto/messages/list_offsets.h"
+#include "reactor/core/loop.h"
+
+namespace pelton::broker {
+
+class Fetcher {
+ public:
+  Fetcher(FollowerShard& shard, int32_t leader);
+
+  void join();
+  void leave(FollowedPartition& partition);
+  [[nodiscard]] bool empty() const { return members_ == 0; }
+  // Returns whether many requests in a row have failed.
+  [[nodiscard]] bool failing() const;
+
+  // The partition takes part in the fetches from the next request on.
+  void offer(FollowedPartition& partition);
+  void withdraw(FollowedPartition& partition);
+  // Call it when FollowedPartition::obeys_throttle() may have changed.
+  void update_throttle(FollowedPartition& partition);
+  // Withdraws the partition and requests the leader's offsets for it.
+  void list_offsets(FollowedPartition& partition);
+  // Withdraws the partition and requests only the leader's log start for it.
+  void list_start(FollowedPartition& partition);
+  // Returns the wall clock time at which the last fetch was sent.
+  [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
+  // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
+  void expect_partition();
+
+ private:
+  using Queue = IntrusiveList<FollowedPartition, Fetcher>;
+  // Logs on a slow disk may hold this many receive buffers before the fetcher waits for them.
+  static constexpr size_t kMaxHeldResponses = 3;
+
+  void connect();
+  void advance();
+  void send_fetch();
+  void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);
+  void on_fetched(PeerResult<proto::FetchResponse>& result);
+  void back_off();
+  void interrupt();
+  void send_list_offsets(Queue& partitions, int64_t timestamp);
+  void on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp);
+
+  FollowerShard& shard_;
+  BrokerShard& here_;
+  Loop& loop_;
+  int32_t leader_;
+  size_t members_ = 0;
+  std::unique_ptr<Peer> peer_;
+  FollowerSession session_;
+  // The first one receives the next response.
+  std::array<std::shared_ptr<HeldResponse>, kMaxHeldResponses> responses_;
+
+  // A partition is in at most one of these queues.
+  Queue storing_;    // They write or sync the last response, and are still in the leader's session.
+  Queue throttled_;  // They are offered, but the throttle may withdraw them.
+  Queue need_end_;
+  Queue need_start_;
+  Queue listing_;  // They are in the ListOffsets request in flight.
+
+  bool in_flight_ = false;
+  uint32_t failures_ = 0;
+  uint64_t retry_ns_ = 0;
+  uint64_t fetched_ns_ = 0;
+  int64_t requested_ms_ = 0;
+  uint64_t expecting_since_ns_ = 0;
+  uint64_t poll_ends_ns_ = 0;  // The leader may hold the fetch in flight until then. It is 0 if there is none.
+  TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);
+  Timer wake_ = Timer::bind<&Fetcher::advance>(this);
+  Timer interrupt_ = Timer::bind<&Fetcher::interrupt>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,386 @@
+#include "broker/replica/follower/followed_partition.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/follower/fetcher.h"
+#include "broker/replica/isr/replication_throttle.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/event_log.h"
+#include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/placeholders.h"
+
+namespace pelton::broker {
+namespace {
+
+// Most errors only mean that the leader has not seen the same metadata yet, which takes milliseconds.
+constexpr int64_t kFirstPartitionBackoffMs = 4;
+constexpr int64_t kReportFailureAfterMs = 10'000;
+constexpr int64_t kLogStartPollMs = 1'000;
+
+constinit EventKind truncation_event{"replica_truncated", "Truncating a replica"};
+
+int64_t longest_partition_backoff_ms(const BrokerShard& here) {
+  return std::max<int64_t>(here.config.cluster.replica_fetch_backoff_ms, kFirstPartitionBackoffMs);
+}
+
+}  // namespace
+
+FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
+    : SessionMember(partition.topic_id(), partition.id().partition), shard_(shard), partition_(partition) {
+  waiter_.owner = this;
+  waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
+}
+
+FollowedPartition::~FollowedPartition() {
+  if (!repair_directory_.empty()) shard_.here_.storage.files->work().detach(repair_directory_, this);
+}
+
+void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
+  const Role before = std::exchange(role_, role);
+  const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
+  if (same && fetcher_ == &fetcher) return fetcher.update_throttle(*this);
+  // Only the leader that has shown the need for a refill is known to have what the replica lacks.
+  if (before.leader_epoch != role.leader_epoch) partition_.replica()->condition().refill = Refill::kNone;
+  unfollow();
+  fetcher_ = &fetcher;
+  fetcher.join();
+  advance();
+}
+
+// A write or sync in progress continues, and its end calls advance() for the next leader.
+void FollowedPartition::unfollow() {
+  if (fetcher_ == nullptr) return;
+  std::exchange(fetcher_, nullptr)->leave(*this);
+  shard_.here_.shard.loop().timers().cancel(retry_);
+  records_ = {};
+  repair_.reset();
+  leader_high_watermark_ = last_cut_offset_ = -1;
+  min_fetch_offset_ = backoff_ms_ = 0;
+  failure_logged_ = false;
+}
+
+void FollowedPartition::advance() {
+  if (fetcher_ == nullptr || waits_for_disk() || retry_.active()) return;
+  if (partition_.retired() || partition_.log().failed() || partition_.log().truncating()) {
+    return fetcher_->withdraw(*this);
+  }
+  if (role_.mode == Mode::kWaiting || partition_.replica()->condition().refill != Refill::kNone) {
+    return fetcher_->withdraw(*this);
+  }
+  if (role_.mode == Mode::kWithdrawn) return stand_by();
+  const storage::Log& log = partition_.log();
+  const int64_t end = waiter_.offset = log.next_offset();
+  if (log.written_end().offset < end) return partition_.wait_written(waiter_);
+  // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
+  if (partition_.config().synced() && log.durable_end().offset < end && end >= leader_high_watermark_) {
+    return partition_.wait_durable(waiter_);
+  }
+  offered_end_ = end;
+  offered_epoch_ = log.latest_epoch();
+  fetcher_->offer(*this);
+}
+
+void FollowedPartition::stand_by() {
+  offered_end_ = partition_.log().next_offset();
+  offered_epoch_ = -1;
+  const GapSearch& gaps = partition_.replica()->condition().gaps;
+  if (!repair_ && partition_.log().gap_from(0) && !gaps.has_tried(partition_.leader_id())) {
+    repair_ = std::make_unique<GapRepair>(partition_);
+  }
+  // The leader's log start lets DeleteRecords free space on a full disk.
+  if (!repair_) return fetcher_->list_start(*this);
+  const std::optional<int64_t> offset = repair_->next_offset();
+  if (!offset) return write_repair();
+  repair_offset_ = *offset;
+  fetcher_->offer(*this);
+}
+
+void FollowedPartition::write_repair() {
+  fetcher_->withdraw(*this);
+  fetcher_->expect_partition();
+  repair_directory_ = partition_.log().directory();
+  shard_.here_.storage.files->work().run(repair_directory_, this, repair_->next_job(),
+                                         [this, last = !repair_->next_offset(), has_batches = repair_->has_batches()](
+                                             Status outcome) { on_repair_written(outcome, last, has_batches); });
+}
+
+// The replica may have been removed, or have got another role, while the job ran.
+void FollowedPartition::on_repair_written(Status outcome, bool last, bool has_batches) {
+  repair_directory_.clear();
+  if (shard_.find(topic_id(), index()) != this || partition_.retired()) return;
+  if (outcome && last && repair_ && repair_->leader_lacked_offsets()) {
+    partition_.replica()->condition().gaps.tried.push_back(partition_.leader_id());
+    shard_.here_.partitions->announce_condition(partition_);
+    log_error(
+        "Broker {} lacks some of the offsets that are missing in {} too. This replica serves the records that it has",
+        partition_.leader_id(), partition_.log().directory());
+  }
+  if (last || !outcome) repair_.reset();
+  if (last && has_batches) {
+    if (outcome) log_info("Copied missing segments of {} from its leader", partition_.id().directory_name());
+    return reload(/*expected=*/outcome.has_value());
+  }
+  if (!outcome && fetcher_ != nullptr) return back_off(proto::ErrorCode::kKafkaStorageError);
+  advance();
+}
+
+// Only a load finds new gaps and the segments that fill them.
+void FollowedPartition::reload(bool expected) {
+  partition_.replica()->condition().gaps.reloading = expected;
+  partition_.log().fail({ENOENT});
+}
+
+void FollowedPartition::request_refill(Refill reason) {
+  repair_.reset();
+  fetcher_->withdraw(*this);
+  partition_.replica()->condition().refill = reason;
+  shard_.here_.partitions->announce_condition(partition_);
+}
+
+void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
+  const ClusterConfig& config = shard_.here_.config.cluster;
+  row.current_leader_epoch = role_.leader_epoch;
+  row.fetch_offset = repair_ ? repair_offset_ : std::max(offered_end_, min_fetch_offset_);
+  row.last_fetched_epoch = offered_epoch_;
+  row.log_start_offset = partition_.log().log_start_offset();
+  row.partition_max_bytes = config.replica_fetch_max_bytes;
+  // The leader then responds whenever its high watermark moves. Only consumers of this replica need that round trip.
+  if (config.rack_aware_reads) row.high_watermark = leader_high_watermark_;
+}
+
+// The partition learns of new metadata before this object does.
+bool FollowedPartition::is_current() const {
+  return !partition_.retired() && !partition_.is_leader() && partition_.leader_epoch() == role_.leader_epoch &&
+         !partition_.log().failed() && partition_.log().next_offset() == offered_end_;
+}
+
+void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& row,
+                                   const std::shared_ptr<HeldResponse>& response) {
+  const auto error = static_cast<proto::ErrorCode>(row.error_code);
+  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
+  if (error != proto::ErrorCode::kNone) return back_off(error);
+  Bytes records = row.records.bytes;
+  if (repair_) {
+    shard_.counters_.bytes_in += records.size();
+    if (role_.throttled) ReplicationThrottle(shard_.here_, ReplicationThrottle::Kind::kFollower).record(records.size());
+    if (!repair_->take(records, row.high_watermark)) return request_refill(Refill::kMissingSegments);
+    return repair_->next_offset() == repair_offset_ ? advance() : write_repair();
+  }
+  if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
+  records = clip_gap_marker(records);
+  if (resolve_overlap(records)) return;
+  if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
+                              shard_.here_.shard.loop().wall_ms())) {
+    return request_refill(Refill::kMissedDeletions);
+  }
+  leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
+  partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
+  // A leader that has little room left in its response may send only the beginning of a batch.
+  if (proto::BatchIterator batches(records); !batches.next() && !batches.error()) {
+    return on_stored(proto::ErrorCode::kNone);
+  }
+  records_ = records;
+  response_ = response;
+  ++response_->users;
+  append();
+}
+
+void FollowedPartition::append() {
+  BrokerShard& here = shard_.here_;
+  storage::Log& log = partition_.log();
+  if (!log.ready_for_append()) {
+    const auto resume = [](void* self) { static_cast<FollowedPartition*>(self)->on_warmed(); };
+    warming_ = !storage::run_lookup(here.storage, cold_, this, resume, [&] { log.look_at_end(); });
+    if (warming_) return;
+  }
+  cold_.reset();
+  // A released disk reserve is not for records.
+  if (log.home()->short_of_space()) log.suspend({ENOSPC});
+  const storage::ReplicatedAppend appended =
+      log.append_replicated(std::exchange(records_, {}), role_.leader_epoch, here.shard.loop().wall_ms());
+  if (appended.bytes == 0) {
+    // Without an error, the first batch is from a later epoch than this broker knows.
+    return on_stored(appended.error != proto::ErrorCode::kNone ? appended.error : proto::ErrorCode::kFencedLeaderEpoch);
+  }
+  // If an error followed these batches, the next response begins with its cause.
+  shard_.counters_.bytes_in += appended.bytes;
+  if (role_.throttled) ReplicationThrottle(here, ReplicationThrottle::Kind::kFollower).record(appended.bytes);
+  min_fetch_offset_ = 0;
+  ends_in_gap_ = appended.ends_in_gap;
+  partition_.replica()->watch_disk();
+  waiter_.offset = log.next_offset();
+  partition_.wait_written(waiter_);
+}
+
+void FollowedPartition::on_warmed() {
+  warming_ = false;
+  if (!records_.empty() && is_current()) return append();
+  cold_.reset();
+  release_response();
+  advance();
+}
+
+void FollowedPartition::on_stored(proto::ErrorCode error) {
+  release_response();
+  if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) return reload(/*expected=*/true);
+  if (fetcher_ == nullptr) return;
+  if (error != proto::ErrorCode::kNone) return back_off(error);
+  missed_deletions_.on_stored(partition_);
+  backoff_ms_ = 0;
+  failure_logged_ = false;
+  advance();
+}
+
+void FollowedPartition::release_response() {
+  records_ = {};
+  if (response_ && --response_->users == 0) response_->buffer.reset();
+  response_.reset();
+}
+
+void FollowedPartition::on_diverged(const proto::FetchResponse::EpochEndOffset& leader) {
+  if (leader.end_offset < 0) return back_off(proto::ErrorCode::kUnknownServerError);
+  const int64_t own_end = partition_.log().end_of_epoch(leader.epoch).end_offset;
+  cut(own_end < 0 ? leader.end_offset : std::min(own_end, leader.end_offset), /*restart=*/false, "diverged");
+}
+
+// An Apache Kafka leader sends a stored gap marker whole. It must not replace the records that this replica still has.
+Bytes FollowedPartition::clip_gap_marker(Bytes records) {
+  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
+  if (!first || !storage::is_gap_marker(*first)) return records;
+  clipped_marker_ = storage::rest_of_gap_marker(*first, offered_end_);
+  return clipped_marker_.empty() ? records : Bytes(clipped_marker_);
+}
+
+// Returns true if the first batch reaches across the end of the log, which then goes back to the start of that batch.
+bool FollowedPartition::resolve_overlap(Bytes records) {
+  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
+  if (!first || first->base_offset() >= offered_end_) return false;
+  if (first->base_offset() < 0 || first->last_offset() < offered_end_ || first->crc() != first->computed_crc() ||
+      first->partition_leader_epoch() > role_.leader_epoch) {
+    back_off(proto::ErrorCode::kCorruptMessage);
+    return true;
+  }
+  const bool empty = partition_.log().log_start_offset() == offered_end_;
+  cut(first->base_offset(), /*restart=*/empty, "inside_batch");
+  if (empty) min_fetch_offset_ = offered_end_;
+  return true;
+}
+
+bool FollowedPartition::on_leader_end(int64_t offset) {
+  if (repair_ || offset >= offered_end_) return true;
+  cut(offset, /*restart=*/false, "ahead_of_leader");
+  return false;
+}
+
+void FollowedPartition::on_leader_start(int64_t offset) {
+  if (role_.mode == Mode::kWithdrawn) {
+    if (is_current()) partition_.raise_log_start(std::min(offset, partition_.high_watermark().offset));
+    if (!repair_) return pause(ns_of_ms(kLogStartPollMs));
+    // If the leader's start does not explain the error, its log ends before the gap.
+    repair_->skip_to(offset > repair_offset_ ? offset : offered_end_);
+    return advance();
+  }
+  if (offset > offered_end_) return cut(offset, /*restart=*/true, "behind_log_start");
+  min_fetch_offset_ = 0;
+  back_off(proto::ErrorCode::kOffsetOutOfRange);
+}
+
+void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
+  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  storage::Log& log = partition_.log();
+  const int64_t committed = partition_.high_watermark().offset;
+  // After a restart, records above the checkpointed high watermark may have been committed too.
+  const bool confirmed = partition_.replica()->condition().confirmed;
+  using enum storage::KeepCut;
+  restart ? log.restart_at(offset)
+          : log.truncate(offset, offset < committed ? kCommitted : (confirmed ? kNothing : kUnconfirmed));
+  // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
+  if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);
+
+  ++shard_.counters_.truncations;
+  if (!restart && offset < committed) {
+    ++shard_.counters_.truncations_below_high_watermark;
+    log_error(
+        "Truncating {} to offset {}, below its high watermark {}: leader {} does not have these committed records, so "
+        "consumers lose them. They are kept in {}/*.committed-*.cut. Check the controller's log for an unclean "
+        "election",
+        partition_.id().directory_name(), offset, committed, partition_.leader_id(), log.directory());
+  }
+  if (truncation_event.admit()) {
+    truncation_event.log({{"topic", topic()},
+                          {"partition", index()},
+                          {"leader", partition_.leader_id()},
+                          {"reason", reason},
+                          {"end_offset", offered_end_},
+                          {"offset", offset}});
+    if (!restart && !confirmed && offset >= committed) {
+      log_warn(
+          "Leader {} lacks the offsets of {} from {} on, which this broker had stored before its restart. They can "
+          "have been committed only if an unclean election or an adoption has happened since, and are kept in "
+          "{}/*.unconfirmed-*.cut",
+          partition_.leader_id(), partition_.id().directory_name(), offset, log.directory());
+    }
+  }
+  min_fetch_offset_ = 0;
+  fetcher_->withdraw(*this);
+  fetcher_->expect_partition();
+  // If the leader's epochs contradict its batches, it rejects the same records each time that they have been fetched.
+  const bool repeated = std::exchange(last_cut_offset_, offset) == offset && !restart;
+  if (repeated) {
+    shard_.failures_.tell(
+        "Broker {} made {} truncate to offset {} again. Retrying; if this continues, check the leader's "
+        "leader-epoch-checkpoint against its batches",
+        partition_.leader_id(), partition_.id().directory_name(), offset);
+    pause(ns_of_ms(longest_partition_backoff_ms(shard_.here_)));
+  }
+  partition_.replica()->begin_truncation(offset, [this] { advance(); });
+}
+
+void FollowedPartition::back_off(proto::ErrorCode error) {
+  const BrokerShard& here = shard_.here_;
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  if (backoff_ms_ == 0) {
+    failing_since_ns_ = now_ns;
+    fetcher_->expect_partition();
+  }
+  backoff_ms_ = std::clamp(backoff_ms_ * 3 / 2, kFirstPartitionBackoffMs, longest_partition_backoff_ms(here));
+  const bool corrupt = error == proto::ErrorCode::kCorruptMessage;
+  const bool old_format = error == proto::ErrorCode::kUnsupportedForMessageFormat;
+  if ((corrupt || old_format || now_ns - failing_since_ns_ >= ns_of_ms(kReportFailureAfterMs)) &&
+      !std::exchange(failure_logged_, true)) {
+    shard_.failures_.tell("Cannot replicate {} from broker {} at offset {}: {}. Retrying; check {}",
+                          partition_.id().directory_name(), partition_.leader_id(), offered_end_, proto::name(error),
+                          old_format ? "the leader's copy for messages in format v0 or v1, which Pelton cannot store"
+                          : corrupt  ? "the leader's copy for damage"
+                                     : "the logs and disks of both brokers");
+  }
+  pause(ns_of_ms(backoff_ms_));
+}
+
+void FollowedPartition::pause(uint64_t delay_ns) {
+  Loop& loop = shard_.here_.shard.loop();
+  fetcher_->withdraw(*this);
+  loop.timers().start(retry_, shared_deadline_ns(loop.now_ns(), delay_ns));
+}
+
+bool FollowedPartition::obeys_throttle() const {
+  return role_.throttled && !role_.in_isr && (leader_high_watermark_ < 0 || lag() > 0);
+}
+
+int64_t FollowedPartition::lag() const {
+  return fetcher_ == nullptr ? 0 : std::max<int64_t>(leader_high_watermark_ - partition_.log().next_offset(), 0);
+}
+
+bool FollowedPartition::failing() const {
+  return failure_logged_ || fetcher_->failing() || partition_.replica()->condition().impairment ||
+         (partition_.log().failed() && !partition_.log().unopened());
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,118 @@
+// FollowedPartition applies a leader's responses to one local replica, and decides when that replica may fetch again.
+//
+// A fetch offset acknowledges everything below it. The partition therefore offers itself to its fetcher only when its
+// log has nothing left to write, to truncate or, on a synced topic, to make durable.
+//
+// FollowerShard owns it. It uses its Partition only while it has a fetcher, and must not be destroyed while
+// waits_for_disk() is true.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/replica/follower/follower_session.h"
+#include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/follower/gap_repair.h"
+#include "broker/replica/follower/missed_deletions.h"
+#include "broker/replica/partition/partition.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+// A receive buffer stays until all logs have written their batches from it.
+struct HeldResponse {
+  std::shared_ptr<const void> buffer;
+  size_t users = 0;
+};
+
+class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
+ public:
+  enum class Mode : uint8_t {
+    kFetching,
+    kWaiting,    // The metadata has to change before the replica may do anything.
+    kWithdrawn,  // The replica stays out of the ISR. It only repairs its gaps and follows the leader's log start.
+  };
+  struct Role {
+    int32_t leader_epoch = -1;
+    bool throttled = false;
+    bool in_isr = false;
+    Mode mode = Mode::kFetching;
+  };
+
+  FollowedPartition(FollowerShard& shard, Partition& partition);
+  ~FollowedPartition() override;
+
+  void follow(Fetcher& fetcher, const Role& role);
+  void unfollow();
+  [[nodiscard]] Fetcher* fetcher() const { return fetcher_; }
+
+  // The fetcher calls these functions.
+  void describe(proto::FetchRequest::FetchPartition& row) const override;
+  void on_fetched(const proto::FetchResponse::PartitionData& row, const std::shared_ptr<HeldResponse>& response);
+  // These two take the results of ListOffsets after OFFSET_OUT_OF_RANGE. The first returns whether the start is needed.
+  bool on_leader_end(int64_t offset);
+  void on_leader_start(int64_t offset);
+  void back_off(proto::ErrorCode error);
+  // Leaves the session until the time has passed.
+  void pause(uint64_t delay_ns);
+
+  [[nodiscard]] std::string_view topic() const { return partition_.id().topic; }
+  [[nodiscard]] int32_t leader_epoch() const { return role_.leader_epoch; }
+  // Returns whether the follower throttle may hold this replica back.
+  [[nodiscard]] bool obeys_throttle() const;
+  [[nodiscard]] int64_t lag() const;
+  [[nodiscard]] bool failing() const;
+  [[nodiscard]] bool warming() const { return warming_; }
+  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked() || !repair_directory_.empty(); }
+
+ private:
+  void advance();
+  void stand_by();
+  void write_repair();
+  void on_repair_written(Status outcome, bool last, bool has_batches);
+  void reload(bool expected);
+  void request_refill(Refill reason);
+  [[nodiscard]] bool is_current() const;
+  void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
+  Bytes clip_gap_marker(Bytes records);
+  bool resolve_overlap(Bytes records);
+  void append();
+  void on_warmed();
+  void on_stored(proto::ErrorCode error);
+  void release_response();
+  void cut(int64_t offset, bool restart, std::string_view reason);
+
+  FollowerShard& shard_;
+  Partition& partition_;
+  Fetcher* fetcher_ = nullptr;
+  Role role_;
+  int64_t leader_high_watermark_ = -1;
+  // These describe the log when it was last offered.
+  int64_t offered_end_ = -1;
+  int32_t offered_epoch_ = -1;
+  // The leader's log starts at this offset, inside the batch at which the empty local log has restarted.
+  int64_t min_fetch_offset_ = 0;
+  int64_t last_cut_offset_ = -1;  // It is reset for each leader epoch.
+  int64_t backoff_ms_ = 0;
+  uint64_t failing_since_ns_ = 0;
+  bool failure_logged_ = false;
+  bool warming_ = false;
+  bool ends_in_gap_ = false;  // The last appended batch is a gap marker.
+
+  std::shared_ptr<HeldResponse> response_;
+  Bytes records_;  // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
+  std::vector<uint8_t> clipped_marker_;
+  CommitWaiter waiter_;
+  Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
+  std::unique_ptr<storage::ColdRead> cold_;
+  MissedDeletions missed_deletions_;
+  std::unique_ptr<GapRepair> repair_;
+  int64_t repair_offset_ = 0;
+  std::string repair_directory_;  // It is set while a job of the repair is in flight.
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,127 @@
+#include "broker/replica/follower/follower_shard.h"
+
+#include <algorithm>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/follower/fetcher.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kCollectFetchersMs = 10;
+
+// A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
+FollowedPartition::Mode follower_mode(Partition& partition, Uuid directory, bool in_isr) {
+  using enum FollowedPartition::Mode;
+  if (!partition.replica()->condition().verified) return directory == kIncompleteDirectoryId ? kFetching : kWaiting;
+  const storage::LogDir* home = partition.log().home();
+  if (home == nullptr || directory != withdrawn_id(home->directory_id())) return kFetching;
+  return in_isr ? kWaiting : kWithdrawn;
+}
+
+}  // namespace
+
+FollowerShard::FollowerShard(BrokerShard& here)
+    : here_(here), failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard") {
+  here.partitions->add_listener(*this);
+}
+
+FollowerShard::~FollowerShard() = default;
+
+FollowedPartition* FollowerShard::find(Uuid topic_id, int32_t index) const {
+  const auto found = partitions_.find({topic_id, index});
+  return found == partitions_.end() ? nullptr : found->second.get();
+}
+
+FollowerStatus FollowerShard::status() const {
+  FollowerStatus status;
+  for (const auto& [key, followed] : partitions_) {
+    if (followed->fetcher() == nullptr) continue;
+    ++status.partitions;
+    status.failed_partitions += followed->failing() ? 1 : 0;
+    status.max_lag = std::max(status.max_lag, followed->lag());
+  }
+  return status;
+}
+
+int64_t FollowerShard::lag(const Partition& partition) const {
+  const FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
+  return followed == nullptr ? 0 : followed->lag();
+}
+
+void FollowerShard::on_catalog_applied(BrokerShard& here) {
+  const std::shared_ptr<const CatalogSnapshot> before = std::exchange(applied_, here.catalog);
+  if (before == applied_) return;
+  for (const TopicInfo* topic : applied_->changes_since(before.get()).changed) {
+    for (const PartitionInfo& info : topic->partitions) {
+      if (info.shard != here.shard.id()) continue;
+      if (Partition* partition = here.partitions->find(topic->id, info.index)) assign(*partition);
+    }
+  }
+}
+
+void FollowerShard::assign(Partition& partition) {
+  const TopicInfo* topic = applied_ ? applied_->find(partition.topic_id()) : nullptr;
+  const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
+  if (stopped_ || info == nullptr || partition.retired()) return;
+  const int32_t self = here_.config.node_id;
+  if (info->leader < 0 || info->leader == self) {
+    if (FollowedPartition* followed = find(topic->id, info->index)) followed->unfollow();
+    return;
+  }
+  std::unique_ptr<FollowedPartition>& followed = partitions_[{topic->id, info->index}];
+  if (!followed) followed = std::make_unique<FollowedPartition>(*this, partition);
+  std::unique_ptr<Fetcher>& fetcher = fetchers_[{info->leader, partition.config().synced()}];
+  if (!fetcher) fetcher = std::make_unique<Fetcher>(*this, info->leader);
+  const bool in_isr = std::ranges::count(info->isr, self) > 0;
+  followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
+                              .throttled = topic->replication.follower_throttled.contains(info->index),
+                              .in_isr = in_isr,
+                              .mode = follower_mode(partition, info->directory, in_isr)});
+}
+
+void FollowerShard::on_log_opened(Partition& partition) {
+  if (FollowedPartition* followed = find(partition.topic_id(), partition.id().partition)) followed->unfollow();
+  assign(partition);
+}
+
+void FollowerShard::on_log_offline(Partition& partition) {
+  FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
+  if (followed != nullptr && followed->fetcher() != nullptr) followed->fetcher()->withdraw(*followed);
+}
+
+void FollowerShard::on_replica_removed(Partition& partition) {
+  const auto found = partitions_.find({partition.topic_id(), partition.id().partition});
+  if (found == partitions_.end()) return;
+  found->second->unfollow();
+  removed_.push_back(std::move(found->second));
+  partitions_.erase(found);
+  collect_soon();
+}
+
+void FollowerShard::collect_soon() {
+  Loop& loop = here_.shard.loop();
+  if (!collect_.active()) loop.timers().start(collect_, loop.now_ns() + ns_of_ms(kCollectFetchersMs));
+}
+
+void FollowerShard::collect() {
+  std::erase_if(fetchers_, [](const auto& each) { return each.second->empty(); });
+  std::erase_if(removed_, [](const auto& followed) { return !followed->waits_for_disk(); });
+  if (!removed_.empty()) collect_soon();
+}
+
+void FollowerShard::stop() {
+  stopped_ = true;
+  for (auto& [key, followed] : partitions_) followed->unfollow();
+  collect();
+}
+
+// Closing a log completes its writes and its truncation.
+bool FollowerShard::idle() const {
+  return removed_.empty() && std::ranges::none_of(partitions_, [](const auto& each) { return each.second->warming(); });
+}
+
+}  // namespace pelton::broker

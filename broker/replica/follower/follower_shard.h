@@ -1,0 +1,88 @@
+// FollowerShard: the partitions that one shard follows, and their fetchers (docs/design/follower.md).
+//
+// It assigns each local replica to the fetcher of its leader whenever the catalog or the replica's log changes.
+#pragma once
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "broker/core/common/notices.h"
+#include "broker/core/shard/cluster_service.h"
+#include "broker/replica/partition/replica_listener.h"
+#include "reactor/base/uuid.h"
+#include "reactor/core/timer_wheel.h"
+
+namespace pelton::broker {
+
+class CatalogSnapshot;
+class Fetcher;
+class FollowedPartition;
+
+struct FollowerCounters {
+  uint64_t fetches = 0;
+  uint64_t bytes_in = 0;
+  uint64_t truncations = 0;  // It includes restarts at the leader's log start.
+  uint64_t truncations_below_high_watermark = 0;
+};
+
+struct FollowerStatus {
+  size_t partitions = 0;
+  size_t failed_partitions = 0;  // Their logs are offline, or their fetches have been failing for a while.
+  int64_t max_lag = 0;
+};
+
+class FollowerShard final : public ClusterService, private ReplicaListener {
+ public:
+  explicit FollowerShard(BrokerShard& here);
+  ~FollowerShard() override;
+
+  [[nodiscard]] const FollowerCounters& counters() const { return counters_; }
+  // It visits every followed partition.
+  [[nodiscard]] FollowerStatus status() const;
+  // Returns the number of offsets between the end of the log and the leader's last reported high watermark.
+  [[nodiscard]] int64_t lag(const Partition& partition) const;
+
+  void on_catalog_applied(BrokerShard& here) override;
+  void stop() override;
+  [[nodiscard]] bool idle() const override;
+
+ private:
+  friend class Fetcher;
+  friend class FollowedPartition;
+
+  using Key = std::pair<Uuid, int32_t>;
+  struct KeyHash {
+    size_t operator()(const Key& key) const noexcept {
+      return (std::hash<Uuid>{}(key.first) * 31) + static_cast<size_t>(key.second);
+    }
+  };
+
+  void on_log_opened(Partition& partition) override;
+  void on_log_offline(Partition& partition) override;
+  void on_replica_removed(Partition& partition) override;
+
+  [[nodiscard]] FollowedPartition* find(Uuid topic_id, int32_t index) const;
+  void assign(Partition& partition);
+  void collect_soon();
+  void collect();
+
+  BrokerShard& here_;
+  std::shared_ptr<const CatalogSnapshot> applied_;
+  FollowerCounters counters_;
+  RepeatedNotice failures_;
+  bool stopped_ = false;
+  // The key is the leader and whether the topics are synced.
+  std::map<std::pair<int32_t, bool>, std::unique_ptr<Fetcher>> fetchers_;
+  // An entry stays until its replica is removed, even while this broker leads.
+  boost::unordered_flat_map<Key, std::unique_ptr<FollowedPartition>, KeyHash> partitions_;
+  std::vector<std::unique_ptr<FollowedPartition>> removed_;  // They stay until their disk operations have ended.
+  Timer collect_ = Timer::bind<&FollowerShard::collect>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,88 @@
+#include "broker/replica/isr/isr_shard.h"
+
+#include <algorithm>
+
+#include "broker/replica/isr/isr_sender.h"
+#include "broker/replica/partition/replica.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr size_t kChecksPerIteration = 1024;
+constexpr uint64_t kMinCheckIntervalNs = 10'000'000;
+
+bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
+  return std::ranges::any_of(state.followers(), [&](const FollowerFetch& known) {
+    return known.id == fetch.id &&
+           (fetch.end_offset < known.end_offset || fetch.log_start_offset < known.log_start_offset);
+  });
+}
+
+}  // namespace
+
+IsrShard::IsrShard(BrokerShard& here) : here_(here) {}
+
+IsrShard::~IsrShard() = default;
+
+void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
+  IsrState& state = *partition.replica()->isr_state();
+  const IsrContext context = isr_context(here_);
+  const bool maybe_late = goes_back(state, fetch);
+  state.on_fetch(fetch, context.now_ns);
+  // The fetch may come from an abandoned connection. The live session must then visit the partition to correct it.
+  if (maybe_late) partition.end_waits();
+  if (state.propose_recovery(context) ||
+      state.propose_expansion(fetch.id, partition.high_watermark().offset, context)) {
+    submit(partition);
+  }
+  partition.replica()->update();
+}
+
+void IsrShard::on_catalog_applied(BrokerShard& here) {
+  if (stopped_ || here.catalog == applied_) return;
+  for (const TopicInfo* topic : here.catalog->changes_since(applied_.get()).changed) {
+    for (const PartitionInfo& info : topic->partitions) {
+      if (!info.extra || info.extra->leader_recovery_state == 0) continue;
+      if (Partition* partition = here.partitions->find(topic->id, info.index)) check(*partition);
+    }
+  }
+  // A follower outside the ISR stops holding back the high watermark when it is fenced.
+  if (!applied_ || applied_->brokers() != here.catalog->brokers()) check_after(0);
+  applied_ = here.catalog;
+}
+
+// Followers cannot fetch from now on, so requests that wait for them would delay the shutdown until they time out.
+void IsrShard::stop() {
+  stopped_ = true;
+  here_.shard.loop().timers().cancel(timer_);
+  sender_.reset();
+  here_.partitions->for_each([](Partition& partition) { partition.replica()->stop(); });
+}
+
+void IsrShard::check_after(uint64_t delay_ns) {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(timer_, loop.now_ns() + delay_ns);
+}
+
+void IsrShard::check_some() {
+  if (walk_.finished()) walk_.start(here_);
+  walk_.step(here_, kChecksPerIteration, [this](Partition& partition) { check(partition); });
+  check_after(walk_.finished() ? std::max(isr_context(here_).max_lag_ns / 2, kMinCheckIntervalNs) : 0);
+}
+
+void IsrShard::check(Partition& partition) {
+  // Followers cannot catch up with an offline log. They must stay in the ISR, so that one of them can be elected.
+  if (!partition.is_leader() || partition.log().failed()) return;
+  IsrState& state = *partition.replica()->isr_state();
+  const IsrContext context = isr_context(here_);
+  if (state.propose_recovery(context) || state.propose_shrink(context)) submit(partition);
+  partition.replica()->update();
+}
+
+void IsrShard::submit(const Partition& partition) {
+  if (stopped_) return;
+  if (!sender_) sender_ = std::make_unique<IsrSender>(here_, counters_);
+  sender_->submit(partition);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,54 @@
+// IsrShard decides when the partitions that one shard leads change their ISR.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+
+#include "broker/core/shard/cluster_service.h"
+#include "broker/replica/isr/replication_throttle.h"
+#include "broker/replica/partition/partition_walk.h"
+
+namespace pelton::broker {
+
+class IsrSender;
+struct FollowerFetch;
+
+struct IsrCounters {
+  uint64_t expands = 0;
+  uint64_t shrinks = 0;
+  uint64_t failed_updates = 0;
+  uint64_t replication_bytes_out = 0;
+};
+
+class IsrShard final : public ClusterService {
+ public:
+  explicit IsrShard(BrokerShard& here);
+  ~IsrShard() override;
+
+  // Records a follower's progress in a partition that this broker leads.
+  void on_fetch(Partition& partition, const FollowerFetch& fetch);
+  void on_catalog_applied(BrokerShard& here) override;
+  void stop() override;
+
+  IsrCounters& counters() { return counters_; }
+  // All shards use the clocks of kCatalogShard.
+  ThrottleClock& throttle_clock(ReplicationThrottle::Kind kind) { return clocks_.at(static_cast<size_t>(kind)); }
+
+ private:
+  void check_after(uint64_t delay_ns);
+  void check_some();
+  void check(Partition& partition);
+  void submit(const Partition& partition);
+
+  BrokerShard& here_;
+  std::shared_ptr<const CatalogSnapshot> applied_;
+  std::unique_ptr<IsrSender> sender_;  // It is created for the first proposal.
+  PartitionWalk walk_;
+  Timer timer_ = Timer::bind<&IsrShard::check_some>(this);
+  bool stopped_ = false;
+  IsrCounters counters_;
+  std::array<ThrottleClock, 3> clocks_;
+};
+
+}  // namespace pelton::broker

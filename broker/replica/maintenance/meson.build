@@ -1,0 +1,9 @@
+sources = files(
+  'background.cc',
+  'compaction_warnings.cc',
+  'compactor.cc',
+  'disk_space.cc',
+  'producer_expiry.cc',
+  'stale_copies.cc',
+  'strays.cc',
+)

@@ -1,0 +1,37 @@
+#include "broker/replica/maintenance/producer_expiry.h"
+
+#include <cstddef>
+
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+
+ProducerExpiry::ProducerExpiry(BrokerShard& here)
+    : here_(here),
+      timer_(Timer::bind<&ProducerExpiry::begin_check>(this)),
+      continue_check_(Message::bind<&ProducerExpiry::continue_check>(this)) {}
+
+void ProducerExpiry::start() {
+  Loop& loop = here_.shard.loop();
+  loop.timers().start(timer_, loop.now_ns() + ns_of_ms(here_.config.producer_id_expiration_check_interval_ms));
+}
+
+void ProducerExpiry::begin_check() {
+  if (here_.stopping) return;
+  walk_.start(here_);
+  continue_check(here_.shard);
+}
+
+void ProducerExpiry::continue_check(Shard& shard) {
+  constexpr size_t kMaxLogsPerIteration = 64;
+  if (here_.stopping) return;
+  walk_.step(here_, kMaxLogsPerIteration,
+             [&](Partition& partition) { partition.log().expire_producers(shard.loop().wall_ms()); });
+  if (walk_.finished()) {
+    start();
+  } else {
+    shard.send(shard.id(), continue_check_);
+  }
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,134 @@
+// IsrState: what the leader of one partition knows about its followers, and the rules for the high watermark and for
+// changes of the in-sync replicas (ISR). It does no I/O and reads no clock.
+//
+// At most one proposal is pending. The controller may accept it at any time until the partition epoch changes, so the
+// high watermark waits for the members of both the committed and the proposed ISR.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "broker/core/metadata/snapshot.h"
+#include "proto/messages/error_code.h"
+
+namespace pelton::broker {
+
+// The contents of a follower's Fetch request for one partition.
+struct FollowerFetch {
+  int32_t id = -1;
+  int64_t broker_epoch = -1;  // Fetch versions below 15 have none.
+  int64_t end_offset = -1;
+  int64_t log_start_offset = -1;
+};
+
+// The offsets are -1 until the follower has fetched in the current leader epoch.
+struct FollowerState : FollowerFetch {
+  // The follower had all of the leader's records at this time. It is not updated while the partition is idle.
+  std::optional<uint64_t> caught_up_ns;
+  std::optional<uint64_t> fetched_ns;
+  int64_t leader_end_at_fetch = -1;
+  // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
+  std::optional<uint64_t> copying_ns;
+};
+
+struct IsrMember {
+  int32_t id = -1;
+  int64_t broker_epoch = -1;
+  friend bool operator==(const IsrMember&, const IsrMember&) = default;
+};
+
+// The epochs of a partition's state. They also identify the proposal that is based on that state.
+struct IsrVersion {
+  int32_t leader_epoch = -1;
+  int32_t partition_epoch = -1;
+  friend bool operator==(const IsrVersion&, const IsrVersion&) = default;
+};
+
+// The inputs that all partitions of a broker share.
+struct IsrContext {
+  const BrokersById& brokers;
+  uint64_t now_ns = 0;
+  uint64_t max_lag_ns = 0;
+};
+
+// Returns the directory of a broker's replica in a partition with several replicas, or zero if it is unknown.
+Uuid directory_of(const PartitionInfo& info, int32_t broker);
+
+class IsrState {
+ public:
+  enum class Outcome : uint8_t { kAccepted, kRejected, kAwaitMetadata, kRetry };
+  // After a rejection, the next proposal waits this long for the metadata that explains it.
+  static constexpr uint64_t kRejectionBackoffNs = 200'000'000;
+
+  explicit IsrState(int32_t leader) : leader_(leader) {}
+
+  // Adopts the metadata, unless the controller has already responded with a newer state.
+  void apply(const PartitionInfo& info, int32_t min_insync_replicas, uint64_t now_ns);
+  // Forgets the followers' offsets. Call it for each new leader epoch and for each new log.
+  void start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns);
+  void set_epoch_start(int64_t offset) { epoch_start_ = offset; }
+  void on_written(int64_t leader_end, uint64_t now_ns);
+
+  // Returns the error for a fetch by this incarnation of a broker.
+  [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
+  // Records a fetch that has just arrived, whose offset is in the log and does not diverge.
+  void on_fetch(const FollowerFetch& fetch, uint64_t now_ns);
+
+  // Returns how far the high watermark may advance if the leader holds `own_end`, or -1 if it must stand still.
+  [[nodiscard]] int64_t committed_end(int64_t own_end, const IsrContext& context) const;
+  // Returns the lowest log start of the leader and the followers that are neither fenced nor offline.
+  [[nodiscard]] int64_t low_watermark(int64_t own_start, const BrokersById& brokers) const;
+
+  // Each of these returns whether it has created a proposal.
+  bool propose_expansion(int32_t id, int64_t high_watermark, const IsrContext& context);
+  bool propose_shrink(const IsrContext& context);
+  // After an unclean election, this proposes the unchanged ISR, because every proposal ends the recovery state.
+  bool propose_recovery(const IsrContext& context);
+  // Returns the proposed ISR, which is empty if none is pending. The leader's broker epoch is left to the caller.
+  [[nodiscard]] std::span<const IsrMember> proposal() const { return proposal_; }
+  // Handles the controller's response to the pending proposal.
+  Outcome on_response(proto::ErrorCode error, std::span<const int32_t> new_isr, int32_t partition_epoch,
+                      uint64_t now_ns);
+
+  [[nodiscard]] IsrVersion version() const { return version_; }
+  [[nodiscard]] int64_t epoch_start() const { return epoch_start_; }
+  // Returns the committed ISR, which includes the leader.
+  [[nodiscard]] std::span<const int32_t> isr() const { return isr_; }
+  [[nodiscard]] bool in_isr(int32_t id) const;
+  // Returns whether the broker is in the committed or the proposed ISR.
+  [[nodiscard]] bool maybe_in_isr(int32_t id) const;
+  // Returns whether the follower is in the ISR and at the log end, so that repeating its fetch changes nothing.
+  [[nodiscard]] bool is_settled(int32_t id) const;
+  // Returns whether a follower that copies the log from its start has fetched at or after this time.
+  [[nodiscard]] bool is_being_copied(uint64_t since_ns) const;
+  [[nodiscard]] std::span<const FollowerState> followers() const { return followers_; }
+  [[nodiscard]] size_t replica_count() const { return followers_.size() + 1; }
+  [[nodiscard]] size_t min_isr() const;
+  [[nodiscard]] bool under_min_isr() const { return isr_.size() < min_isr(); }
+  // Replicas that a reassignment is adding do not count as missing.
+  [[nodiscard]] bool under_replicated() const { return isr_.size() + adding_ < replica_count(); }
+
+ private:
+  [[nodiscard]] const FollowerState* find(int32_t id) const;
+  [[nodiscard]] bool keeps_up(const FollowerState& follower, const IsrContext& context) const;
+  [[nodiscard]] bool may_propose(const IsrContext& context) const;
+  void set_isr(std::span<const int32_t> members, uint64_t now_ns);
+  void add_to_proposal(int32_t id);
+
+  int32_t leader_;
+  IsrVersion version_;
+  int32_t min_insync_replicas_ = 1;
+  bool recovering_ = false;
+  size_t adding_ = 0;
+  int64_t epoch_start_ = 0;
+  int64_t leader_end_ = 0;
+  uint64_t next_proposal_ns_ = 0;
+  std::vector<int32_t> isr_;
+  std::vector<Uuid> directories_;  // It is parallel to `followers_`.
+  std::vector<IsrMember> proposal_;
+  std::vector<FollowerState> followers_;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,332 @@
+#include "broker/replica/partition/partition.h"
+
+#include <algorithm>
+
+#include "broker/core/common/notices.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/check.h"
+#include "storage/dir/disk_reserve.h"
+
+namespace pelton::broker {
+namespace {
+
+// A lookup walks over the batches behind an index entry, and nobody else is served meanwhile.
+constexpr int32_t kMostBetweenIndexEntries = 1 << 20;
+
+}  // namespace
+
+Partition::Partition(Notices& notices, WatchTurns& watch_turns, storage::TopicPartition id, Uuid topic_id,
+                     int32_t leader_epoch, bool always_synced)
+    : notices_(notices),
+      watch_turns_(watch_turns),
+      id_(std::move(id)),
+      topic_id_(topic_id),
+      leader_epoch_(leader_epoch),
+      always_synced_(always_synced) {}
+
+Partition::~Partition() {
+  CHECK(committed_waiters_.empty() && written_waiters_.empty() && synced_waiters_.empty() && warming_waiters_.empty(),
+        "retire the partition first");
+}
+
+void Partition::join_cluster(ReplicaShard& shard, int64_t checkpointed_high_watermark) {
+  replica_ = std::make_unique<Replica>(shard, *this);
+  leads_ = false;
+  high_watermark_.offset = checkpointed_high_watermark;
+}
+
+void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
+  leader_id_ = info.leader;
+  if (replica_ && !retired_) replica_->apply(topic, info);
+}
+
+bool Partition::under_min_isr() const { return replica_ && leads_ && replica_->isr_state()->under_min_isr(); }
+
+void Partition::resign() {
+  leads_ = false;
+  auto by_offset = [](const CommitWaiter& a, const CommitWaiter& b) { return a.offset < b.offset; };
+  for (Waiters* waiters : {&committed_waiters_, &written_waiters_, &synced_waiters_})
+    resigned_waiters_.merge(*waiters, by_offset);
+  wake_up_to(resigned_waiters_, log_->written_end().offset, proto::ErrorCode::kNotLeaderOrFollower);
+}
+
+void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config) {
+  log_ = std::move(log);
+  config_ = effective(config, always_synced_);
+  log_->set_config(config_);
+  retention_overdue_ = false;
+  if (replica_) {
+    replica_->note_findings();
+    replica_->on_log_replaced();
+    return replica_->update();
+  }
+  // What survived the last stop is committed: this replica is the whole of the partition.
+  high_watermark_ = log_->written_end();
+  find_last_stable();
+  log_->begin_leader_epoch(leader_epoch_);
+}
+
+void Partition::replace_log(std::unique_ptr<storage::Log> log) {
+  log->take_over_from(*log_);
+  ++log_generation_;
+  suspended_at_.reset();
+  attach(std::move(log), config_);
+  tell_watches();
+}
+
+storage::LogConfig Partition::effective(const storage::LogConfig& config, bool always_synced) {
+  storage::LogConfig effective = config;
+  if (always_synced) effective.flush_messages = 1;
+  effective.index_interval_bytes = std::min(config.index_interval_bytes, kMostBetweenIndexEntries);
+  // Only closed segments are compacted.
+  if (config.compact_policy) effective.segment_ms = std::min(config.segment_ms, config.max_compaction_lag_ms);
+  return effective;
+}
+
+void Partition::set_config(const storage::LogConfig& config) {
+  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
+                       config.retention_bytes != config_.retention_bytes ||
+                       config.delete_policy != config_.delete_policy;
+  config_ = effective(config, always_synced_);
+  log_->set_config(config_);
+  // Who waits for a sync waits no more when it has become enough that the batch is written.
+  if (synced_policy()) return;
+  if (!synced_waiters_.empty()) log_->request_sync();
+  advance_high_watermark();
+}
+
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
+                                        int64_t now_ms, int16_t transaction_version) {
+  if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
+  // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
+  if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
+  storage::AppendResult result = log_->append(batch, leader_epoch_, origin, now_ms, transaction_version);
+  if (replica_) replica_->watch_disk();
+  if (result.error == proto::ErrorCode::kNone && !result.duplicate)
+    count({.bytes_in = batch.size(), .records_in = static_cast<uint64_t>(result.last_offset - result.base_offset + 1)});
+  return result;
+}
+
+void Partition::note_read(const PartialReads::Read& read) {
+  if (uint64_t records = partial_reads_.note(*log_, read); records > 0) count({.records_out = records});
+}
+
+void Partition::count(const TopicTraffic& traffic) {
+  if (topic_traffic_ == nullptr) return;
+  *topic_traffic_ += traffic;
+  *shard_traffic_ += traffic;
+}
+
+void Partition::wait_warm(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  warming_waiters_.push_back(waiter);
+}
+
+void Partition::warmed() {
+  warming_ = false;
+  end_all(warming_waiters_, proto::ErrorCode::kNone);
+}
+
+void Partition::wait_committed(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  if (!leads_) {
+    bool unwritten = waiter.offset > log_->written_end().offset && waiter.offset <= log_->next_offset();
+    if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
+    return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  }
+  if (waiter.offset <= high_watermark_.offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  wait_in(committed_waiters_, waiter);
+}
+
+void Partition::wait_written(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  if (waiter.offset <= log_->written_end().offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  wait_in(written_waiters_, waiter);
+}
+
+void Partition::wait_synced(CommitWaiter& waiter) {
+  if (!retired_ && !log_->failed() && waiter.offset > log_->durable_end().offset) log_->request_sync();
+  wait_durable(waiter);
+}
+
+void Partition::wait_durable(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  if (waiter.offset <= log_->durable_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (log_->failed()) return waiter.done(waiter.owner, proto::ErrorCode::kKafkaStorageError);
+  wait_in(synced_waiters_, waiter);
+}
+
+void Partition::wait_in(Waiters& waiters, CommitWaiter& waiter) {
+  // Nearly always the last place: only a repeated batch waits for an offset before others.
+  auto place = waiters.end();
+  while (place != waiters.begin() && std::prev(place)->offset > waiter.offset) --place;
+  waiters.insert(place, waiter);
+}
+
+void Partition::wake_up_to(Waiters& waiters, int64_t end_offset, proto::ErrorCode error) {
+  while (!waiters.empty() && waiters.front().offset <= end_offset) {
+    CommitWaiter& waiter = waiters.front();
+    waiters.pop_front();
+    waiter.done(waiter.owner, error);
+  }
+}
+
+void Partition::end_all(Waiters& waiters, proto::ErrorCode error) {
+  while (!waiters.empty()) {
+    CommitWaiter& waiter = waiters.front();
+    waiters.pop_front();
+    waiter.done(waiter.owner, error);
+  }
+}
+
+void Partition::advance_high_watermark() {
+  if (replica_) return replica_->update();
+  const storage::LogPosition& to = synced_policy() ? log_->durable_end() : log_->written_end();
+  if (to.offset <= high_watermark_.offset) return;
+  high_watermark_ = to;
+  find_last_stable();
+  announce_high_watermark();
+}
+
+void Partition::announce_high_watermark() {
+  // Responses leave in this order. The records reach their consumers sooner, while a pipelined producer hardly waits.
+  tell_watches();
+  wake_up_to(committed_waiters_, high_watermark_.offset);
+}
+
+// Transactions begin and end at the log's end, so they count here when the high watermark passes them.
+void Partition::find_last_stable() {
+  std::optional<storage::LogPosition> unstable = log_->first_unstable(high_watermark_.offset);
+  last_stable_ = unstable && unstable->offset < high_watermark_.offset ? *unstable : high_watermark_;
+}
+
+void Partition::tell_watches() {
+  watch_turns_.tell(watches_);
+  watch_turns_.tell(log_end_watches_);
+}
+
+// Waiters for what is behind the log's end.
+void Partition::fail_behind(Waiters& waiters, int64_t end_offset, proto::ErrorCode error) {
+  Waiters failed;
+  auto first = waiters.end();
+  while (first != waiters.begin() && std::prev(first)->offset > end_offset) --first;
+  failed.splice(failed.end(), waiters, first, waiters.end());
+  end_all(failed, error);
+}
+
+void Partition::on_written() {
+  if (suspended_at_ && log_->written_end().offset > *suspended_at_) {
+    notices_.resumed.tell("{} accepts writes again", id_.directory_name());
+    suspended_at_.reset();
+  }
+  wake_up_to(written_waiters_, log_->written_end().offset);
+  if (replica_ || !synced_policy()) advance_high_watermark();
+  if (!replica_ && !synced_policy()) return;
+  wake_up_to(resigned_waiters_, log_->written_end().offset, proto::ErrorCode::kNotLeaderOrFollower);
+  // The topic may have stopped being synced since wait_durable() was called.
+  if (!synced_policy() && !synced_waiters_.empty()) log_->request_sync();
+  // Followers read the batches now, so that their syncs overlap with the leader's.
+  watch_turns_.tell(log_end_watches_);
+}
+
+void Partition::on_synced() {
+  if (synced_policy()) advance_high_watermark();
+  wake_up_to(synced_waiters_, log_->durable_end().offset);
+}
+
+void Partition::on_suspended(SysError error) {
+  if (!suspended_at_) {
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
+                            id_.directory_name(), to_string(error));
+  }
+  int64_t end = log_->written_end().offset;
+  suspended_at_ = end;
+  if (replica_) replica_->on_rolled_back();
+  end_all(resigned_waiters_, proto::ErrorCode::kNotLeaderOrFollower);
+  fail_behind(synced_waiters_, end, proto::ErrorCode::kKafkaStorageError);
+  fail_behind(written_waiters_, end, proto::ErrorCode::kKafkaStorageError);
+  fail_behind(committed_waiters_, end, proto::ErrorCode::kKafkaStorageError);
+  if (owner_ == nullptr || retired_) return;
+  if (storage::is_out_of_space(error)) owner_->on_disk_full(*this, false);
+  owner_->report_impairment(*this, Impairment::kNoResources);
+}
+
+void Partition::on_log_failed(SysError error) {
+  if (!retired_ && owner_ != nullptr && error.code == ENOENT) {
+    if (!replica_ || !std::exchange(replica_->condition().gaps.reloading, false)) {
+      notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
+                           id_.directory_name());
+    }
+  } else if (!retired_) {
+    notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
+                         id_.directory_name(), to_string(error));
+  }
+  end_all(resigned_waiters_, proto::ErrorCode::kNotLeaderOrFollower);
+  end_all(written_waiters_, proto::ErrorCode::kKafkaStorageError);
+  end_all(committed_waiters_, proto::ErrorCode::kKafkaStorageError);
+  end_all(synced_waiters_, proto::ErrorCode::kKafkaStorageError);
+  end_all(warming_waiters_, proto::ErrorCode::kKafkaStorageError);
+  tell_watches();
+  if (owner_ != nullptr && !retired_) owner_->on_log_failed(*this, error);
+}
+
+void Partition::on_read_failed(SysError error) {
+  if (owner_ == nullptr || retired_) return;
+  if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
+  if (replica_ && error.code == EBADMSG) replica_->condition().damaged = true;
+  owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);
+}
+
+void Partition::on_truncated() { replica_->end_truncation(); }
+
+void Partition::retire(proto::ErrorCode error) {
+  retired_ = true;
+  if (log_ != nullptr) {
+    // The waiters own the bytes that a write in flight reads, so they are called only after it.
+    auto held = std::make_shared<Waiters>();
+    if (log_->write_in_flight()) {
+      held->splice(held->end(), resigned_waiters_);
+      held->splice(held->end(), synced_waiters_);
+      held->splice(held->end(), written_waiters_);
+      held->splice(held->end(), committed_waiters_);
+      for (CommitWaiter& waiter : *held) waiter.offset = CommitWaiter::kPartitionGone;
+    }
+    log_->abandon_writes([held, error] { end_all(*held, error); });
+  }
+  end_all(resigned_waiters_, error);
+  end_all(written_waiters_, error);
+  end_all(committed_waiters_, error);
+  end_all(synced_waiters_, error);
+  end_all(warming_waiters_, error);
+  tell_watches();
+}
+
+void Partition::raise_log_start(int64_t offset) {
+  if (offset <= log_->log_start_offset()) return;
+  log_->set_log_start_offset(offset);
+  retention_overdue_ = true;
+  find_last_stable();
+  tell_watches();
+}
+
+int Partition::apply_retention(int64_t now_ms) {
+  int64_t before = log_->log_start_offset();
+  int deleted = log_->apply_retention(now_ms, high_watermark_.offset);
+  std::optional<SysError> refusal = log_->failed() ? std::nullopt : log_->refusal();
+  bool blocked = refusal && storage::is_out_of_space(*refusal);
+  retention_overdue_ = blocked || deleted > 0;
+  if (owner_ != nullptr && blocked) owner_->on_disk_full(*this, true);
+  if (log_->log_start_offset() == before) return deleted;
+  find_last_stable();
+  tell_watches();
+  return deleted;
+}
+
+std::unique_ptr<storage::Log> Partition::release_log() {
+  CHECK(retired_);
+  return std::move(log_);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,205 @@
+// Partition: the broker's side of one log: role, leader epoch, high watermark, and who waits for what.
+//
+// Owner shard: the one the catalog's snapshot names. Lifetime: from the snapshot that has it until the
+// snapshot that has not; waiters are answered (kUnknownTopicOrPartition) before it goes.
+// Invariants: high watermark <= "committed end" of the policy: with one replica, the synced end on a
+// topic with flush.messages=1, else the written end. last stable offset <= high watermark: it stands where
+// the oldest transaction begins whose end is not committed. Neither goes back, unless a follower truncates its
+// log. In a cluster, the high watermark also waits for the other replicas (replica.h).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "broker/replica/partition/partial_reads.h"
+#include "broker/replica/partition/replica_condition.h"
+#include "broker/replica/partition/topic_traffic.h"
+#include "broker/replica/partition/watch_turns.h"
+#include "proto/messages/error_code.h"
+#include "reactor/base/intrusive_list.h"
+#include "storage/dir/log_dir.h"
+#include "storage/log/log.h"
+
+namespace pelton::broker {
+
+class Replica;
+class ReplicaShard;
+struct Notices;
+struct PartitionInfo;
+struct TopicInfo;
+
+// Waits until everything below `offset` is committed (or written: acks=1; or for its turn to append). Embedded in the
+// waiter; called once with kNone, kKafkaStorageError, kUnknownTopicOrPartition (deleted) or kNotLeaderOrFollower (the
+// broker stops or no longer leads), but never while the log needs the bytes below `offset`.
+// Unlinks itself when destroyed.
+struct CommitTag;
+struct CommitWaiter : ListHook<CommitTag> {
+  // This offset marks a waiter whose partition is gone. It is called when the write in flight has released its bytes.
+  static constexpr int64_t kPartitionGone = -1;
+
+  int64_t offset = 0;
+  void* owner = nullptr;
+  void (*done)(void* owner, proto::ErrorCode error) = nullptr;
+};
+
+class Partition;
+
+// The PartitionSet that holds a partition implements this interface.
+class PartitionOwner {
+ public:
+  // The log has failed, or the disk has not delivered what a read asked for.
+  virtual void on_log_failed(Partition& partition, SysError error) = 0;
+  virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
+  // It does nothing on a single node.
+  virtual void report_impairment(Partition& partition, Impairment cause) = 0;
+
+ protected:
+  ~PartitionOwner() = default;
+};
+
+class Partition final : public storage::LogObserver {
+ public:
+  // always_synced: records are on stable storage before they are committed, whatever flush.messages
+  // says (internal topics).
+  Partition(Notices& notices, WatchTurns& watch_turns, storage::TopicPartition id, Uuid topic_id, int32_t leader_epoch,
+            bool always_synced);
+  ~Partition() override;
+  // In a cluster, this comes before attach(). The partition does not lead until apply_metadata() specifies it.
+  void join_cluster(ReplicaShard& shard, int64_t checkpointed_high_watermark);
+  // Adopts the role, the epochs and the ISR, at any time after attach(). A single node always leads.
+  void apply_metadata(const TopicInfo& topic, const PartitionInfo& info);
+  void attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config);
+  // Brings an offline partition back with a log that is loaded and synced.
+  void replace_log(std::unique_ptr<storage::Log> log);
+  // Counts the calls of replace_log(). State that was read from an earlier log is out of date.
+  uint32_t log_generation() const { return log_generation_; }
+  // The configuration its log runs with.
+  static storage::LogConfig effective(const storage::LogConfig& config, bool always_synced);
+
+  const storage::TopicPartition& id() const { return id_; }
+  Uuid topic_id() const { return topic_id_; }
+  int32_t leader_epoch() const { return leader_epoch_; }
+  // The log of a leader may still be unopened or offline.
+  bool is_leader() const { return leads_; }
+  // Returns -1 if the partition has no leader.
+  int32_t leader_id() const { return leader_id_; }
+  // Returns whether this broker leads with fewer in-sync replicas than min.insync.replicas.
+  bool under_min_isr() const;
+  // Returns null on a single node.
+  Replica* replica() const { return replica_.get(); }
+  storage::Log& log() { return *log_; }
+  const storage::LogConfig& config() const { return config_; }
+  // At any time: what a changed configuration of the topic makes of the log.
+  void set_config(const storage::LogConfig& config);
+
+  const storage::LogPosition& high_watermark() const { return high_watermark_; }
+  const storage::LogPosition& last_stable() const { return last_stable_; }
+
+  // Appends a validated batch as leader. The bytes stay until the waiter for it has run.
+  // A caller that waits for the commit checks under_min_isr() first.
+  storage::AppendResult append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
+                               int16_t transaction_version = 0);
+  // Who finds that an append would wait for the disk has what it needs brought into memory; who comes meanwhile waits
+  // behind it, in order.
+  bool warming() const { return warming_; }
+  void begin_warming() { warming_ = true; }
+  void wait_warm(CommitWaiter& waiter);
+  void warmed();
+  void wait_committed(CommitWaiter& waiter);  // acks=all
+  void wait_written(CommitWaiter& waiter);    // acks=1 and acks=0 (for the bytes' sake)
+  // Syncs the log up to the waiter's offset, whatever flush.messages specifies. That offset must have been written.
+  void wait_synced(CommitWaiter& waiter);
+  // Waits for the journal write or sync that follows every write on a synced topic.
+  void wait_durable(CommitWaiter& waiter);
+  // Told once, when readers can see more or other things: the high watermark (and with it the last stable offset) or
+  // the log start moved, or the partition is going away.
+  void watch(PartitionWatch& watch) { watches_.push_back(watch); }
+  // As well when the log's end moved.
+  void watch_log_end(PartitionWatch& watch) { log_end_watches_.push_back(watch); }
+  // Links a standing watch (standing_watch.h). WatchTurns expects standing watches at the front of a list.
+  void watch_standing(PartitionWatch& watch, bool log_end) {
+    (log_end ? log_end_watches_ : watches_).push_front(watch);
+  }
+
+  // Records below `offset`, which is not above the high watermark, are gone for readers.
+  void raise_log_start(int64_t offset);
+  // Deletes what is past the limits, a bounded number of segments; returns how many. look_at_retention() comes first,
+  // as a lookup (storage/log/cold_read.h).
+  int apply_retention(int64_t now_ms);
+  // Returns whether a limit has changed or the log start has risen since retention last finished here, or retention
+  // found the disk full.
+  bool retention_overdue() const { return retention_overdue_; }
+  void look_at_retention(int64_t now_ms) { log_->look_at_retention(now_ms, high_watermark_.offset); }
+
+  // Makes whoever watches look again (the shard is stopping).
+  void end_waits() { tell_watches(); }
+  // Ends every wait with `error`; the partition takes nothing more.
+  void retire(proto::ErrorCode error);
+  bool retired() const { return retired_; }
+  void set_owner(PartitionOwner& owner) { owner_ = &owner; }
+  // The counters must outlive the partition.
+  void set_traffic(TopicTraffic& topic, TopicTraffic& shard) {
+    topic_traffic_ = &topic;
+    shard_traffic_ = &shard;
+  }
+  // Counts the records of earlier partial reads that this read by a consumer settles.
+  void note_read(const PartialReads::Read& read);
+  // Hands the log over for deletion or closing, after retire.
+  std::unique_ptr<storage::Log> release_log();
+
+  // --- storage::LogObserver ---
+  void on_written() override;
+  void on_synced() override;
+  void on_suspended(SysError error) override;
+  void on_log_failed(SysError error) override;
+  void on_read_failed(SysError error) override;
+  void on_truncated() override;
+
+ private:
+  friend class Replica;
+  friend class ReplicaShard;
+  using Waiters = IntrusiveList<CommitWaiter, CommitTag>;
+  bool synced_policy() const { return config_.synced(); }
+  void count(const TopicTraffic& traffic);
+  void tell_watches();
+  void advance_high_watermark();
+  void announce_high_watermark();
+  void resign();
+  void find_last_stable();
+  static void wait_in(Waiters& waiters, CommitWaiter& waiter);
+  static void wake_up_to(Waiters& waiters, int64_t end_offset, proto::ErrorCode error = proto::ErrorCode::kNone);
+  static void end_all(Waiters& waiters, proto::ErrorCode error);
+  static void fail_behind(Waiters& waiters, int64_t end_offset, proto::ErrorCode error);
+
+  Notices& notices_;  // of its shard, as the next
+  WatchTurns& watch_turns_;
+  storage::TopicPartition id_;
+  Uuid topic_id_;
+  int32_t leader_epoch_;
+  int32_t leader_id_ = -1;
+  bool leads_ = true;
+  bool always_synced_;
+  bool retired_ = false;
+  bool warming_ = false;
+  bool retention_overdue_ = false;
+  std::optional<int64_t> suspended_at_;  // the log's end then
+  storage::LogConfig config_;
+  std::unique_ptr<storage::Log> log_;
+  std::unique_ptr<Replica> replica_;
+  storage::LogPosition high_watermark_;
+  storage::LogPosition last_stable_;
+  PartitionOwner* owner_ = nullptr;  // The metadata log has none.
+  TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
+  TopicTraffic* shard_traffic_ = nullptr;
+  PartialReads partial_reads_;
+  uint32_t log_generation_ = 0;
+  Waiters committed_waiters_;
+  Waiters written_waiters_;
+  Waiters synced_waiters_;
+  Waiters resigned_waiters_;  // They fail with kNotLeaderOrFollower as soon as their bytes are written.
+  Waiters warming_waiters_;  // to append
+  PartitionWatches watches_;
+  PartitionWatches log_end_watches_;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,260 @@
+#include "broker/replica/partition/replica.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr size_t kMaxWriteEnds = 32;
+// Nothing is readable below a position in this segment.
+constexpr int64_t kNoSegmentBase = -1;
+// A new leader with missing segments gives the other replicas this much time to join the ISR and to take over.
+constexpr uint64_t kHideGapsNs = 5'000'000'000;
+
+}  // namespace
+
+IsrContext isr_context(const BrokerShard& here) {
+  // The first partitions may be loaded before their catalog is published.
+  static const BrokersById kNoBrokers;
+  return {.brokers = here.catalog ? *here.catalog->brokers() : kNoBrokers,
+          .now_ns = here.shard.loop().now_ns(),
+          .max_lag_ns = ns_of_ms(here.config.cluster.replica_lag_time_max_ms)};
+}
+
+bool is_active_broker(const BrokerShard& here, int32_t id) {
+  const BrokerInfo* broker = here.catalog->find_broker(id);
+  return broker != nullptr && !broker->fenced && !broker->shutting_down;
+}
+
+bool Replica::hides(int64_t offset, int32_t reader) const {
+  // An old copy may hold records that the partition has lost and replaced since.
+  if (!isr_ && !condition_.verified) return true;
+  const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
+  if (!gap || offset < gap->begin) return false;
+  // A leader that lacks the offsets too would send the consumer back here.
+  if (!isr_) return !condition_.gaps.has_tried(partition_.leader_id());
+  if (shard_.here_.shard.loop().now_ns() >= leads_since_ns_ + kHideGapsNs) return false;
+  return std::ranges::any_of(isr_->followers(), [&](const FollowerState& other) {
+    return other.id != reader && is_active_broker(shard_.here_, other.id) && !condition_.gaps.has_tried(other.id);
+  });
+}
+
+// The lower limit keeps a very short retention from restarting a refill for ever.
+int64_t Replica::max_copy_pause_ms() const {
+  return std::max<int64_t>(partition_.config().delete_retention_ms,
+                           shard_.here_.config.cluster.replica_lag_time_max_ms);
+}
+
+bool Replica::keeps_deletions() const {
+  const uint64_t now_ns = shard_.here_.shard.loop().now_ns();
+  return isr_ && isr_->is_being_copied(now_ns - std::min(now_ns, ns_of_ms(max_copy_pause_ms())));
+}
+
+void Replica::watch_disk() { shard_.stalls_.watch(stall_entry_, partition_); }
+
+void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
+  if (stopped_) return;
+  const BrokerShard& here = shard_.here_;
+  const bool new_epoch = std::exchange(partition_.leader_epoch_, info.leader_epoch) != info.leader_epoch;
+  const bool changed = std::exchange(partition_epoch_, info.partition_epoch) != info.partition_epoch;
+  leader_throttled_ = topic.replication.leader_throttled.contains(info.index);
+  if (new_epoch) leader_high_watermark_ = leader_log_start_ = -1;
+  if (info.leader == here.config.node_id) {
+    if (!isr_) isr_ = std::make_unique<IsrState>(info.leader);
+    isr_->apply(info, topic.replication.min_insync_replicas, here.shard.loop().now_ns());
+    if (new_epoch || !partition_.leads_) start_leading();
+    update();
+  } else {
+    isr_.reset();
+    if (partition_.leads_) partition_.resign();
+  }
+  if (changed || new_epoch) partition_.tell_watches();
+}
+
+void Replica::stop() {
+  stopped_ = true;
+  if (!isr_ || isr_->followers().empty()) return;
+  isr_.reset();
+  if (partition_.leads_) partition_.resign();
+  partition_.tell_watches();
+}
+
+void Replica::start_leading() {
+  if (!isr_ || truncating_) return;
+  partition_.leads_ = true;
+  leads_since_ns_ = shard_.here_.shard.loop().now_ns();
+  proving_offset_ = -1;
+  const int64_t epoch_start = begin_epoch();
+  isr_->start(epoch_start, partition_.log().written_end().offset, shard_.here_.shard.loop().now_ns());
+}
+
+// Returns the first offset of the leader epoch. A log that was loaded again may already have records in it.
+int64_t Replica::begin_epoch() {
+  storage::Log& log = partition_.log();
+  const int32_t epoch = partition_.leader_epoch();
+  log.begin_leader_epoch(epoch);
+  return epoch <= 0 ? 0 : log.end_of_epoch(epoch - 1).end_offset;
+}
+
+// The epoch may have begun after batches of the previous leader that could not be written.
+void Replica::on_rolled_back() {
+  if (partition_.leads_) isr_->set_epoch_start(begin_epoch());
+}
+
+void Replica::on_log_replaced() {
+  storage::Log& log = partition_.log();
+  truncating_ = false;
+  write_ends_.clear();
+  leader_high_watermark_ = leader_log_start_ = -1;
+  partition_.last_stable_ = partition_.high_watermark_ = {partition_.high_watermark_.offset, kNoSegmentBase, 0};
+  start_leading();
+  // An unopened log keeps the checkpointed offset, which the next checkpoint must repeat.
+  if (log.offline()) return;
+  const int64_t end = log.written_end().offset;
+  move_high_watermark(std::min(std::max(partition_.high_watermark_.offset, log.log_start_offset()), end));
+  if (partition_.synced_policy() && log.durable_end().offset < end) log.request_sync();
+}
+
+void Replica::adopt() {
+  if (std::exchange(condition_.verified, true)) return;
+  log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
+           partition_.log().directory());
+}
+
+void Replica::note_findings() {
+  const storage::LoadFindings& found = partition_.log().findings();
+  if (found.adopted) adopt();
+  condition_.caught_up = condition_.confirmed = false;
+  if (condition_.caught_up_ms == 0) condition_.caught_up_ms = found.modified_ms;
+  int64_t missing = 0;
+  for (const storage::OffsetRange& gap : found.gaps) missing += gap.end - gap.begin;
+  // A replica that lacked some of the offsets may have those that went missing since.
+  if (missing > condition_.gaps.missing_offsets) condition_.gaps = {.found_ns = shard_.here_.shard.loop().now_ns()};
+  condition_.gaps.missing_offsets = missing;
+}
+
+void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {
+  leader_high_watermark_ = high_watermark;
+  leader_log_start_ = log_start_offset;
+  condition_.confirmed = true;
+  update();
+}
+
+void Replica::begin_truncation(int64_t offset, std::function<void()> done) {
+  CHECK(!partition_.leads_, "only a follower truncates its log");
+  truncating_ = true;
+  watch_disk();
+  truncated_ = std::move(done);
+  for (storage::LogPosition* limit : {&partition_.high_watermark_, &partition_.last_stable_}) {
+    *limit = {std::min(limit->offset, offset), kNoSegmentBase, 0};
+  }
+}
+
+void Replica::end_truncation() {
+  if (partition_.retired()) return;
+  on_log_replaced();
+  Partition::end_all(partition_.resigned_waiters_, proto::ErrorCode::kNotLeaderOrFollower);
+  update();
+  partition_.tell_watches();
+  if (truncated_) std::exchange(truncated_, nullptr)();
+  // The coordinator of an internal partition has not seen the election yet.
+  if (partition_.leads_) shard_.here_.notify_catalog_applied();
+}
+
+void Replica::note_written() {
+  const storage::LogPosition& end = partition_.log().written_end();
+  if (isr_) isr_->on_written(end.offset, shard_.here_.shard.loop().now_ns());
+  const int64_t known = write_ends_.empty() ? partition_.high_watermark_.offset : write_ends_.back().offset;
+  if (end.offset <= known) return;
+  if (write_ends_.size() < kMaxWriteEnds) write_ends_.push_back(end);
+  if (isr_ && proving_offset_ < 0 && partition_.config().compact_policy) {
+    proving_offset_ = end.offset;
+    proving_ms_ = shard_.here_.shard.loop().wall_ms();
+  }
+}
+
+void Replica::note_committed(int64_t own_end) {
+  if (!isr_) {
+    condition_.caught_up = condition_.caught_up || (leader_high_watermark_ >= 0 && own_end >= leader_high_watermark_);
+  } else if (proving_offset_ >= 0 && partition_.high_watermark_.offset >= proving_offset_) {
+    proving_offset_ = -1;
+    condition_.caught_up_ms = proving_ms_;
+  }
+}
+
+void Replica::update() {
+  if (truncating_ || partition_.retired() || partition_.log().failed()) return;
+  note_written();
+  const storage::Log& log = partition_.log();
+  const int64_t own_end = (partition_.synced_policy() ? log.durable_end() : log.written_end()).offset;
+  const int64_t committed =
+      isr_ ? isr_->committed_end(own_end, isr_context(shard_.here_)) : std::min(own_end, leader_high_watermark_);
+  if (committed > partition_.high_watermark_.offset) {
+    condition_.confirmed = true;
+    move_high_watermark(committed);
+    partition_.announce_high_watermark();
+  } else if (!position_known_ && !is_linked()) {
+    // The last lookup has failed, for example for lack of file descriptors.
+    shard_.find_positions(*this);
+    if (position_known_) partition_.tell_watches();
+  }
+  note_committed(own_end);
+  if (!isr_) partition_.raise_log_start(std::min(leader_log_start_, partition_.high_watermark_.offset));
+}
+
+void Replica::move_high_watermark(int64_t offset) {
+  storage::LogPosition& mark = partition_.high_watermark_;
+  auto above = std::ranges::upper_bound(write_ends_, offset, {}, &storage::LogPosition::offset);
+  position_known_ = above != write_ends_.begin() && std::prev(above)->offset == offset;
+  if (position_known_) mark = *std::prev(above);
+  mark.offset = offset;
+  write_ends_.erase(write_ends_.begin(), above);
+  shard_.find_positions(*this);
+}
+
+// This runs as a lookup (cold_read.h). If a read would block, both positions stay at or before the true ones.
+void Replica::find_positions() {
+  if (truncating_ || partition_.retired() || partition_.log().failed()) return;
+  if (!position_known_) {
+    const auto found = partition_.log().position_of(partition_.high_watermark_.offset);
+    if (found) partition_.high_watermark_ = *found;
+    position_known_ = found.has_value();
+  }
+  partition_.find_last_stable();
+}
+
+void ReplicaShard::find_positions(Replica& replica) {
+  {
+    storage::LookupFiles& files = *here_.storage.files;
+    const storage::ReadsAtOnce scope(files, nullptr);
+    replica.find_positions();
+    const auto& missing = scope.missing();
+    if (!missing) return;
+    if (missing->path.empty()) files.give_back(missing->file);
+  }
+  if (replica.is_linked()) return;
+  DiskQueue& queue = queues_[replica.partition_.log().home()];
+  queue.storage = &here_.storage;
+  queue.waiting.push_back(replica);
+  if (!queue.reading) read_for_waiting(queue);
+}
+
+void ReplicaShard::read_for_waiting(DiskQueue& queue) {
+  queue.reading = true;
+  auto resume = [](void* self) { read_for_waiting(*static_cast<DiskQueue*>(self)); };
+  while (!queue.waiting.empty()) {
+    Replica& replica = queue.waiting.front();
+    if (!storage::run_lookup(*queue.storage, queue.cold, &queue, resume, [&] { replica.find_positions(); })) return;
+    queue.waiting.pop_front();
+    replica.partition_.tell_watches();
+  }
+  queue.cold.reset();
+  queue.reading = false;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,124 @@
+// Replica: the part of a Partition that exists only in a cluster. It holds the role and moves the high watermark.
+//
+// The high watermark's offset moves at once. If finding its file position needs the disk, the previous position stays
+// in place meanwhile, so readers briefly see less than is committed.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "broker/replica/partition/isr_state.h"
+#include "broker/replica/partition/partition.h"
+#include "broker/replica/partition/replica_condition.h"
+#include "broker/replica/partition/stall_watch.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+struct BrokerShard;
+
+class Replica : public ListHook<ReplicaShard> {
+ public:
+  Replica(ReplicaShard& shard, Partition& partition) : shard_(shard), partition_(partition) {}
+
+  // Returns null unless the metadata names this broker as the leader.
+  [[nodiscard]] IsrState* isr_state() const { return isr_.get(); }
+  [[nodiscard]] bool leader_throttled() const { return leader_throttled_; }
+  // Returns false while the position of the high watermark is behind its offset.
+  [[nodiscard]] bool position_known() const { return position_known_; }
+  ReplicaCondition& condition() { return condition_; }
+  // Returns whether the reader, which is a follower's id or negative, must not read at this offset, because it would
+  // skip records that another replica may have.
+  [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
+  // Returns how long a copy from the start of a compacted log may pause. Its leader keeps all deletions meanwhile.
+  [[nodiscard]] int64_t max_copy_pause_ms() const;
+  // Returns whether compaction has to keep tombstones and markers, because a follower may have copied what they delete.
+  [[nodiscard]] bool keeps_deletions() const;
+  // Call it after an append, so that a write or sync that never returns is noticed.
+  void watch_disk();
+  // Marks the copy as verified on an operator's request.
+  void adopt();
+  // Advances the high watermark as far as the log and the other replicas allow.
+  void update();
+  // Gives up a leadership that depends on followers, and ignores all further metadata.
+  void stop();
+
+  // A follower appends to Partition::log() directly, and uses the following functions.
+
+  // Adopts the offsets of a response without an error or a diverging epoch, as far as the local log reaches. They stay
+  // in force for the batches that are still to be written or synced.
+  void follow(int64_t high_watermark, int64_t log_start_offset);
+  // Call it if Log::truncating() is true after Log::truncate() or Log::restart_at() with this offset. `done` runs when
+  // the truncation has succeeded. An election in the meantime takes effect then.
+  void begin_truncation(int64_t offset, std::function<void()> done = {});
+  [[nodiscard]] bool truncating() const { return truncating_; }
+
+ private:
+  friend class Partition;
+  friend class ReplicaShard;
+
+  void apply(const TopicInfo& topic, const PartitionInfo& info);
+  void on_log_replaced();
+  void end_truncation();
+  void on_rolled_back();
+  void start_leading();
+  int64_t begin_epoch();
+  void note_written();
+  void note_findings();
+  void note_committed(int64_t own_end);
+  void move_high_watermark(int64_t offset);
+  void find_positions();
+
+  ReplicaShard& shard_;
+  Partition& partition_;
+  std::unique_ptr<IsrState> isr_;
+  std::function<void()> truncated_;
+  int32_t partition_epoch_ = -1;
+  bool leader_throttled_ = false;
+  bool stopped_ = false;
+  bool truncating_ = false;
+  bool position_known_ = true;
+  int64_t leader_high_watermark_ = -1;
+  int64_t leader_log_start_ = -1;
+  // These are the ends of writes above the high watermark. It mostly moves to one of them, which needs no lookup.
+  std::vector<storage::LogPosition> write_ends_;
+  ReplicaCondition condition_;
+  StallWatch::Entry stall_entry_;
+  uint64_t leads_since_ns_ = 0;
+  // The commit of this offset proves that the broker still led when it wrote the offset. It is -1 if there is none.
+  int64_t proving_offset_ = -1;
+  int64_t proving_ms_ = 0;
+};
+
+// The state that the replicas of one shard share. It must outlive them.
+class ReplicaShard {
+ public:
+  explicit ReplicaShard(BrokerShard& here) : here_(here), stalls_(here) {}
+
+ private:
+  friend class Replica;
+
+  // These replicas need one disk. The read does not belong to a replica, which may be deleted at any time.
+  struct DiskQueue {
+    storage::ShardStorage* storage = nullptr;
+    IntrusiveList<Replica, ReplicaShard> waiting;
+    std::unique_ptr<storage::ColdRead> cold;
+    bool reading = false;
+  };
+
+  void find_positions(Replica& replica);
+  static void read_for_waiting(DiskQueue& queue);
+
+  BrokerShard& here_;
+  StallWatch stalls_;
+  std::map<const storage::LogDir*, DiskQueue> queues_;  // A disk that hangs delays only its own replicas.
+};
+
+IsrContext isr_context(const BrokerShard& here);
+// Returns whether the broker is registered, unfenced and not shutting down.
+bool is_active_broker(const BrokerShard& here, int32_t id);
+
+}  // namespace pelton::broker

@@ -1,0 +1,62 @@
+#include "broker/server/main/member_startup.h"
+
+#include <utility>
+
+#include "broker/control/cluster/generations.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/server/main/server.h"
+#include "broker/server/startup/log_startup.h"
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+
+MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool has_threads, void (*give_up)())
+    : server_(server),
+      first_(server.shard(kCatalogShard)),
+      directories_(std::move(directories)),
+      pause_(server.broker_shards_, has_threads) {
+  auto empty = CatalogReplay(first_.shard.count(), server.config()).snapshot();
+  for (auto& here : server.broker_shards_) here->catalog = empty;
+  Membership::Hooks hooks;
+  hooks.prepare = [this](const BrokerRegistration* previous) {
+    Result<Uuid, std::string> incarnation;
+    pause_.during([&] { incarnation = begin_generation(first_.shard.io(), first_.log_dirs, previous); });
+    return incarnation;
+  };
+  hooks.load = [this](const std::shared_ptr<const CatalogSnapshot>& catalog) {
+    Result<void, std::string> outcome;
+    pause_.during([&] { outcome = load(catalog); });
+    return outcome;
+  };
+  hooks.serve = [this] { pause_.during([this] { serve(); }); };
+  hooks.failed = [this, give_up](std::string reason) {
+    log_error("{}: {}", server_.ready() ? "Leaving the cluster" : "Cannot join the cluster", reason);
+    server_.failure_ = std::move(reason);
+    if (give_up != nullptr) give_up();
+  };
+  membership_ = Membership::create(first_, directories_.previous_epoch(first_.log_dirs), std::move(hooks));
+}
+
+// The listeners are bound here, because clients may connect as soon as another broker sees this one unfenced.
+Result<void, std::string> MemberStartup::load(const std::shared_ptr<const CatalogSnapshot>& catalog) {
+  logs_ = Logs::kPartlyLoaded;
+  if (auto claimed = directories_.claim(first_); !claimed) return claimed;
+  for (auto& here : server_.broker_shards_) here->broker_epoch = membership_->status().broker_epoch;
+  auto run = [this](const ShardWork& work) { pause_.on_each_shard(work); };
+  if (auto loaded = load_partitions(server_.broker_shards_, catalog, run); !loaded) return loaded;
+  logs_ = Logs::kLoaded;
+  pause_.on_each_shard(&BrokerShard::notify_catalog_applied);
+  server_.start_maintenance();
+  return server_.bind_listeners();
+}
+
+void MemberStartup::serve() {
+  pause_.on_each_shard([](BrokerShard& here) { here.connections->start(); });
+  server_.ready_ = true;
+}
+
+Status MemberStartup::renew_markers() {
+  return directories_.renew_markers(first_.shard.io().files(), first_.log_dirs, membership_->status().broker_epoch);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,9 @@
+sources = files(
+  'cluster_transaction_channel.cc',
+  'local_transaction_channel.cc',
+  'member_startup.cc',
+  'server.cc',
+  'server_shard.cc',
+  'server_stop.cc',
+  'transaction_recovery.cc',
+)

@@ -1,0 +1,205 @@
+#include "broker/server/main/server.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "broker/control/controller/log_dir_failures.h"
+#include "broker/control/controller/writer.h"
+#include "broker/core/common/descriptors.h"
+#include "broker/core/common/helper_context.h"
+#include "broker/core/config/resources.h"
+#include "broker/core/shard/disk_threads.h"
+#include "broker/monitoring/status/http_listener.h"
+#include "broker/network/listener/listening.h"
+#include "broker/network/listener/tls_watch.h"
+#include "broker/network/net/connection_limits.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/maintenance/background.h"
+#include "broker/replica/maintenance/compactor.h"
+#include "broker/replica/maintenance/disk_space.h"
+#include "broker/server/main/member_startup.h"
+#include "broker/server/main/server_shard.h"
+#include "broker/server/startup/lockout_warnings.h"
+#include "broker/server/startup/log_startup.h"
+#include "reactor/base/log.h"
+#include "storage/dir/log_starts.h"
+#include "storage/log/log_deletion.h"
+#include "storage/log/sync_queue.h"
+
+namespace pelton::broker {
+namespace {
+
+HelperThreads::Options worker_options(const BrokerConfig& config, size_t shards, bool has_threads) {
+  return {.threads = has_threads ? worker_thread_count(config) : 0,
+          .byte_limit = memory_budgets(config, shards).worker_output};
+}
+
+}  // namespace
+
+Server::Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options)
+    : config_(config), mailboxes_(static_cast<ShardId>(ios.size())), stop_(*this) {
+  for (size_t id = 0; id < ios.size(); ++id)
+    shards_.push_back(std::make_unique<Shard>(static_cast<ShardId>(id), *ios[id], mailboxes_,
+                                              options.shuffle));
+}
+
+Server::~Server() = default;
+
+Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& config,
+                                                          const std::vector<Io*>& ios,
+                                                          const Options& options) {
+  std::unique_ptr<Server> server(new Server(config, ios, options));
+  if (auto started = server->start_up(options); !started) return std::unexpected(started.error());
+  return server;
+}
+
+Result<void, std::string> Server::start_up(const Options& options) {
+  auto opened = open_log_dirs(*shards_[kCatalogShard], config_);
+  if (!opened) return std::unexpected(opened.error());
+  log_dirs_ = std::move(opened->directories);
+  config_.cluster_id = log_dirs_->cluster_id();
+  for (auto& shard : shards_)
+    broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, broker_shards_));
+  for (auto& here : broker_shards_) here->storage.syncs->use_journals(opened->journals.options);
+  create_shared_services(options);
+  if (config_.cluster.enabled) {
+    member_ = std::make_unique<MemberStartup>(*this, std::move(opened->member), options.has_threads, options.give_up);
+  } else if (auto loaded = load_single_node(std::move(opened->metadata), options); !loaded) {
+    return loaded;
+  }
+  create_network_services();
+  if (!member_) start_maintenance();
+  return {};
+}
+
+void Server::create_shared_services(const Options& options) {
+  helpers_ = std::make_unique<HelperThreads>(
+      shards_.size(), worker_options(config_, shards_.size(), options.has_threads), &BrokerHelperContext::make);
+  log_dir_failures_ = std::make_unique<LogDirFailures>(broker_shards_, *log_dirs_, options.give_up);
+  for (auto& here : broker_shards_) {
+    here->helpers = helpers_.get();
+    here->log_dir_failures = log_dir_failures_.get();
+  }
+  disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
+  if (options.has_threads) {
+    // With several directories the wait for a reserve is limited, so its jobs must not queue behind compaction.
+    if (log_dirs_->several()) reserve_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), true);
+    disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
+                                              reserve_threads_ ? *reserve_threads_ : *disk_threads_,
+                                              [this](ShardId id) { background_[id]->run_overdue_retention(); });
+    broker_shards_[kCatalogShard]->disk_space = disk_space_.get();
+  }
+  for (auto& here : broker_shards_) here->full_disks = disk_space_.get();
+
+  log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
+  broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
+}
+
+Result<void, std::string> Server::load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options) {
+  auto writer = CatalogWriter::open(*broker_shards_[kCatalogShard], std::move(replayed));
+  if (!writer) return std::unexpected(writer.error());
+  catalog_writer_ = std::move(*writer);
+  broker_shards_[kCatalogShard]->catalog_writer = catalog_writer_.get();
+  broker_shards_[kCatalogShard]->producer_ids = catalog_writer_.get();
+  RunOnShards run = run_before_loops(broker_shards_, options.has_threads);
+  if (auto loaded = load_partitions(broker_shards_, catalog_writer_->snapshot(), run); !loaded) return loaded;
+  for (auto& here : broker_shards_) here->notify_catalog_applied();
+  catalog_writer_->start();
+  return {};
+}
+
+void Server::create_network_services() {
+  DescriptorShares descriptors = share_descriptors(broker_shards_.size());
+  connection_limits_ = std::make_unique<ConnectionLimits>(
+      *broker_shards_[kCatalogShard], broker_shards_.size(), descriptors.connections,
+      std::min(descriptors.waiting, static_cast<size_t>(config_.socket_listen_backlog)));
+  broker_shards_[kCatalogShard]->connection_limits = connection_limits_.get();
+  tls_watch_ = std::make_unique<TlsWatch>(*broker_shards_[kCatalogShard]);
+  broker_shards_[kCatalogShard]->tls_watch = tls_watch_.get();
+  listening_ = std::make_unique<Listening>(*broker_shards_[kCatalogShard]);
+  broker_shards_[kCatalogShard]->listening = listening_.get();
+  broker_shards_[kCatalogShard]->metadata_listeners.push_back(connection_limits_.get());
+  broker_shards_[kCatalogShard]->metadata_listeners.push_back(listening_.get());
+}
+
+void Server::start_maintenance() {
+  for (auto& here : broker_shards_)
+    background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_threads_));
+  for (auto& each : background_) backgrounds_.push_back(each.get());
+  for (auto& each : background_) each->start();
+  CompactionTurns& of_process = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
+  for (const storage::LogDir* directory : log_dirs_->online()) {
+    CompactionTurns& of_disk = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
+    HelperThreads& thread = disk_threads_->of(*directory);
+    for (auto& here : broker_shards_)
+      compactors_.push_back(std::make_unique<Compactor>(*here, *directory, thread, of_disk, of_process));
+  }
+  for (auto& each : compactors_) each->start();
+  if (disk_space_) disk_space_->start();
+}
+
+void Server::use_tls(std::vector<ListenerTlsAtStart> loaded) { tls_at_start_ = std::move(loaded); }
+
+Result<void, std::string> Server::listen() {
+  if (member_) {
+    broker_shards_[kCatalogShard]->membership->join();
+    return {};
+  }
+  if (auto bound = bind_listeners(); !bound) return bound;
+  for (auto& here : broker_shards_) here->connections->start();
+  ready_ = true;
+  return {};
+}
+
+Result<void, std::string> Server::bind_listeners() {
+  // Dynamic configuration may have taken a listener away.
+  std::erase_if(tls_at_start_, [&](const ListenerTlsAtStart& each) {
+    auto found = std::ranges::find(config_.listeners, each.listener, &ListenerConfig::name);
+    return found != config_.listeners.end() && !listening_->is_wanted(*found);
+  });
+  tls_watch_->start(std::move(tls_at_start_));
+  for (auto& each : broker_shards_) tls_watch_->fill(each->tls_contexts);
+  warn_of_lockouts(*broker_shards_[kCatalogShard]);
+  if (auto opened = listening_->start(config_, broker_shards_); !opened) return opened;
+  // Not before: it may take long, and nobody has to wait for it.
+  std::vector<std::string> leftovers;
+  for (storage::LogDir* directory : log_dirs_->online())
+    std::ranges::move(directory->take_leftovers(), std::back_inserter(leftovers));
+  broker_shards_[kCatalogShard]->storage.deletions->delete_leftovers(std::move(leftovers));
+  return {};
+}
+
+Result<void, std::string> Server::listen_metrics(const std::string& version) {
+  if (!config_.metrics_listener) return {};
+  std::vector<BrokerShard*> all;
+  for (auto& here : broker_shards_) all.push_back(here.get());
+  BrokerShard& here = *broker_shards_[kCatalogShard];
+  ProcessFacts facts{.version = version,
+                     .cluster_id = config_.cluster_id,
+                     .node_id = config_.node_id,
+                     .started_ms = here.shard.loop().wall_ms()};
+  metrics_ = std::make_unique<HttpListener>(here, all, facts);
+  auto bound = metrics_->listen(*config_.metrics_listener);
+  if (!bound) {
+    std::string why = fmt::format("cannot listen on {} (pelton.metrics.listener): {}",
+                                  config_.metrics_listener->to_string(), to_string(bound.error()));
+    if (config_.metrics_listener_given) return std::unexpected(why);
+    // Another broker was faster since the port was tried.
+    log_warn("Metrics are not served: {}", why);
+    metrics_.reset();
+    return {};
+  }
+  log_info("Metrics on http://{}/metrics", bound->to_string());
+  if (metrics_->serves_status_page()) log_info("Status page on http://{}/", bound->to_string());
+  return {};
+}
+
+std::vector<Shard*> Server::shards() {
+  std::vector<Shard*> all;
+  for (auto& shard : shards_) all.push_back(shard.get());
+  return all;
+}
+
+void Server::request_stop() { stop_.request(); }
+
+}  // namespace pelton::broker

@@ -1,0 +1,112 @@
+// Server: the broker as a whole: builds the shards over their Ios, brings the catalog and the partitions
+// up, opens the listeners, and takes everything down again in order.
+//
+// Owner: main (or a test, or the simulator); turned by whoever runs the shards' loops. Lifetime: outlives
+// the loops; the Ios outlive it. open() and listen() run before the loops, on one thread (loading
+// partitions takes one thread a shard when the options allow it). A member of a cluster continues its startup on the
+// running loops (member_startup.h).
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/core/config/broker_config.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/server/main/server_stop.h"
+#include "reactor/core/mailbox.h"
+#include "reactor/core/shard.h"
+#include "storage/dir/log_dirs.h"
+
+namespace pelton::broker {
+
+class Background;    // background.h
+class Compactor;     // compactor.h
+struct CompactionTurns;
+class DiskThreads;   // shard/disk_threads.h
+class DiskSpace;     // controller/disk_space.h
+class HttpListener;  // status/http_listener.h
+class Listening;     // listener/listening.h
+class TlsWatch;      // listener/tls_watch.h
+struct ListenerTlsAtStart;
+class LogDirFailures;  // log_dir_failures.h
+class CatalogReplay;   // metadata/replay.h
+class MemberStartup;   // member_startup.h
+
+class Server {
+ public:
+  struct Options {
+    bool has_threads = true;      // simulation has one thread only, and no helpers
+    bool shuffle = false;         // debug order of completions
+    // Starts the process's stop when the metadata log or the membership fails or no log directory is left;
+    // from any thread.
+    void (*give_up)() = nullptr;
+  };
+
+  // One Io for each shard. The error is one sentence for the user.
+  static Result<std::unique_ptr<Server>, std::string> open(const BrokerConfig& config,
+                                                           const std::vector<Io*>& ios,
+                                                           const Options& options);
+  ~Server();
+
+  // The TLS of listeners, as load_tls_at_start() gave it; before listen().
+  void use_tls(std::vector<ListenerTlsAtStart> loaded);
+  // Opens every listener on every shard and accepts from then on. In a cluster it only starts joining.
+  Result<void, std::string> listen();
+  // Returns whether the broker has started to accept clients. Any thread may call it.
+  bool ready() const { return ready_; }
+  // Returns why the broker could not join its cluster or had to leave it, or an empty text. Call it on kCatalogShard or
+  // after the loops have ended.
+  const std::string& failure() const { return failure_; }
+  // Opens the metrics listener, where one is configured.
+  Result<void, std::string> listen_metrics(const std::string& version);
+  std::vector<Shard*> shards();
+  BrokerShard& shard(ShardId id) { return *broker_shards_[id]; }
+  const BrokerConfig& config() const { return config_; }
+  const storage::LogDirs& log_dirs() const { return *log_dirs_; }
+
+  // Starts the orderly stop, from any thread; the loops end by themselves when it is done.
+  void request_stop();
+  // After the loops have ended: everything was written and the clean-shutdown marker too.
+  bool stopped_clean() const { return stop_.clean(); }
+
+ private:
+  Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
+  Result<void, std::string> start_up(const Options& options);
+  void create_shared_services(const Options& options);
+  Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
+  void create_network_services();
+  void start_maintenance();
+  Result<void, std::string> bind_listeners();
+
+  BrokerConfig config_;
+  std::unique_ptr<storage::LogDirs> log_dirs_;
+  Mailboxes mailboxes_;
+  std::vector<std::unique_ptr<Shard>> shards_;
+  std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
+  std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
+  std::unique_ptr<Listening> listening_;  // likewise
+  std::vector<std::unique_ptr<CompactionTurns>> compaction_turns_;  // The first is for the process, the rest per disk.
+  std::vector<std::unique_ptr<Compactor>> compactors_;
+  std::vector<std::unique_ptr<Background>> background_;
+  std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
+  std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk threads, which work in it.
+  std::unique_ptr<HelperThreads> helpers_;
+  std::unique_ptr<DiskThreads> disk_threads_;
+  std::unique_ptr<DiskThreads> reserve_threads_;  // It is null with a single directory.
+  std::unique_ptr<LogDirFailures> log_dir_failures_;
+  std::unique_ptr<storage::LogStarts> log_starts_;
+  std::unique_ptr<CatalogWriter> catalog_writer_;  // It is null in a cluster.
+  std::unique_ptr<MemberStartup> member_;          // It is null on a single node.
+  std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
+  std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
+  std::vector<ListenerTlsAtStart> tls_at_start_;
+  std::atomic<bool> ready_{false};
+  std::string failure_;
+  ServerStop stop_;
+  friend class MemberStartup;
+  friend class ServerStop;
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,13 @@
+// `pelton --check-config`: prints the effective settings, and runs the checks of startup that change nothing.
+//
+// It writes no file, takes no lock and binds no port, so a broker may be running with the same configuration.
+#pragma once
+
+#include "broker/core/config/load_config.h"
+
+namespace pelton::broker {
+
+// Prints the report on stdout. Returns 0, or the exit code with which startup would fail.
+int check_config(const ConfigSources& sources);
+
+}  // namespace pelton::broker

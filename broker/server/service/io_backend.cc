@@ -1,0 +1,47 @@
+#include "broker/server/service/io_backend.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "broker/core/config/resources.h"
+#include "reactor/base/log.h"
+#include "reactor/epoll/epoll_io.h"
+#include "reactor/linux/writeback_pressure.h"
+#include "reactor/uring/uring_io.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint32_t kMinIoBuffers = 8;
+
+template <class Backend, class Options>
+Result<ShardIos, std::string> make_ios_of(const char* name, const BrokerConfig& config) {
+  ShardIos made{.backend = name};
+  const MemoryBudgets budgets = memory_budgets(config, static_cast<size_t>(config.shards));
+  Options options{.force_cache_probe = config.cache_probe == "mincore"};
+  const auto buffers = static_cast<uint32_t>(budgets.io_buffers / options.receive_buffer_size);
+  options.receive_buffers = std::bit_floor(std::max(buffers, kMinIoBuffers));
+  for (int shard = 0; shard < config.shards; ++shard) {
+    auto io = Backend::create(options);
+    if (!io) return std::unexpected(io.error());
+    if (shard == 0) made.features = (*io)->features();
+    made.ios.push_back(std::move(*io));
+  }
+  return made;
+}
+
+}  // namespace
+
+Result<ShardIos, std::string> make_shard_ios(const BrokerConfig& config) {
+  watch_cgroup_dirty_pages(host_limits().memory_stat_path,
+                           memory_budgets(config, static_cast<size_t>(config.shards)).dirty_pages);
+  if (config.io_backend != "epoll") {
+    auto made = make_ios_of<UringIo, UringOptions>("io_uring", config);
+    if (made || config.io_backend == "io_uring") return made;
+    log_warn("Using epoll because {}. To keep epoll without this warning, set pelton.io.backend=epoll", made.error());
+  }
+  return make_ios_of<EpollIo, EpollOptions>("epoll", config);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,9 @@
+sources = files(
+  'check_config.cc',
+  'check_machine.cc',
+  'io_backend.cc',
+  'own_addresses.cc',
+  'start_signals.cc',
+  'supervision.cc',
+  'systemd_notify.cc',
+)

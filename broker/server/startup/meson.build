@@ -1,0 +1,7 @@
+sources = files(
+  'journal_startup.cc',
+  'lockout_warnings.cc',
+  'log_startup.cc',
+  'shard_pause.cc',
+  'takeover.cc',
+)

@@ -1,0 +1,4 @@
+sources = files(
+  'caller.cc',
+  'queries.cc',
+)

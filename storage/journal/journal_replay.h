@@ -1,0 +1,72 @@
+// Replays the commit journals that an earlier process has left, before any log directory is opened.
+//
+// The entries are written into the segments, the segments are synced, and the journals are removed. If the entries of a
+// partition cannot be written, its journals stay with only those entries live. Every load of that partition then tries
+// again, and fails until they are written or the operator accepts the loss.
+//
+// All methods block. The starting thread calls replay(), and afterwards any thread may call finish().
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "reactor/core/file_system.h"
+#include "storage/format/journal_file.h"
+#include "storage/journal/journal_restore.h"
+
+namespace pelton::storage {
+
+class JournalReplay {
+ public:
+  struct Context {
+    std::vector<std::string> log_directories;  // A partition may have been moved to any of them.
+    int64_t kafka_epoch = -1;                  // The epoch of the broker's registration if Apache Kafka wrote it.
+    // It is null in a cluster, which has no metadata yet. Entries are then dropped if their directory is gone.
+    std::function<bool(Uuid topic_id)> topic_exists;
+  };
+  struct Fault {
+    std::string text;
+    SysError cause;
+  };
+
+  // Replays the journals of one log directory. After an error, which is a message for the operator, the directory must
+  // not be used.
+  Result<void, std::string> replay(FileSystem& files, const std::string& directory, const Context& context);
+  // Returns whether some partition still needs finish().
+  bool unfinished() const { return !waiting_.empty(); }
+  // Call before loading the partition in `directory`. Returns the offset that the log must reach, or 0.
+  Result<int64_t, Fault> finish(FileSystem& files, const std::string& directory, Uuid topic_id, bool accept_loss);
+  // Durably drops the postponed entries of the partitions that are removed from this broker. Any thread may call it.
+  Status discard(FileSystem& files, const std::function<bool(Uuid topic_id, const std::string& name)>& is_removed);
+
+ private:
+  struct Partition {
+    Uuid topic_id;
+    std::string name;
+    std::vector<JournaledBatches> entries;
+    int sync_error = 0;  // A failed sync is never retried.
+  };
+  using Partitions = std::map<uint64_t, Partition>;  // The key is journal_key().
+  struct File {
+    std::string path;
+    JournalControl control;  // Its kept logs are all the logs that have live entries in the file.
+    bool damaged = false;
+    uint64_t rounds_end = 0;  // A kept list may be written from here on.
+  };
+  struct Pass;
+
+  static Result<void, std::string> read_journal(Pass& pass, const std::string& path);
+  static bool restore(Pass& pass, Partition& partition);
+  static Status retire(FileSystem& files, File& file, const Partitions& waiting);
+
+  std::mutex mutex_;
+  Partitions waiting_;
+  std::vector<File> files_;  // These journals have entries of waiting partitions.
+};
+
+}  // namespace pelton::storage

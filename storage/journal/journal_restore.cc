@@ -1,0 +1,151 @@
+#include "storage/journal/journal_restore.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "proto/records/batch.h"
+#include "storage/file/batch_reader.h"
+#include "storage/file/open_file.h"
+#include "storage/format/checkpoint.h"
+#include "storage/segment/kept_files.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+namespace {
+
+using RestoreKind = RestoreOutcome::Kind;
+
+Status write_batches(FileSystem& files, FileFd file, Bytes batches, uint64_t position) {
+  const iovec piece{const_cast<uint8_t*>(batches.data()), batches.size()};
+  return files.pwritev(file, &piece, 1, position);
+}
+
+class Restorer {
+ public:
+  Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
+
+  RestoreOutcome run(std::span<const JournaledBatches> entries) {
+    Result<RestoreKind> kind = list_segments();
+    while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
+      kind = restore(entries[outcome_.done]);
+      if (kind == RestoreKind::kRestored) ++outcome_.done;
+    }
+    outcome_.kind = kind.value_or(RestoreKind::kFailed);
+    if (!kind) outcome_.error = kind.error();
+    return std::move(outcome_);
+  }
+
+ private:
+  Result<RestoreKind> list_segments() {
+    const Result<std::vector<DirectoryEntry>> names = files_.list(directory_);
+    if (!names) return std::unexpected(names.error());
+    for (const DirectoryEntry& entry : *names) {
+      const auto base = parse_number<int64_t>(std::string_view(entry.name).substr(0, entry.name.find('.')));
+      if (base && *base >= 0 && entry.name == segment_file_name(*base, kLogSuffix)) segments_.insert(*base);
+    }
+    return RestoreKind::kRestored;
+  }
+
+  Status open_segment(int64_t base) {
+    if (file_ && open_base_ == base) return {};
+    std::string path = directory_ + "/" + segment_file_name(base, kLogSuffix);
+    Result<OpenFile> file = OpenFile::open(files_, path, OpenMode::kReadWrite);
+    if (!file) return std::unexpected(file.error());
+    file_.emplace(std::move(*file));
+    open_base_ = base;
+    walked_ = {base, base, 0};
+    outcome_.paths.push_back({.path = std::move(path)});
+    return {};
+  }
+
+  Result<RestoreKind> restore(const JournaledBatches& entry) {
+    if (segments_.empty()) return RestoreKind::kDamaged;
+    if (entry.next_offset <= *segments_.begin()) return RestoreKind::kRestored;  // It is below the log start.
+    const auto later = segments_.upper_bound(entry.segment_base);
+    if (later != segments_.end() && *later < entry.next_offset) return RestoreKind::kSuperseded;
+    const RestoreKind unconnected = later != segments_.end() ? RestoreKind::kSuperseded : RestoreKind::kDamaged;
+    if (!segments_.contains(entry.segment_base)) return unconnected;
+    if (Status opened = open_segment(entry.segment_base); !opened) return std::unexpected(opened.error());
+    present_.resize(entry.bytes.size());
+    const Result<size_t> got = files_.pread(file_->fd(), present_, entry.position);
+    if (!got) return std::unexpected(got.error());
+    present_.resize(*got);
+    if (present_ != entry.bytes) {
+      const Result<RestoreKind> checked = check_place(entry, unconnected);
+      if (checked != RestoreKind::kRestored) return checked;
+    }
+    // Equal bytes are written too. After a failed sync they may be in pages that are clean but not on the disk.
+    const Status wrote = write_batches(files_, file_->fd(), entry.bytes, entry.position);
+    if (!wrote) return std::unexpected(wrote.error());
+    return RestoreKind::kRestored;
+  }
+
+  // Checks that the batches before the entry lead to it, and that no other valid batch is in its place.
+  Result<RestoreKind> check_place(const JournaledBatches& entry, RestoreKind unconnected) {
+    const Result<uint64_t> size = files_.size(file_->fd());
+    if (!size) return std::unexpected(size.error());
+    if (walked_.position > entry.position) walked_ = {open_base_, open_base_, 0};
+    HeaderReader headers(files_, file_->fd(), walked_.position, *size);
+    while (walked_.position < entry.position) {
+      const ReadStep step = headers.next();
+      if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+      if (step != ReadStep::kBatch) return step == ReadStep::kEnd ? unconnected : RestoreKind::kDamaged;
+      walked_ = {headers.header().next_offset(), open_base_, headers.position() + headers.size()};
+    }
+    if (walked_.position != entry.position || walked_.offset != entry.base_offset) return unconnected;
+    const Bytes bytes(entry.bytes);
+    for (size_t at = 0; at < bytes.size(); at += proto::BatchView(bytes.subspan(at)).size()) {
+      const proto::BatchView batch(bytes.subspan(at));
+      const bool present =
+          at + batch.size() <= present_.size() &&
+          std::ranges::equal(Bytes(present_).subspan(at, batch.size()), bytes.subspan(at, batch.size()));
+      if (present) continue;
+      const Result<bool> other = holds_other_batch(batch, entry.position + at, *size);
+      if (!other) return std::unexpected(other.error());
+      if (*other) return RestoreKind::kSuperseded;
+      outcome_.missing_bytes += batch.size();
+    }
+    return RestoreKind::kRestored;
+  }
+
+  // A batch with the same CRC is this batch with damage in the fields that the CRC does not cover.
+  Result<bool> holds_other_batch(const proto::BatchView& batch, uint64_t position, uint64_t size) {
+    BatchReader reader(files_, file_->fd(), position, size, proto::kBatchHeaderSize);
+    const ReadStep step = reader.next();
+    if (step == ReadStep::kFailed) return std::unexpected(reader.error());
+    if (step != ReadStep::kBatch) return false;
+    const proto::BatchView found(reader.batch());
+    return found.crc() != batch.crc() && found.crc() == found.computed_crc();
+  }
+
+  FileSystem& files_;
+  const std::string& directory_;
+  RestoreOutcome outcome_;
+  std::set<int64_t> segments_;
+  std::optional<OpenFile> file_;
+  int64_t open_base_ = 0;
+  LogPosition walked_;            // The batch headers of the open segment have been followed up to here.
+  std::vector<uint8_t> present_;  // This is what the segment has in the place of the current entry.
+};
+
+}  // namespace
+
+RestoreOutcome restore_entries(FileSystem& files, const std::string& directory,
+                               std::span<const JournaledBatches> entries) {
+  return Restorer(files, directory).run(entries);
+}
+
+Result<std::string> keep_entries(FileSystem& files, const std::string& directory,
+                                 std::span<const JournaledBatches> entries) {
+  std::string batches;
+  for (const JournaledBatches& entry : entries) batches += as_text(entry.bytes);
+  std::string path = directory + "/" + segment_file_name(entries.front().base_offset, ".journal") + kCutSuffix;
+  if (Status kept = write_file_atomically(files, path, batches); !kept) return std::unexpected(kept.error());
+  return path;
+}
+
+}  // namespace pelton::storage
