@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "broker/api/dispatch/dispatch.h"
 #include "broker/api/services/handlers.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/config/log_dir_paths.h"

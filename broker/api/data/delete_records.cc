@@ -9,7 +9,6 @@
 #include <set>
 #include <utility>
 
-#include "broker/api/dispatch/dispatch.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/answer_limit.h"

@@ -4,7 +4,6 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "broker/api/dispatch/dispatch.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/helper_turn.h"
