@@ -8,6 +8,7 @@
 
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_walk.h"
@@ -152,7 +153,7 @@ class DescribeWalk final : public group::GroupWalk {
  private:
   Step visit(BrokerShard& here, Item& item) override {
     DescribedGroup& described = groups_[item.index()];
-    auto found = here.groups->find_loaded(described.group_id);
+    auto found = here.services->groups.find_loaded(described.group_id);
     if (found.error != ErrorCode::kNone || full_) {
       set_error(described, full_ ? ErrorCode::kInvalidRequest : found.error);
       return Step::kDone;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/group/client_host.h"
 #include "broker/coordinator/group/group_lookup.h"
@@ -58,7 +59,7 @@ struct PendingHeartbeat final : coordinator::Continuation {
 
 void run_on_coordinator(BrokerShard& here, Request& request) {
   auto& pending = *static_cast<PendingHeartbeat*>(request.state);
-  auto found = here.groups->find_loaded(pending.body.group_id);
+  auto found = here.services->groups.find_loaded(pending.body.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   consumer_group::Client client{
       .id = request.client_id(), .host = pending.client_host, .make_topic_filter = [&request] {

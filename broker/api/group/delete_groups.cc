@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_walk.h"
 #include "broker/core/common/answer_limit.h"
@@ -32,7 +33,7 @@ class Deleting final : public group::GroupWalk {
  private:
   Step visit(BrokerShard& here, Item& item) override {
     Result& result = results[item.index()];
-    auto found = here.groups->find(result.group_id);
+    auto found = here.services->groups.find(result.group_id);
     ErrorCode error = found.error;
     if (error == ErrorCode::kNone) error = found.coordinator->delete_group(result.group_id);
     result.error_code = proto::wire(error);

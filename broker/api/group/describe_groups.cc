@@ -6,6 +6,7 @@
 
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_walk.h"
 #include "broker/core/common/answer_limit.h"
@@ -94,7 +95,7 @@ class Describing final : public group::GroupWalk {
  private:
   Step visit(BrokerShard& here, Item& item) override {
     DescribedGroup& answer = answers[item.index()];
-    auto found = here.groups->find_loaded(answer.group_id);
+    auto found = here.services->groups.find_loaded(answer.group_id);
     if (found.error != ErrorCode::kNone) {
       answer.error_code = proto::wire(found.error);
       return Step::kDone;

@@ -3,6 +3,7 @@
 #include "proto/messages/heartbeat.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/request/request.h"
@@ -24,7 +25,7 @@ void respond(Request& request, ErrorCode error) {
 
 void beat(BrokerShard& here, Request& request) {
   auto& asked = *static_cast<HeartbeatRequest*>(request.state);
-  auto found = here.groups->find_loaded(asked.group_id);
+  auto found = here.services->groups.find_loaded(asked.group_id);
   // While the group loads no session can run out: the member may go on.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress)
     return respond(request, ErrorCode::kNone);

@@ -3,6 +3,7 @@
 #include "proto/messages/join_group.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/client_host.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
@@ -36,7 +37,7 @@ void respond_error(Request& request, ErrorCode error, std::string_view member_id
 
 void join(BrokerShard& here, Request& request) {
   auto& joining = *static_cast<Joining*>(request.state);
-  auto found = here.groups->find(joining.asked.group_id);
+  auto found = here.services->groups.find(joining.asked.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   group::JoinContext context{.version = request.version(),
                              .client_id = request.client_id(),

@@ -3,6 +3,7 @@
 #include "proto/messages/leave_group.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/common/answer_limit.h"
@@ -45,7 +46,7 @@ struct Leaving final : coordinator::Continuation {
 
 void leave(BrokerShard& here, Request& request) {
   auto& leaving = *static_cast<Leaving*>(request.state);
-  auto found = here.groups->find(leaving.asked.group_id);
+  auto found = here.services->groups.find(leaving.asked.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   leaving.answers =
       request.arena().array<LeaveGroupResponse::MemberResponse>(leaving.asked.members.size());

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/core/request/request.h"
@@ -92,7 +93,7 @@ void respond(Request& request, Listing& listing) {
 bool list_some(BrokerShard& here, Request& request, Listing& listing) {
   size_t left = kGroupsPerTurn;
   while (left > 0 && listing.error == ErrorCode::kNone) {
-    auto listed = here.groups->list_from(listing.partition);
+    auto listed = here.services->groups.list_from(listing.partition);
     if (listed.index < 0) return true;
     // A group that is missing from the list would look deleted: better no list.
     if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;

@@ -4,6 +4,7 @@
 
 #include "broker/api/group/offset_commit_state.h"
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/security/auth/authorize.h"
@@ -25,7 +26,7 @@ struct Committing final : OffsetCommitState<OffsetCommitRequest, proto::OffsetCo
 void commit(BrokerShard& here, Request& request) {
   auto& committing = *static_cast<Committing*>(request.state);
   const OffsetCommitRequest& decoded = committing.decoded();
-  auto found = here.groups->find(decoded.group_id);
+  auto found = here.services->groups.find(decoded.group_id);
   if (found.error != ErrorCode::kNone) return committing.done(found.error);
   group::OffsetCommit commit{.version = request.version(),
                              .group_id = decoded.group_id,

@@ -3,6 +3,7 @@
 #include "proto/messages/offset_delete.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/common/answer_limit.h"
@@ -46,7 +47,7 @@ struct Deleting final : coordinator::Continuation {
 
 void delete_offsets(BrokerShard& here, Request& request) {
   auto& deleting = *static_cast<Deleting*>(request.state);
-  auto found = here.groups->find(deleting.asked.group_id);
+  auto found = here.services->groups.find(deleting.asked.group_id);
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
   ErrorCode error = found.coordinator->delete_offsets(deleting.asked.group_id, deleting.accepted);
   if (error != ErrorCode::kNone) return respond_error(request, error);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_walk.h"
 #include "broker/core/common/answer_limit.h"
@@ -210,7 +211,7 @@ ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic&
 
 Fetching::Step Fetching::visit(BrokerShard& here, Item& item) {
   ResponseGroup& answer = answers[item.index()];
-  auto found = here.groups->find_loaded(answer.group_id);
+  auto found = here.services->groups.find_loaded(answer.group_id);
   ErrorCode error = found.error;
   if (error == ErrorCode::kNone) {
     const RequestGroup& requested = asked.groups[item.index()];

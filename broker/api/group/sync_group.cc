@@ -3,6 +3,7 @@
 #include "proto/messages/sync_group.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/request/request.h"
@@ -35,7 +36,7 @@ void respond_error(Request& request, ErrorCode error) {
 
 void sync(BrokerShard& here, Request& request) {
   auto& syncing = *static_cast<Syncing*>(request.state);
-  auto found = here.groups->find(syncing.asked.group_id);
+  auto found = here.services->groups.find(syncing.asked.group_id);
   // Java consumers end when they hear here that it loads; told to rejoin they hear it from JoinGroup, and wait.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress) found.error = ErrorCode::kRebalanceInProgress;
   if (found.error != ErrorCode::kNone) return respond_error(request, found.error);

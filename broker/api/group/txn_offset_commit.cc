@@ -4,6 +4,7 @@
 
 #include "broker/api/group/offset_commit_state.h"
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/security/auth/authorize.h"
@@ -46,7 +47,7 @@ struct Committing final : OffsetCommitState<TxnOffsetCommitRequest, proto::TxnOf
 
 ErrorCode commit(BrokerShard& here, Committing& committing) {
   const TxnOffsetCommitRequest& decoded = committing.decoded();
-  auto found = here.groups->find(decoded.group_id);
+  auto found = here.services->groups.find(decoded.group_id);
   if (found.error != ErrorCode::kNone) return found.error;
   group::OffsetCommit commit{.version = committing.request().version(),
                              .group_id = decoded.group_id,
@@ -61,11 +62,11 @@ ErrorCode commit(BrokerShard& here, Committing& committing) {
 void verify(BrokerShard& here, Request& request) {
   using Mode = group::OffsetVerifier::Mode;
   auto& committing = *static_cast<Committing*>(request.state);
-  auto found = here.groups->find(committing.decoded().group_id);
+  auto found = here.services->groups.find(committing.decoded().group_id);
   if (found.error != ErrorCode::kNone) return committing.done(found.error);
   Mode mode = here.config.transactions.verify_partitions ? Mode::kVerify : Mode::kSkip;
   if (request.version() >= kImplicitAddFrom) mode = Mode::kAdd;
-  found.coordinator->verifier().verify(*here.transaction_channel, committing.decoded().transactional_id,
+  found.coordinator->verifier().verify(here.services->transaction_channel, committing.decoded().transactional_id,
                                        committing.producer(), mode, [&here, &committing](ErrorCode error) {
                                          if (error == ErrorCode::kNone) error = commit(here, committing);
                                          if (error != ErrorCode::kNone) committing.done(error);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
@@ -39,8 +40,8 @@ void add(BrokerShard& here, Request& request) {
   const auto& body = *static_cast<AddOffsetsToTxnRequest*>(request.state);
   transaction::AddCall call{.producer = {body.producer_id.value, body.producer_epoch}};
   call.partitions.push_back({std::string(kOffsetsTopic), offsets_partition_of(here, body.group_id)});
-  here.transactions->submit(body.transactional_id, std::move(call),
-                            [&request](ErrorCode error, coordinator::Producer) { respond(request, error); });
+  here.services->transactions.submit(body.transactional_id, std::move(call),
+                                     [&request](ErrorCode error, coordinator::Producer) { respond(request, error); });
 }
 
 }  // namespace

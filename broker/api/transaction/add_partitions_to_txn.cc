@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/common/answer_limit.h"
@@ -130,7 +131,7 @@ void verify(transaction::TransactionCoordinator& owner, Slot& slot, Producer pro
 
 void on_coordinator(BrokerShard& here, Slot& slot) {
   const Transaction& wanted = *slot.wanted;
-  auto found = here.transactions->find(wanted.transactional_id);
+  auto found = here.services->transactions.find(wanted.transactional_id);
   if (found.error != ErrorCode::kNone) return finish_transaction(slot, found.error);
   Producer producer{wanted.producer_id.value, wanted.producer_epoch};
   if (wanted.verify_only) return verify(*found.coordinator, slot, producer);

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/metadata/well_known.h"
@@ -78,7 +79,7 @@ void finish_id(BrokerShard& here, Request& request, ErrorCode error) {
 void on_coordinator(BrokerShard& here, Request& request) {
   Progress& progress = progress_of(request);
   Description& description = progress.descriptions[progress.at];
-  auto found = here.transactions->find(description.transactional_id);
+  auto found = here.services->transactions.find(description.transactional_id);
   if (found.error != ErrorCode::kNone) return finish_id(here, request, found.error);
   // The client may have sent a change directly before this request, and must then see it.
   if (!progress.has_waited && found.coordinator->is_about_to_change(description.transactional_id)) {

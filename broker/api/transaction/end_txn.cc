@@ -3,6 +3,7 @@
 #include "proto/messages/end_txn.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/metadata/well_known.h"
@@ -35,8 +36,9 @@ void end(BrokerShard& here, Request& request) {
   const auto& body = *static_cast<EndTxnRequest*>(request.state);
   transaction::EndCall call{.producer = {body.producer_id.value, body.producer_epoch}, .commit = body.committed};
   if (request.version() >= kEpochBumpFrom) call.client_version = transaction::kEpochBumpVersion;
-  here.transactions->submit(body.transactional_id, call,
-                            [&request](ErrorCode error, Producer producer) { respond(request, error, producer); });
+  here.services->transactions.submit(body.transactional_id, call, [&request](ErrorCode error, Producer producer) {
+    respond(request, error, producer);
+  });
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include "proto/messages/init_producer_id.h"
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/metadata/well_known.h"
@@ -51,7 +52,7 @@ void init_on_coordinator(BrokerShard& here, Request& request) {
   transaction::InitCall call{.timeout_ms = body.transaction_timeout_ms};
   if (body.producer_id.value != transaction::kNoProducerId)
     call.expected = Producer{body.producer_id.value, body.producer_epoch};
-  here.transactions->submit(*body.transactional_id, call,
+  here.services->transactions.submit(*body.transactional_id, call,
                             [&request](ErrorCode error, Producer producer) { respond(request, error, producer); });
 }
 

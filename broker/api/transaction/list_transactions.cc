@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -122,13 +123,13 @@ void match_slice(BrokerShard& here, Request& request) {
     if (!listing_of(request).slice->compiled->ok()) return respond(request, ErrorCode::kInvalidRegularExpression);
     append_slice(here, request);
   };
-  if (!here.transactions->environment().offload([slice] { slice->match(); }, matched))
+  if (!here.services->transactions.environment().offload([slice] { slice->match(); }, matched))
     respond(request, ErrorCode::kCoordinatorLoadInProgress);
 }
 
 void read_slice(BrokerShard& here, Request& request) {
   Listing& listing = listing_of(request);
-  auto found = here.transactions->list_from(listing.partition);
+  auto found = here.services->transactions.list_from(listing.partition);
   if (found.index < 0) {
     // On a direct listener each shard is a broker, and the client queries them all.
     if (request.connection().direct() || ++listing.shard == here.shard.count())
@@ -138,7 +139,7 @@ void read_slice(BrokerShard& here, Request& request) {
   }
   // A missing id would make its open transactions look as if they were hanging.
   if (found.error != ErrorCode::kNone) return respond(request, ErrorCode::kCoordinatorLoadInProgress);
-  int64_t now_ms = here.transactions->environment().wall_ms();
+  int64_t now_ms = here.services->transactions.environment().wall_ms();
   size_t bytes = 0;
   auto visit = [&](std::string_view id, const TransactionMetadata& metadata) {
     if (bytes >= kSliceBytes) return false;

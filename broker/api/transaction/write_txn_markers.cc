@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -106,7 +107,7 @@ void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersR
   result.topics = topics;
   if (partitions.empty()) return;
   ++state.pending;
-  here.transaction_channel->serve_markers(
+  here.services->transaction_channel.serve_markers(
       {.producer_id = marker.producer_id.value,
        .producer_epoch = marker.producer_epoch,
        .coordinator_epoch = marker.coordinator_epoch,

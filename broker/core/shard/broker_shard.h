@@ -37,6 +37,7 @@ class LogStarts;           // log_starts.h
 namespace pelton::broker {
 
 // Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
+struct Services;         // api/services/services.h
 class AuditLog;          // auth/audit_log.h
 class Authorizer;        // auth/authorizer.h
 class CatalogWriter;     // controller/writer.h
@@ -102,6 +103,7 @@ struct BrokerShard {
   std::shared_ptr<const CatalogSnapshot> catalog;
   KeptMetadata kept_metadata;  // of that one
   PartitionSet* partitions = nullptr;
+  const Services* services = nullptr;
   UnopenedLogs* unopened_logs = nullptr;  // It is null when no log of this shard is unopened.
   FetchSessions* sessions = nullptr;
   ProduceShard* produce = nullptr;

@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/resources.h"
@@ -53,13 +54,13 @@ void ShardSampler::begin(BrokerShard& here) {
   if (here.tls_watch != nullptr) sample_.tls_listeners = here.tls_watch->facts();
   sample_.buffer_bytes_used = here.connections->buffer_bytes();
   sample_.buffer_bytes_limit = here.connections->buffer_limit_bytes();
-  const MemoryGauge& group_memory = here.groups->memory();
+  const MemoryGauge& group_memory = here.services->groups.memory();
   sample_.group_memory_used = group_memory.used();
   sample_.group_memory_limit = group_memory.limit();
   sample_.group_requests_turned_away = group_memory.turned_away();
   if (here.transactions != nullptr) {
-    const MemoryGauge& memory = here.transactions->memory();
-    sample_.transactions = here.transactions->counters();
+    const MemoryGauge& memory = here.services->transactions.memory();
+    sample_.transactions = here.services->transactions.counters();
     sample_.transaction_memory_used = memory.used();
     sample_.transaction_memory_limit = memory.limit();
     sample_.transaction_requests_rejected = memory.turned_away();
@@ -116,7 +117,7 @@ bool ShardSampler::take_topics(BrokerShard& here) {
 
 bool ShardSampler::take_transactions(BrokerShard& here) {
   if (sample_.transactions.open == 0 || transaction_coordinator_ < 0) return true;
-  auto found = here.transactions->list_from(transaction_coordinator_);
+  auto found = here.services->transactions.list_from(transaction_coordinator_);
   if (found.index != std::exchange(transaction_coordinator_, found.index)) next_transactional_id_.clear();
   if (found.index < 0) return true;
   const int64_t now_ms = here.shard.loop().wall_ms();
@@ -162,7 +163,7 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
 }
 
 bool ShardSampler::take_offsets(BrokerShard& here) {
-  group::GroupShard::Listed listed = here.groups->list_from(coordinator_);
+  group::GroupShard::Listed listed = here.services->groups.list_from(coordinator_);
   if (listed.index < 0) return true;
   auto take = [&](const group::Group& each) {
     ++sample_.groups;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/embedded_protocol.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/monitoring/status/group_reading.h"
@@ -25,7 +26,7 @@ class OneGroupQuery : public Query {
     if (id_.abbreviated() || !place || place->shard != here.shard.id()) return true;
     const int32_t leader = catalog_->find(place->topic_id)->partition(place->partition)->leader;
     if (here.config.cluster.enabled && leader >= 0 && leader != here.config.node_id) elsewhere_ = leader;
-    group::GroupCoordinator* coordinator = here.groups->find_loaded(id_.name()).coordinator;
+    group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id_.name()).coordinator;
     unavailable_ = coordinator == nullptr;
     const std::optional<group::Group> found = unavailable_ ? std::nullopt : coordinator->find_group(id_.name());
     status_.reset();

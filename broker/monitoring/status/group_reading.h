@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/monitoring/status/query.h"
 
@@ -21,7 +22,7 @@ class CoordinatorWalk {
   template <class Step>
   bool advance(BrokerShard& here, Slice& slice, const Step& step) {
     while (slice.has_room()) {
-      const group::GroupShard::Listed listed = here.groups->list_from(index_);
+      const group::GroupShard::Listed listed = here.services->groups.list_from(index_);
       if (listed.index < 0) {
         index_ = 0;
         return true;

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/monitoring/status/group_reading.h"
 #include "broker/monitoring/status/json.h"
 
@@ -113,7 +114,7 @@ class GroupsQuery final : public Query {
       const auto& [id, row] = rows_[row_];
       if (row.shard != here.shard.id()) continue;
       if (!slice.has_room()) return false;
-      const group::GroupCoordinator* coordinator = here.groups->find_loaded(id).coordinator;
+      const group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator;
       if (coordinator == nullptr) continue;
       if (!offsets_.copy(coordinator->offsets().find(id), *catalog_, row_, SIZE_MAX, position_, slice)) return false;
       slice.spend_on_text(2 * id.size());

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/config/resources.h"
 #include "broker/monitoring/status/json.h"
@@ -220,7 +221,7 @@ class OverviewQuery final : public Query {
                                          "from clients.",
                                          here.shard.id()));
     }
-    const MemoryGauge& groups = here.groups->memory();
+    const MemoryGauge& groups = here.services->groups.memory();
     if (nearly_exhausted(groups.used(), groups.limit())) {
       warn("group_memory", fmt::format("Shard {} uses over 90% of its group memory. At the limit, it rejects new "
                                        "members and offsets.",

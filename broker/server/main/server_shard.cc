@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/api/dispatch/dispatch.h"
+#include "broker/api/services/services.h"
 #include "broker/control/forward/forwarder.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
@@ -91,6 +92,8 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
   transactions_ = std::make_unique<transaction::TransactionShard>(*this);
   transactions = transactions_.get();
   metadata_listeners.push_back(transactions);
+  services_ = std::make_unique<Services>(*groups_, *transactions_, *channel_);
+  services = services_.get();
   if (cluster_channel != nullptr) {
     // It calls back into the coordinators, so it follows them.
     metadata_listeners.push_back(cluster_channel);

@@ -44,6 +44,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<transaction::TransactionShard> transactions_;
   std::unique_ptr<TransactionRecovery> recovery_;
   std::unique_ptr<ConnectionSet> connections_;
+  std::unique_ptr<Services> services_;
 };
 
 }  // namespace pelton::broker
