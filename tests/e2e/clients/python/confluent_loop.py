@@ -1,4 +1,4 @@
-"""The consume-transform-produce loop that cases/exactly_once.py describes, with librdkafka.
+"""The consume-transform-produce loop that cases/coordinator/exactly_once.py describes, with librdkafka.
 
 usage: confluent_loop.py BOOTSTRAP PROTOCOL NAME"""
 

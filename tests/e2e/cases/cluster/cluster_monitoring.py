@@ -1,0 +1,139 @@
+"""The metrics, the readiness probe and the status page of brokers in a cluster."""
+
+import contextlib
+
+from tests.e2e.case import Skip, case, expect, expect_equal
+from tests.e2e.cases.monitoring.monitoring_files import check_cluster_queries
+from tests.e2e.cases.monitoring.status_page import Page
+from tests.support import browser, metrics, processes, status
+from tests.support.cluster import own_cluster, shared_cluster
+
+
+def _await(cluster, look, wanted, what):
+    cluster.until(look, lambda seen: seen == wanted, f"{what} to be {wanted}")
+
+
+def _await_metric(cluster, node, name, wanted, **labels):
+    _await(cluster, lambda: metrics.value(node, name, **labels), wanted, f"{name} {labels} of {node.name}")
+
+
+def _sum(pages, name, **labels):
+    return sum(value for page in pages for value in metrics.select(page, name, **labels).values())
+
+
+def _rows(node, route, *fields, **parameters):
+    return [tuple(item[field] for field in fields) for item in status.items(node, route, 1, **parameters)]
+
+
+def _warnings(node):
+    return {warning["code"] for warning in status.get(node, "overview")["warnings"]} - {"disk_low"}
+
+
+@case(brokers=("pelton",))
+def healthy(context):
+    """Sums over the brokers count nothing twice, and the dashboard's and alerts' cluster queries find their series."""
+    cluster = shared_cluster(context)
+    node = cluster.coordinator("watchers")
+    second, third = (each for each in cluster.brokers if each != node.id)
+    cluster.create_topic("watched", [[node.id, second], [second, node.id], [third, second]])
+    for partition in range(3):
+        cluster.produce("watched", [b"v"] * 10, partition)
+    with node.connect() as connection:
+        status.commit(connection, "watchers", "watched", {0: 1, 1: 2, 2: 3})
+    _await(cluster, lambda: _rows(node, "offsets", "lag", group="watchers"), [(9,), (8,), (None,)], "the group's lag")
+    pages = [metrics.page(each) for each in cluster.brokers.values()]
+    for name, wanted in {
+        "kafka_topic_partitions": 3,
+        "kafka_topic_in_records_total": 30,
+        "kafka_topic_out_bytes_total": 0,
+        "kafka_topic_partition_current_offset": 30,
+        "kafka_consumergroup_lag": 17,
+    }.items():
+        expect_equal(_sum(pages, name, topic="watched"), wanted, f"the sum of {name}")
+    expect_equal(_sum(pages, "kafka_topics"), len(cluster.metadata()["Topics"]), "topics")
+    for direction in ("in", "out"):
+        expect(metrics.value(node, f"kafka_replication_{direction}_bytes_total") > 0, f"no bytes {direction}")
+    brokers = [(each, "active", f"rack-{each}", each == node.id) for each in cluster.brokers]
+    expect_equal(_rows(node, "brokers", "id", "state", "rack", "self"), brokers, "brokers")
+    partitions = [(node.id, "online"), (second, "online"), (third, "remote")]
+    expect_equal(_rows(node, "partitions", "leader", "state", topic="watched"), partitions, "partitions")
+    expect_equal(_rows(node, "topics", "offline_partitions", filter="watched"), [(0,)], "offline partitions")
+    elsewhere = status.call(cluster.brokers[second], "members", group="watchers")
+    expect_equal(elsewhere, (404, {"error": f"broker {node.id} coordinates this group"}), "a group of another broker")
+    expect_equal(status.request(node, "/ready")[0], 200, "readiness")
+    check_cluster_queries(metrics.text(node))
+
+
+def _lose_a_broker(context):
+    """Returns a cluster whose broker 3 has been fenced and lacks 7 records of broker 1."""
+    cluster = own_cluster(context, start=False, session_ms=8000)
+    cluster.brokers[2].overrides["broker.rack"] = "<b>rack</b>"
+    cluster.start().create_topic("orders", [[1, 2, 3], [2, 1, 3], [3, 1, 2]], {"min.insync.replicas": 1})
+    for partition, replicas in ((1, [2, 1]), (2, [3])):
+        cluster.reassign("orders", replicas, partition)
+        cluster.await_replicas("orders", replicas, partition)
+    cluster.create_topic("payments", [[1, 3]], {"min.insync.replicas": 2})
+    for topic in ("orders", "payments"):
+        cluster.produce(topic, [b"v"])
+    cluster.brokers[3].kill9()
+    cluster.await_isr("orders", {1, 2})
+    cluster.produce("orders", [b"v"] * 7)
+    return cluster
+
+
+@case(long=True, brokers=("pelton",))
+def degraded(context):
+    """A lost broker and a lost controller show in the metrics, the routes and the probe, and so does their return."""
+    cluster = _lose_a_broker(context)
+    node, lost = cluster.brokers[1], cluster.brokers[3]
+    symptoms = [
+        ("kafka_cluster_brokers", {"state": "fenced"}, 1),
+        ("kafka_cluster_offline_partitions", {}, 1),
+        ("kafka_under_replicated_partitions", {}, 2),
+        ("kafka_under_min_isr_partitions", {}, 1),
+        ("kafka_replica_lag_records", {"replica": "3"}, 7),
+    ]
+    for name, labels, wanted in symptoms:
+        _await_metric(cluster, node, name, wanted, **labels)
+    expect_equal(metrics.select(metrics.page(node), "kafka_replica_lag_seconds", replica="3"), {}, "outside the ISR")
+    codes = {"brokers_fenced", "partitions_leaderless", "under_min_isr", "under_replicated"}
+    _await(cluster, lambda: _warnings(node), codes, "the warnings")
+    partitions = [("orders", 0, 1), ("orders", 2, None), ("payments", 0, 1)]
+    expect_equal(_rows(node, "under_replicated", "topic", "partition", "leader"), partitions, "partitions")
+    expect_equal(_rows(node, "brokers", "leaders", "lag_records"), [(2, None), (1, 0), (0, 7)], "brokers")
+    cluster.controllers[0].kill9()
+    cluster.brokers[2].pause()
+    cluster.produce("orders", [b"v"], acks=1)
+    cluster.until(lambda: metrics.value(node, "kafka_replica_lag_seconds", replica="2"), bool, "lag in time")
+    cluster.brokers[2].resume()
+    lost.launch()
+    _await(cluster, lambda: status.request(lost, "/ready")[::2], (503, b"starting\n"), "the readiness of a new broker")
+    expect_equal((status.request(lost, "/health")[0], _warnings(lost)), (200, {"joining"}), "a broker that is joining")
+    _await_metric(cluster, lost, "kafka_broker_state", 1, state="starting")
+    _await(cluster, lambda: _warnings(node), codes | {"controller_unreachable"}, "the warnings")
+    expect_equal(status.request(node, "/ready")[0], 200, "readiness without a controller")
+    cluster.controllers[0].start()
+    _await(cluster, lambda: status.request(lost, "/ready")[0], 200, "readiness")
+    for name, labels, _ in symptoms:
+        _await_metric(cluster, node, name, 0, **labels)
+    _await_metric(cluster, node, "kafka_isr_expands_total", 2)
+    _await(cluster, lambda: _warnings(node), set(), "the warnings")
+
+
+@case(long=True, brokers=("pelton",))
+def in_a_browser(context):
+    """The views of a cluster have their content and fit, and a rack's name stays text."""
+    if not browser.program():
+        raise Skip("chromium is not installed")
+    node = _lose_a_broker(context).brokers[1]
+    with contextlib.closing(browser.Browser(context.folder("browser"))) as tab:
+        page = Page(tab)
+        tab.call("Page.navigate", url=f"http://{processes.LOOPBACK}:{metrics.port(node)}/")
+        page.check("cluster-overview", "of 3 registered")
+        page.click("Cluster")
+        page.check("cluster", "<b>rack</b>", "fenced", "payments")
+        page.click("orders")
+        page.check("cluster-partitions", "In sync", "remote")
+        page.click("Topics")
+        page.check("cluster-topics", "1 under-replicated", "1 without a leader")
+        expect_equal(tab.errors, [], "errors in the console")
