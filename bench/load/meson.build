@@ -5,7 +5,6 @@ load_sources = {
   'sockets' : files(
     'client/endpoint.cc',
     'client/latency_histogram.cc',
-    'client/options.cc',
     'client/sockets.cc',
     'client/stream.cc',
   ),
@@ -38,7 +37,16 @@ foreach name, sources : load_sources
     ),
   }
 endforeach
-load_sockets_dep = declare_dependency(link_with : load_libs['sockets'], dependencies : reactor_dep)
+# CLI11 is slow to optimize, and it runs only at startup.
+load_options_lib = static_library(
+  'load_options',
+  'client/options.cc',
+  dependencies : [base_dep, dependency('CLI11')],
+  override_options : ['optimization=0'],
+  implicit_include_directories : false,
+  build_by_default : false,
+)
+load_sockets_dep = declare_dependency(link_with : [load_libs['sockets'], load_options_lib], dependencies : reactor_dep)
 
 load_programs = []
 foreach name : [

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
@@ -22,24 +23,28 @@ int64_t parsed(const std::string& name, std::string_view text) {
 
 }  // namespace
 
-Options::Options(int argc, char** argv) {
-  for (int i = 1; i < argc; ++i) {
-    std::string name = argv[i];
-    if (name == "--") {
-      rest_.assign(argv + i + 1, argv + argc);
-      return;
-    }
+Options::Options(int argc, char** argv) : parser_(std::make_unique<CLI::App>()) {
+  char** end = argv + std::max(argc, 1);
+  char** separator = std::find(argv + 1, end, std::string_view("--"));
+  arguments_.assign(argv + 1, separator);
+  if (separator != end) rest_.assign(separator + 1, end);
+  parser_->allow_extras()->set_help_flag();
+}
+
+Options::~Options() = default;
+
+void Options::parse() const {
+  try {
+    parser_->parse(std::vector<std::string>(arguments_.rbegin(), arguments_.rend()));
+  } catch (const CLI::ParseError& error) {
     errno = 0;
-    if (!name.starts_with("--") || i + 1 == argc)
-      fail(fmt::format("'{}': --name value wanted", name));
-    given_.emplace(name, argv[++i]);
+    fail(error.what());
   }
 }
 
 std::string Options::text(const std::string& name, std::string_view otherwise) {
-  known_.insert(name);
-  auto found = given_.find(name);
-  return found == given_.end() ? std::string(otherwise) : found->second;
+  std::vector<std::string> values = all(name);
+  return values.empty() ? std::string(otherwise) : values.front();
 }
 
 int64_t Options::number(const std::string& name, int64_t otherwise) {
@@ -48,11 +53,9 @@ int64_t Options::number(const std::string& name, int64_t otherwise) {
 }
 
 std::vector<std::string> Options::all(const std::string& name) {
-  known_.insert(name);
-  std::vector<std::string> values;
-  auto [first, last] = given_.equal_range(name);
-  for (auto each = first; each != last; ++each) values.push_back(each->second);
-  return values;
+  if (parser_->get_option_no_throw(name) == nullptr) parser_->add_option(name)->type_name("value")->take_all();
+  parse();
+  return parser_->get_option(name)->results();
 }
 
 std::vector<int64_t> Options::numbers(const std::string& name, std::string_view otherwise) {
@@ -67,9 +70,8 @@ std::vector<int64_t> Options::numbers(const std::string& name, std::string_view 
 }
 
 void Options::done() const {
-  errno = 0;
-  for (const auto& [name, value] : given_)
-    if (!known_.contains(name)) fail(fmt::format("unknown option {}", name));
+  parser_->allow_extras(false);
+  parse();
 }
 
 }  // namespace pelton::bench

@@ -3,17 +3,21 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
-#include <set>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
+
+namespace CLI {
+class App;
+}
 
 namespace pelton::bench {
 
 class Options {
  public:
   Options(int argc, char** argv);
+  ~Options();
 
   std::string text(const std::string& name, std::string_view otherwise);
   int64_t number(const std::string& name, int64_t otherwise);
@@ -25,8 +29,11 @@ class Options {
   const std::vector<std::string>& rest() const { return rest_; }
 
  private:
-  std::multimap<std::string, std::string> given_;
-  std::set<std::string> known_;
+  void parse() const;
+
+  // CLI11 is slow to compile, so only options.cc includes it.
+  std::unique_ptr<CLI::App> parser_;
+  std::vector<std::string> arguments_;
   std::vector<std::string> rest_;
 };
 
