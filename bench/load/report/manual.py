@@ -6,7 +6,7 @@ from typing import Any
 
 from bench.load.report import tables
 from bench.load.report.metrics import METRICS, ratio_text
-from bench.load.suite import before, goals, sections
+from bench.load.suite import goals, sections
 from bench.load.suite.results import KINDS, short, value
 
 # A result file, as results.write() creates it.
@@ -31,7 +31,7 @@ _DETAILS = {
     "start_us_per_partition",
     "other_max_us",
 }
-_COLUMNS = {"kafka": "Apache Kafka", "before": "Before", "pelton": "Pelton", "raw": "Raw"}
+_COLUMNS = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "Raw"}
 
 
 def missing_headlines(document: Document) -> list[str]:
@@ -70,11 +70,7 @@ def all_figures(document: Document) -> str:
 
 
 def _targets(document: Document) -> list[str]:
-    text = (
-        "Each target is a ratio of figures in the tables below. "
-        '"No worse" means no worse than the worst round of "before", and the ratio compares the medians.'
-    )
-    lines = ["", "## Design targets", "", _paragraph(text), ""]
+    lines = ["", "## Design targets", "", "Each target is a ratio of figures in the tables below.", ""]
     lines += ["| Case | Target | Measured | Result |", "|---|---|---|---|"]
     for goal in goals.DESIGN_GOALS:
         verdict = goal.judge(document["summary"])
@@ -113,7 +109,6 @@ def _setup(document: Document) -> list[str]:
         f"| System | {machine['system']}, Linux {machine['kernel']}, {machine['file_system']} |",
         f"| TLS | OpenSSL {machine['openssl']}; kernel TLS available: {machine['kernel_tls']} |",
         f"| Pelton | {machine['pelton']} |",
-        f"| Before | Pelton at commit {before.COMMIT} |",
         f"| Apache Kafka | {machine['apache_kafka']} on Java {machine['java']} |",
         f"| Load | {settings['scale']:g} times the full size, after {settings['warm_up_gb']:g} GB of warm-up each |",
         f"| Rounds | {settings['rounds']} planned; most cases have {rounds} |",

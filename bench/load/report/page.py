@@ -6,7 +6,7 @@ import pathlib
 import statistics
 
 from bench.load.report import plots, tables
-from bench.load.suite import before, sections
+from bench.load.suite import sections
 from bench.load.report.metrics import METRICS, MORE, ratio_text
 from bench.load.suite.results import KINDS, NAMES, short, value
 
@@ -44,7 +44,6 @@ def _one_line(machine):
 def _how_to_read():
     return ('<ul class="key"><li><i style="background:var(--pelton)"></i>Pelton</li>'
             '<li><i style="background:var(--kafka)"></i>Apache Kafka</li>'
-            f'<li><i style="background:var(--before)"></i>before: Pelton at commit {before.COMMIT}</li>'
             '<li><i style="background:var(--raw)"></i>raw: a small program that does the least such a load needs</li>'
             '</ul><p class="quiet">All took turns in one run. Bars show the minimum of the rounds for CPU, since '
             'other work on the machine only adds to it, and the median for everything else; the thin line reaches from '

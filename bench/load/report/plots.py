@@ -9,8 +9,8 @@ import textwrap
 from bench.load.suite.results import short
 
 WIDTH = 360
-ORDER = ("pelton", "before", "kafka", "raw")
-SHORT_NAMES = {"pelton": "Pelton", "before": "before", "kafka": "Kafka", "raw": "raw"}
+ORDER = ("pelton", "kafka", "raw")
+SHORT_NAMES = {"pelton": "Pelton", "kafka": "Kafka", "raw": "raw"}
 _NAME, _VALUE = 46, 62  # room for names on the left, for figures on the right
 _BAR, _STEP, _LINE = 13, 17, 17
 _WRAP = 48  # characters of a case's name in one line

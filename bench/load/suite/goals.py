@@ -110,24 +110,6 @@ class Target:
         return AgainstBest(self.row, self.metric, "<=", self.factor, self.text, (self.other,)).judge(results)
 
 
-@dataclasses.dataclass
-class NoWorse:
-    """Pelton's figure is no worse than the worst round of the earlier commit. Two equal brokers would miss a
-    comparison of their medians in half of all runs."""
-    row: str
-    metric: str
-    relation: str
-    text: str
-    other: str = "before"
-
-    def judge(self, results):
-        ours, theirs = (value(results, self.row, kind, self.metric) for kind in ("pelton", self.other))
-        if ours is None or not theirs:
-            return None
-        worst = results[self.row][self.other][self.metric]["max" if self.relation == "<=" else "min"]
-        return Verdict(self.row, self.text, f"{ours / theirs:.3g} times", COMPARE[self.relation](ours, worst))
-
-
 PEERS = ("librdkafka", "franz-go", "java")
 # These are the targets of bench/load/compare_clients.
 CLIENT_GOALS = [
@@ -180,8 +162,6 @@ SECURITY_GOALS = [
 
 # docs/performance.md shows the verdict on each of these.
 DESIGN_GOALS: list[Any] = [
-    *(Target(row, "commit_p50_us", 1 / 3, "before", "p50 at most 1/3 of before")
-      for row in ("commit-64", "commit-64-dirty")),
     Growth("commit-64-dirty", "commit-64", "commit_p50_us", 2, "p50 at most 2 times that without dirty data"),
     Target("latency-synced", "consumed_p50_us", 1.2, "raw", "p50 at most 1.2 times raw"),
     Target("latency-polling", "consumed_p50_us", 1.3, "raw", "p50 at most 1.3 times raw"),
@@ -190,17 +170,9 @@ DESIGN_GOALS: list[Any] = [
     Growth("topic-among-20000", "topic-among-2000", "create_p50_us", 2, "p50 at most 2 times that among 2,000 topics"),
     Growth("start-50000", "start-5000", "start_us_per_partition", 1.5,
            "startup per partition at most 1.5 times that with 5,000"),
-    *(Target(row, "other_max_us", 1 / 10, "before", "another client's longest wait at most 1/10 of before")
-      for row in ("overload", "overload-slow-disk")),
-    Target("overload-slow-disk", "other_metadata_max_us", 1 / 10, "before",
-           "the same for requests that do not write to that disk"),
     *(Target(row, "cpu_s_per_gb", 1.3, "raw", "CPU at most 1.3 times raw")
       for row in ("flat-fetch-64k", "flat-produce-128k")),
     Limit(IN_GUEST, "of_raw_kernel_tls", 1.1, "times", text="instructions at most 1.1 times raw kernel TLS"),
-    *(NoWorse(row, "mb_per_s", ">=", "throughput no worse than before")
-      for row in ("flat-synced", "flat-synced-16", "flat-synced-16x16")),
-    NoWorse("idle", "rss_mib", "<=", "memory no worse than before"),
-    NoWorse("start-empty", "start_ms", "<=", "startup no worse than before"),
 ]
 
 GOALS: list[Any] = [

@@ -3,7 +3,7 @@ broker's `access`, which says how to get in by one of them."""
 
 import time
 
-from bench.load.suite import before, measure
+from bench.load.suite import measure
 from tests.support import brokers, kafka_tools, processes
 from tests.support.certificates import RSA_KEY, Authority, tls_settings
 from tests.support.connection import Connection
@@ -17,9 +17,7 @@ RSA, USER_SPACE = "RSA", "USERSPACE"
 
 
 def make(kind, work_dir):
-    broker = brokers.make("pelton" if kind == "before" else kind, work_dir)
-    if kind == "before":
-        broker.binary = before.binary()
+    broker = brokers.make(kind, work_dir)
     broker.stop_limit = 120.0
     broker.fast_jit = False  # a broker that runs for long: the optimising compiler
     broker.start_limit = 180.0  # a machine that others load is no reason to give up

@@ -2,8 +2,6 @@
 
 from typing import Any
 
-from bench.load.suite import goals
-
 # These samples are slow and no target needs them. --all takes them in every round.
 _OMITTED = {(row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")}
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
@@ -27,6 +25,4 @@ def rounds_of(row: Any, kind: str, rounds: int, *, everything: bool = False) -> 
 def _applies(row: Any, kind: str) -> bool:
     if kind == "raw":
         return bool(row.has_raw)
-    if kind == "before":
-        return any(goal.row == row.name and getattr(goal, "other", None) == "before" for goal in goals.GOALS)
     return kind == "pelton" or getattr(row, "has_kafka", True)

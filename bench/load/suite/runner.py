@@ -27,7 +27,6 @@ class Runner:
                                if kind == "pelton" and not pair.speaks_tls(kind, context.work_dir)]
             self.failures += [f"{kind}: this binary has no TLS listeners; its rows over TLS are missing"
                               for kind in self.plain_only]
-            self.plain_only.append("before")
         self.more_tls = sorted({row.tls for row in selected if isinstance(getattr(row, "tls", None), str)})
         first, later = goals.split(selected)
         # Rows with brokers of their own run while the pair is not up: nothing else runs beside them.

@@ -53,7 +53,6 @@ class Publish(unittest.TestCase):
         script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda _: None, lambda: None
         with (
             unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE),
-            unittest.mock.patch.object(script.before, "provide"),
             unittest.mock.patch.object(sys, "argv", ["run", *arguments]),
             contextlib.redirect_stdout(io.StringIO()),
         ):
@@ -78,13 +77,13 @@ class Publish(unittest.TestCase):
         self.assertIn("| 111 MB/s | 444 MB/s | **4.0× less (worse)** |", self.readme.read_text())
         self.assertIn("| 111 s/GB | 444 s/GB | 4.0× less |", self.readme.read_text())
 
-    def test_shows_before_and_the_verdict_on_every_design_target(self):
-        self.samples["commit-64"] = {"pelton": [{"commit_p50_us": 500}], "before": [{"commit_p50_us": 1000}]}
+    def test_shows_raw_and_the_verdict_on_every_design_target(self):
+        self.samples["latency-synced"] = {"pelton": [{"consumed_p50_us": 1000}], "raw": [{"consumed_p50_us": 500}]}
         self.run_script("--publish", *ROWS)
         page = self.page.read_text()
-        self.assertIn("| Case | Metric | Before | Pelton |\n", page)
-        self.assertIn("µs | 1,000 (1 round) | 500 (1 round) |\n", page)
-        self.assertIn("| `commit-64` | p50 at most 1/3 of before | 0.5 times | **missed** |", page)
+        self.assertIn("| Case | Metric | Apache Kafka | Pelton | Raw | Pelton to Kafka |\n", page)
+        self.assertIn("µs |  | 1,000 (1 round) | 500 (1 round) |  |\n", page)
+        self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | **missed** |", page)
         self.assertRegex(page, r"\| `start-50000` \|.*\| not measured \|")
 
     def test_compares_tls_with_plaintext(self):
