@@ -10,13 +10,6 @@ namespace {
 // something of every element, and a number of four bytes can become a row of an answer.
 constexpr size_t kElementCost = 24;
 
-uint32_t zigzag(int32_t value) {
-  return (static_cast<uint32_t>(value) << 1) ^ static_cast<uint32_t>(value >> 31);
-}
-uint64_t zigzag(int64_t value) {
-  return (static_cast<uint64_t>(value) << 1) ^ static_cast<uint64_t>(value >> 63);
-}
-
 std::string_view cut(std::string_view text) { return text.substr(0, kMaxStringBytes); }
 
 size_t prefix_size(bool flexible, size_t length, size_t classic) {
@@ -59,23 +52,6 @@ uint32_t WireReader::read_uvarint() {
     if (shift == 28 && byte > 0x0f) break;
     value |= static_cast<uint32_t>(byte & 0x7f) << shift;
     if (byte < 0x80) return ok() ? value : 0;
-  }
-  fail(DecodeError::kBadVarint);
-  return 0;
-}
-
-int32_t WireReader::read_varint() {
-  uint32_t raw = read_uvarint();
-  return static_cast<int32_t>((raw >> 1) ^ (0u - (raw & 1)));
-}
-
-int64_t WireReader::read_varlong() {
-  uint64_t raw = 0;
-  for (int shift = 0; shift < 70; shift += 7) {
-    uint8_t byte = fixed<uint8_t>();
-    if (shift == 63 && byte > 0x01) break;
-    raw |= static_cast<uint64_t>(byte & 0x7f) << shift;
-    if (byte < 0x80) return ok() ? static_cast<int64_t>((raw >> 1) ^ (0ull - (raw & 1))) : 0;
   }
   fail(DecodeError::kBadVarint);
   return 0;
@@ -179,14 +155,6 @@ void WireWriter::write_uvarint(uint32_t value) {
   fixed(static_cast<uint8_t>(value));
 }
 
-void WireWriter::write_varint(int32_t value) { write_uvarint(zigzag(value)); }
-
-void WireWriter::write_varlong(int64_t value) {
-  uint64_t raw = zigzag(value);
-  for (; raw >= 0x80; raw >>= 7) fixed(static_cast<uint8_t>(raw | 0x80));
-  fixed(static_cast<uint8_t>(raw));
-}
-
 void WireWriter::write_raw(Bytes bytes) {
   if (!bytes.empty()) std::memcpy(room(bytes.size()), bytes.data(), bytes.size());
 }
@@ -246,12 +214,6 @@ void WireWriter::add_hole(Hole hole) {
   if (more_holes_.empty()) more_holes_.assign(few_holes_, few_holes_ + hole_count_);
   more_holes_.push_back(hole);
   ++hole_count_;
-}
-
-size_t varint_size(int32_t value) { return uvarint_size(zigzag(value)); }
-
-size_t varlong_size(int64_t value) {
-  return (static_cast<size_t>(std::bit_width(zigzag(value) | 1)) + 6) / 7;
 }
 
 size_t string_size(bool flexible, std::string_view text) {

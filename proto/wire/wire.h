@@ -63,8 +63,6 @@ class WireReader {
   Uuid read_uuid();
 
   uint32_t read_uvarint();
-  int32_t read_varint();
-  int64_t read_varlong();
   Bytes read_raw(size_t size);
 
   std::string_view read_string(bool flexible);
@@ -167,8 +165,6 @@ class WireWriter {
   void write_uuid(const Uuid& id) { write_raw(id.bytes); }
 
   void write_uvarint(uint32_t value);
-  void write_varint(int32_t value);
-  void write_varlong(int64_t value);
   void write_raw(Bytes bytes);
 
   // Null where null is not allowed is written as empty.
@@ -208,8 +204,6 @@ class WireWriter {
 inline size_t uvarint_size(uint32_t value) {
   return (static_cast<size_t>(std::bit_width(value | 1)) + 6) / 7;
 }
-size_t varint_size(int32_t value);
-size_t varlong_size(int64_t value);
 size_t string_size(bool flexible, std::string_view text);
 size_t string_size(bool flexible, const std::optional<std::string_view>& text);
 size_t bytes_size(bool flexible, Bytes bytes);

@@ -65,18 +65,6 @@ TEST(Wire, VarintsRoundTripAtTheirEdges) {
     EXPECT_EQ(in.reader.read_uvarint(), value);
     EXPECT_TRUE(in.reader.ok());
   }
-  for (int32_t value : {0, -1, 1, 63, -64, 64, INT32_MAX, INT32_MIN}) {
-    Out out;
-    out.writer.write_varint(value);
-    EXPECT_EQ(out.writer.written(), varint_size(value)) << value;
-    EXPECT_EQ(In(out.bytes()).reader.read_varint(), value);
-  }
-  for (int64_t value : {int64_t{0}, int64_t{-1}, int64_t{1} << 40, INT64_MAX, INT64_MIN}) {
-    Out out;
-    out.writer.write_varlong(value);
-    EXPECT_EQ(out.writer.written(), varlong_size(value)) << value;
-    EXPECT_EQ(In(out.bytes()).reader.read_varlong(), value);
-  }
 }
 
 TEST(Wire, VarintsBeyondTheirTypeAreErrors) {
@@ -89,9 +77,6 @@ TEST(Wire, VarintsBeyondTheirTypeAreErrors) {
   In cut_off({0x80, 0x80});
   EXPECT_EQ(cut_off.reader.read_uvarint(), 0u);
   EXPECT_EQ(cut_off.reader.error(), DecodeError::kTruncated);
-  In long_one({0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x02});
-  EXPECT_EQ(long_one.reader.read_varlong(), 0);
-  EXPECT_EQ(long_one.reader.error(), DecodeError::kBadVarint);
 }
 
 TEST(Wire, ErrorsStick) {
@@ -303,7 +288,7 @@ TEST(Wire, RandomBytesStayInsideTheFrame) {
         case 1: view = in.reader.read_nullable_bytes(random() % 2 == 0, true).value_or(Bytes()); break;
         case 2: in.reader.skip_tagged_fields(); break;
         case 3: in.reader.read_count(random() % 2 == 0, true, 1 + random() % 8); break;
-        default: in.reader.read_varlong(); break;
+        default: in.reader.read_uvarint(); break;
       }
       if (!view.empty()) {
         ASSERT_GE(view.data(), first);
