@@ -1,18 +1,12 @@
-// Base64 (RFC 4648), as SCRAM and JSON Web Tokens use it.
+// The names under which tests/fuzz/fuzz_login.cc uses Base64.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-#include <string>
-#include <string_view>
+#include "reactor/base/base64.h"
 
 namespace pelton::proto::sasl {
 
-// The URL alphabet has no padding.
-enum class Alphabet : uint8_t { kStandard, kUrl };
-
-std::string encode_base64(std::string_view bytes, Alphabet alphabet = Alphabet::kStandard);
-// Accepts only the canonical encoding, so no two texts decode to the same bytes.
-std::optional<std::string> decode_base64(std::string_view text, Alphabet alphabet = Alphabet::kStandard);
+using Alphabet = Base64Alphabet;
+using pelton::decode_base64;
+using pelton::encode_base64;
 
 }  // namespace pelton::proto::sasl

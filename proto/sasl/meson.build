@@ -1,1 +1,1 @@
-sources = files('base64.cc', 'jaas.cc', 'scram.cc', 'scram_crypto.cc')
+sources = files('jaas.cc', 'scram.cc', 'scram_crypto.cc')

@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "proto/sasl/base64.h"
+#include "reactor/base/base64.h"
 
 namespace pelton::proto::sasl {
 namespace {

@@ -7,6 +7,7 @@
 #include <ctime>
 #include <utility>
 
+#include "reactor/base/json_string.h"
 #include "reactor/base/printable.h"
 
 namespace pelton {
@@ -32,20 +33,7 @@ LogFormat log_format() { return chosen_log_format.load(std::memory_order_relaxed
 const char* log_pattern() { return log_format() == LogFormat::kJson ? "%v" : "[%Y-%m-%d %H:%M:%S,%e] %L %v"; }
 
 void append_log_json_string(std::string& out, std::string_view text) {
-  const std::string shown = printable(text);
-  out += '"';
-  for (std::string_view rest = shown; !rest.empty();) {
-    // JSON allows these two separators, but some readers split lines at them.
-    if (rest.starts_with("\u2028") || rest.starts_with("\u2029")) {
-      out += rest.starts_with("\u2028") ? "\\u2028" : "\\u2029";
-      rest.remove_prefix(3);
-      continue;
-    }
-    if (rest.front() == '"' || rest.front() == '\\') out += '\\';
-    out += rest.front();
-    rest.remove_prefix(1);
-  }
-  out += '"';
+  append_json_string(out, printable(text), {.escape_line_separators = true});
 }
 
 std::string render_log_line(LogLevel level, std::string_view text, std::string_view json_members) {

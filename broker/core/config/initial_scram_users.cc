@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "proto/sasl/base64.h"
+#include "reactor/base/base64.h"
 
 namespace pelton::broker {
 namespace {
@@ -30,7 +30,7 @@ bool set_scram_field(InitialScramUser& user, std::string_view field, std::string
     return true;
   }
   if (field == "salt" || field == "saltedpassword") {
-    std::optional<std::string> bytes = proto::sasl::decode_base64(value);
+    std::optional<std::string> bytes = decode_base64(value);
     (field == "salt" ? user.salt : user.salted_password) = bytes.value_or("");
     return bytes.has_value();
   }

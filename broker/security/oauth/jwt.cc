@@ -8,7 +8,7 @@
 
 #include "broker/core/config/config_value.h"
 #include "broker/security/oauth/json.h"
-#include "proto/sasl/base64.h"
+#include "reactor/base/base64.h"
 
 namespace pelton::broker::oauth {
 namespace {
@@ -23,9 +23,7 @@ std::unexpected<Rejection> rejected(std::string reason, bool key_may_be_new = fa
   return std::unexpected(Rejection{.reason = std::move(reason), .subject = {}, .key_may_be_new = key_may_be_new});
 }
 
-std::optional<std::string> decode_part(std::string_view text) {
-  return proto::sasl::decode_base64(text, proto::sasl::Alphabet::kUrl);
-}
+std::optional<std::string> decode_part(std::string_view text) { return decode_base64(text, Base64Alphabet::kUrl); }
 
 Result<void, Rejection> check_signature(const Json& header, std::string_view message, std::string_view signature,
                                         const KeySet& keys) {

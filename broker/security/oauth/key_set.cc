@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "broker/security/oauth/json.h"
-#include "proto/sasl/base64.h"
+#include "reactor/base/base64.h"
 #include "reactor/base/bytes.h"
 
 namespace pelton::broker::oauth {
@@ -45,7 +45,7 @@ std::optional<std::string> binary_member(const Json& jwk, std::string_view name)
   std::string text = found->substr(0, found->find_last_not_of('=') + 1);
   std::ranges::replace(text, '+', '-');
   std::ranges::replace(text, '/', '_');
-  return proto::sasl::decode_base64(text, proto::sasl::Alphabet::kUrl);
+  return decode_base64(text, Base64Alphabet::kUrl);
 }
 
 BigNumber number_member(const Json& jwk, std::string_view name) {

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "proto/sasl/base64.h"
+#include "reactor/base/base64.h"
 #include "tests/unit/broker/oauth/rfc_vectors.h"
 
 namespace pelton::broker::oauth::jwt_test {
@@ -26,7 +26,7 @@ std::string with_member(std::string_view key, std::string_view member) {
   return fmt::format("{{{},{}", member, key.substr(1));
 }
 
-std::string encoded(std::string_view text) { return proto::sasl::encode_base64(text, proto::sasl::Alphabet::kUrl); }
+std::string encoded(std::string_view text) { return encode_base64(text, Base64Alphabet::kUrl); }
 
 // Returns the reason for which the RS256 example is rejected when it has another header.
 std::string reason_with_header(std::string_view header) {

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "proto/sasl/base64.h"
 #include "proto/sasl/plain.h"
+#include "reactor/base/base64.h"
 
 namespace pelton::proto::sasl {
 namespace {

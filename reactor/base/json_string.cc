@@ -1,0 +1,44 @@
+#include "reactor/base/json_string.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+
+#include "reactor/base/printable.h"
+
+namespace pelton {
+
+size_t plain_json_length(std::string_view text) {
+  auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  return static_cast<size_t>(std::ranges::find_if_not(text, is_plain) - text.begin());
+}
+
+bool append_json_string(std::string& out, std::string_view text, JsonStringStyle style) {
+  out += '"';
+  while (!text.empty()) {
+    const auto first = static_cast<uint8_t>(text[0]);
+    size_t length = plain_json_length(text);
+    if (length == 0) length = printable_length(text);
+    if (style.escape_line_separators && (text.starts_with("\u2028") || text.starts_with("\u2029"))) {
+      out += text.starts_with("\u2028") ? "\\u2028" : "\\u2029";
+    } else if (length > 0) {
+      if (first == '"' || first == '\\') out += '\\';
+      out += text.substr(0, length);
+    } else if (style.short_escapes && (first == '\n' || first == '\t')) {
+      out += first == '\n' ? "\\n" : "\\t";
+      length = 1;
+    } else {
+      // The second byte of a control character from U+0080 to U+009F equals its code.
+      const bool is_c1 = first == 0xc2 && text.size() > 1 && (static_cast<uint8_t>(text[1]) & 0xe0) == 0x80;
+      if (style.require_utf8 && first >= 0x80 && !is_c1) return false;
+      length = is_c1 ? 2 : 1;
+      out += fmt::format("\\u{:04x}", static_cast<uint8_t>(text[length - 1]));
+    }
+    text.remove_prefix(length);
+  }
+  out += '"';
+  return true;
+}
+
+}  // namespace pelton
