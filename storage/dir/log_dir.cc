@@ -54,8 +54,8 @@ std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LoadOptions& load) 
   std::vector<SyncPath> changed = unsynced.take(*log.directory);
   std::vector<SyncPath> paths;
   if (changed.empty()) return paths;
-  for (size_t i = log.segment_index(load.recovery_point); i < log.segments.size(); ++i)
-    paths.push_back({.path = log.segments[i]->path(kLogSuffix)});
+  for (size_t i = log.segments.index_of(load.recovery_point); i < log.segments.size(); ++i)
+    paths.push_back({.path = log.segments[i].path(kLogSuffix)});
   if (load.durable_offset == 0 || load.sync_failed) paths.push_back({.path = log.path(kPartitionMetadata)});
   const std::string can_wait[] = {log.active().path(kOffsetIndexSuffix), log.active().path(kTimeIndexSuffix),
                                   log.active().path(kTransactionIndexSuffix), log.path(kLeaderEpochCheckpoint)};
@@ -173,7 +173,7 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
   auto parts = std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
   parts->home = this;
   parts->directory_sync = *sync;
-  parts->directory_durable = false;
+  parts->sync.note_new_directory();
   parts->unmade = id;
   parts->begin_empty(0);
   parts->draw_roll_jitter();
@@ -237,16 +237,17 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   if (auto loaded = load_log_parts(*parts, load); !loaded) {
     bool sync_failed = storage.files->failed_syncs() != failed_syncs;
     if (sync_failed && (*sync)->marks) (*sync)->marks->note_failed_sync();
-    return std::unexpected(LoadError{.text = loaded.error(), .cause = parts->failure, .sync_failed = sync_failed});
+    return std::unexpected(
+        LoadError{.text = loaded.error(), .cause = parts->state.failure(), .sync_failed = sync_failed});
   }
   if (std::vector<SyncPath> paths = paths_to_settle(*parts, load); !paths.empty()) {
     sync_later(std::move(paths));
     state_->unsettled = true;
   }
   // After any other stop new segments may be the old ones again.
-  if (clean) parts->clean_end = std::min(checkpoint.clean_end, parts->next_offset);
+  if (clean) parts->compaction.set_clean_end(std::min(checkpoint.clean_end, parts->next_offset));
   // After any other stop than a clean one the end may be in the page cache only; a sync will tell.
-  parts->add_mark(id.partition, clean ? parts->synced_end.offset : std::min(durable, parts->next_offset));
+  parts->add_mark(id.partition, clean ? parts->sync.end().offset : std::min(durable, parts->next_offset));
   return std::make_unique<Log>(std::move(parts), std::move(findings));
 }
 
@@ -267,7 +268,7 @@ std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& obs
     parts->add_mark(id.partition, end);
     if (state_->sync_failed && parts->directory_sync->marks) parts->directory_sync->marks->note_failed_sync();
   }
-  parts->synced_end.offset = checkpoint.recovery_point;
+  parts->sync.claim_only(checkpoint.recovery_point);
   return std::make_unique<Log>(std::move(parts));
 }
 

@@ -44,10 +44,10 @@ std::unique_ptr<Log> LogLoad::defer(LogDir& home, ShardStorage& storage, LogObse
   parts->home = &home;
   parts->directory_sync = *sync;
   parts->begin_offline(checkpoint.log_start_offset, end);
-  parts->unopened = true;
-  parts->synced_end.offset = checkpoint.recovery_point;
+  parts->state.set_unopened(true);
+  parts->sync.claim_only(checkpoint.recovery_point);
   // After a crash, compacted segments may be the old ones again.
-  if (!needs_recovery(home, id)) parts->clean_end = checkpoint.clean_end;
+  if (!needs_recovery(home, id)) parts->compaction.set_clean_end(checkpoint.clean_end);
   if ((*sync)->marks) parts->mark = (*sync)->marks->reserve({topic_id, id.partition, end});
   return std::make_unique<Log>(std::move(parts));
 }
@@ -57,14 +57,14 @@ void LogLoad::write_marks(Log& unopened) {
 }
 
 void LogLoad::take_offline(Log& unopened, const TopicPartition& id) {
-  unopened.parts_->unopened = false;
-  unopened.parts_->clean_end = 0;
+  unopened.parts_->state.set_unopened(false);
+  unopened.parts_->compaction.set_clean_end(0);
   unopened.home()->exclude_from_clean_shutdown(id);
 }
 
 void LogLoad::leave_unopened(Log& unopened, const TopicPartition& id) {
   LogDir& home = *unopened.home();
-  unopened.parts_->unopened = false;
+  unopened.parts_->state.set_unopened(false);
   if (needs_recovery(home, id)) home.exclude_from_clean_shutdown(id);
   if (!home.clean_start()) home.state_->recovery_unfinished = true;
 }
@@ -129,7 +129,7 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                             .leftovers = &leftovers_,
                             .findings = &findings_};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
-    return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->failure});
+    return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->state.failure()});
   }
   return parts;
 }
@@ -151,7 +151,7 @@ bool LogLoad::looks_unchanged(FileSystem& files) const {
 
 void LogLoad::keep(Log::Parts& parts) {
   // Partition::attach looks this position up, and should find the batch in the page cache.
-  (void)parts.first_unstable(0);
+  (void)LogReader(parts).first_unstable(0);
   const bool clean = closed_cleanly_ || unchanged_;
   to_sync_ =
       paths_to_settle(parts, {.clean = clean, .recovery_point = recovery_point_, .durable_offset = durable_offset_});
@@ -190,7 +190,7 @@ Result<std::unique_ptr<Log>, LoadError> LogLoad::finish(Log& old) {
   parts->home = &home_;
   parts->directory_sync = *sync;
   loaded_->move_into(*parts);
-  if (closed_cleanly_) parts->clean_end = std::min(before.clean_end, parts->next_offset);
+  if (closed_cleanly_) parts->compaction.set_clean_end(std::min(before.compaction.clean_end(), parts->next_offset));
   parts->mark = std::exchange(before.mark, std::nullopt);
   if (!parts->mark) parts->add_mark(id_.partition, durable_offset_);
   if (!leftovers_.empty()) storage.deletions->delete_files(std::move(leftovers_), 0, *sync);

@@ -50,8 +50,8 @@ void LogMove::delete_copy(ShardStorage& storage, LogDir& home, const TopicPartit
 std::string LogMove::final_path() const { return target_.path() + "/" + id_.directory_name(); }
 std::string LogMove::deleted_path() const { return source_.path() + "/" + moved_source_name(future_name_); }
 
-bool LogMove::can_copy() const { return !log_.unmade && !log_.truncation && !log_.unfinished_swap; }
-bool LogMove::source_is_durable() const { return log_.directory_durable; }
+bool LogMove::can_copy() const { return !log_.unmade && !log_.truncation && !log_.compaction.has_unfinished_swap(); }
+bool LogMove::source_is_durable() const { return log_.sync.directory_durable(); }
 
 LogCopy::Pass LogMove::next_pass() const {
   LogCopy::Pass pass;
@@ -78,7 +78,7 @@ void LogMove::copy(uint64_t max_bytes, Done done) {
 
 bool LogMove::freeze() {
   if (!can_copy() || truncations_ != log_.truncations || log_.renames) return false;
-  log_.frozen = true;
+  log_.state.freeze();
   direct_until_ = log_.journal.direct_until;
   return true;
 }
@@ -87,14 +87,15 @@ bool LogMove::drained() {
   // A write or a sync that is still in flight must not add a journal entry.
   if (log_.journal.direct_until != INT64_MAX) direct_until_ = std::exchange(log_.journal.direct_until, INT64_MAX);
   if (log_.pending && (log_.pending->blocked() || log_.pending->has_job())) return false;
-  return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync_in_flight &&
+  return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync.in_flight() &&
          !log_.ListHook<SyncTag>::is_linked();
 }
 
 void LogMove::finish(int64_t high_watermark, Done done) {
   finished_ = std::move(done);
   // The last pass is the log's sync. SyncQueue must not start one too, because it would miss the renamed directory.
-  log_.sync_in_flight = holds_syncs_ = true;
+  log_.sync.block();
+  holds_syncs_ = true;
   LogCopy::Pass last = next_pass();
   last.last = true;
   const PartitionCheckpoint line{.id = id_,
@@ -103,7 +104,7 @@ void LogMove::finish(int64_t high_watermark, Done done) {
                                  .high_watermark = high_watermark,
                                  .topic_id = log_.topic_id,
                                  .home = &target_,
-                                 .clean_end = log_.clean_end};
+                                 .clean_end = log_.compaction.clean_end()};
   DirectoryWork& jobs = log_.storage.files->work();
   jobs.run(
       source_path_, this,
@@ -123,7 +124,7 @@ Status LogMove::copy_rest(FileSystem& files, const LogCopy::Pass& pass, const Pa
 }
 
 void LogMove::on_rest_copied(Status outcome) {
-  if (outcome && (log_.failed || target_.offline())) outcome = sys_error(EIO);
+  if (outcome && (log_.state.failed() || target_.offline())) outcome = sys_error(EIO);
   if (const auto sync = log_.storage.syncs->directory(target_.path()); !sync) outcome = std::unexpected(sync.error());
   if (!outcome) return std::exchange(finished_, nullptr)(outcome);
   LookupFiles& lookups = *log_.storage.files;
@@ -153,7 +154,7 @@ void LogMove::on_renamed(Status outcome) {
   if (keep_copy_ && (!outcome || target_.offline())) log_.fail({EIO});
   if (outcome) log_.storage.deletions->delete_directory(deleted_path(), log_.config.file_delete_delay_ms);
   thaw();
-  if (outcome && !log_.failed) log_.observer.on_synced();
+  if (outcome && !log_.state.failed()) log_.observer.on_synced();
   std::exchange(finished_, nullptr)(outcome);
 }
 
@@ -177,21 +178,18 @@ void LogMove::switch_log() {
   if (log_.pending) {
     for (const QueuedRoll& roll : log_.pending->rolls) roll.segment->move_to(log_.directory);
   }
-  log_.directory_durable = true;
-  log_.unsynced_roll_from = -1;
-  log_.unsynced_records = 0;
-  log_.synced_end = log_.written_end;
+  log_.sync.note_all_synced(log_.written_end);
   log_.journal = {};
   direct_until_ = 0;
-  log_.add_mark(id_.partition, log_.synced_end.offset);
+  log_.add_mark(id_.partition, log_.sync.end().offset);
 }
 
 void LogMove::thaw() {
-  if (!std::exchange(log_.frozen, false)) return;
+  if (!log_.state.thaw()) return;
   if (log_.journal.direct_until == INT64_MAX) log_.journal.direct_until = direct_until_;
   if (std::exchange(holds_syncs_, false)) {
-    log_.sync_in_flight = false;
-    log_.storage.syncs->want(log_, log_.sync_goal);
+    log_.sync.finish();
+    log_.storage.syncs->want(log_, log_.sync.goal());
   }
   log_.storage.appends->mark_dirty(log_);
 }

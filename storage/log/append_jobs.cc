@@ -77,7 +77,7 @@ struct SideFiles {
   // `queued` is the state of the segment before its first unwritten batch, or null.
   SideFiles(Log::Parts& log, const Segment::Standing* queued, bool last)
       : indexes(log.active().begin_index_writes(queued, last)), epochs_path(log.path(kLeaderEpochCheckpoint)) {
-    if (std::exchange(log.epochs_dirty, false)) epochs = format_leader_epochs(log.epochs.entries());
+    epochs = log.epochs.begin_write();
   }
 
   Status write(FileSystem& files) {
@@ -98,7 +98,7 @@ struct SideFiles {
       if (index) unsynced.add({.path = index->path});
     }
     if (epochs_written) unsynced.add({.path = epochs_path});
-    if (!epochs_written && !epochs.empty()) log.epochs_dirty = true;
+    if (!epochs_written && !epochs.empty()) log.epochs.note_write_failed();
   }
 
   Segment::IndexWrites indexes;
@@ -114,7 +114,7 @@ struct RollFiles {
         to_delete(roll.to_delete),
         directory(*log.directory),
         snapshot(std::move(roll.snapshot)),
-        replaced(log.snapshots_replaced_by(offset)) {}
+        replaced(log.producers.snapshots_replaced_by(log.segments, offset)) {}
 
   std::string path(int64_t base_offset, const char* suffix) const {
     return directory + "/" + segment_file_name(base_offset, suffix);
@@ -151,11 +151,11 @@ void end_roll(Log::Parts& log, const RollFiles& files, Status rolled) {
   files.side.note_result(log);
   if (files.finished) {
     log.active().set_finished();
-    log.note_snapshot(files.offset, files.replaced);
+    log.producers.note_snapshot(files.offset, files.replaced);
     unsynced.add({.path = files.path(files.offset, kSnapshotSuffix)});
     for (const int64_t old : files.replaced) unsynced.note_unlinked(files.path(old, kSnapshotSuffix));
   }
-  if (log.failed) return;
+  if (log.state.failed()) return;
   if (!rolled) return log.take_back(rolled.error());
   QueuedRoll roll = std::move(pending.rolls.front());
   pending.rolls.pop_front();
@@ -173,12 +173,12 @@ void end_creation(Log::Parts& log, Status created) {
   pending.creation.reset();
   log.storage.appends->mark_dirty(log);
   if (created) note_files_created(log, /*may_block=*/false);
-  if (log.failed) return;
+  if (log.state.failed()) return;
   const bool awaited = static_cast<bool>(pending.done);
   if (awaited) pending.outcome = created;
   if (created || (awaited && !pending.has_queued())) return;
   log.take_back(created.error());
-  if (!log.failed) log.storage.creations->retry_later(log);
+  if (!log.state.failed()) log.storage.creations->retry_later(log);
 }
 
 }  // namespace
@@ -256,7 +256,7 @@ const Segment::Standing* before_queued(Log::Parts& log) {
 }  // namespace
 
 bool has_files_to_save(Log::Parts& log) {
-  return log.epochs_dirty || log.active().has_indexes_to_write(before_queued(log));
+  return log.epochs.write_due() || log.active().has_indexes_to_write(before_queued(log));
 }
 
 void start_save_job(Log::Parts& log) {

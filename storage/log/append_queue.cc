@@ -97,19 +97,19 @@ void AppendQueue::abandon(Log::Parts& log, std::function<void()> released) {
 
 // Dirty pages that pile up are written at once some day, and syncs of other topics wait for that. While there are none
 // the kernel writes them when it likes, for less.
-void AppendQueue::write_back(Log::Parts& log, FileFd file) {
-  uint64_t now = loop_.now_ns();
+void Writeback::note_written(Log::Parts& log, FileFd file) {
+  uint64_t now = log.storage.loop.now_ns();
   if (log.config.synced()) {
-    uint64_t before = std::exchange(log.synced_write_ns, now);
+    uint64_t before = std::exchange(synced_write_ns_, now);
     if (before != 0 && now - before < kSteadyNs) log.home->note_steady_syncs(now);
     return;
   }
   // Not the folio that the next append writes to: it would stay locked until the disk's queue has room.
   uint64_t end = log.active().written() / kLargestFolio * kLargestFolio;
-  if (end - log.written_back < kWritebackStep || !log.home->has_steady_syncs(now)) return;
+  if (end - started_to_ < kWritebackStep || !log.home->has_steady_syncs(now)) return;
   // What is older may be too much to put before the syncs at once.
-  uint64_t begin = std::max(log.written_back, end - std::min(end, 2 * kWritebackStep));
-  if (loop_.io().write_back({file, begin, end - begin})) log.written_back = end;
+  uint64_t begin = std::max(started_to_, end - std::min(end, 2 * kWritebackStep));
+  if (log.storage.loop.io().write_back({file, begin, end - begin})) started_to_ = end;
 }
 
 Status AppendQueue::write(Log::Parts& log) {
@@ -121,7 +121,7 @@ Status AppendQueue::write(Log::Parts& log) {
     if (log.pending && log.pending->has_queued()) advance(log, /*may_block=*/true);
     mark_dirty(log);
   }
-  if (log.failed) return std::unexpected(log.failure);
+  if (log.state.failed()) return std::unexpected(log.state.failure());
   if (log.pending && log.pending->rolled_back) return std::unexpected(*log.pending->rolled_back);
   return {};
 }
@@ -129,7 +129,7 @@ Status AppendQueue::write(Log::Parts& log) {
 // Takes the next step of a log that has pending state.
 void AppendQueue::advance(Log::Parts& log, bool may_block) {
   PendingAppends& pending = *log.pending;
-  if (pending.blocked() || !pending.has_queued() || log.frozen) return;
+  if (pending.blocked() || !pending.has_queued() || log.state.frozen()) return;
   if (log.unmade) return start_creation_job(log);
   if (!pending.oldest().empty()) write_oldest(log, may_block);
   if (pending.rolls.empty() || pending.blocked() || !pending.oldest().empty()) return;
@@ -159,7 +159,7 @@ void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, FileFd file,
   Segment& active = log.active();
   counters_.writes += outcome.calls;
   if (!outcome.wrote) {
-    if (log.failed) return;
+    if (log.state.failed()) return;
     if (!outcome.cut) return log.fail(outcome.cut.error());
     SyncQueue::note_cut(log);
     active.go_back(batches.before);
@@ -169,31 +169,31 @@ void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, FileFd file,
   if (ReadWindow* window = active.window()) window->on_written(active.written(), batches.pieces, batches.bytes);
   active.set_written(active.written() + batches.bytes);
   log.written_end = {batches.end_offset, active.base_offset(), active.written()};
-  log.unsynced_records += batches.records;
-  log.producers->keep_below(batches.end_offset);
-  if (!log.failed) {
+  log.sync.note_written(batches.records);
+  log.producers.state().keep_below(batches.end_offset);
+  if (!log.state.failed()) {
     syncs_.note_written(log, batches.pieces, batches.bytes);
-    write_back(log, file);
+    log.writeback.note_written(log, file);
   }
   batches.clear();
 }
 
 void AppendQueue::on_saved(Log::Parts& log) {
   // after_write() may have left a sync to this call, even if the log's first sync has ended since.
-  if (!log.failed) {
+  if (!log.state.failed()) {
     after_write(log);
     loop_.at_turn_end(write_end_);
   }
-  if (log.failed || !log.pending->rolls.empty() || has_files_to_save(log)) return mark_dirty(log);
+  if (log.state.failed() || !log.pending->rolls.empty() || has_files_to_save(log)) return mark_dirty(log);
   if (!log.ListHook<DirtyTag>::is_linked()) release_if_idle(log);
 }
 
 void AppendQueue::after_write(Log::Parts& log) {
   const LogConfig& config = log.config;
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
-  if (!log.directory_durable && log.pending && log.pending->saving) return;
-  if (log.closed || log.written_end.offset <= log.synced_end.offset) return;
-  if (log.unsynced_records >= static_cast<uint64_t>(std::max<int64_t>(config.flush_messages, 1))) {
+  if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;
+  if (log.state.closed() || log.written_end.offset <= log.sync.end().offset) return;
+  if (log.sync.flush_due(config.flush_messages)) {
     syncs_.want_durable(log);
   } else if (config.flush_ms != kFlushNever && !log.flush_timer.active()) {
     loop_.timers().start(log.flush_timer, loop_.now_ns() + ns_of_ms(config.flush_ms));
@@ -209,9 +209,9 @@ void AppendQueue::write_all() {
     Log::Parts& log = now.front();
     now.pop_front();
     if (log.pending) advance(log, /*may_block=*/false);
-    const bool writable = !log.failed && !log.closed && !log.unmade && loop_.now_ns() >= log.refuses_until_ns;
+    const bool writable = log.state.running() && !log.unmade && !log.state.paused(loop_.now_ns());
     const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
-    if (writable && !log.frozen && !has_job && has_files_to_save(log)) {
+    if (writable && !log.state.frozen() && !has_job && has_files_to_save(log)) {
       pending_of(log);
       start_save_job(log);
     }
@@ -229,10 +229,10 @@ void AppendQueue::notify(Log::Parts& log) {
     return std::exchange(log.pending->done, nullptr)(outcome);
   }
   release_if_idle(log);
-  if (log.failed) return log.tell_failure();
-  if (log.suspended && !(log.pending && log.pending->has_queued())) {
+  if (log.state.failed()) return log.tell_failure();
+  if (log.state.suspension() && !(log.pending && log.pending->has_queued())) {
     mark_dirty(log);  // The batches that were written before the error are reported in the next iteration.
-    return log.observer.on_suspended(*std::exchange(log.suspended, std::nullopt));
+    return log.observer.on_suspended(log.state.take_suspension());
   }
   after_write(log);
   log.observer.on_written();

@@ -23,6 +23,17 @@
 
 namespace pelton::storage {
 
+// Starts the writeback of a log's active segment in steps, each of which begins at or after the end of the last.
+class Writeback {
+ public:
+  void note_written(Log::Parts& log, FileFd file);
+  void note_new_segment() { started_to_ = 0; }
+
+ private:
+  uint64_t started_to_ = 0;
+  uint64_t synced_write_ns_ = 0;  // This is the time of the last write, if each write is synced.
+};
+
 class SyncQueue;
 struct StorageCounters;
 struct DirtyTag;
@@ -60,7 +71,6 @@ class AppendQueue {
   void write_oldest(Log::Parts& log, bool may_block);
   void notify(Log::Parts& log);
   void after_write(Log::Parts& log);
-  void write_back(Log::Parts& log, FileFd file);
   void release_if_idle(Log::Parts& log);
 
   Loop& loop_;

@@ -34,7 +34,7 @@ Result<bool> needs_correction(Log::Parts& log, const FileSlice& slice) {
   HeaderReader headers(log.files, slice.file, slice.position, slice.position + slice.length);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    if (needs_correction(headers.header(), log.epochs)) return true;
+    if (needs_correction(headers.header(), log.epochs.history())) return true;
   }
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   return false;
@@ -47,15 +47,15 @@ Result<std::vector<uint8_t>> corrected_batches(Log::Parts& log, const FileSlice&
   ReadStep step = batches.next();
   for (; step == ReadStep::kBatch; step = batches.next()) {
     const proto::BatchView batch(batches.batch());
-    if (needs_correction(batch, log.epochs)) {
+    if (needs_correction(batch, log.epochs.history())) {
       if (is_placeholder(batch) && batch.base_offset() >= 0 && batch.next_offset() <= log.written_end.offset) {
         // The follower may have received the placeholders for the earlier epochs, or have some records of a gap.
-        const bool resumes =
-            out.empty() && (is_gap_marker(batch) || log.epochs.epoch_of(offset - 1) != log.epochs.epoch_of(offset));
-        append_placeholders(resumes ? offset : batch.base_offset(), batch.next_offset(), log.epochs, out);
+        const bool resumes = out.empty() && (is_gap_marker(batch) || log.epochs.history().epoch_of(offset - 1) !=
+                                                                         log.epochs.history().epoch_of(offset));
+        append_placeholders(resumes ? offset : batch.base_offset(), batch.next_offset(), log.epochs.history(), out);
         continue;
       }
-      proto::set_partition_leader_epoch(batches.batch(), epoch_to_stamp(log.epochs, batch.last_offset()));
+      proto::set_partition_leader_epoch(batches.batch(), epoch_to_stamp(log.epochs.history(), batch.last_offset()));
     }
     out.insert(out.end(), batch.bytes().begin(), batch.bytes().end());
   }
@@ -81,20 +81,20 @@ FileSlice slice_in_memory(const std::vector<uint8_t>& batches, const LogPosition
 
 // A follower advances only by batches, so it would never reach the end of a log whose last offsets are lost.
 Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset) {
-  const Result<Log::Parts::Found> found = log.find_batch(offset);
+  const Result<LogReader::Found> found = LogReader(log).find_batch(offset);
   if (!found) return std::unexpected(found.error());
   if (found->segment != nullptr) return FileSlice();
   std::vector<uint8_t> placeholders;
-  append_placeholders(offset, offset + std::min(log.written_end.offset - offset, kMaxPlaceholderOffsets), log.epochs,
-                      placeholders);
+  append_placeholders(offset, offset + std::min(log.written_end.offset - offset, kMaxPlaceholderOffsets),
+                      log.epochs.history(), placeholders);
   return slice_in_memory(placeholders, log.written_end);
 }
 
 // Returns the markers for the rest of a gap, as far as they fit into `max_bytes`, but at least one.
 FileSlice mark_gap(Log::Parts& log, const OffsetRange& rest, uint32_t max_bytes) {
   std::vector<uint8_t> markers;
-  append_placeholders(rest.begin, std::min(rest.end, rest.begin + kMaxPlaceholderOffsets), log.epochs, markers,
-                      PlaceholderKind::kGapMarker);
+  append_placeholders(rest.begin, std::min(rest.end, rest.begin + kMaxPlaceholderOffsets), log.epochs.history(),
+                      markers, PlaceholderKind::kGapMarker);
   markers.resize(
       std::min(markers.size(), std::max<size_t>(max_bytes / proto::kBatchHeaderSize, 1) * proto::kBatchHeaderSize));
   return slice_in_memory(markers, {rest.end, rest.end, 0});
@@ -114,11 +114,12 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
 Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                            bool needed) {
   Parts& log = *parts_;
-  const bool unchecked = offset < log.epochs.assigned_from();
+  const bool unchecked = offset < log.epochs.history().assigned_from();
   // Apache Kafka's followers refuse more than segment.bytes at once, and a segment may be older than that limit.
   max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
   if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);
-  Result<FileSlice, proto::ErrorCode> read = log.read(offset, max_bytes, log.written_end, first_batch_whole, needed);
+  Result<FileSlice, proto::ErrorCode> read =
+      LogReader(log).read(offset, max_bytes, log.written_end, first_batch_whole, needed);
   if (!read) return read;
   const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
   if (const std::optional<OffsetRange> gap = gap_from(offset); gap && gap->begin <= offset) {
@@ -127,7 +128,7 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   const bool may_be_gap = read->length == 0 && has_room && offset < log.written_end.offset;
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
   Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);
-  if (!slice) return log.unreadable(slice.error());
+  if (!slice) return LogReader(log).unreadable(slice.error());
   return std::move(*slice);
 }
 

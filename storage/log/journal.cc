@@ -24,7 +24,7 @@ std::string_view directory_name_of(const Log::Parts& log) {
 }
 
 // Returns the end of what is durable or will be without a sync.
-LogPosition covered_end(const Log::Parts& log) { return later_of(log.synced_end, log.journal.staged); }
+LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(), log.journal.staged); }
 
 }  // namespace
 
@@ -41,17 +41,17 @@ bool Journal::idle() const {
 // Returns whether the last `bytes` of the log can be an entry of the next round.
 bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   const std::string_view name = directory_name_of(log);
-  if (closing_ || abandoned_ || log.failed || log.closed || !log.config.synced()) return false;
+  if (closing_ || abandoned_ || !log.state.running() || !log.config.synced()) return false;
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
-  const LogPosition durable = later_of(log.synced_end, log.journal.durable);
-  if (log.journal.writes_bulk || log.bytes_between(durable, log.written_end) > kBulkBytes) return false;
+  const LogPosition durable = later_of(log.sync.end(), log.journal.durable);
+  if (log.journal.writes_bulk || log.segments.bytes_between(durable, log.written_end) > kBulkBytes) return false;
   if (!ring_.writable()) {
     ring_.create();
     return false;
   }
-  if (SyncQueue::has_new_files(log) || log.synced_end.offset < log.journal.direct_until) return false;
+  if (SyncQueue::has_new_files(log) || log.sync.end().offset < log.journal.direct_until) return false;
   const LogPosition covered = covered_end(log);
   if (covered.segment_base != log.written_end.segment_base || covered.position + bytes != log.written_end.position) {
     return false;
@@ -97,7 +97,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
 }
 
 bool Journal::catch_up(Log::Parts& log) {
-  const uint64_t bytes = log.bytes_between(covered_end(log), log.written_end);
+  const uint64_t bytes = log.segments.bytes_between(covered_end(log), log.written_end);
   if (bytes == 0 || !accepts(log, bytes) || !log.active().ready_for_append()) return false;
   const Result<FileFd> file = log.active().file();
   if (!file) return false;
@@ -120,7 +120,7 @@ void Journal::forget(Log::Parts& log) {
   members_[log.journal.member].log = nullptr;
   has_forgotten_ = true;
   // A reloaded log has the same key, and its segments may change soon.
-  if (log.failed) want_checkpoint();
+  if (log.state.failed()) want_checkpoint();
   note_progress();
 }
 
@@ -158,7 +158,7 @@ void Journal::on_round_done(bool durable) {
   }
   for (Round::Entry& entry : writing_.entries) {
     Log::Parts* log = std::exchange(entry.log, nullptr);
-    if (log == nullptr || log->failed || log->closed) continue;
+    if (log == nullptr || !log->state.running()) continue;
     log->journal.durable = entry.end;
     log->observer.on_synced();
   }
@@ -181,7 +181,7 @@ bool Journal::may_change_below(const Log::Parts& log, int64_t end_offset) {
   const Member& member = members_[log.journal.member];
   const auto is_below = [end_offset](const Start& start) { return start.offset >= 0 && start.offset < end_offset; };
   if (!is_below(member.before_cut) && !is_below(member.after_cut)) return true;
-  if (!log.failed && (phase_ == Phase::kNone || is_below(member.after_cut))) want_checkpoint();
+  if (!log.state.failed() && (phase_ == Phase::kNone || is_below(member.after_cut))) want_checkpoint();
   return false;
 }
 
@@ -233,7 +233,7 @@ void Journal::begin_checkpoint() {
 bool Journal::sync_members() {
   const auto is_settled = [this](size_t index) {
     const Log::Parts* log = members_[index].log;
-    return log == nullptr || log->failed || log->closed || log->synced_end.offset >= members_[index].cut_offset;
+    return log == nullptr || !log->state.running() || log->sync.end().offset >= members_[index].cut_offset;
   };
   do {
     std::erase_if(syncing_, is_settled);
@@ -255,7 +255,7 @@ void Journal::release_entries() {
   bool has_later_entries = false;
   for (Member& member : members_) {
     const Log::Parts* log = member.log;
-    member.kept = member.before_cut.offset >= 0 && log != nullptr && log->synced_end.offset < member.cut_offset;
+    member.kept = member.before_cut.offset >= 0 && log != nullptr && log->sync.end().offset < member.cut_offset;
     if (member.kept) kept.push_back({journal_key(log->topic_id, directory_name_of(*log)), member.before_cut.sequence});
     has_later_entries = has_later_entries || member.after_cut.offset >= 0;
   }

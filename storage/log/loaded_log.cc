@@ -10,13 +10,11 @@ void LoadedLog::take_from(Log::Parts& log) {
   for (const auto& segment : log.segments) {
     segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked});
   }
-  epochs = std::move(log.epochs);
+  epochs = log.epochs.history();
   producers = std::move(log.producers);
-  snapshots = std::move(log.snapshots);
-  snapshot_offset = log.snapshot_offset;
   log_start_offset = log.log_start_offset;
   end = log.written_end;
-  unsynced_roll_from = log.unsynced_roll_from;
+  sync = log.sync;
   unsynced = log.storage.files->unsynced().take(*log.directory);
 }
 
@@ -31,14 +29,12 @@ void LoadedLog::move_into(Log::Parts& log) {
     segment->transactions_checked = info.transactions_checked;
     log.segments.push_back(std::move(segment));
   }
-  log.epochs = std::move(epochs);
+  log.epochs.replace(std::move(epochs));
   log.producers = std::move(producers);
-  log.snapshots = std::move(snapshots);
-  log.snapshot_offset = snapshot_offset;
   log.log_start_offset = log_start_offset;
   log.next_offset = end.offset;
-  log.written_end = log.synced_end = end;
-  log.unsynced_roll_from = unsynced_roll_from;
+  log.written_end = end;
+  log.sync.restart_from(sync, end);
   log.draw_roll_jitter();
   for (const SyncPath& path : unsynced) storage.files->unsynced().add(path);
 }

@@ -32,12 +32,10 @@ struct LoadedLog {
 
   std::vector<SegmentInfo> segments;
   LeaderEpochs epochs;
-  std::unique_ptr<ProducerState> producers;
-  std::vector<int64_t> snapshots;
-  int64_t snapshot_offset = -1;
+  ProducerLog producers;
   int64_t log_start_offset = 0;
   LogPosition end;
-  int64_t unsynced_roll_from = -1;
+  SyncState sync;
   std::vector<SyncPath> unsynced;  // These files can wait for the next roll or the shutdown.
 };
 

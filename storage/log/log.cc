@@ -8,30 +8,26 @@
 
 namespace pelton::storage {
 
-int64_t Log::Parts::recovery_point() const {
-  return unsynced_roll_from >= 0 ? std::min(synced_end.offset, unsynced_roll_from) : synced_end.offset;
-}
-
 void Log::Parts::begin_empty(int64_t end) {
   segments.push_back(std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, end));
-  producers = std::make_unique<ProducerState>();
+  producers.begin_empty();
   log_start_offset = next_offset = end;
-  written_end = synced_end = {end, end, 0};
+  written_end = {end, end, 0};
+  sync.reset_end(written_end);
 }
 
 void Log::Parts::begin_offline(int64_t log_start, int64_t end) {
   begin_empty(end);
   // The start may lie above the durable end. Checkpoints and a reload take it from here, so it is not lowered.
   log_start_offset = log_start;
-  offline = failed = failure_told = true;
-  failure = {EBADMSG};
+  state.begin_offline();
 }
 
 namespace {
 
 // Appends to an open segment keep succeeding after its directory was removed, so retention checks for that.
 bool directory_was_removed(Log::Parts& log) {
-  if (log.failed || log.closed || log.unmade || log.files.exists(*log.directory)) return false;
+  if (!log.state.running() || log.unmade || log.files.exists(*log.directory)) return false;
   return log.files.exists(log.directory->substr(0, log.directory->rfind('/')));
 }
 
@@ -48,15 +44,15 @@ AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin 
 
 // An abort marker adds an entry to the transaction index, which most logs do not have.
 static bool needs_transaction_index(Log::Parts& log) {
-  return !log.active().transaction_index().file().opened() && log.producers->first_open_transaction();
+  return !log.active().transaction_index().file().opened() && log.producers.state().first_open_transaction();
 }
 
 bool Log::ready_for_append() const {
-  if (parts_->failed || parts_->closed || parts_->unmade) return true;
+  if (!parts_->state.running() || parts_->unmade) return true;
   return parts_->active().ready_for_append() && !needs_transaction_index(*parts_);
 }
 void Log::look_at_end() {
-  if (parts_->failed || parts_->closed || parts_->unmade) return;
+  if (!parts_->state.running() || parts_->unmade) return;
   Segment& active = parts_->active();
   (void)active.look_at_end();  // an error is the append's to find
   if (needs_transaction_index(*parts_))
@@ -65,36 +61,36 @@ void Log::look_at_end() {
 
 Result<FileSlice, proto::ErrorCode> Log::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                               bool first_batch_whole, bool needed) {
-  return parts_->read(offset, max_bytes, upper, first_batch_whole, needed);
+  return LogReader(*parts_).read(offset, max_bytes, upper, first_batch_whole, needed);
 }
 
-std::optional<LogPosition> Log::position_of(int64_t offset) { return parts_->position_of(offset); }
+std::optional<LogPosition> Log::position_of(int64_t offset) { return LogReader(*parts_).position_of(offset); }
 
 uint64_t Log::bytes_between(const LogPosition& from, const LogPosition& to) const {
-  return parts_->bytes_between(from, to);
+  return parts_->segments.bytes_between(from, to);
 }
 
 int64_t Log::log_start_offset() const { return parts_->log_start_offset; }
 int64_t Log::next_offset() const { return parts_->next_offset; }
 const LogPosition& Log::written_end() const { return parts_->written_end; }
 const LogPosition& Log::durable_end() const {
-  return parts_->journal.durable.offset > parts_->synced_end.offset ? parts_->journal.durable : parts_->synced_end;
+  return parts_->journal.durable.offset > parts_->sync.end().offset ? parts_->journal.durable : parts_->sync.end();
 }
-const LogPosition& Log::synced_end() const { return parts_->synced_end; }
-uint64_t Log::size_bytes() const { return parts_->size_bytes(); }
-bool Log::failed() const { return parts_->failed; }
+const LogPosition& Log::synced_end() const { return parts_->sync.end(); }
+uint64_t Log::size_bytes() const { return parts_->segments.size_bytes(); }
+bool Log::failed() const { return parts_->state.failed(); }
 std::optional<SysError> Log::refusal() const {
-  if (parts_->failed) return parts_->failure;
-  return parts_->suspended;
+  if (parts_->state.failed()) return parts_->state.failure();
+  return parts_->state.suspension();
 }
 bool Log::has_any_file(std::span<const FileFd> files) const {
   return std::ranges::any_of(parts_->segments, [&](const auto& segment) {
     return segment->is_open() && std::ranges::binary_search(files, segment->file().value_or(-1));
   });
 }
-bool Log::offline() const { return parts_->offline; }
-bool Log::unopened() const { return parts_->unopened; }
-int64_t Log::recovery_point() const { return parts_->recovery_point(); }
+bool Log::offline() const { return parts_->state.offline(); }
+bool Log::unopened() const { return parts_->state.unopened(); }
+int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
 
 std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
   const int64_t start = parts_->log_start_offset;
@@ -107,29 +103,29 @@ Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(i
                                                                                const LogPosition& upper,
                                                                                int64_t searched_to) {
   if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
-  return parts_->search_timestamp(timestamp, upper, searched_to);
+  return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
 }
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
     const LogPosition& upper) {
   if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
-  return parts_->search_max_timestamp(upper);
+  return LogReader(*parts_).search_max_timestamp(upper);
 }
 
 std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
-  return parts_->first_unstable(high_watermark);
+  return LogReader(*parts_).first_unstable(high_watermark);
 }
 
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
     int64_t offset, const FileSlice& slice) {
-  return parts_->aborted_transactions(offset, slice);
+  return LogReader(*parts_).aborted_transactions(offset, slice);
 }
 
-size_t Log::producer_count() const { return parts_->producers->size(); }
+size_t Log::producer_count() const { return parts_->producers.state().size(); }
 
 void Log::expire_producers(int64_t now_ms) {
-  if (parts_->failed || parts_->closed || !parts_->producers) return;
-  parts_->producers->expire(now_ms, parts_->config.producer_id_expiration_ms);
+  if (!parts_->state.running() || !parts_->producers.loaded()) return;
+  parts_->producers.state().expire(now_ms, parts_->config.producer_id_expiration_ms);
 }
 
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
@@ -141,19 +137,19 @@ static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) 
 std::vector<ActiveProducer> Log::active_producers() const {
   std::vector<ActiveProducer> all;
   all.reserve(producer_count());
-  parts_->producers->for_each(
+  parts_->producers.state().for_each(
       [&](int64_t id, const ProducerEntry& entry) { all.push_back(describe_producer(id, entry)); });
   return all;
 }
 
 std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {
-  const ProducerEntry* entry = parts_->producers->find(producer_id);
+  const ProducerEntry* entry = parts_->producers.state().find(producer_id);
   if (entry == nullptr) return std::nullopt;
   return describe_producer(producer_id, *entry);
 }
 
 TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch) const {
-  const ProducerEntry* entry = parts_->producers->find(producer_id);
+  const ProducerEntry* entry = parts_->producers.state().find(producer_id);
   if (entry == nullptr) return TransactionStanding::kUnknown;
   if (epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
   bool ongoing = entry->transaction_first_offset >= 0 && epoch == entry->epoch;
@@ -161,45 +157,43 @@ TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch
 }
 
 void Log::begin_leader_epoch(int32_t leader_epoch) {
-  parts_->led_epoch = leader_epoch;
-  if (parts_->epochs.assign(leader_epoch, parts_->next_offset)) parts_->epochs_unsaved = true;
+  parts_->epochs.lead(leader_epoch, parts_->next_offset);
 }
 
 EpochEnd Log::end_of_epoch(int32_t leader_epoch) const {
-  return parts_->epochs.end_of(leader_epoch, parts_->next_offset);
+  return parts_->epochs.history().end_of(leader_epoch, parts_->next_offset);
 }
 
-int32_t Log::epoch_of(int64_t offset) const { return parts_->epochs.epoch_of(offset); }
+int32_t Log::epoch_of(int64_t offset) const { return parts_->epochs.history().epoch_of(offset); }
 
 void Log::set_config(const LogConfig& config) {
   if (parts_->config == config) return;
   parts_->config = config;
-  if (parts_->failed || parts_->closed) return;
+  if (!parts_->state.running()) return;
   // How much may stay unsynced, and for how long, is judged anew at this turn's end.
   parts_->storage.loop.timers().cancel(parts_->flush_timer);
   parts_->storage.appends->mark_dirty(*parts_);
 }
 
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
-  if (parts_->frozen) return 1;
+  if (parts_->state.frozen()) return 1;
   if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
-  return parts_->apply_retention(now_ms, high_watermark);
+  return parts_->retention.apply(*parts_, now_ms, high_watermark);
 }
 
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
-  if (parts_->frozen) return;
+  if (parts_->state.frozen()) return;
   (void)directory_was_removed(*parts_);
-  parts_->look_at_retention(now_ms, high_watermark);
+  parts_->retention.prefetch(*parts_, now_ms, high_watermark);
 }
 
 void Log::set_log_start_offset(int64_t offset) { parts_->set_log_start_offset(offset); }
 
-Status Log::put_in_place(int64_t base_offset, uint64_t size) { return parts_->put_in_place(base_offset, size); }
-int64_t Log::clean_end() const { return parts_->clean_end; }
-void Log::set_clean_end(int64_t offset) { parts_->clean_end = offset; }
+int64_t Log::clean_end() const { return parts_->compaction.clean_end(); }
+void Log::set_clean_end(int64_t offset) { parts_->compaction.set_clean_end(offset); }
 
 Status Log::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
-  return parts_->visit_batches(from_offset, visitor, visit);
+  return LogReader(*parts_).visit_batches(from_offset, visitor, visit);
 }
 
 void Log::request_sync() {
@@ -212,7 +206,7 @@ void Log::request_syncs(std::span<Log* const> logs) {
   if (!logs.empty()) logs.front()->parts_->storage.syncs->start();
 }
 
-void Log::keep_open() { parts_->kept_open = SegmentPin(&parts_->active()); }
+void Log::keep_open() { parts_->segments.keep_open(); }
 
 Status Log::write_queued() { return parts_->storage.appends->write(*parts_); }
 Status Log::close() { return parts_->close(); }
@@ -222,14 +216,13 @@ bool Log::has_files() const { return !parts_->unmade; }
 LogDir* Log::home() const { return parts_->log_dir(); }
 void Log::fail(SysError error) { parts_->fail(error); }
 void Log::suspend(SysError error) {
-  if (!parts_->failed && !parts_->closed && parts_->storage.loop.now_ns() >= parts_->refuses_until_ns)
-    parts_->suspend(error);
+  if (parts_->state.running() && !parts_->state.paused(parts_->storage.loop.now_ns())) parts_->suspend(error);
 }
-void Log::resume() { parts_->refuses_until_ns = 0; }
+void Log::resume() { parts_->state.resume(); }
 
 void Log::take_over_from(Log& old) {
   Parts& before = *old.parts_;
-  if (before.mark) before.directory_sync->marks->set(*before.mark, parts_->synced_end.offset);
+  if (before.mark) before.directory_sync->marks->set(*before.mark, parts_->sync.end().offset);
   parts_->set_mark();
   if (parts_->directory_sync->marks) parts_->directory_sync->marks->flush();
 }
@@ -245,7 +238,7 @@ bool Log::sync_has_failed() const {
   return unsynced.failure_of(*parts_->directory) < 0 || unsynced.failure_of(within->path) < 0;
 }
 
-bool Log::syncing() const { return parts_->sync_in_flight; }
+bool Log::syncing() const { return parts_->sync.in_flight(); }
 
 int64_t Log::file_delete_delay_ms() const { return parts_->config.file_delete_delay_ms; }
 Uuid Log::topic_id() const { return parts_->topic_id; }

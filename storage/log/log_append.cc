@@ -28,8 +28,8 @@ Log::Parts::~Parts() {
   storage.syncs->forget(*this);
   storage.appends->abandon(*this);
   if (mark) directory_sync->marks->release(*mark);
-  kept_open.reset();
-  for (auto& segment : segments) storage.descriptors->bury(std::move(segment));
+  segments.stop_keeping_open();
+  segments.retire_oldest(segments.size());
 }
 
 void Log::Parts::add_mark(int32_t partition, int64_t offset) {
@@ -38,24 +38,20 @@ void Log::Parts::add_mark(int32_t partition, int64_t offset) {
 }
 
 void Log::Parts::set_mark() {
-  if (mark) directory_sync->marks->set(*mark, synced_end.offset);
+  if (mark) directory_sync->marks->set(*mark, sync.end().offset);
 }
 
 void Log::Parts::fail(SysError error) {
-  if (failed) return;
-  failed = true;
-  failure = error;
+  if (!state.fail(error)) return;
   storage.appends->drop(*this, error);
   // The observer is never called from inside append.
   storage.appends->mark_dirty(*this);
 }
 
 void Log::Parts::tell_failure() {
-  if (!failed || failure_told || closed) return;
   // The observer releases the bytes of the batches and may load the log again. The end of the job calls this again.
   if (pending && pending->has_job()) return;
-  failure_told = true;
-  observer.on_log_failed(failure);
+  if (state.take_failure_report()) observer.on_log_failed(state.failure());
 }
 
 namespace {
@@ -101,8 +97,7 @@ void Log::Parts::suspend_or_fail(SysError error) {
 }
 
 void Log::Parts::suspend(SysError error) {
-  refuses_until_ns = storage.loop.now_ns() + kSuspendedNs;
-  suspended = error;
+  state.suspend(error, storage.loop.now_ns() + kSuspendedNs);
   storage.appends->mark_dirty(*this);
 }
 
@@ -110,13 +105,9 @@ void Log::Parts::take_back(SysError error) {
   if (active().size() > active().written()) active().go_back(pending->oldest().before);
   storage.appends->drop(*this, error);
   next_offset = written_end.offset;
-  producers->go_back(next_offset);
-  // A follower may have queued batches of several epochs. A leader's own epoch begins again at the new end.
-  if (epochs.truncate_from_end(next_offset + 1)) epochs_unsaved = true;
-  if (led_epoch > epochs.latest()) epochs.assign(led_epoch, next_offset);
-  for (Recent& entry : recent) {
-    if (entry.place.last_offset >= next_offset) entry.segment_base = -1;
-  }
+  producers.state().go_back(next_offset);
+  epochs.roll_back(next_offset);
+  segments.forget_batches_from(next_offset);
   // A directory that is in the way of a new log says nothing about the disk.
   if (unmade && error.code == EEXIST) return suspend(error);
   suspend_or_fail(error);
@@ -133,7 +124,7 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
   proto::BatchView view{Bytes(batch)};
   if (view.size() > static_cast<uint64_t>(config.segment_bytes)) return refuse(ErrorCode::kRecordListTooLarge);
   if (view.has_producer_id()) {
-    ProducerVerdict verdict = producers->check(view, origin, transaction_version);
+    ProducerVerdict verdict = producers.state().check(view, origin, transaction_version);
     if (verdict.error != ErrorCode::kNone) return refuse(verdict.error);
     if (verdict.duplicate) {
       result.duplicate = true;
@@ -156,10 +147,10 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
 }
 
 bool Log::Parts::begin_append() {
-  if (failed || closed || truncation) return false;
+  if (!state.running() || truncation) return false;
   // A suspension is reported when the queue has drained, so new batches must not keep it from draining.
-  const bool draining = suspended && pending && pending->blocked();
-  if (storage.loop.now_ns() < refuses_until_ns || draining) return false;
+  const bool draining = state.suspension() && pending && pending->blocked();
+  if (state.paused(storage.loop.now_ns()) || draining) return false;
   if (unmade && active().size() == 0) active().start_empty();
   return true;
 }
@@ -180,19 +171,20 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
   Segment& segment = tail();
   PendingWrite& write = queued.newest;
   if (write.empty()) write.before = segment.standing();
-  producers->remember();
+  producers.state().remember();
   uint64_t position = segment.size();
   // Nothing is counted in when it fails.
   Status noted = segment.note_append(batch, config.index_interval_bytes);
   if (!noted) return fail_with(noted.error());
   if (batch.has_producer_id()) {
-    auto completed = apply_to_producers(batch, segment, position);
+    auto completed = producers.apply(batch, segment, position);
     if (!completed) {
       fail(completed.error());
       return ErrorCode::kKafkaStorageError;
     }
-    if (*completed) producers->await_commit(**completed);
-    if (*completed && (*completed)->first.offset < segment.base_offset()) note_late_marker(**completed);
+    if (*completed) producers.state().await_commit(**completed);
+    if (*completed && (*completed)->first.offset < segment.base_offset())
+      compaction.note_late_marker(*this, **completed);
   }
   note_appended(batch, position);
   if (origin != AppendOrigin::kClient) write.internal.push_back(write.pieces.size());
@@ -211,12 +203,10 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
 }
 
 void Log::Parts::note_appended(const proto::BatchView& batch, uint64_t position) {
-  if (epochs.assign(batch.partition_leader_epoch(), batch.base_offset()) || epochs_unsaved) epochs_dirty = true;
-  epochs_unsaved = false;
+  epochs.note_batch(batch.partition_leader_epoch(), batch.base_offset());
   int64_t last_offset = batch.last_offset();
-  recent[recent_at] = {tail().base_offset(),
-                       {batch.base_offset(), last_offset, position, static_cast<uint32_t>(batch.size())}};
-  recent_at = (recent_at + 1) % kRecent;
+  segments.remember_batch(tail().base_offset(),
+                          {batch.base_offset(), last_offset, position, static_cast<uint32_t>(batch.size())});
   next_offset = last_offset + 1;
 }
 
@@ -226,28 +216,18 @@ Segment& Log::Parts::tail() { return rolling() ? *pending->rolls.back().segment 
 
 void Log::Parts::start_roll() {
   CHECK(next_offset > tail().base_offset(), "a roll needs a new base offset");
-  producers->expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
-  producers->set_end_offset(next_offset);
+  producers.state().expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
+  producers.state().set_end_offset(next_offset);
   PendingAppends& queued = storage.appends->pending_of(*this);
   QueuedRoll& roll = queued.rolls.emplace_back();
   std::swap(roll.last_batches, queued.newest);
   roll.segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, next_offset);
   roll.segment->start_empty();
-  roll.snapshot = encode_producer_snapshot(*producers, config.replicated);
+  roll.snapshot = encode_producer_snapshot(producers.state(), config.replicated);
   roll.memory = sizeof(QueuedRoll) + sizeof(Segment) + roll.snapshot.size();
   queued.roll_memory += roll.memory;
   draw_roll_jitter();
   storage.appends->mark_dirty(*this);
-}
-
-void Log::Parts::start_roll_to_delete(std::function<void(Status)> done) {
-  if (failed || closed || rolling() || active().size() == 0) {
-    done(failed ? std::unexpected(failure) : Status());
-    return;
-  }
-  start_roll();
-  pending->rolls.back().to_delete = true;
-  pending->done = std::move(done);
 }
 
 // The name of the new file becomes durable with the next sync.
@@ -256,14 +236,11 @@ void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   // The sync of a large segment of a page-cache topic fills the disk's queue at once.
   if (!config.synced() && active().size() >= kLongSyncBytes)
     storage.appends->workers().expect_congestion(directory_sync->congestion);
-  // The recovery point stays at the old segment until its indexes and the producer snapshot are durable.
-  if (unsynced_roll_from < 0) unsynced_roll_from = active().base_offset();
+  written_end = {base_offset, base_offset, 0};
+  sync.note_roll(active().base_offset(), written_end);
   segments.push_back(std::move(segment));
-  if (kept_open) kept_open = SegmentPin(&active());
-  written_back = 0;
-  LogPosition end{base_offset, base_offset, 0};
-  written_end = end;
-  if (synced_end.offset == base_offset) synced_end = end;
+  segments.follow_active();
+  writeback.note_new_segment();
   // Apache Kafka brings a rolled segment to disk whatever flush.messages says.
   storage.syncs->want(*this, base_offset);
   storage.appends->mark_dirty(*this);
@@ -277,30 +254,21 @@ void Log::Parts::draw_roll_jitter() {
   tail().set_roll_jitter(static_cast<int64_t>(drawn));
 }
 
-Status Log::Parts::flush_epochs() {
-  if (!epochs_dirty) return {};
-  // Recovery finds in the batches what a power loss takes from this file.
-  Status wrote = replace_file_unsynced(files, path(kLeaderEpochCheckpoint),
-                                       format_leader_epochs(epochs.entries()));
-  if (wrote) epochs_dirty = false;
-  return wrote;
-}
-
 // Blocking: the unsynced segments in order, then their names.
 Status Log::Parts::sync_all() {
-  if (synced_end.offset == next_offset) return {};
+  if (sync.end().offset == next_offset) return {};
   bool names_durable = true;
-  for (size_t i = segment_index(synced_end.offset); i < segments.size(); ++i) {
-    Result<FileFd> fd = segments[i]->file();
+  for (size_t i = segments.index_of(sync.end().offset); i < segments.size(); ++i) {
+    Result<FileFd> fd = segments[i].file();
     if (!fd) return std::unexpected(fd.error());
     if (Status synced = files.sync(*fd); !synced) return synced;
-    names_durable &= segments[i]->name_durable();
+    names_durable &= segments[i].name_durable();
   }
-  if (names_durable && directory_durable) return {};
+  if (names_durable && sync.directory_durable()) return {};
   std::vector<SyncPath> paths = storage.syncs->take_unsynced_paths(*this);
-  if (!directory_durable) paths.push_back({.path = directory_sync->path, .is_directory = true});
+  if (!sync.directory_durable()) paths.push_back({.path = directory_sync->path, .is_directory = true});
   Status synced = files.sync_paths(paths);
-  if (synced) directory_durable = true;
+  if (synced) sync.note_directory_synced();
   return synced;
 }
 
@@ -311,32 +279,32 @@ Status Log::Parts::close() {
   storage.appends->abandon(*this);
   // A truncation that waits between its steps leaves the files as a crash would.
   if (truncation && truncation->has_begun()) fail({ECANCELED});
-  if (!failed) truncation.reset();
-  if (unmade) closed = true;
-  if (offline || unmade) return {};  // nothing was done with it, and its files stay as they are
-  if (failed) return std::unexpected(failure);
-  if (closed) return {};
+  if (!state.failed()) truncation.reset();
+  if (unmade) state.close();
+  if (state.offline() || unmade) return {};  // nothing was done with it, and its files stay as they are
+  if (state.failed()) return std::unexpected(state.failure());
+  if (state.closed()) return {};
   if (int32_t result = storage.files->unsynced().failure_of(*directory); result < 0) return sys_error(-result);
   if (!written) return written;
   if (Status synced = sync_all(); !synced) {
     if (directory_sync->marks) directory_sync->marks->note_failed_sync();
     return synced;
   }
-  synced_end = written_end;
+  sync.reset_end(written_end);
   // An empty new log has its names with the sync of the clean stop.
-  if (directory_durable) set_mark();
+  if (sync.directory_durable()) set_mark();
   if (mark) directory_sync->marks->flush();
   // The closed ones are finished, but for one that a full disk kept from that and then from being deleted.
   for (auto& segment : segments) {
     if (Status finished = segment->finish(); !finished) return finished;
   }
-  if (Status flushed = flush_epochs(); !flushed) return flushed;
-  if (snapshot_offset != next_offset && next_offset > 0) {
-    if (Status wrote = write_snapshot(next_offset); !wrote) return wrote;
+  if (Status flushed = epochs.flush(files, *directory); !flushed) return flushed;
+  if (producers.needs_snapshot(next_offset)) {
+    if (Status wrote = producers.write_snapshot(*this, next_offset); !wrote) return wrote;
   }
   home->sync_later(storage.syncs->take_unsynced_paths(*this));
-  closed = true;
-  kept_open.reset();
+  state.close();
+  segments.stop_keeping_open();
   // A slice, or a sync still in flight, keeps its file until it is done.
   for (auto& segment : segments) {
     if (!segment->pinned()) storage.descriptors->close(*segment);
@@ -348,8 +316,8 @@ void Log::create_files(std::function<void(Status)> done) {
   AppendQueue& appends = *parts_->storage.appends;
   PendingAppends& pending = appends.pending_of(*parts_);
   pending.done = std::move(done);
-  if (parts_->unmade && !parts_->failed) return appends.create_files(*parts_);
-  pending.outcome = parts_->failed ? std::unexpected(parts_->failure) : Status();
+  if (parts_->unmade && !parts_->state.failed()) return appends.create_files(*parts_);
+  pending.outcome = parts_->state.failed() ? std::unexpected(parts_->state.failure()) : Status();
   appends.mark_dirty(*parts_);
 }
 

@@ -68,7 +68,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       directory_(*log.directory),
       topic_id_(log.topic_id),
       config_(log.config),
-      epochs_(log.epochs),
+      epochs_(log.epochs.history()),
       log_start_offset_(log.log_start_offset),
       offset_(request.offset),
       restart_(request.restart),
@@ -184,16 +184,17 @@ Status LogCutter::rebuild() {
                             .leftovers = &leftovers_,
                             .after_truncation = true};
   if (const auto loaded = load_log_parts(log, options); !loaded) {
-    if (!is_transient(log.failure)) log_error("Cannot load a log after its truncation: {}", loaded.error());
-    return workspace.failure(log.failure);
+    if (!is_transient(log.state.failure())) log_error("Cannot load a log after its truncation: {}", loaded.error());
+    return workspace.failure(log.state.failure());
   }
   UnsyncedFiles& unsynced = workspace.storage.files->unsynced();
   unsynced.add({.path = log.path(kLeaderEpochCheckpoint)});
   for (const SyncPath& each : unsynced.take(directory_)) {
     if (const Status synced = sync_once(files_, each); !synced) return synced;
   }
-  log.unsynced_roll_from = -1;
-  std::ignore = log.first_unstable(0);  // The shard looks this position up next, and should find it in the page cache.
+  log.sync.note_all_synced(log.written_end);
+  // The shard looks this position up next, and should find it in the page cache.
+  std::ignore = LogReader(log).first_unstable(0);
   result_.take_from(log);
   return {};
 }

@@ -47,21 +47,21 @@ std::vector<EventField> fields_of_reason(DeletionReason reason, const Log::Parts
 void log_deleted_segments(const Log::Parts& log, std::span<const DeletionReason> reasons) {
   for (size_t first = 0, end = 0; first < reasons.size(); first = end) {
     uint64_t bytes = 0;
-    for (; end < reasons.size() && reasons[end] == reasons[first]; ++end) bytes += log.segments[end]->size();
+    for (; end < reasons.size() && reasons[end] == reasons[first]; ++end) bytes += log.segments[end].size();
     if (!segments_deleted_event.admit()) continue;
     const PartitionName name(*log.directory);
     segments_deleted_event.log({{"topic", name.topic},
                                 {"partition", name.index},
                                 {"segments", end - first},
                                 {"bytes", bytes},
-                                {"first_offset", log.segments[first]->base_offset()},
-                                {"last_offset", log.segments[end]->base_offset() - 1}},
+                                {"first_offset", log.segments[first].base_offset()},
+                                {"last_offset", log.segments[end].base_offset() - 1}},
                                fields_of_reason(reasons[first], log));
   }
 }
 
 void log_segment_recovery(const Log::Parts& log, size_t index) {
-  const Segment& segment = *log.segments[index];
+  const Segment& segment = log.segments[index];
   if (segment.size() < kMinLoggedRecoveryBytes || !segment_recovery_event.admit()) return;
   const PartitionName name(*log.directory);
   segment_recovery_event.log({{"topic", name.topic},

@@ -154,7 +154,7 @@ class Inspector {
 
   Result<Inspection> run() {
     if (load_.after_truncation) {
-      return Inspection{.recover_from = log_.segment_index(load_.recovery_point),
+      return Inspection{.recover_from = log_.segments.index_of(load_.recovery_point),
                         .next_offset = log_.active().base_offset()};
     }
     Status done = request_.accept_loss ? check_from(0) : check_as_needed();
@@ -174,7 +174,7 @@ class Inspector {
       if (!*next) damaged_end_ = true;
       found_.next_offset = next->value_or(0);
     }
-    size_t first = clean ? log_.segments.size() : log_.segment_index(load_.recovery_point);
+    size_t first = clean ? log_.segments.size() : log_.segments.index_of(load_.recovery_point);
     if (Status checked = check_indexes_before(first); !checked || found_.refusal || clean) return checked;
     if (Status checked = check_from(first); !checked) return checked;
     if (damaged_end_ && !found_.refusal && !found_.cut) {
@@ -199,7 +199,7 @@ class Inspector {
   // These segments were on stable storage as a whole.
   Status check_indexes_before(size_t end) {
     for (size_t i = 0; i < end && i < files_.segments.size() && !found_.refusal; ++i) {
-      Segment& segment = *log_.segments[i];
+      Segment& segment = log_.segments[i];
       bool missing = !files_.segments[i].has_offset_index || !files_.segments[i].has_time_index;
       if (segment.size() == 0 || (!missing && (load_.clean || indexes_sound(log_.files, segment)))) continue;
       Result<bool> whole = check_segment(i, segment.base_offset());
@@ -213,9 +213,9 @@ class Inspector {
   Status check_from(size_t first) {
     found_.recover_from = first;
     int64_t& next = found_.next_offset;
-    next = log_.segments[first]->base_offset();
+    next = log_.segments[first].base_offset();
     for (size_t i = first; i < log_.segments.size() && !found_.cut; ++i) {
-      Segment& segment = *log_.segments[i];
+      Segment& segment = log_.segments[i];
       if (i > first && lost_before(i, next)) {
         found_.cut = LogCut{i - 1, prefix_.position};
         break;
@@ -238,7 +238,7 @@ class Inspector {
 
   // Sets prefix_, and returns whether the segment holds nothing but valid batches and padding.
   Result<bool> check_segment(size_t index, int64_t first_offset) {
-    Segment& segment = *log_.segments[index];
+    Segment& segment = log_.segments[index];
     log_segment_recovery(log_, index);
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
     if (!prefix) return std::unexpected(prefix.error());
@@ -247,7 +247,7 @@ class Inspector {
     if (prefix_.position == segment.size()) return true;
     // With log.preallocate, Apache Kafka trims a segment when it rolls, and a crash can undo that. No record is missing
     // if the next segment continues at the next offset.
-    bool continued = index + 1 < log_.segments.size() && log_.segments[index + 1]->base_offset() == prefix_.next_offset;
+    bool continued = index + 1 < log_.segments.size() && log_.segments[index + 1].base_offset() == prefix_.next_offset;
     if (!continued) return false;
     Result<FileFd> fd = segment.file();
     if (!fd) return std::unexpected(fd.error());
@@ -275,12 +275,12 @@ class Inspector {
   // Whether records are missing before this segment. Compaction leaves gaps too, and so does deletion when a power loss
   // undoes only the first of its renames. Gaps before the log start offset or the recovery point do not matter.
   bool lost_before(size_t index, int64_t next) {
-    const Segment& segment = *log_.segments[index];
+    const Segment& segment = log_.segments[index];
     // No crash removes durable data, so find_gaps() judges such a gap in a replicated log.
     if (log_.config.replicated && segment.base_offset() <= load_.durable_offset) return false;
     // A replica would never fetch the records of a hole again, and only durable data is compacted.
     bool compacted = log_.config.compact_policy && (!log_.config.replicated || next < load_.durable_offset);
-    if (compacted || index <= log_.segment_index(load_.recovery_point)) return false;
+    if (compacted || index <= log_.segments.index_of(load_.recovery_point)) return false;
     if (segment.base_offset() - next > kMaxGapInSegment) return false;
     if (segment.base_offset() <= std::max(next, load_.log_start_offset)) return false;
     size_t deleted =
@@ -290,22 +290,22 @@ class Inspector {
 
   Status find_gaps() {
     // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
-    const auto& epochs = log_.epochs.entries();
-    int64_t end = log_.segments.front()->base_offset();
+    const auto& epochs = log_.epochs.history().entries();
+    int64_t end = log_.segments[0].base_offset();
     if (!epochs.empty()) end = std::min(end, epochs.front().start_offset);
     size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
     for (size_t i = 0; i <= last; ++i) {
-      if (i < last && log_.segments[i + 1]->base_offset() <= load_.log_start_offset) {
-        end = log_.segments[i + 1]->base_offset();
+      if (i < last && log_.segments[i + 1].base_offset() <= load_.log_start_offset) {
+        end = log_.segments[i + 1].base_offset();
         continue;
       }
-      Result<bool> is_marker = note_gap_marker(*log_.segments[i]);
+      Result<bool> is_marker = note_gap_marker(log_.segments[i]);
       if (!is_marker) return std::unexpected(is_marker.error());
       if (*is_marker) {
         if (i == last) note_gap(end, found_.next_offset);
         continue;
       }
-      note_gap(end, log_.segments[i]->base_offset());
+      note_gap(end, log_.segments[i].base_offset());
       if (i == last) break;
       if (Status found = find_end(i); !found || found_.refusal) return found;
       end = ends_[i];
@@ -329,7 +329,7 @@ class Inspector {
   // Sets ends_[index]. The offset index leads there, unless it is wrong or the file has been shortened.
   Status find_end(size_t index) {
     if (ends_.contains(index)) return {};
-    Segment& segment = *log_.segments[index];
+    Segment& segment = log_.segments[index];
     Result<std::optional<int64_t>> next = segment.next_offset();
     if (!next && next.error().code != EBADMSG) return std::unexpected(next.error());
     if (next && *next) {

@@ -1,4 +1,4 @@
-// Log::Parts, the producers' half: loading, snapshots, transactions.
+// ProducerLog: loading and snapshots.
 #include <algorithm>
 
 #include "reactor/base/log.h"
@@ -11,117 +11,89 @@
 namespace pelton::storage {
 
 // Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
-Status Log::Parts::load_producers() {
-  Result<SnapshotChoice> choice = newest_snapshot(*this, written_end.offset);
+Status ProducerLog::load(Log::Parts& log) {
+  Result<SnapshotChoice> choice = newest_snapshot(log, log.written_end.offset);
   if (!choice) return std::unexpected(choice.error());
-  auto state = std::make_unique<ProducerState>(std::move(choice->state));
-  snapshot_offset = choice->offset;
+  auto rebuilt = std::make_unique<ProducerState>(std::move(choice->state));
+  last_snapshot_ = choice->offset;
   std::vector<std::pair<Segment*, SegmentAborts>> replayed;
-  for (size_t i = segment_index(state->end_offset()); i < segments.size(); ++i) {
+  for (size_t i = log.segments.index_of(rebuilt->end_offset()); i < log.segments.size(); ++i) {
     // Recovery has not looked at what is behind the end yet: it may be torn.
-    if (std::max(state->end_offset(), segments[i]->base_offset()) >= written_end.offset) break;
-    Result<SegmentAborts> aborts = replay_segment(files, *segments[i], *state);
+    if (std::max(rebuilt->end_offset(), log.segments[i].base_offset()) >= log.written_end.offset) break;
+    Result<SegmentAborts> aborts = replay_segment(log.files, log.segments[i], *rebuilt);
     if (!aborts) return std::unexpected(aborts.error());
-    if (aborts->whole) replayed.emplace_back(segments[i].get(), std::move(*aborts));
+    if (aborts->whole) replayed.emplace_back(&log.segments[i], std::move(*aborts));
   }
   for (const auto& [segment, aborts] : replayed) {
-    if (Status repaired = repair_transaction_index(files, *segment, aborts.entries); !repaired) return repaired;
+    if (Status repaired = repair_transaction_index(log.files, *segment, aborts.entries); !repaired) return repaired;
   }
   for (const std::string& unusable : choice->unusable) {
     log_warn("{} is not a valid producer snapshot; the producer state was rebuilt from the batches", unusable);
-    if (Status kept = keep_if_newer(files, unusable, kSnapshotVersion); !kept) return kept;
+    if (Status kept = keep_if_newer(log.files, unusable, kSnapshotVersion); !kept) return kept;
   }
-  state->set_end_offset(next_offset);
-  state->expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
-  producers = std::move(state);
+  rebuilt->set_end_offset(log.next_offset);
+  rebuilt->expire(log.storage.loop.wall_ms(), log.config.producer_id_expiration_ms);
+  state_ = std::move(rebuilt);
   return {};
 }
 
-Result<std::optional<CompletedTransaction>> Log::Parts::apply_to_producers(
+Result<std::optional<CompletedTransaction>> ProducerLog::apply(
     const proto::BatchView& batch, Segment& segment, uint64_t position) {
   std::optional<CompletedTransaction> completed =
-      producers->apply(batch, {batch.base_offset(), segment.base_offset(), position});
+      state_->apply(batch, {batch.base_offset(), segment.base_offset(), position});
   if (completed && completed->aborted) {
-    Status noted = segment.note_aborted(abort_entry(*completed, *producers));
+    Status noted = segment.note_aborted(abort_entry(*completed, *state_));
     if (!noted) return std::unexpected(noted.error());
   }
   return completed;
 }
 
-Status Log::Parts::write_snapshot(int64_t offset) {
-  const std::vector<uint8_t> bytes = encode_producer_snapshot(*producers, config.replicated);
-  Status wrote = write_producer_snapshot(files, path(segment_file_name(offset, kSnapshotSuffix)), bytes);
+Status ProducerLog::write_snapshot(const Log::Parts& log, int64_t offset) {
+  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_, log.config.replicated);
+  Status wrote = write_producer_snapshot(log.files, log.path(segment_file_name(offset, kSnapshotSuffix)), bytes);
   if (!wrote) return wrote;
-  const std::vector<int64_t> replaced = snapshots_replaced_by(offset);
-  for (int64_t old : replaced) (void)files.unlink(path(segment_file_name(old, kSnapshotSuffix)));
+  const std::vector<int64_t> replaced = snapshots_replaced_by(log.segments, offset);
+  for (int64_t old : replaced) (void)log.files.unlink(log.path(segment_file_name(old, kSnapshotSuffix)));
   note_snapshot(offset, replaced);
   return {};
 }
 
-std::vector<int64_t> Log::Parts::snapshots_replaced_by(int64_t offset) const {
+std::vector<int64_t> ProducerLog::snapshots_replaced_by(const SegmentList& segments, int64_t offset) const {
   std::vector<int64_t> replaced;
-  for (int64_t old : snapshots) {
-    if (old != offset && segments[segment_index(old)]->base_offset() != old) replaced.push_back(old);
+  for (int64_t old : snapshots_) {
+    if (old != offset && segments.holding(old).base_offset() != old) replaced.push_back(old);
   }
   return replaced;
 }
 
-void Log::Parts::note_snapshot(int64_t offset, const std::vector<int64_t>& replaced) {
-  snapshot_offset = offset;
-  std::erase_if(snapshots, [&](int64_t old) { return old == offset || std::ranges::binary_search(replaced, old); });
-  snapshots.insert(std::upper_bound(snapshots.begin(), snapshots.end(), offset), offset);
+void ProducerLog::note_snapshot(int64_t offset, const std::vector<int64_t>& replaced) {
+  last_snapshot_ = offset;
+  std::erase_if(snapshots_, [&](int64_t old) { return old == offset || std::ranges::binary_search(replaced, old); });
+  snapshots_.insert(std::upper_bound(snapshots_.begin(), snapshots_.end(), offset), offset);
 }
 
-std::optional<LogPosition> Log::Parts::first_unstable(int64_t high_watermark) {
-  std::optional<LogPosition> first = producers->first_unstable(high_watermark);
-  if (!first) return first;
-  // What was deleted before it has no end any more.
-  int64_t offset = std::max(first->offset, log_start_offset);
-  if (offset == first->offset && first->segment_base != kUnknownSegment) return first;
-  if (std::optional<LogPosition> found = position_of(offset)) return found;
-  // Unreadable: nothing of its segment is shown.
-  return LogPosition{offset, segments[segment_index(offset)]->base_offset(), 0};
-}
-
-Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::Parts::aborted_transactions(
-    int64_t offset, const FileSlice& slice) {
-  std::vector<AbortedTransaction> aborted;
-  size_t at = segment_index(slice.segment_base);
-  std::optional<int64_t> upper;  // Most logs have no aborted transaction and never need it.
-  for (size_t i = at; i < segments.size(); ++i) {
-    Segment& segment = *segments[i];
-    // Looking for a lost file in every later segment would read the whole log for one fetch.
-    if (Status checked = check_transaction_index(*this, i, i <= at + 1); !checked) return unreadable(checked.error());
-    if (segment.transaction_index().file().entries() == 0) continue;
-    if (!upper) {
-      Result<int64_t> bound = upper_bound_of(at, slice.position + slice.length);
-      if (!bound) return unreadable(bound.error());
-      upper = *bound;
+// Snapshots past the end describe what is no longer there; of those that start no segment only the
+// newest is of use.
+void ProducerLog::drop_stray_snapshots(const Log::Parts& log) {
+  std::vector<int64_t> kept;
+  for (size_t i = 0; i < snapshots_.size(); ++i) {
+    int64_t offset = snapshots_[i];
+    bool newest = i + 1 == snapshots_.size() || snapshots_[i + 1] > log.next_offset;
+    bool starts_segment = log.segments.holding(offset).base_offset() == offset;
+    if (offset <= log.next_offset && (newest || starts_segment)) {
+      kept.push_back(offset);
+      continue;
     }
-    Result<bool> complete = segment.transaction_index().collect(
-        segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
-    if (!complete && complete.error().code == EBADMSG) {
-      segment.transactions_checked = false;  // The client's retry rebuilds the index.
-    }
-    if (!complete) return unreadable(complete.error());
-    if (*complete) break;
+    (void)log.files.unlink(log.path(segment_file_name(offset, kSnapshotSuffix)));
   }
-  return aborted;
+  snapshots_ = std::move(kept);
 }
 
-// An offset above everything that begins before `position`: what the offset index says, so it may be
-// above more than that.
-Result<int64_t> Log::Parts::upper_bound_of(size_t index, uint64_t position) {
-  Segment& segment = *segments[index];
-  Result<std::optional<OffsetIndexEntry>> entry =
-      segment.offset_index().first_from(segment.path(kOffsetIndexSuffix), position);
-  if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
-  if (entry && *entry) {
-    Result<bool> right = segment.verify(**entry);
-    if (!right) return std::unexpected(right.error());
-    if (*right) return (*entry)->offset;
+void ProducerLog::discard(const Log::Parts& log) {
+  for (int64_t offset : std::exchange(snapshots_, {})) {
+    (void)log.files.unlink(log.path(segment_file_name(offset, kSnapshotSuffix)));
   }
-  return index + 1 < segments.size() ? segments[index + 1]->base_offset() : next_offset;
+  state_.reset();
 }
 
 }  // namespace pelton::storage

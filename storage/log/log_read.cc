@@ -1,70 +1,59 @@
-// Log::Parts, the reading half: from an offset to bytes of a file.
+// LogReader: from an offset to bytes of a file.
 #include <algorithm>
 
 #include "storage/log/log_parts.h"
+#include "storage/log/transaction_check.h"
 
 namespace pelton::storage {
 
 using proto::ErrorCode;
 
-size_t Log::Parts::segment_index(int64_t offset) const {
-  auto after = std::upper_bound(
-      segments.begin(), segments.end(), offset,
-      [](int64_t asked, const auto& segment) { return asked < segment->base_offset(); });
-  return after == segments.begin() ? 0 : static_cast<size_t>(after - segments.begin()) - 1;
-}
-
-std::unexpected<ErrorCode> Log::Parts::unreadable(SysError error) {
+std::unexpected<ErrorCode> LogReader::unreadable(SysError error) {
   // Another replica may be able to serve what this one cannot.
-  const bool is_local = config.replicated && (error.code == EBADMSG || is_transient(error));
-  if (is_local || says_disk_failed(error)) observer.on_read_failed(error);
+  const bool is_local = log_.config.replicated && (error.code == EBADMSG || is_transient(error));
+  if (is_local || says_disk_failed(error)) log_.observer.on_read_failed(error);
   return std::unexpected(ErrorCode::kKafkaStorageError);
 }
 
-uint64_t Log::Parts::size_bytes() const {
-  uint64_t bytes = 0;
-  for (const auto& segment : segments) bytes += segment->size();
-  return bytes;
-}
-
-uint64_t Log::Parts::readable_end(const Segment& segment, const LogPosition& upper) const {
+uint64_t LogReader::readable_end(const Segment& segment, const LogPosition& upper) const {
   if (segment.base_offset() > upper.segment_base) return 0;
   if (segment.base_offset() < upper.segment_base) return segment.written();
   return std::min(segment.written(), upper.position);
 }
 
 // Compaction and retention leave gaps: the batch may be in a later segment than the offset's own.
-Result<Log::Parts::Found> Log::Parts::find_batch(int64_t offset) {
-  if (truncation) return sys_error(ECANCELED);
-  for (const Recent& entry : recent) {
+Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
+  if (log_.truncation) return sys_error(ECANCELED);
+  for (const SegmentList::RecentBatch& entry : log_.segments.recent_batches()) {
     const BatchPlace& place = entry.place;
     if (entry.segment_base < 0 || offset < place.base_offset || offset > place.last_offset) continue;
-    if (place.last_offset >= written_end.offset) continue;
-    Segment* segment = segments[segment_index(place.base_offset)].get();
-    if (segment == &active() || !segment->removed()) return Found{segment, place};
+    if (place.last_offset >= log_.written_end.offset) continue;
+    Segment* segment = &log_.segments.holding(place.base_offset);
+    if (segment == &log_.active() || !segment->removed()) return Found{segment, place};
   }
-  for (size_t i = segment_index(offset); i < segments.size(); ++i) {
-    if (i + 1 < segments.size() && segments[i]->removed()) {
-      if (!config.replicated) continue;
-      fail({ENOENT});  // The next load finds the gap, and the replica then fills it.
+  for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i) {
+    if (i + 1 < log_.segments.size() && log_.segments[i].removed()) {
+      if (!log_.config.replicated) continue;
+      log_.fail({ENOENT});  // The next load finds the gap, and the replica then fills it.
       return sys_error(ENOENT);
     }
-    Result<std::optional<BatchPlace>> place = segments[i]->locate(offset, segments[i]->written());
+    Result<std::optional<BatchPlace>> place = log_.segments[i].locate(offset, log_.segments[i].written());
     if (!place) return std::unexpected(place.error());
-    if (*place) return Found{segments[i].get(), **place};
+    if (*place) return Found{&log_.segments[i], **place};
   }
   return Found{};
 }
 
-Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
-                                              bool first_batch_whole, bool needed) {
-  if (offline) return std::unexpected(ErrorCode::kKafkaStorageError);
-  if (truncation) return std::unexpected(failed ? ErrorCode::kKafkaStorageError : ErrorCode::kNotLeaderOrFollower);
-  if (offset < log_start_offset || offset > next_offset) {
+Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
+                                             bool first_batch_whole, bool needed) {
+  if (log_.state.offline()) return std::unexpected(ErrorCode::kKafkaStorageError);
+  if (log_.truncation)
+    return std::unexpected(log_.state.failed() ? ErrorCode::kKafkaStorageError : ErrorCode::kNotLeaderOrFollower);
+  if (offset < log_.log_start_offset || offset > log_.next_offset) {
     return std::unexpected(ErrorCode::kOffsetOutOfRange);
   }
   FileSlice slice;
-  if (offset >= upper.offset || offset >= written_end.offset) return slice;
+  if (offset >= upper.offset || offset >= log_.written_end.offset) return slice;
   Result<Found> found = find_batch(offset);
   if (!found) return unreadable(found.error());
   if (found->segment == nullptr) return slice;
@@ -77,13 +66,13 @@ Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes
     if (!first_batch_whole) return slice;
     limit = first.size;
   }
-  if (!storage.descriptors->may_pin(segment, needed)) {
+  if (!log_.storage.descriptors->may_pin(segment, needed)) {
     if (!needed) return slice;
     return std::unexpected(ErrorCode::kKafkaStorageError);
   }
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());
-  slice.home = log_dir();
+  slice.home = log_.log_dir();
   slice.file = *file;
   slice.segment_base = segment.base_offset();
   slice.position = first.position;
@@ -94,39 +83,25 @@ Result<FileSlice, ErrorCode> Log::Parts::read(int64_t offset, uint32_t max_bytes
   return slice;
 }
 
-std::optional<LogPosition> Log::Parts::position_of(int64_t offset) {
-  if (offset < log_start_offset || offset > next_offset) return std::nullopt;
-  if (offset == next_offset) return LogPosition{next_offset, active().base_offset(), active().size()};
-  if (offset == written_end.offset) return written_end;
-  if (offset > written_end.offset) return std::nullopt;  // queued: in no file yet
+std::optional<LogPosition> LogReader::position_of(int64_t offset) {
+  if (offset < log_.log_start_offset || offset > log_.next_offset) return std::nullopt;
+  if (offset == log_.next_offset)
+    return LogPosition{log_.next_offset, log_.active().base_offset(), log_.active().size()};
+  if (offset == log_.written_end.offset) return log_.written_end;
+  if (offset > log_.written_end.offset) return std::nullopt;  // queued: in no file yet
   Result<Found> found = find_batch(offset);
   if (!found) unreadable(found.error());
   if (!found || found->segment == nullptr) return std::nullopt;
   return LogPosition{offset, found->segment->base_offset(), found->place.position};
 }
 
-uint64_t Log::Parts::bytes_between(const LogPosition& from, const LogPosition& to) const {
-  if (from.segment_base > to.segment_base) return 0;
-  if (from.segment_base == to.segment_base) {
-    return to.position > from.position ? to.position - from.position : 0;
-  }
-  uint64_t bytes = to.position;
-  for (size_t i = segment_index(from.segment_base); i < segments.size(); ++i) {
-    const Segment& segment = *segments[i];
-    if (segment.base_offset() >= to.segment_base) break;
-    bool starts_here = segment.base_offset() == from.segment_base;
-    bytes += segment.size() - (starts_here ? std::min(from.position, segment.size()) : 0);
-  }
-  return bytes;
-}
-
-Status Log::Parts::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
-  if (offline) return std::unexpected(failure);
-  if (truncation) return sys_error(ECANCELED);
-  if (unmade) return {};
-  int64_t from = std::max(from_offset, log_start_offset);
-  for (size_t i = segment_index(from); i < segments.size(); ++i) {
-    Segment& segment = *segments[i];
+Status LogReader::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
+  if (log_.state.offline()) return std::unexpected(log_.state.failure());
+  if (log_.truncation) return sys_error(ECANCELED);
+  if (log_.unmade) return {};
+  int64_t from = std::max(from_offset, log_.log_start_offset);
+  for (size_t i = log_.segments.index_of(from); i < log_.segments.size(); ++i) {
+    Segment& segment = log_.segments[i];
     Result<std::optional<BatchPlace>> start = segment.locate(from, segment.written());
     if (!start) return std::unexpected(start.error());
     if (!*start) continue;
@@ -134,7 +109,7 @@ Status Log::Parts::visit_batches(int64_t from_offset, void* visitor, VisitBatch 
     if (!file) return std::unexpected(file.error());
     // The visitor may read this or other logs: the file stays open.
     SegmentPin pin(&segment);
-    BatchReader batches(files, *file, (*start)->position, segment.written());
+    BatchReader batches(log_.files, *file, (*start)->position, segment.written());
     ReadStep step = batches.next();
     for (; step == ReadStep::kBatch; step = batches.next()) {
       if (!visit(visitor, batches.batch())) return {};
@@ -143,6 +118,58 @@ Status Log::Parts::visit_batches(int64_t from_offset, void* visitor, VisitBatch 
     if (step == ReadStep::kBad) return sys_error(EBADMSG);
   }
   return {};
+}
+
+std::optional<LogPosition> LogReader::first_unstable(int64_t high_watermark) {
+  std::optional<LogPosition> first = log_.producers.state().first_unstable(high_watermark);
+  if (!first) return first;
+  // What was deleted before it has no end any more.
+  int64_t offset = std::max(first->offset, log_.log_start_offset);
+  if (offset == first->offset && first->segment_base != kUnknownSegment) return first;
+  if (std::optional<LogPosition> found = position_of(offset)) return found;
+  // Unreadable: nothing of its segment is shown.
+  return LogPosition{offset, log_.segments.holding(offset).base_offset(), 0};
+}
+
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> LogReader::aborted_transactions(int64_t offset,
+                                                                                          const FileSlice& slice) {
+  std::vector<AbortedTransaction> aborted;
+  size_t at = log_.segments.index_of(slice.segment_base);
+  std::optional<int64_t> upper;  // Most logs have no aborted transaction and never need it.
+  for (size_t i = at; i < log_.segments.size(); ++i) {
+    Segment& segment = log_.segments[i];
+    // Looking for a lost file in every later segment would read the whole log for one fetch.
+    if (Status checked = check_transaction_index(log_, i, i <= at + 1); !checked) return unreadable(checked.error());
+    if (segment.transaction_index().file().entries() == 0) continue;
+    if (!upper) {
+      Result<int64_t> bound = upper_bound_of(at, slice.position + slice.length);
+      if (!bound) return unreadable(bound.error());
+      upper = *bound;
+    }
+    Result<bool> complete = segment.transaction_index().collect(
+        segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
+    if (!complete && complete.error().code == EBADMSG) {
+      segment.transactions_checked = false;  // The client's retry rebuilds the index.
+    }
+    if (!complete) return unreadable(complete.error());
+    if (*complete) break;
+  }
+  return aborted;
+}
+
+// An offset above everything that begins before `position`: what the offset index says, so it may be
+// above more than that.
+Result<int64_t> LogReader::upper_bound_of(size_t index, uint64_t position) {
+  Segment& segment = log_.segments[index];
+  Result<std::optional<OffsetIndexEntry>> entry =
+      segment.offset_index().first_from(segment.path(kOffsetIndexSuffix), position);
+  if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+  if (entry && *entry) {
+    Result<bool> right = segment.verify(**entry);
+    if (!right) return std::unexpected(right.error());
+    if (*right) return (*entry)->offset;
+  }
+  return log_.segments.end_of(index, log_.next_offset);
 }
 
 }  // namespace pelton::storage

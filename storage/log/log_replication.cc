@@ -21,7 +21,7 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
   if (gap < 0) return proto::ErrorCode::kOffsetOutOfRange;
   if (gap > kMaxGapInSegment) {
     if (!log.may_roll()) return proto::ErrorCode::kKafkaStorageError;
-    log.epochs.truncate_from_end(log.next_offset);
+    log.epochs.note_gap(log.next_offset);
     log.next_offset = batch.base_offset();
     log.start_roll();
   } else if (gap + batch.last_offset_delta() > std::numeric_limits<int32_t>::max()) {
@@ -34,8 +34,7 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
     log.journal.direct_until = batch.next_offset();  // A repair replaces the segment, so no journal entry may name it.
   }
   if (gap > 0) {
-    // An epoch in which this replica led without a record must not claim the gap.
-    log.epochs.truncate_from_end(log.next_offset);
+    log.epochs.note_gap(log.next_offset);
     // A journal entry has consecutive offsets that continue the segment.
     log.journal.direct_until = batch.next_offset();
   }
@@ -49,7 +48,7 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
 ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms) {
   ReplicatedAppend result;
   if (!parts_->begin_append()) return {.error = proto::ErrorCode::kKafkaStorageError};
-  parts_->led_epoch = -1;
+  parts_->epochs.follow();
   proto::BatchIterator each(batches);
   while (const std::optional<proto::BatchView> batch = each.next()) {
     if (batch->partition_leader_epoch() > max_leader_epoch) return result;
@@ -69,7 +68,7 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
 
 // The epoch of a deleted last batch is still known: its entry has moved to the log start.
 int32_t Log::latest_epoch() const {
-  return parts_->epochs.epoch_of(std::max(parts_->next_offset - 1, parts_->log_start_offset));
+  return parts_->epochs.history().epoch_of(std::max(parts_->next_offset - 1, parts_->log_start_offset));
 }
 
 }  // namespace pelton::storage

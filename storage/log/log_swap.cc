@@ -32,18 +32,6 @@ std::unique_ptr<Segment> make_replacement(Log::Parts& log, int64_t base_offset, 
   return segment;
 }
 
-void forget_recent_batches(Log::Parts& log, int64_t base, int64_t end) {
-  for (Log::Parts::Recent& entry : log.recent) {
-    if (entry.segment_base >= base && entry.segment_base < end) entry.segment_base = -1;
-  }
-}
-
-std::unique_ptr<Segment> exchange_segment(Log::Parts& log, std::unique_ptr<Segment> segment) {
-  int64_t base = segment->base_offset();
-  forget_recent_batches(log, base, base + 1);
-  return std::exchange(log.segments[log.segment_index(base)], std::move(segment));
-}
-
 // Runs on the worker. The .log file goes first, because an old or missing index only costs time.
 Status rename_rewritten(NameChanges& changes, const std::string& stem) {
   auto place = [&](const char* suffix) { return changes.rename(stem + suffix + kCleanedSuffix, stem + suffix); };
@@ -68,7 +56,7 @@ Status start_rewrite(Log::Parts& log, int64_t base_offset, uint64_t size) {
     // A segment without aborted transactions has no transaction index, and must not use the old one.
     log.renames->follow(stem + suffix, cleaned, log.files.exists(cleaned) ? stem + suffix : cleaned);
   }
-  log.renames->keep(exchange_segment(log, make_replacement(log, base_offset, size)));
+  log.renames->keep(log.segments.exchange(make_replacement(log, base_offset, size)));
   log.renames->start([stem](NameChanges& changes) { return rename_rewritten(changes, stem); });
   return sys_error(EINPROGRESS);
 }
@@ -78,7 +66,7 @@ Status end_rewrite(Log::Parts& log, int64_t base_offset, uint64_t size) {
   std::shared_ptr<SegmentRenames> renames = std::move(log.renames);
   Status placed = renames->outcome();
   std::unique_ptr<Segment> segment = placed ? make_replacement(log, base_offset, size) : renames->take_kept();
-  log.storage.descriptors->bury_unlinked(exchange_segment(log, std::move(segment)));
+  log.storage.descriptors->bury_unlinked(log.segments.exchange(std::move(segment)));
   // ENOENT would say that the segment is gone, but it is still there with its old records.
   return !placed && placed.error().code == ENOENT ? sys_error(ECANCELED) : placed;
 }
@@ -142,7 +130,7 @@ class SwapStages {
 
   std::string path(const char* suffix) const { return log_.path(segment_file_name(swap_.base_offset(), suffix)); }
   bool exists(const char* suffix) const { return suffix != kTransactionIndexSuffix || swap_.has_transaction_index; }
-  Segment& merged() const { return *log_.segments[log_.segment_index(swap_.base_offset())]; }
+  Segment& merged() const { return log_.segments.holding(swap_.base_offset()); }
 
   Status proceed_to(Stage stage) {
     swap_.stage = stage;
@@ -156,10 +144,10 @@ class SwapStages {
 
   // Whether the log still has exactly the segments that were copied, followed by another one.
   bool sources_unchanged() const {
-    size_t at = log_.segment_index(swap_.base_offset());
+    size_t at = log_.segments.index_of(swap_.base_offset());
     if (at + swap_.replaced.size() >= log_.segments.size()) return false;
     for (const CompactionPlan::Source& source : swap_.replaced) {
-      const Segment& segment = *log_.segments[at++];
+      const Segment& segment = log_.segments[at++];
       if (segment.base_offset() != source.base_offset || segment.size() != source.size) return false;
     }
     return true;
@@ -240,13 +228,8 @@ class SwapStages {
     int64_t end = swap_.replaced.back().end;
     std::unique_ptr<Segment> segment = make_replacement(log_, base, swap_.size);
     for (const char* suffix : kCleanedFiles) segment->set_swap_name(suffix, true);
-    auto first = log_.segments.begin() + static_cast<ptrdiff_t>(log_.segment_index(base));
-    auto last = first + static_cast<ptrdiff_t>(swap_.replaced.size());
-    for (auto old = first; old != last; ++old) log_.storage.descriptors->bury(std::move(*old));
-    *first = std::move(segment);
-    log_.segments.erase(first + 1, last);
-    std::erase_if(log_.snapshots, [&](int64_t offset) { return offset > base && offset < end; });
-    forget_recent_batches(log_, base, end);
+    log_.segments.merge(swap_.replaced.size(), end, std::move(segment));
+    log_.producers.forget_snapshots(base + 1, end);
     return proceed_to(Stage::kRemoveReplaced);
   }
 
@@ -256,32 +239,38 @@ class SwapStages {
 
 }  // namespace
 
-Status Log::Parts::put_in_place(int64_t base_offset, uint64_t size) {
-  if (truncation) return sys_error(ECANCELED);
-  if (renames && renames->finished(SegmentRenames::Purpose::kRewrite)) return end_rewrite(*this, base_offset, size);
-  if (renames && !failed && !closed) return sys_error(EINPROGRESS);
-  size_t at = segment_index(base_offset);
-  bool there = !failed && !closed && at + 1 < segments.size() && segments[at]->base_offset() == base_offset;
-  if (there) return start_rewrite(*this, base_offset, size);
+Status Log::put_in_place(int64_t base_offset, uint64_t size) {
+  Parts& log = *parts_;
+  if (log.truncation) return sys_error(ECANCELED);
+  if (log.renames && log.renames->finished(SegmentRenames::Purpose::kRewrite))
+    return end_rewrite(log, base_offset, size);
+  if (log.renames && log.state.running()) return sys_error(EINPROGRESS);
+  size_t at = log.segments.index_of(base_offset);
+  bool there = log.state.running() && at + 1 < log.segments.size() && log.segments[at].base_offset() == base_offset;
+  if (there) return start_rewrite(log, base_offset, size);
   std::vector<std::string> unused;
   unused.reserve(std::size(kCleanedFiles));
   for (const char* suffix : kCleanedFiles) {
-    unused.push_back(path(segment_file_name(base_offset, suffix)) + kCleanedSuffix);
+    unused.push_back(log.path(segment_file_name(base_offset, suffix)) + kCleanedSuffix);
   }
-  storage.deletions->delete_files(std::move(unused), 0);
+  log.storage.deletions->delete_files(std::move(unused), 0);
   return sys_error(ENOENT);
 }
 
-Status Log::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {
-  bool is_ours = swap->stage == SegmentSwap::Stage::kStageIndexes || swap == parts_->unfinished_swap;
-  if (parts_->failed || parts_->closed || parts_->truncation || !is_ours) return sys_error(ECANCELED);
-  if (parts_->renames && !parts_->renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
-  SwapStages stages(*parts_, *swap);
-  Status advanced = parts_->renames ? stages.end() : stages.start();
-  parts_->unfinished_swap = swap->stage == SegmentSwap::Stage::kDone ? nullptr : swap;
+Status LogCompaction::advance_swap(Log::Parts& log, const std::shared_ptr<SegmentSwap>& swap) {
+  bool is_ours = swap->stage == SegmentSwap::Stage::kStageIndexes || swap == unfinished_swap_;
+  if (!log.state.running() || log.truncation || !is_ours) return sys_error(ECANCELED);
+  if (log.renames && !log.renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
+  SwapStages stages(log, *swap);
+  Status advanced = log.renames ? stages.end() : stages.start();
+  unfinished_swap_ = swap->stage == SegmentSwap::Stage::kDone ? nullptr : swap;
   return advanced;
 }
 
-bool Log::has_unfinished_swap() const { return parts_->unfinished_swap != nullptr; }
+Status Log::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {
+  return parts_->compaction.advance_swap(*parts_, swap);
+}
+
+bool Log::has_unfinished_swap() const { return parts_->compaction.has_unfinished_swap(); }
 
 }  // namespace pelton::storage

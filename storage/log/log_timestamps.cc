@@ -1,4 +1,4 @@
-// Log::Parts, lookups by time: which bytes of which segment are to be searched.
+// LogReader, lookups by time: which bytes of which segment are to be searched.
 #include <algorithm>
 
 #include "storage/log/log_parts.h"
@@ -123,41 +123,37 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
   return largest;
 }
 
-int64_t end_of_segment(const Log::Parts& parts, size_t index) {
-  return index + 1 < parts.segments.size() ? parts.segments[index + 1]->base_offset() : INT64_MAX;
-}
-
 }  // namespace
 
-Result<TimestampSearch, ErrorCode> Log::Parts::make_search(Segment& segment, uint64_t position,
-                                                           uint64_t end, int64_t timestamp) {
+Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint64_t position,
+                                                          uint64_t end, int64_t timestamp) {
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());
   TimestampSearch search;
-  search.files = &files;
+  search.files = &log_.files;
   search.file = *file;
   search.pin = SegmentPin(&segment);
-  search.segment_end = end_of_segment(*this, segment_index(segment.base_offset()));
+  search.segment_end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), INT64_MAX);
   search.position = position;
   search.end = end;
   search.timestamp = timestamp;
-  search.from_offset = log_start_offset;
+  search.from_offset = log_.log_start_offset;
   return search;
 }
 
-Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_timestamp(int64_t timestamp,
-                                                                               const LogPosition& upper,
-                                                                               int64_t searched_to) {
-  for (size_t i = segment_index(log_start_offset); i < segments.size(); ++i) {
-    Segment& segment = *segments[i];
+Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(int64_t timestamp,
+                                                                              const LogPosition& upper,
+                                                                              int64_t searched_to) {
+  for (size_t i = log_.segments.index_of(log_.log_start_offset); i < log_.segments.size(); ++i) {
+    Segment& segment = log_.segments[i];
     uint64_t end = readable_end(segment, upper);
-    if (end == 0 || end_of_segment(*this, i) <= searched_to) continue;
+    if (end == 0 || log_.segments.end_of(i, INT64_MAX) <= searched_to) continue;
     Result<TimeIndexEntry> largest = segment.largest_timestamp();
     if (largest && largest->timestamp < timestamp) continue;
-    if (i + 1 < segments.size() && segment.removed()) continue;
+    if (i + 1 < log_.segments.size() && segment.removed()) continue;
     if (!largest) return unreadable(largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
-    Result<uint64_t> start = position_of_start(segment, log_start_offset, end);
+    Result<uint64_t> start = position_of_start(segment, log_.log_start_offset, end);
     if (!by_time) return unreadable(by_time.error());
     if (!start) return unreadable(start.error());
     auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);
@@ -167,8 +163,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_timestamp(i
   return std::nullopt;
 }
 
-Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_max_timestamp(
-    const LogPosition& upper) {
+Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestamp(const LogPosition& upper) {
   struct Candidate {
     Segment* segment;
     uint64_t end;
@@ -176,31 +171,31 @@ Result<std::optional<TimestampSearch>, ErrorCode> Log::Parts::search_max_timesta
     bool of_records;  // it is known to be a record's
   };
   std::vector<Candidate> candidates;
-  for (size_t i = segment_index(log_start_offset); i < segments.size(); ++i) {
-    uint64_t end = readable_end(*segments[i], upper);
+  for (size_t i = log_.segments.index_of(log_.log_start_offset); i < log_.segments.size(); ++i) {
+    uint64_t end = readable_end(log_.segments[i], upper);
     if (end == 0) continue;
-    Result<TimeIndexEntry> entry = largest_below(files, *segments[i], end);
-    bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_start_offset;
-    if (deleted) entry = largest_from(files, *segments[i], log_start_offset, end);
-    if (!entry && i + 1 < segments.size() && segments[i]->removed()) continue;
+    Result<TimeIndexEntry> entry = largest_below(log_.files, log_.segments[i], end);
+    bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_.log_start_offset;
+    if (deleted) entry = largest_from(log_.files, log_.segments[i], log_.log_start_offset, end);
+    if (!entry && i + 1 < log_.segments.size() && log_.segments[i].removed()) continue;
     if (!entry) return unreadable(entry.error());
-    candidates.push_back({segments[i].get(), end, *entry, false});
+    candidates.push_back({&log_.segments[i], end, *entry, false});
   }
   while (true) {
     auto holder = std::ranges::max_element(candidates, {}, [](const Candidate& it) { return it.largest.timestamp; });
     if (holder == candidates.end() || holder->largest.timestamp < 0) return std::nullopt;
     Segment& segment = *holder->segment;
-    if (&segment != &active() && segment.removed()) {
+    if (&segment != &log_.active() && segment.removed()) {
       candidates.erase(holder);
       continue;
     }
     Result<std::optional<BatchPlace>> place = segment.locate(holder->largest.offset, holder->end);
     if (!place) return unreadable(place.error());
     if (!*place) return std::nullopt;
-    Result<bool> any = has_records(files, segment, **place);
+    Result<bool> any = has_records(log_.files, segment, **place);
     if (!any) return unreadable(any.error());
     if (!*any && !holder->of_records) {
-      Result<TimeIndexEntry> entry = largest_of_records(files, segment, log_start_offset, holder->end);
+      Result<TimeIndexEntry> entry = largest_of_records(log_.files, segment, log_.log_start_offset, holder->end);
       if (!entry) return unreadable(entry.error());
       holder->largest = *entry;
       holder->of_records = true;

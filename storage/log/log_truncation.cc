@@ -20,11 +20,11 @@ constexpr uint64_t kTruncationRetryNs = 1'000'000'000;
 
 void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
   Parts& log = *parts_;
-  if (log.failed || log.closed || log.truncation) return;
+  if (!log.state.running() || log.truncation) return;
   offset = std::max<int64_t>(offset, 0);
-  log.led_epoch = -1;
+  log.epochs.follow();
   if (!restart && offset >= log.next_offset) {
-    if (log.epochs.truncate_from_end(log.next_offset)) log.epochs_unsaved = true;
+    log.epochs.drop_empty_from(log.next_offset);
     return;
   }
   std::vector<OffsetRange>& markers = findings_.gap_markers;
@@ -40,7 +40,7 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
 
 void Log::truncate(int64_t offset, KeepCut keep) { start_truncation(offset, /*restart=*/false, keep); }
 void Log::restart_at(int64_t offset) { start_truncation(offset, /*restart=*/true, KeepCut::kNothing); }
-bool Log::truncating() const { return parts_->truncation && !parts_->failed; }
+bool Log::truncating() const { return parts_->truncation && !parts_->state.failed(); }
 uint32_t Log::truncations() const { return parts_->truncations; }
 
 LogTruncation::LogTruncation(Log::Parts& log, const CutRequest& request)
@@ -60,7 +60,7 @@ void LogTruncation::poll_again() {
 }
 
 void LogTruncation::step() {
-  if (log_.failed) return fail(log_.failure);
+  if (log_.state.failed()) return fail(log_.state.failure());
   if (const int32_t result = log_.storage.files->unsynced().failure_of(*log_.directory); result < 0) {
     return fail({-result});
   }
@@ -81,9 +81,9 @@ void LogTruncation::step() {
 // Starts whatever is missing until the log is completely synced and has no journal entry.
 bool LogTruncation::drained() {
   ShardStorage& storage = log_.storage;
-  if (log_.unmade && storage.loop.now_ns() >= log_.refuses_until_ns) storage.appends->create_files(log_);
-  if (log_.unmade || log_.pending || log_.frozen) return false;
-  const bool synced = log_.synced_end.offset >= log_.written_end.offset && !SyncQueue::has_new_files(log_);
+  if (log_.unmade && !log_.state.paused(storage.loop.now_ns())) storage.appends->create_files(log_);
+  if (log_.unmade || log_.pending || log_.state.frozen()) return false;
+  const bool synced = log_.sync.end().offset >= log_.written_end.offset && !SyncQueue::has_new_files(log_);
   if (!synced) {
     storage.syncs->want(log_, log_.written_end.offset);
     storage.appends->mark_dirty(log_);  // The end of the iteration starts the sync.
@@ -92,18 +92,18 @@ bool LogTruncation::drained() {
   Journal* journal = log_.directory_sync->journal.get();
   const bool released =
       journal == nullptr || (journal->may_change_below(log_, log_.next_offset) && journal->release_forgotten());
-  return synced && released && !log_.sync_in_flight && !storage.files->work().busy(*log_.directory);
+  return synced && released && !log_.sync.in_flight() && !storage.files->work().busy(*log_.directory);
 }
 
 // The renames of retention and compaction have finished. The cutter finds their results in the directory.
 void LogTruncation::take_files() {
   phase_ = Phase::kPlan;
-  log_.closed = true;
+  log_.state.close();
   log_.storage.syncs->forget(log_);
   log_.storage.loop.timers().cancel(log_.flush_timer);
   log_.journal = {};
   log_.renames.reset();
-  log_.unfinished_swap.reset();
+  log_.compaction.abandon_swap();
   cutter_ = std::make_shared<LogCutter>(log_, request_);
 }
 
@@ -114,7 +114,7 @@ void LogTruncation::run(DirectoryWork::Work work) {
 }
 
 void LogTruncation::on_worked(Status outcome) {
-  if (log_.failed) return fail(log_.failure);
+  if (log_.state.failed()) return fail(log_.state.failure());
   if (!outcome && !is_transient(outcome.error())) return fail(outcome.error());
   if (!outcome) {
     log_.suspend(outcome.error());
@@ -131,9 +131,9 @@ void LogTruncation::on_worked(Status outcome) {
 void LogTruncation::lower_claims() {
   const CheckpointLimits& limits = cutter_->limits();
   phase_ = Phase::kCut;
-  log_.synced_end.offset = limits.recovery_point;
+  log_.sync.claim_only(limits.recovery_point);
   log_.log_start_offset = std::min(log_.log_start_offset, limits.log_start_offset);
-  log_.clean_end = std::min(log_.clean_end, limits.end_offset);
+  log_.compaction.limit_clean_end(limits.end_offset);
   log_.set_mark();
   if (log_.mark) stale_marks_write_ = log_.directory_sync->marks->background_writes();
 }
@@ -141,18 +141,16 @@ void LogTruncation::lower_claims() {
 void LogTruncation::finish() {
   const std::shared_ptr<LogTruncation> self = std::move(log_.truncation);
   ShardStorage& storage = log_.storage;
-  for (auto& segment : std::exchange(log_.segments, {})) storage.descriptors->bury_unlinked(std::move(segment));
+  log_.segments.retire_all_unlinked();
   cutter_->result().move_into(log_);
   log_.active().start_empty();
-  if (log_.kept_open) log_.kept_open = SegmentPin(&log_.active());
-  log_.recent = {};
+  log_.segments.follow_active();
   log_.journal = {};
-  log_.sync_goal = log_.merged_end = 0;
-  log_.unsynced_records = log_.written_back = 0;
-  log_.retention_roll = Log::Parts::RetentionRoll::kNone;
-  log_.epochs_dirty = false;
-  log_.epochs_unsaved = log_.epochs.assign(log_.led_epoch, log_.next_offset);
-  log_.closed = false;
+  log_.compaction.note_truncated();
+  log_.writeback.note_new_segment();
+  log_.retention.end_pass();
+  log_.epochs.note_truncated(log_.next_offset);
+  log_.state.reopen();
   log_.set_mark();
   if (!cutter_->leftovers().empty()) storage.deletions->delete_files(std::move(cutter_->leftovers()), 0);
   log_.observer.on_truncated();
@@ -160,9 +158,9 @@ void LogTruncation::finish() {
 
 // A load that replaces the failed log must not require records that may be gone.
 void LogTruncation::fail(SysError error) {
-  if (phase_ == Phase::kCut) log_.next_offset = log_.written_end.offset = log_.synced_end.offset;
+  if (phase_ == Phase::kCut) log_.next_offset = log_.written_end.offset = log_.sync.end().offset;
   if (has_begun() && says_disk_failed(error) && log_.mark) log_.directory_sync->marks->note_failed_sync();
-  log_.closed = false;
+  log_.state.reopen();
   log_.fail(error);
   log_.storage.appends->mark_dirty(log_);
 }

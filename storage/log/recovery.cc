@@ -50,12 +50,12 @@ class Loader {
  private:
   std::unexpected<std::string> failed(SysError error) const {
     if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
-    parts_.failure = error;
+    parts_.state.note_load_error(error);
     return std::unexpected(sentence(*parts_.directory, error));
   }
 
   std::unexpected<std::string> refused(const std::string& reason) const {
-    parts_.failure = {EBADMSG};
+    parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
         "repair {}' to see what a repair would drop. To continue without these records and all later ones of this "
@@ -65,7 +65,7 @@ class Loader {
   }
 
   std::unexpected<std::string> refused_swap(const std::string& damage) const {
-    parts_.failure = {EBADMSG};
+    parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "cannot finish an interrupted compaction, because {}. No segment was modified. Put an intact copy of that file "
         "in place, or move all *{} files out of the directory to continue with the segments that remain. Records of "
@@ -84,7 +84,7 @@ class Loader {
     if (parts_.home == nullptr || !parts_.home->unfinished_replay) return {};
     auto end = parts_.home->unfinished_replay->finish(parts_.files, *parts_.directory, parts_.topic_id, accept_loss_);
     if (!end) {
-      parts_.failure = end.error().cause;
+      parts_.state.note_load_error(end.error().cause);
       return std::unexpected(end.error().text);
     }
     if (*end > 0) options_.clean = false;
@@ -100,7 +100,7 @@ class Loader {
     if (files_.segments.empty() && !files_.deleted.empty()) {
       if (Loaded back = bring_back_last(); !back) return back;
     }
-    parts_.snapshots = files_.snapshots;
+    parts_.producers.note_found_snapshots(files_.snapshots);
     for (const SegmentFiles& names : files_.segments) {
       auto segment = make_segment(names.base_offset);
       Result<FileFd> fd = segment->file();
@@ -167,13 +167,13 @@ class Loader {
     std::string path = parts_.path(kLeaderEpochCheckpoint);
     Result<std::string> text = read_file(parts_.files, path, kMaxCheckpointBytes);
     if (!text && text.error().code != ENOENT && text.error().code != EFBIG) {
-      parts_.failure = text.error();
+      parts_.state.note_load_error(text.error());
       return std::unexpected(sentence(path, text.error()));
     }
     std::optional<std::vector<LeaderEpochEntry>> entries;
     if (text) entries = parse_leader_epochs(*text);
     if (entries) parts_.epochs.load(*entries);
-    bool has_records = parts_.segments.size() > 1 || parts_.segments.back()->size() > 0;
+    bool has_records = parts_.segments.size() > 1 || parts_.active().size() > 0;
     epochs_missing_ = !entries && has_records;
     if (text && !entries) {
       newer_epochs_ = parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))).value_or(0) > 0;
@@ -183,7 +183,7 @@ class Loader {
 
   Status remove_padding(const Inspection& found) {
     for (const auto& [index, size] : found.padded) {
-      Segment& segment = *parts_.segments[index];
+      Segment& segment = parts_.segments[index];
       log_warn("{}: removing {} bytes of zero padding from position {}; no record is affected",
                segment.path(kLogSuffix), segment.size() - size, size);
       if (Status cut = segment.truncate(size); !cut) return cut;
@@ -193,7 +193,7 @@ class Loader {
 
   Loaded rebuild_indexes(const Inspection& found) {
     for (size_t index : found.reindex) {
-      Segment& segment = *parts_.segments[index];
+      Segment& segment = parts_.segments[index];
       Status rebuilt = scan_segment(parts_, segment, ScanFor::kIndexes);
       if (rebuilt) rebuilt = segment.finish();
       if (!rebuilt) return failed(rebuilt.error());
@@ -204,16 +204,15 @@ class Loader {
 
   Loaded recover(const Inspection& found) {
     size_t first = *found.recover_from;
-    int64_t first_base = parts_.segments[first]->base_offset();
+    int64_t first_base = parts_.segments[first].base_offset();
     if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
-    parts_.epochs.truncate_from_end(first_base);
-    parts_.epochs_dirty = true;
+    parts_.epochs.rewrite().truncate_from_end(first_base);
     // The state before the first segment that is scanned.
     parts_.written_end = {first_base, first_base, 0};
     parts_.next_offset = first_base;
     parts_.log_start_offset = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
     // This reads batches that the inspection has not seen, so it comes before the other repairs.
-    if (Status loaded = parts_.load_producers(); !loaded) return failed(loaded.error());
+    if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
     if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
     if (Status kept = keep_newer_files(first); !kept) return failed(kept.error());
     if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
@@ -230,13 +229,13 @@ class Loader {
 
   // Recovery is about to replace the snapshots and transaction indexes from this segment on.
   Status keep_newer_files(size_t first) {
-    for (int64_t offset : parts_.snapshots) {
-      if (offset <= parts_.segments[first]->base_offset()) continue;
+    for (int64_t offset : parts_.producers.snapshots()) {
+      if (offset <= parts_.segments[first].base_offset()) continue;
       std::string path = parts_.path(segment_file_name(offset, kSnapshotSuffix));
       if (Status kept = keep_if_newer(parts_.files, path, kSnapshotVersion); !kept) return kept;
     }
     for (size_t i = first; i < parts_.segments.size(); ++i) {
-      std::string path = parts_.segments[i]->path(kTransactionIndexSuffix);
+      std::string path = parts_.segments[i].path(kTransactionIndexSuffix);
       if (Status kept = keep_if_newer(parts_.files, path, TransactionIndex::kVersion); !kept) return kept;
     }
     return {};
@@ -244,7 +243,7 @@ class Loader {
 
   // Later segments go first, so that a load that fails in between leaves the damage to be found again.
   Status cut_log(const LogCut& at, int64_t next_offset) {
-    Segment& segment = *parts_.segments[at.segment];
+    Segment& segment = parts_.segments[at.segment];
     std::string path = segment.path(kLogSuffix);
     while (parts_.segments.size() > at.segment + 1) {
       Segment& later = parts_.active();
@@ -316,8 +315,8 @@ class Loader {
     }
     if (gaps.front().begin < oldest_base()) {
       if (Loaded created = start_empty(gaps.front().begin); !created) return created;
-      parts_.segments.back()->set_name_durable();  // Without the file, the next load finds the same gap.
-      std::ranges::rotate(parts_.segments, parts_.segments.end() - 1);
+      parts_.active().set_name_durable();  // Without the file, the next load finds the same gap.
+      parts_.segments.move_last_to_front();
     }
     log_error(
         "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
@@ -349,27 +348,27 @@ class Loader {
 
   // The transaction indexes that were made again are in the page cache only.
   void note_aborts(size_t first) {
-    for (size_t i = first; i + 1 < parts_.segments.size() && parts_.unsynced_roll_from < 0; ++i) {
-      bool aborts = parts_.segments[i]->transaction_index().file().entries() > 0;
-      if (aborts) parts_.unsynced_roll_from = parts_.segments[i]->base_offset();
+    for (size_t i = first; i + 1 < parts_.segments.size() && !parts_.sync.has_unsynced_roll(); ++i) {
+      bool aborts = parts_.segments[i].transaction_index().file().entries() > 0;
+      if (aborts) parts_.sync.hold_recovery_point(parts_.segments[i].base_offset());
     }
   }
 
-  int64_t oldest_base() const { return parts_.segments.front()->base_offset(); }
+  int64_t oldest_base() const { return parts_.segments[0].base_offset(); }
 
   bool knows_epoch_of(const proto::BatchView& batch) const {
-    return batch.partition_leader_epoch() == parts_.epochs.epoch_of(batch.base_offset());
+    return batch.partition_leader_epoch() == parts_.epochs.history().epoch_of(batch.base_offset());
   }
 
   // Returns whether the loaded epochs are complete up to the segment at `first`.
   Result<bool> epochs_reach(size_t first) {
-    Result<FileFd> fd = parts_.segments[first]->file();
+    Result<FileFd> fd = parts_.segments[first].file();
     if (!fd) return std::unexpected(fd.error());
-    HeaderReader front(parts_.files, *fd, 0, parts_.segments[first]->size());
+    HeaderReader front(parts_.files, *fd, 0, parts_.segments[first].size());
     if (front.next() == ReadStep::kBatch) return knows_epoch_of(front.header());
     // The segment is empty or torn, so the last batch before it decides.
-    while (first > 0 && parts_.segments[first - 1]->size() == 0) --first;
-    return first == 0 ? false : knows_last_epoch_of(*parts_.segments[first - 1]);
+    while (first > 0 && parts_.segments[first - 1].size() == 0) --first;
+    return first == 0 ? false : knows_last_epoch_of(parts_.segments[first - 1]);
   }
 
   Result<bool> knows_last_epoch_of(Segment& segment) {
@@ -395,7 +394,7 @@ class Loader {
     if (*known) return {};
     parts_.epochs.load({});
     for (size_t i = 0; i < first; ++i) {
-      Status found = take_epochs_from_headers(parts_.files, *parts_.segments[i], parts_.epochs);
+      Status found = take_epochs_from_headers(parts_.files, parts_.segments[i], parts_.epochs.rewrite());
       if (!found) return failed(found.error());
     }
     return {};
@@ -403,10 +402,10 @@ class Loader {
 
   Status scan_from(size_t first) {
     for (size_t i = first; i < parts_.segments.size(); ++i) {
-      Segment& segment = *parts_.segments[i];
+      Segment& segment = parts_.segments[i];
       if (i > first) {
-        parts_.producers->set_end_offset(segment.base_offset());
-        if (Status wrote = parts_.write_snapshot(segment.base_offset()); !wrote) return wrote;
+        parts_.producers.state().set_end_offset(segment.base_offset());
+        if (Status wrote = parts_.producers.write_snapshot(parts_, segment.base_offset()); !wrote) return wrote;
       }
       if (Status scanned = scan_segment(parts_, segment, ScanFor::kEverything); !scanned) return scanned;
     }
@@ -415,7 +414,7 @@ class Loader {
 
   Loaded finish_from(size_t first) {
     for (size_t i = first; i < parts_.segments.size(); ++i) {
-      Segment& segment = *parts_.segments[i];
+      Segment& segment = parts_.segments[i];
       if (i + 1 < parts_.segments.size()) {
         if (Status finished = segment.finish(); !finished) return failed(finished.error());
       }
@@ -436,10 +435,7 @@ class Loader {
       log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
                "kept in files named *{}; delete those if the start is right",
                *parts_.directory, parts_.next_offset, kLogStartOffsetCheckpoint, start, kCutSuffix);
-      for (int64_t offset : std::exchange(parts_.snapshots, {})) {
-        (void)parts_.files.unlink(parts_.path(segment_file_name(offset, kSnapshotSuffix)));
-      }
-      parts_.producers.reset();
+      parts_.producers.discard(parts_);
       for (auto& segment : parts_.segments) {
         std::string name = segment->path(kLogSuffix);
         Status removed = segment->size() > 0 ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
@@ -452,42 +448,23 @@ class Loader {
     }
     parts_.log_start_offset = start;
     parts_.written_end = {parts_.next_offset, parts_.active().base_offset(), parts_.active().size()};
-    parts_.synced_end = parts_.written_end;
+    parts_.sync.reset_end(parts_.written_end);
     if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
       return failed(done.error());
     }
-    if (parts_.epochs.truncate_from_end(parts_.next_offset)) parts_.epochs_dirty = true;
-    if (parts_.epochs.truncate_from_start(start)) parts_.epochs_dirty = true;
-    if (!parts_.producers) {
-      if (Status loaded = parts_.load_producers(); !loaded) return failed(loaded.error());
+    parts_.epochs.truncate_from_end(parts_.next_offset);
+    parts_.epochs.truncate_from_start(start);
+    if (!parts_.producers.loaded()) {
+      if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
     }
     if (newer_epochs_) {
       if (Status kept = keep_newer(parts_.files, parts_.path(kLeaderEpochCheckpoint)); !kept) {
         return failed(kept.error());
       }
     }
-    if (Status flushed = parts_.flush_epochs(); !flushed) return failed(flushed.error());
+    if (Status flushed = parts_.epochs.flush(parts_.files, *parts_.directory); !flushed) return failed(flushed.error());
     parts_.draw_roll_jitter();
-    return drop_stray_snapshots();
-  }
-
-  // Snapshots past the end describe what is no longer there; of those that start no segment only the
-  // newest is of use.
-  Loaded drop_stray_snapshots() {
-    std::vector<int64_t> kept;
-    for (size_t i = 0; i < parts_.snapshots.size(); ++i) {
-      int64_t offset = parts_.snapshots[i];
-      bool newest = i + 1 == parts_.snapshots.size() ||
-                    parts_.snapshots[i + 1] > parts_.next_offset;
-      bool starts_segment =
-          parts_.segments[parts_.segment_index(offset)]->base_offset() == offset;
-      if (offset <= parts_.next_offset && (newest || starts_segment)) {
-        kept.push_back(offset);
-        continue;
-      }
-      (void)parts_.files.unlink(parts_.path(segment_file_name(offset, kSnapshotSuffix)));
-    }
-    parts_.snapshots = std::move(kept);
+    parts_.producers.drop_stray_snapshots(parts_);
     return {};
   }
 

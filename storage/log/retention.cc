@@ -1,4 +1,4 @@
-// Log::Parts, what ages: retention by time and size, the log start, deletion of segments.
+// What ages: retention by time and size, the log start, deletion of segments.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -97,14 +97,15 @@ void start_deletion(Log::Parts& log, size_t count) {
   log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kRetention);
   std::vector<int64_t> bases;
   for (size_t i = 0; i < count; ++i) {
-    bases.push_back(log.segments[i]->base_offset());
+    bases.push_back(log.segments[i].base_offset());
     for (const char* suffix : kSuffixes) {
-      std::string name = log.segments[i]->path(suffix);
+      std::string name = log.segments[i].path(suffix);
       log.renames->follow(name, name, name + kDeletedSuffix);
     }
   }
-  bases.push_back(log.segments[count]->base_offset());
-  std::vector<int64_t> snapshots(log.snapshots.begin(), std::ranges::lower_bound(log.snapshots, bases.back()));
+  bases.push_back(log.segments[count].base_offset());
+  const std::vector<int64_t>& all = log.producers.snapshots();
+  std::vector<int64_t> snapshots(all.begin(), std::ranges::lower_bound(all, bases.back()));
   log.renames->start([directory = log.directory, bases, snapshots](NameChanges& changes) {
     return rename_expired(changes, *directory, bases, snapshots);
   });
@@ -119,23 +120,14 @@ int end_deletion(Log::Parts& log) {
   }
   NameChanges& changes = renames->changes();
   log_deleted_segments(log, std::span(renames->deletion_reasons).first(changes.progress));
-  for (size_t i = 0; i < changes.progress; ++i) log.storage.descriptors->bury(std::move(log.segments[i]));
-  log.segments.erase(log.segments.begin(), log.segments.begin() + static_cast<ptrdiff_t>(changes.progress));
-  int64_t first = log.segments.front()->base_offset();
-  log.snapshots.erase(log.snapshots.begin(), std::ranges::lower_bound(log.snapshots, first));
+  log.segments.retire_oldest(changes.progress);
+  int64_t first = log.segments[0].base_offset();
+  log.producers.forget_snapshots(INT64_MIN, first);
   log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.directory_sync);
-  if (log.synced_end.offset < first) log.synced_end = {first, first, 0};
+  log.sync.advance({first, first, 0});
   log.set_log_start_offset(first);
   log.storage.appends->mark_dirty(log);  // The append queue saves the leader epochs.
   return static_cast<int>(changes.progress);
-}
-
-void start_retention_roll(Log::Parts& log) {
-  log.retention_roll = Log::Parts::RetentionRoll::kRunning;
-  log.start_roll_to_delete([&log](Status outcome) {
-    log.retention_roll = Log::Parts::RetentionRoll::kEnded;
-    log.retention_roll_outcome = outcome;
-  });
 }
 
 // Starts to write the indexes of closed segments that were rebuilt in memory, and returns whether there are any.
@@ -148,7 +140,7 @@ bool start_saving_indexes(Log::Parts& log) {
     indexes.push_back(&index);
   };
   for (size_t i = 0; i + 1 < log.segments.size() && indexes.size() < kMostAtOnce; ++i) {
-    Segment& segment = *log.segments[i];
+    Segment& segment = log.segments[i];
     if (segment.has_swap_names()) continue;
     add(segment.offset_index().file(), segment, kOffsetIndexSuffix);
     add(segment.time_index().file(), segment, kTimeIndexSuffix);
@@ -170,61 +162,30 @@ bool start_saving_indexes(Log::Parts& log) {
   return true;
 }
 
-// Returns what Log::apply_retention returns.
-int retention_step(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
-  using Roll = Log::Parts::RetentionRoll;
-  // After look_at_retention(), reading more would make the shard wait for the disk.
-  std::optional<bool> unfinished = std::exchange(log.retention_unfinished, std::nullopt);
-  // After an error, the next retention check writes the indexes again.
-  if (log.renames && log.renames->finished(SegmentRenames::Purpose::kIndexes))
-    return std::exchange(log.renames, nullptr)->outcome() ? 1 : 0;
-  if (log.renames) return log.renames->finished(SegmentRenames::Purpose::kRetention) ? end_deletion(log) : 1;
-  if (log.retention_roll == Roll::kRunning) return 1;
-  uint64_t budget = unfinished.has_value() ? 0 : UINT64_MAX;
-  std::vector<DeletionReason> reasons = log.find_expired(now_ms, high_watermark, budget);
-  size_t count = reasons.size();
-  if (count == 0) return start_saving_indexes(log) || unfinished.value_or(false) ? 1 : 0;
-  // There is always an active segment.
-  if (count == log.segments.size()) {
-    if (log.retention_roll == Roll::kNone) {
-      if (!log.rolling()) start_retention_roll(log);
-      return 1;
-    }
-    // The caller learns from the refusal that a full disk blocks retention.
-    if (!log.retention_roll_outcome) log.suspend_or_fail(log.retention_roll_outcome.error());
-    if (--count == 0 || log.failed) return 0;
-  }
-  if (!log.storage.syncs->may_change_below(log, log.segments[count]->base_offset())) return 1;
-  if (!log.retention_roll_outcome) log.retention_roll = Roll::kNone;  // The deletion may make room for the roll.
-  start_deletion(log, count);
-  log.renames->deletion_reasons = std::move(reasons);
-  return 1;
-}
-
-}  // namespace
-
+// Returns a reason for each segment, from the first on, that is past the limits and below the high watermark.
 // The order of the rules is Kafka's: time, size, log start.
-std::vector<DeletionReason> Log::Parts::find_expired(int64_t now_ms, int64_t high_watermark, uint64_t& read_budget) {
+std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_t high_watermark,
+                                         uint64_t& read_budget) {
   uint64_t excess = 0;
-  if (config.delete_policy && config.retention_bytes >= 0) {
-    uint64_t size = size_bytes();
-    uint64_t keep = static_cast<uint64_t>(config.retention_bytes);
+  if (log.config.delete_policy && log.config.retention_bytes >= 0) {
+    uint64_t size = log.segments.size_bytes();
+    uint64_t keep = static_cast<uint64_t>(log.config.retention_bytes);
     excess = size > keep ? size - keep : 0;
   }
   std::vector<DeletionReason> reasons;
-  for (size_t i = 0; i < segments.size() && reasons.size() < kMostAtOnce; ++i) {
-    Segment& segment = *segments[i];
-    bool last = i + 1 == segments.size();
-    int64_t end = last ? next_offset : segments[i + 1]->base_offset();
+  for (size_t i = 0; i < log.segments.size() && reasons.size() < kMostAtOnce; ++i) {
+    Segment& segment = log.segments[i];
+    bool last = i + 1 == log.segments.size();
+    int64_t end = last ? log.next_offset : log.segments[i + 1].base_offset();
     if (end > high_watermark || (last && segment.size() == 0)) break;
     if (segment.has_swap_names()) break;  // A crash would bring back some of the segments that it replaces.
     bool over = excess > 0 && excess >= segment.size();
-    bool before_start = !last && end <= log_start_offset;
+    bool before_start = !last && end <= log.log_start_offset;
     excess -= std::min(excess, segment.size());
     if (!over && !before_start) {
-      if (!config.delete_policy || config.retention_ms < 0) break;
+      if (!log.config.delete_policy || log.config.retention_ms < 0) break;
       // An empty segment stands for missing ones, and has no age of its own.
-      SegmentAge age = segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(*this, segment, now_ms, read_budget);
+      SegmentAge age = segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(log, segment, now_ms, read_budget);
       if (age == SegmentAge::kKept) break;
       // The file may be put back, so the log start passes it only when a later segment is deleted.
       if (age == SegmentAge::kFileRemoved) continue;
@@ -236,26 +197,71 @@ std::vector<DeletionReason> Log::Parts::find_expired(int64_t now_ms, int64_t hig
   return reasons;
 }
 
+}  // namespace
+
+void Retention::start_roll(Log::Parts& log) {
+  auto done = [this](Status outcome) {
+    roll_ = Roll::kEnded;
+    roll_outcome_ = outcome;
+  };
+  if (log.state.failed()) return done(std::unexpected(log.state.failure()));
+  if (log.state.closed() || log.active().size() == 0) return done({});
+  roll_ = Roll::kRunning;
+  log.start_roll();
+  log.pending->rolls.back().to_delete = true;
+  log.pending->done = done;
+}
+
+int Retention::step(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+  // After prefetch(), reading more would make the shard wait for the disk.
+  std::optional<bool> unfinished = std::exchange(unfinished_, std::nullopt);
+  // After an error, the next retention check writes the indexes again.
+  if (log.renames && log.renames->finished(SegmentRenames::Purpose::kIndexes))
+    return std::exchange(log.renames, nullptr)->outcome() ? 1 : 0;
+  if (log.renames) return log.renames->finished(SegmentRenames::Purpose::kRetention) ? end_deletion(log) : 1;
+  if (roll_ == Roll::kRunning) return 1;
+  uint64_t budget = unfinished.has_value() ? 0 : UINT64_MAX;
+  std::vector<DeletionReason> reasons = find_expired(log, now_ms, high_watermark, budget);
+  size_t count = reasons.size();
+  if (count == 0) return start_saving_indexes(log) || unfinished.value_or(false) ? 1 : 0;
+  // There is always an active segment.
+  if (count == log.segments.size()) {
+    if (roll_ == Roll::kNone) {
+      if (!log.rolling()) start_roll(log);
+      return 1;
+    }
+    // The caller learns from the refusal that a full disk blocks retention.
+    if (!roll_outcome_) log.suspend_or_fail(roll_outcome_.error());
+    if (--count == 0 || log.state.failed()) return 0;
+  }
+  if (!log.storage.syncs->may_change_below(log, log.segments[count].base_offset())) return 1;
+  if (!roll_outcome_) roll_ = Roll::kNone;  // The deletion may make room for the roll.
+  start_deletion(log, count);
+  log.renames->deletion_reasons = std::move(reasons);
+  return 1;
+}
+
 // Indexes are checked here because this visits every log in the background, which keeps the check out of startup.
-void Log::Parts::look_at_retention(int64_t now_ms, int64_t high_watermark) {
-  if (failed || closed || unmade || renames || truncation) return;
+void Retention::prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+  if (!log.state.running() || log.unmade || log.renames || log.truncation) return;
   uint64_t budget = kRetentionReadBudget;
-  size_t count = find_expired(now_ms, high_watermark, budget).size();
-  for (size_t i = count; i < segments.size() && count == 0; ++i) {
-    Status checked = segments[i]->check_indexes(budget);
+  size_t count = find_expired(log, now_ms, high_watermark, budget).size();
+  for (size_t i = count; i < log.segments.size() && count == 0; ++i) {
+    Status checked = log.segments[i].check_indexes(budget);
     if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.
   }
   // The append queue has a worker save the indexes of the active segment, in order with its other index writes.
-  if (active().has_rebuilt_indexes()) storage.appends->mark_dirty(*this);
-  retention_unfinished = budget == 0;
+  if (log.active().has_rebuilt_indexes()) log.storage.appends->mark_dirty(log);
+  unfinished_ = budget == 0;
 }
 
 // Deletes from the front while the rule holds and everything in the segment is below the high watermark.
-int Log::Parts::apply_retention(int64_t now_ms, int64_t high_watermark) {
-  if (failed || closed || truncation) return 0;
-  if (producers && !renames) producers->expire(now_ms, config.producer_id_expiration_ms);
-  int result = retention_step(*this, now_ms, high_watermark);
-  if (result == 0) retention_roll = RetentionRoll::kNone;
+int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+  if (!log.state.running() || log.truncation) return 0;
+  if (log.producers.loaded() && !log.renames)
+    log.producers.state().expire(now_ms, log.config.producer_id_expiration_ms);
+  int result = step(log, now_ms, high_watermark);
+  if (result == 0) end_pass();
   return result;
 }
 
@@ -263,7 +269,7 @@ void Log::Parts::set_log_start_offset(int64_t offset) {
   if (offset <= log_start_offset || truncation) return;
   log_start_offset = std::min(offset, next_offset);
   ++storage.counters.log_starts_raised;
-  if (epochs.truncate_from_start(log_start_offset)) epochs_dirty = true;
+  epochs.truncate_from_start(log_start_offset);
 }
 
 }  // namespace pelton::storage

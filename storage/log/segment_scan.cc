@@ -11,13 +11,13 @@ namespace pelton::storage {
 namespace {
 
 Status take(Log::Parts& parts, const proto::BatchView& batch, Segment& segment, uint64_t position) {
-  if (parts.epochs.assign(batch.partition_leader_epoch(), batch.base_offset())) parts.epochs_dirty = true;
+  parts.epochs.note_batch(batch.partition_leader_epoch(), batch.base_offset());
   if (batch.has_producer_id()) {
-    auto completed = parts.apply_to_producers(batch, segment, position);
-    if (completed && *completed && parts.config.replicated) parts.producers->await_commit(**completed);
+    auto completed = parts.producers.apply(batch, segment, position);
+    if (completed && *completed && parts.config.replicated) parts.producers.state().await_commit(**completed);
     return completed ? Status() : std::unexpected(completed.error());
   }
-  parts.producers->set_end_offset(batch.next_offset());
+  parts.producers.state().set_end_offset(batch.next_offset());
   return {};
 }
 
@@ -35,14 +35,14 @@ bool tells_newest(FileSystem& files, FileFd file, Segment& segment, const TimeIn
 // Returns the base offset of the batch that holds `offset`, if the batch has another leader epoch than the listed one.
 std::optional<int64_t> batch_with_unlisted_epoch(Log::Parts& parts, int64_t offset) {
   if (offset < parts.log_start_offset) return std::nullopt;
-  Result<Log::Parts::Found> found = parts.find_batch(offset);
+  Result<LogReader::Found> found = LogReader(parts).find_batch(offset);
   if (!found || found->segment == nullptr) return std::nullopt;
   Result<FileFd> file = found->segment->file();
   if (!file) return std::nullopt;
   HeaderReader headers(parts.files, *file, found->place.position, found->segment->written());
   if (headers.just_next() != ReadStep::kBatch) return std::nullopt;
   const int32_t epoch = headers.header().partition_leader_epoch();
-  if (epoch < 0 || epoch == parts.epochs.epoch_of(found->place.last_offset)) return std::nullopt;
+  if (epoch < 0 || epoch == parts.epochs.history().epoch_of(found->place.last_offset)) return std::nullopt;
   return found->place.base_offset;
 }
 
@@ -97,14 +97,14 @@ Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpoch
 
 Status correct_leader_epochs(Log::Parts& parts) {
   // Recovery has taken the last epochs from the batches.
-  if (parts.epochs.assigned_from() < parts.next_offset) return {};
+  if (parts.epochs.history().assigned_from() < parts.next_offset) return {};
   const std::optional<int64_t> last = batch_with_unlisted_epoch(parts, parts.next_offset - 1);
   if (!last || (*last > parts.log_start_offset && !batch_with_unlisted_epoch(parts, *last - 1))) return {};
-  parts.epochs.load({});
+  LeaderEpochs& epochs = parts.epochs.rewrite();
+  epochs.load({});
   for (const auto& segment : parts.segments) {
-    if (Status taken = take_epochs_from_headers(parts.files, *segment, parts.epochs); !taken) return taken;
+    if (Status taken = take_epochs_from_headers(parts.files, *segment, epochs); !taken) return taken;
   }
-  parts.epochs_dirty = true;
   log_warn("Rebuilt {}, which did not match the batches", parts.path(kLeaderEpochCheckpoint));
   return {};
 }

@@ -19,7 +19,7 @@ constexpr uint64_t kPostponeNs = 100'000'000;
 // The first segment with bytes that are not synced. A synced end at the end of a closed segment is the
 // beginning of the next.
 size_t first_unsynced(Log::Parts& log) {
-  size_t at = log.segment_index(log.synced_end.offset);
+  size_t at = log.segments.index_of(log.sync.end().offset);
   return std::min(at, log.segments.size() - 1);
 }
 
@@ -31,17 +31,15 @@ Journal* journal_of(const Log::Parts& log) {
 
 // Returns whether the log has to become durable beyond what is synced or in the journal.
 bool lacks_durability(const Log::Parts& log) {
-  return log.journal.goal > later_of(log.synced_end, log.journal.staged).offset;
+  return log.journal.goal > later_of(log.sync.end(), log.journal.staged).offset;
 }
 
 // The files that the log had when the sync started are durable, and so are their names.
 void note_files_durable(Log::Parts& log, const LogPosition& covers) {
-  log.directory_durable = true;
   for (auto& segment : log.segments) {
     if (segment->base_offset() <= covers.segment_base) segment->set_name_durable();
   }
-  bool rolled_meanwhile = log.active().base_offset() > covers.segment_base;
-  log.unsynced_roll_from = rolled_meanwhile ? covers.segment_base : -1;
+  log.sync.note_files_synced(covers.segment_base, log.active().base_offset());
 }
 
 }  // namespace
@@ -97,9 +95,9 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
 }
 
 void SyncQueue::want(Log::Parts& log, int64_t offset) {
-  if (log.failed || log.closed || log.unmade) return;
-  log.sync_goal = std::max(log.sync_goal, offset);
-  if (!log.sync_in_flight && !log.ListHook<SyncTag>::is_linked()) log.directory_sync->wanted.push_back(log);
+  if (!log.state.running() || log.unmade) return;
+  log.sync.raise_goal(offset);
+  if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.directory_sync->wanted.push_back(log);
 }
 
 void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter) {
@@ -109,20 +107,20 @@ void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWai
 }
 
 bool SyncQueue::has_new_files(Log::Parts& log) {
-  return !log.directory_durable || log.unsynced_roll_from >= 0 || !log.active().name_durable();
+  return !log.sync.directory_durable() || log.sync.has_unsynced_roll() || !log.active().name_durable();
 }
 
 void SyncQueue::want_durable(Log::Parts& log) {
   if (journal_of(log) == nullptr || !log.config.synced()) return want(log, log.written_end.offset);
   log.journal.goal = log.written_end.offset;
-  if (has_new_files(log)) want(log, log.sync_goal);
-  if (!log.sync_in_flight) pursue_goal(log);
+  if (has_new_files(log)) want(log, log.sync.goal());
+  if (!log.sync.in_flight()) pursue_goal(log);
 }
 
 // No sync of the log is in flight. If one is, its end calls this.
 void SyncQueue::pursue_goal(Log::Parts& log) {
   if (!lacks_durability(log)) return;
-  if (log.sync_goal >= log.journal.goal || !journal_of(log)->catch_up(log)) want(log, log.journal.goal);
+  if (log.sync.goal() >= log.journal.goal || !journal_of(log)->catch_up(log)) want(log, log.journal.goal);
 }
 
 void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
@@ -164,7 +162,7 @@ void SyncQueue::forget(Log::Parts& log) {
 
 std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
   // A new log has no entry for the files that it was created with, so that an idle one takes no memory.
-  if (!log.directory_durable) unsynced_.add({.path = log.path(kPartitionMetadata)});
+  if (!log.sync.directory_durable()) unsynced_.add({.path = log.path(kPartitionMetadata)});
   if (log.file_sync != nullptr) {
     for (const SyncPath& in_flight : log.file_sync->paths) unsynced_.add(in_flight);
   }
@@ -229,12 +227,12 @@ void SyncQueue::release_slot(FileSync& sync) {
 void SyncQueue::start_log(Log::Parts& log) {
   bool new_files = has_new_files(log);
   if (lacks_durability(log)) {
-    log.sync_goal = std::max(log.sync_goal, log.journal.goal);
-    uint64_t bytes = log.bytes_between(later_of(log.synced_end, log.journal.durable), log.written_end);
+    log.sync.raise_goal(log.journal.goal);
+    uint64_t bytes = log.segments.bytes_between(later_of(log.sync.end(), log.journal.durable), log.written_end);
     log.journal.writes_bulk = bytes > Journal::kBulkBytes;
   }
-  bool goal_reached = std::min(log.sync_goal, log.written_end.offset) <= log.synced_end.offset;
-  if (log.failed || log.closed || (goal_reached && !new_files)) return;
+  bool goal_reached = std::min(log.sync.goal(), log.written_end.offset) <= log.sync.end().offset;
+  if (!log.state.running() || (goal_reached && !new_files)) return;
   FileSync& sync = take_slot(*log.directory_sync);
   if (new_files) {
     unsynced_.add({.path = *log.directory, .is_directory = true});
@@ -242,14 +240,13 @@ void SyncQueue::start_log(Log::Parts& log) {
   }
   // The roll of a log that is not synced after every write does not ask for the records in the new segment.
   int64_t active = log.active().base_offset();
-  bool closed_only = !log.config.synced() && log.sync_goal <= active;
+  bool closed_only = !log.config.synced() && log.sync.goal() <= active;
   sync.covers = closed_only ? LogPosition{active, active, 0} : log.written_end;
-  sync.next_segment = log.segments[first_unsynced(log)]->base_offset();
+  sync.next_segment = log.segments[first_unsynced(log)].base_offset();
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
   log.file_sync = &sync;
-  log.sync_in_flight = true;
-  if (!closed_only) log.unsynced_records = 0;
+  log.sync.start(sync.covers, closed_only);
   step(sync);
 }
 
@@ -261,7 +258,7 @@ void SyncQueue::start_waiter(SyncWaiter& waiter) {
 }
 
 void SyncQueue::step(FileSync& sync) {
-  bool wanted = sync.log != nullptr ? !sync.log->failed && !sync.log->closed : !sync.waiter.empty();
+  bool wanted = sync.log != nullptr ? sync.log->state.running() : !sync.waiter.empty();
   if (!wanted) return end(sync, -ECANCELED);
   sync.within->congestion.track(sync.operation, io_.now_ns());
   Result<bool> started = sync_next_segment(sync);
@@ -355,7 +352,7 @@ void FileSync::on_done(int32_t result) {
 void SyncQueue::postpone(FileSync& sync) {
   if (sync.log != nullptr) {
     for (const SyncPath& each : sync.paths) unsynced_.add(each);
-    sync.log->sync_in_flight = false;
+    sync.log->sync.finish();
     postponed_.push_back(*sync.log);
   }
   postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
@@ -386,10 +383,7 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
   if (waiter != nullptr) return waiter->done(waiter->owner, result);
   if (log == nullptr) return;
   if (result < 0) return finish(*log, result);
-  if (!log->directory_durable) {
-    log->sync_covers = covers;
-    return log->directory_sync->waiting.push_back(*log);
-  }
+  if (!log->sync.directory_durable()) return log->directory_sync->waiting.push_back(*log);
   if (new_files) note_files_durable(*log, covers);
   advance(*log, covers);
   // The marks of journaled batches are written once for the whole checkpoint.
@@ -424,8 +418,8 @@ void DirectorySync::on_done(int32_t result) {
   if (result < 0 && marks) marks->note_failed_sync();
   if (result == 0) {
     for (Log::Parts& log : covered) {
-      note_files_durable(log, log.sync_covers);
-      SyncQueue::advance(log, log.sync_covers);
+      note_files_durable(log, log.sync.covers());
+      SyncQueue::advance(log, log.sync.covers());
     }
     if (!covered.empty()) queue.write_marks(covered.front());
   }
@@ -440,22 +434,20 @@ void DirectorySync::on_done(int32_t result) {
 }
 
 void SyncQueue::advance(Log::Parts& log, const LogPosition& covers) {
-  if (log.failed || log.closed || covers.offset <= log.synced_end.offset) return;
-  log.synced_end = covers;
-  log.set_mark();
+  if (log.state.running() && log.sync.advance(covers)) log.set_mark();
 }
 
 // The observer may do anything to the log, even destroy it: it is told last.
 void SyncQueue::finish(Log::Parts& log, int32_t result) {
-  log.sync_in_flight = false;
-  if (log.failed || log.closed) return;
+  log.sync.finish();
+  if (!log.state.running()) return;
   if (result < 0) {
     log.fail({-result});
     // start() can run inside a call of the observer, so the end of the iteration reports that failure.
     if (!starting_) log.tell_failure();
     return;
   }
-  if (log.synced_end.offset < log.sync_goal || has_new_files(log)) want(log, log.sync_goal);
+  if (log.sync.end().offset < log.sync.goal() || has_new_files(log)) want(log, log.sync.goal());
   pursue_goal(log);
   log.observer.on_synced();
 }

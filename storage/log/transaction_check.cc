@@ -43,7 +43,7 @@ bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentA
 
 // In place of a removed batch, compaction may leave a header without a producer, which belongs to no transaction.
 Result<bool> has_first_batch(Log::Parts& log, const AbortedTransaction& entry) {
-  Result<Log::Parts::Found> first = log.find_batch(entry.first_offset);
+  Result<LogReader::Found> first = LogReader(log).find_batch(entry.first_offset);
   if (!first) return std::unexpected(first.error());
   if (first->segment == nullptr || first->place.base_offset != entry.first_offset) return false;
   if (first->place.size > proto::kBatchHeaderSize) return true;
@@ -75,20 +75,20 @@ Status excuse_compacted(Log::Parts& log, const Segment& segment, SegmentAborts& 
 
 // Replays from the state's end offset through the segment at `index`, and returns that segment's result.
 Result<SegmentAborts> replay_through(Log::Parts& log, size_t index, ProducerState& state) {
-  for (size_t i = log.segment_index(state.end_offset()); i < index; ++i) {
-    if (log.segments[i]->removed()) continue;
-    if (auto replayed = replay_segment(log.files, *log.segments[i], state); !replayed) return replayed;
+  for (size_t i = log.segments.index_of(state.end_offset()); i < index; ++i) {
+    if (log.segments[i].removed()) continue;
+    if (auto replayed = replay_segment(log.files, log.segments[i], state); !replayed) return replayed;
   }
-  return replay_segment(log.files, *log.segments[index], state);
+  return replay_segment(log.files, log.segments[index], state);
 }
 
 Status compare_with_batches(Log::Parts& log, size_t index) {
-  Segment& segment = *log.segments[index];
+  Segment& segment = log.segments[index];
   auto indexed = segment.transaction_index().all(segment.path(kTransactionIndexSuffix));
   if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
   Result<SnapshotChoice> before = newest_snapshot(log, segment.base_offset());
   if (!before) return std::unexpected(before.error());
-  if (before->offset < 0) before->state.set_end_offset(log.segments.front()->base_offset());
+  if (before->offset < 0) before->state.set_end_offset(log.segments[0].base_offset());
 
   // Earlier segments are read only to rebuild the index, not to check it.
   bool known = before->offset == segment.base_offset() || segment.base_offset() == 0;
@@ -111,9 +111,9 @@ Status compare_with_batches(Log::Parts& log, size_t index) {
 Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
   SnapshotChoice choice;
   choice.state.set_end_offset(log.log_start_offset);
-  for (size_t i = log.snapshots.size(); i-- > 0;) {
-    if (log.snapshots[i] > offset) continue;
-    std::string path = log.path(segment_file_name(log.snapshots[i], kSnapshotSuffix));
+  for (size_t i = log.producers.snapshots().size(); i-- > 0;) {
+    if (log.producers.snapshots()[i] > offset) continue;
+    std::string path = log.path(segment_file_name(log.producers.snapshots()[i], kSnapshotSuffix));
     Result<std::string> text = read_file(log.files, path, kMaxSnapshotBytes);
     if (!text && text.error().code == ENOENT) continue;
     if (!text && text.error().code != EFBIG) return std::unexpected(text.error());
@@ -123,7 +123,7 @@ Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
       continue;
     }
     choice.state = std::move(*loaded);
-    choice.offset = log.snapshots[i];
+    choice.offset = log.producers.snapshots()[i];
     choice.state.set_end_offset(choice.offset);
     break;
   }
@@ -187,7 +187,7 @@ Status repair_transaction_index(FileSystem& files, Segment& segment, const std::
 }
 
 Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_file) {
-  Segment& segment = *log.segments[index];
+  Segment& segment = log.segments[index];
   IndexFile& file = segment.transaction_index().file();
   if (!file.opened()) {
     if (Status opened = file.open(segment.path(kTransactionIndexSuffix)); !opened) return opened;
@@ -196,7 +196,7 @@ Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_
   if ((segment.transactions_checked && !file.damaged()) || segment.size() > segment.written()) return {};
   bool has_file = !file.missing() || file.entries() > 0;
   if (!has_file && !even_without_file) return {};
-  if (has_file || has_transactional_producer(*log.producers)) {
+  if (has_file || has_transactional_producer(log.producers.state())) {
     if (segment.removed()) return {};
     if (Status compared = compare_with_batches(log, index); !compared) return compared;
   }

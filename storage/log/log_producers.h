@@ -1,0 +1,50 @@
+// ProducerLog keeps the producer state of a log, and the ascending offsets of its .snapshot files.
+//
+// A new snapshot replaces all others that are not at the start of a segment.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "storage/log/log.h"
+#include "storage/log/segment_list.h"
+#include "storage/producer/producer_state.h"
+
+namespace pelton::storage {
+
+class ProducerLog {
+ public:
+  void begin_empty() { state_ = std::make_unique<ProducerState>(); }
+  void note_found_snapshots(const std::vector<int64_t>& offsets) { snapshots_ = offsets; }
+  // Builds the state from the newest valid snapshot and the batches after it. The call blocks.
+  Status load(Log::Parts& log);
+  // It is false only during recovery.
+  bool loaded() const { return state_ != nullptr; }
+  ProducerState& state() const { return *state_; }
+  // Applies the batch at `position`, adds an abort to the transaction index, and returns the transaction that it ends.
+  Result<std::optional<CompletedTransaction>> apply(const proto::BatchView& batch, Segment& segment, uint64_t position);
+
+  const std::vector<int64_t>& snapshots() const { return snapshots_; }
+  bool needs_snapshot(int64_t log_end) const { return last_snapshot_ != log_end && log_end > 0; }
+  // A roll calls these two before and after its worker writes the snapshot.
+  std::vector<int64_t> snapshots_replaced_by(const SegmentList& segments, int64_t offset) const;
+  void note_snapshot(int64_t offset, const std::vector<int64_t>& replaced);
+  // Forgets the snapshots in [begin, end), whose files the caller deletes.
+  void forget_snapshots(int64_t begin, int64_t end) {
+    std::erase_if(snapshots_, [&](int64_t offset) { return offset >= begin && offset < end; });
+  }
+
+  // These three block. discard() deletes all snapshots and the state.
+  Status write_snapshot(const Log::Parts& log, int64_t offset);
+  void drop_stray_snapshots(const Log::Parts& log);
+  void discard(const Log::Parts& log);
+
+ private:
+  std::unique_ptr<ProducerState> state_;
+  std::vector<int64_t> snapshots_;
+  int64_t last_snapshot_ = -1;  // This snapshot was read or written last.
+};
+
+}  // namespace pelton::storage
