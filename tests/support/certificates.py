@@ -6,6 +6,7 @@ import pathlib
 from tests.support import processes
 
 PASSWORD = "store-secret"
+_SMALL_JVM = ("-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-J-XX:-UsePerfData")
 RSA_KEY = ("-newkey", "rsa:2048", "-nodes")
 _NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
@@ -80,7 +81,7 @@ def openssl(*arguments):
 
 
 def keytool(*arguments):
-    return processes.run(["keytool", *map(str, arguments)], timeout=60).stdout
+    return processes.run(["keytool", *_SMALL_JVM, *map(str, arguments)], timeout=60).stdout
 
 
 def security_of(authority, client=None):

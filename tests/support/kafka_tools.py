@@ -46,6 +46,7 @@ FAST_START = [*_SMALL_JVM, "-XX:-UsePerfData", "-Xlog:disable", "-XX:+UnlockDiag
 # Log4j's simple logger also writes warnings and errors to standard error, and starts faster than log4j-core.
 _SIMPLE_LOGGER = ["-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
                   "-Dorg.apache.logging.log4j.simplelog.level=WARN"]
+resident = None  # resident_tools.enabled() sets it.
 
 
 @functools.cache
@@ -90,6 +91,8 @@ def command(tool, *arguments, **options):
 
 def run(tool, *arguments, timeout=60, check=True, **options):
     """Runs a tool to its end: stdout, stderr, returncode as text."""
+    if resident and not options and resident.accepts(tool):
+        return resident.run(tool, arguments, timeout, check)
     return processes.run(command(tool, *arguments), timeout=timeout, check=check, **options)
 
 

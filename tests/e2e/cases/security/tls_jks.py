@@ -17,7 +17,7 @@ _DIGEST_BYTES = 20
 
 
 def _keytool(*arguments):
-    certificates.keytool("-J-XX:TieredStopAtLevel=1", "-noprompt", *arguments)
+    certificates.keytool("-noprompt", *arguments)
 
 
 def _import_key(store, identity, authority, alias, key_password=_KEY_PASSWORD):

@@ -13,7 +13,7 @@ _BROKER_RESOURCE = 4
 
 
 def _keytool(store, *arguments):
-    certificates.keytool("-J-XX:TieredStopAtLevel=1", *arguments, "-keystore", store, "-storepass", PASSWORD)
+    certificates.keytool(*arguments, "-keystore", store, "-storepass", PASSWORD)
 
 
 def _add_key(store, algorithm):
