@@ -20,14 +20,16 @@ class Impossible(Skip):
         return f"impossible here: {super().__str__()}"
 
 
-def case(smoke=False, long=False, brokers=("pelton", "kafka")):
+def case(smoke=False, long=False, brokers=("pelton", "kafka"), only_with_all=None):
     """Marks a function of a case file. It takes a Context; an exception is its failure. A long case runs
-    with --all, or when it is named."""
+    with --all, when it is named, or when its share is selected. `only_with_all` is the reason why a case is long
+    and belongs to no share."""
 
     def mark(function):
         function.is_case = True
         function.smoke = smoke
-        function.long = long
+        function.long = long or bool(only_with_all)
+        function.only_with_all = only_with_all
         function.brokers = brokers
         return function
 

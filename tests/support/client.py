@@ -35,6 +35,10 @@ class Client:
     def command(self, bootstrap):
         raise NotImplementedError
 
+    @property
+    def only_with_all(self):
+        return "needs a client that the default run neither downloads nor builds" if self.long else None
+
     def codecs(self):
         return [codec for codec in CODECS if codec not in self.missing]
 

@@ -67,7 +67,7 @@ class MaskingTest(unittest.TestCase):
     def test_rows_are_sorted_by_their_keys(self):
         left = Masks({}).mask("", {"Topics": [{"Name": "b", "ErrorCode": 0}, {"Name": "a", "ErrorCode": 3}]})
         right = Masks({}).mask("", {"Topics": [{"Name": "a", "ErrorCode": 3}, {"Name": "b", "ErrorCode": 1}]})
-        self.assertEqual(list(differences(left, right, Pairs())), [("Topics[1].ErrorCode", 0, 1)])
+        self.assertEqual(list(differences(left, right, Pairs())), [("Topics[b].ErrorCode", 0, 1)])
 
     def test_presence_of_texts_counts(self):
         left, right = ({"ErrorMessage": text} for text in ("no", None))

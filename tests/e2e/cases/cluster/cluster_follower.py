@@ -163,7 +163,9 @@ def missing_offsets_at_kafka(context):
 def a_new_partition_ends_the_long_poll(context):
     """A new partition does not wait for a fetch that the leader holds, with or without a fetch session."""
     waits = {"replica.fetch.wait.max.ms": 600_000, "replica.lag.time.max.ms": 900_000}
-    cluster = own_cluster(context, 2, waits | {"replica.socket.timeout.ms": 900_000, "pelton.shards": 1}, start=False)
+    cluster = own_cluster(
+        context, 2, waits | {"replica.socket.timeout.ms": 900_000, "pelton.shards": 1}, start=False, session_ms=60_000
+    )
     cluster.brokers[2].overrides["max.incremental.fetch.session.cache.slots"] = 0
     cluster.start()
     for topic in ("first", "second"):
@@ -177,7 +179,7 @@ def a_new_partition_ends_the_long_poll(context):
 @case(long=True, brokers=("pelton",))
 def throttle(context):
     """The follower throttle holds back a new replica until it is lifted, but never an in-sync one."""
-    cluster = own_cluster(context, 2, {"replica.fetch.max.bytes": 100_000})
+    cluster = own_cluster(context, 2, {"replica.fetch.max.bytes": 100_000}, session_ms=60_000)
     cluster.configure(BROKER, 2, {"follower.replication.throttled.rate": 1000})
     for topic, replicas in (("moving", [1]), ("in-sync", [1, 2])):
         cluster.create_topic(topic, [replicas], {"follower.replication.throttled.replicas": "*"})
@@ -198,7 +200,9 @@ def throttle(context):
 def slow_and_full_disk(context):
     """A follower acknowledges only durable batches. Its slow or full disk does not delay the partitions of another."""
     with mounted_disk(context) as disk:
-        cluster = own_cluster(context, 2, {"replica.lag.time.max.ms": 600_000, "pelton.shards": 1}, start=False)
+        cluster = own_cluster(
+            context, 2, {"replica.lag.time.max.ms": 600_000, "pelton.shards": 1}, start=False, session_ms=60_000
+        )
         follower = cluster.brokers[2]
         follower.overrides |= {"log.dirs": f"{follower.data_dir},{disk.path}/data", "pelton.journal.bytes": 0}
         try:

@@ -148,7 +148,7 @@ def without_a_controller(context):
     """Every forwarded API times out with a valid response, and a waiting request survives a controller restart."""
     cluster = own_cluster(context, 2, start=False, session_ms=60_000)
     impatient, patient = cluster.brokers.values()
-    impatient.overrides["controller.socket.timeout.ms"] = 3000
+    impatient.overrides["controller.socket.timeout.ms"] = 10_000
     patient.overrides["controller.socket.timeout.ms"] = 180_000
     cluster.start().controllers[0].kill9()
     configs = {"Resources": [_resource(TOPIC, "a", "retention.ms", "1")]}

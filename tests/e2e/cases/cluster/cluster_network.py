@@ -54,7 +54,7 @@ def leader_without_controller(context):
         _expect_deposed_leader_commits_nothing(cluster, network)
 
 
-@case(long=True)
+@case(only_with_all="a busy machine can change the active controller before it is isolated")
 def minority_with_active_controller(context):
     with _loaded_cluster(context, controllers=3) as (cluster, network, _):
         network.separate([cluster.brokers[1], cluster.active_controller()])

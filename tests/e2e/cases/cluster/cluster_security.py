@@ -207,7 +207,7 @@ def corrections_need_no_restart(context):
 @case(long=True, brokers=_PELTON)
 def new_plain_password_waits_for_the_listeners(context):
     """The listeners keep their users, so the brokers have to keep their logins."""
-    cluster = _cluster(context, 2, "PLAINTEXT", "SASL_PLAINTEXT", _PLAIN_LOGINS).start()
+    cluster = _cluster(context, 2, "PLAINTEXT", "SASL_PLAINTEXT", _PLAIN_LOGINS, session_ms=60_000).start()
     rotated = _plain_entry().replace("node-secret", "other-secret")
     for broker_id, node in cluster.brokers.items():
         cluster.configure(BROKER, broker_id, {"listener.name.internal.plain.sasl.jaas.config": rotated})

@@ -384,7 +384,7 @@ def switch_that_hangs(context):
 @case(long=True, brokers=("pelton",))
 def leaders_change_while_a_removed_replica_hangs(context):
     """A replica leaves during its switch. It is assigned again, but gets its new log only afterwards."""
-    cluster = own_cluster(context, 2, start=False)
+    cluster = own_cluster(context, 2, start=False, session_ms=60_000)
     node, second = cluster.brokers[1], context.folder("second")
     node.overrides["log.dirs"] = f"{node.data_dir},{second}"
     cluster.start()

@@ -186,10 +186,11 @@ def _wait_for_empty_group(broker, group):
     while time.monotonic() < end:
         if "Empty" in tool(broker, "kafka-consumer-groups", "--describe", "--group", group, "--state"):
             return
+        time.sleep(0.5)
     raise AssertionError(f"group {group} is still not empty")
 
 
-@case(long=True)
+@case(only_with_all="downloads Kafka Connect")
 def connect(context):
     """Kafka Connect standalone: a file into a topic and into a file again; restarted, it goes on at the
     offsets that it stored."""

@@ -90,7 +90,7 @@ def _cases():
     for client in clients.ALL.values():
         function = functools.partial(read_all, reader=client)
         function.__module__ = __name__
-        yield client.name, case(long=client.long)(function)
+        yield client.name, case(only_with_all=client.only_with_all)(function)
 
 
 globals().update(_cases())

@@ -251,7 +251,7 @@ def flood(context):
     _flood_in_128_mib(context, scale=1, total_bytes=100 * _MIB)
 
 
-@case(brokers=_PELTON, long=True)
+@case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")
 def long_flood(context):
     """The flood has 4 times as many clients, and writes more than 10 times the limit."""
     _flood_in_128_mib(context, scale=4, total_bytes=1500 * _MIB)
