@@ -3,7 +3,7 @@ broker_folders = {
   'security' : ['tls', 'auth', 'sasl', 'oauth', 'quota'],
   'network' : ['peer', 'net', 'listener'],
   'replica' : ['partition', 'isr', 'follower', 'directories', 'maintenance'],
-  'control' : ['publication', 'forward', 'controller', 'cluster'],
+  'control' : ['publication', 'forward', 'controller', 'local', 'cluster', 'remote'],
   'data' : ['produce', 'fetch'],
   'coordinator' : ['runtime', 'transaction', 'assignor', 'consumer', 'group'],
   'api' : ['services', 'data', 'group', 'transaction', 'admin', 'dispatch'],

@@ -7,6 +7,9 @@
 #include "broker/core/config/load_config.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/network/net/connection_set.h"
+#include "broker/replica/partition/log_opener.h"
+#include "broker/replica/partition/partition_set.h"
 #include "reactor/base/check.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"
@@ -144,10 +147,11 @@ Result<void, std::string> BrokerProcess::start() {
   process->server = std::move(*server);
   process->shards = process->server->shards();
   for (Shard* shard : process->shards)
-    if (tls_) shard->context<broker::BrokerShard>().tls_contexts.set(kTlsListener, tls_, nullptr);
+    if (tls_) shard->context<broker::BrokerShard>().services->connections.tls_contexts().set(kTlsListener, tls_,
+                                                                                             nullptr);
   // The simulated topics are small. Most processes give their sessions standing watches anyway.
   if (world_.chance(0.7))
-    for (Shard* shard : process->shards) shard->context<broker::BrokerShard>().sessions->set_min_watched(1);
+    for (Shard* shard : process->shards) shard->context<broker::BrokerShard>().services->sessions.set_min_watched(1);
   process->awake.assign(process->shards.size(), true);
   process->stalled_until.assign(process->shards.size(), 0);
   alive_ = std::move(process);
@@ -186,7 +190,7 @@ void BrokerProcess::set_clock_offset(int64_t ms) {
 
 bool BrokerProcess::has_unopened_logs() const {
   return std::ranges::any_of(
-      alive_->shards, [](Shard* shard) { return shard->context<broker::BrokerShard>().unopened_logs != nullptr; });
+      alive_->shards, [](Shard* shard) { return shard->context<broker::BrokerShard>().partitions->opener().active(); });
 }
 
 bool BrokerProcess::has_tasks_in_flight() const {

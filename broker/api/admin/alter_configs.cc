@@ -2,6 +2,7 @@
 
 #include "proto/messages/alter_configs.h"
 
+#include "broker/api/admin/listener_trial.h"
 #include "broker/api/services/handlers.h"
 #include "broker/control/controller/config_request.h"
 #include "broker/core/request/request.h"

@@ -10,14 +10,15 @@
 #include <string_view>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/config/log_dir_paths.h"
 #include "broker/core/metadata/placement.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_shard.h"
 #include "broker/replica/directories/log_mover.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/security/auth/authorize.h"
 
@@ -58,8 +59,9 @@ ErrorCode start_move(BrokerShard& here, const MoveSlot& slot) {
   }
   if (partition->log().failed()) return ErrorCode::kKafkaStorageError;
   // A single node may have taken over metadata of a version that has no directories.
-  if (!stays && !here.config.cluster.enabled && info->directory.is_zero()) return ErrorCode::kUnsupportedVersion;
-  here.directories->mover().move(*partition, *slot.target);
+  if (!stays && here.config.cluster.owns_metadata_log() && info->directory.is_zero())
+    return ErrorCode::kUnsupportedVersion;
+  here.services->directories.mover().move(*partition, *slot.target);
   return ErrorCode::kNone;
 }
 

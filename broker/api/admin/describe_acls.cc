@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/api/admin/acl_search.h"
 #include "broker/api/services/handlers.h"
+#include "broker/control/local/acl_search.h"
 #include "broker/core/request/request.h"
 
 namespace pelton::broker::describe_acls_api {

@@ -57,7 +57,7 @@ void handle(BrokerShard& here, Request& request) {
         {.broker_id = node.id, .host = node.host, .port = node.port, .rack = node.rack, .is_fenced = fenced});
   };
   for (const BrokerNode& node : view.brokers()) add(node, false);
-  if (asked->include_fenced_brokers && here.config.cluster.enabled) {
+  if (asked->include_fenced_brokers && here.config.cluster.has_other_brokers()) {
     for (const auto& [id, broker] : *here.catalog->brokers()) {
       if (auto node = registered_node(broker, request.connection().listener); node && broker.fenced) add(*node, true);
     }

@@ -11,13 +11,14 @@
 #include <vector>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/config/log_dir_paths.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_shard.h"
 #include "broker/replica/directories/log_mover.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/security/auth/authorize.h"
 #include "storage/file/lookup_files.h"
@@ -53,7 +54,7 @@ bool look_up(BrokerShard& here, SizeSlot& slot) {
   if (partition == nullptr || partition->retired() || partition->log().offline()) return true;
   slot.home = partition->log().home();
   slot.bytes = partition->log().size_bytes();
-  if (const storage::LogMove* move = here.directories->mover().find({slot.topic_id, slot.index})) {
+  if (const storage::LogMove* move = here.services->directories.mover().find({slot.topic_id, slot.index})) {
     slot.future_home = &move->target();
     slot.future_bytes = move->progress().segment_bytes;
     slot.future_lag = std::max<int64_t>(partition->log().next_offset() - move->progress().end_offset, 0);
@@ -138,7 +139,7 @@ bool shown_here(const Request& request, const CatalogSnapshot& catalog, const Pa
 }
 
 size_t count_shown(const Request& request, const CatalogSnapshot& catalog) {
-  if (!catalog.broker_config()->cluster.enabled) return catalog.partition_count();
+  if (!catalog.broker_config()->cluster.has_other_brokers()) return catalog.partition_count();
   size_t count = 0;
   for (const auto& [name, topic] : catalog.topics())
     for (const PartitionInfo& partition : topic->partitions) count += shown_here(request, catalog, partition) ? 1 : 0;

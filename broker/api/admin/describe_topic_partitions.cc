@@ -31,7 +31,7 @@ class Page {
         asked_(asked),
         catalog_(*here.catalog),
         topology_(catalog_, request.connection(), here.config),
-        in_cluster_(here.config.cluster.enabled),
+        in_cluster_(here.config.cluster.has_other_brokers()),
         left_(std::max(1, std::min(here.config.request_partition_limit,
                                    asked.response_partition_limit))) {}
 

@@ -10,15 +10,16 @@
 #include <utility>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/answer_limit.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_shard.h"
 #include "broker/replica/directories/log_mover.h"
 #include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -80,7 +81,7 @@ bool raise_slot(BrokerShard& here, RecordsSlot& slot) {
     // The owner notes the entry, so that it cannot arrive after the log has been removed, truncated or moved.
     slot.line.home->note_log_start(slot.line);
     if (here.partitions->file_users().switching == partition) {
-      slot.move_target = &here.directories->mover().find({slot.topic_id, slot.index})->target();
+      slot.move_target = &here.services->directories.mover().find({slot.topic_id, slot.index})->target();
       slot.move_target->note_log_start(slot.line);
     }
   }
@@ -145,7 +146,7 @@ void await_replicas(BrokerShard& here, Request& request) {
 
 void finish_locally(RecordsState& state) {
   Request& request = *state.request;
-  if (!request.here().config.cluster.enabled) return respond(request);
+  if (!request.here().config.cluster.has_other_brokers()) return respond(request);
   request.hop(state.origin, &await_replicas);
 }
 
@@ -162,7 +163,7 @@ void on_durable(void* owner, Status outcome) {
 void await_checkpoints(BrokerShard& here, RecordsState& state) {
   std::set<const storage::LogDir*> directories;
   for (const RecordsSlot& slot : state.slots) directories.insert({slot.line.home, slot.move_target});
-  here.log_starts->wait(state, directories);
+  here.services->catalog_shard->log_starts.wait(state, directories);
 }
 
 // On the catalog's shard, which writes the checkpoints.
@@ -170,7 +171,7 @@ void make_durable(BrokerShard& here, Request& request) {
   auto& state = *static_cast<RecordsState*>(request.state);
   state.owner = &state;
   state.done = &on_durable;
-  state.disk_space = here.disk_space;
+  state.disk_space = here.services->catalog_shard->disk_space;
   if (state.disk_space == nullptr) return await_checkpoints(here, state);
   // On a nearly full disk this also deletes the segments at once, even if the checkpoint would have fit.
   state.disk_space->borrow_reserve([&here, &state] { await_checkpoints(here, state); });

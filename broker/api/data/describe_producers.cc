@@ -11,10 +11,10 @@
 #include "broker/control/controller/topic_changes.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/common/limit_log.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
 
 namespace pelton::broker::describe_producers_api {

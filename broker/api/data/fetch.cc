@@ -11,6 +11,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/core/metadata/leader_hints.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -89,7 +90,7 @@ void locate(const BrokerShard& here, const FetchState& fetch, const FoundTopic& 
   const PartitionInfo* partition = (*topic)->partition(slot.index);
   if (partition == nullptr) return refuse(slot, ErrorCode::kUnknownTopicOrPartition);
   // In a cluster, the partition checks its followers.
-  if (fetch.replica >= 0 && here.isr == nullptr && !follows(*partition, fetch.replica))
+  if (fetch.replica >= 0 && !here.config.cluster.has_other_brokers() && !follows(*partition, fetch.replica))
     return refuse(slot, ErrorCode::kNotLeaderOrFollower);
   slot.topic_id = (*topic)->id;
   slot.shard = partition->shard;
@@ -191,24 +192,25 @@ void begin_session(BrokerShard& here, FetchState& fetch) {
   if (!needs || needs->partitions == 0) return;
   uint64_t now = here.shard.loop().now_ns();
   fetch.session =
-      here.sessions->create(here.shard.io().random(), now, needs->partitions, needs->bytes, fetch.may_replicate);
+      here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
+                                     fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
   update_session(*fetch.session, *fetch.asked);
-  if (!here.sessions->resized(*fetch.session)) fetch.session.reset();
+  if (!here.services->sessions.resized(*fetch.session)) fetch.session.reset();
 }
 
 // The session that the request means. False: it has been answered with an error.
 bool enter_session(BrokerShard& here, Request& request, FetchState& fetch) {
   const FetchRequest& asked = *fetch.asked;
   if (ends_session(asked)) {
-    if (asked.session_id != kNoSession) here.sessions->close(asked.session_id);
+    if (asked.session_id != kNoSession) here.services->sessions.close(asked.session_id);
     if (asked.session_epoch != kFinalEpoch) begin_session(here, fetch);
     return true;
   }
   ErrorCode error = ErrorCode::kNone;
   uint64_t now = here.shard.loop().now_ns();
-  fetch.session = here.sessions->resume(asked.session_id, asked.session_epoch, fetch.by_id, now, error);
+  fetch.session = here.services->sessions.resume(asked.session_id, asked.session_epoch, fetch.by_id, now, error);
   if (fetch.session == nullptr) {
     refuse_session(request, error);
     return false;
@@ -216,14 +218,14 @@ bool enter_session(BrokerShard& here, Request& request, FetchState& fetch) {
   fetch.incremental = true;
   bool keepable = session_needs(asked).has_value();
   if (keepable) update_session(*fetch.session, asked);
-  if (!keepable || !here.sessions->resized(*fetch.session)) {
+  if (!keepable || !here.services->sessions.resized(*fetch.session)) {
     // The client begins again, with a session of its real size if there is room, or without one.
-    here.sessions->close(asked.session_id);
+    here.services->sessions.close(asked.session_id);
     refuse_session(request, ErrorCode::kFetchSessionIdNotFound);
     return false;
   }
   if (fetch.session->size() == 0) {  // all forgotten: what it would keep is nothing
-    here.sessions->close(asked.session_id);
+    here.services->sessions.close(asked.session_id);
     fetch.session.reset();
     fetch.incremental = false;
   }
@@ -298,7 +300,7 @@ std::span<FetchSlot> slots_of_request(Request& request, const FetchRequest& aske
 
 // Returns the slots that the fetch starts with, each with its shard or its error.
 std::span<FetchSlot*> make_slots(BrokerShard& here, Request& request, FetchState& fetch) {
-  if (fetch.incremental) fetch.watches = here.sessions->watches_of(fetch.session, here.shard.count());
+  if (fetch.incremental) fetch.watches = here.services->sessions.watches_of(fetch.session, here.shard.count());
   if (fetch.watches != nullptr) {
     int64_t replica_epoch = fetch.asked->replica_state.replica_epoch;
     fetch.watches->begin_fetch(request, {fetch.reads_to, fetch.replica, fetch.may_replicate, replica_epoch});
@@ -402,7 +404,7 @@ class AnswerTopics {
 
  private:
   void add_hint(const FetchSlot& slot, FetchResponse::PartitionData& data) {
-    bool moved = slot.error == ErrorCode::kNotLeaderOrFollower && here_.config.cluster.enabled;
+    bool moved = slot.error == ErrorCode::kNotLeaderOrFollower && here_.config.cluster.has_other_brokers();
     if (!moved && slot.error != ErrorCode::kFencedLeaderEpoch) return;
     const TopicInfo* topic = here_.catalog->find(slot.topic_id);
     if (topic != nullptr) hints_.add(*topic->partition(slot.index), data.current_leader);
@@ -427,8 +429,8 @@ bool admit(BrokerShard& here, Request& request, std::span<FetchSlot*> slots) {
 
 // As in Apache Kafka, the response has no partitions, and a throttled full fetch creates no session.
 void respond_throttled(BrokerShard& here, Request& request, const FetchState& fetch) {
-  if (fetch.watches != nullptr) here.sessions->end_fetch(*fetch.watches);
-  if (fetch.session != nullptr && !fetch.incremental) here.sessions->close(fetch.session->id);
+  if (fetch.watches != nullptr) here.services->sessions.end_fetch(*fetch.watches);
+  if (fetch.session != nullptr && !fetch.incremental) here.services->sessions.close(fetch.session->id);
   FetchResponse response;
   response.session_id = fetch.incremental ? fetch.session->id : kNoSession;
   request.uses_session(response.session_id);
@@ -438,10 +440,10 @@ void respond_throttled(BrokerShard& here, Request& request, const FetchState& fe
 // The response's limit may have cut a slice that another shard has read. Its records then count in proportion.
 void count_sent(BrokerShard& here, const FetchState& fetch, const FetchSlot& slot) {
   if (slot.send_bytes == 0) return;
-  if (fetch.replica >= 0 && here.isr != nullptr) {
-    here.isr->counters().replication_bytes_out += slot.send_bytes;
+  if (fetch.replica >= 0 && here.config.cluster.has_other_brokers()) {
+    here.services->isr.counters().replication_bytes_out += slot.send_bytes;
     if (slot.throttle == FetchSlot::Throttle::kNone) return;
-    return ReplicationThrottle(here, ReplicationThrottle::Kind::kLeader).record(slot.send_bytes);
+    return here.services->isr.throttle().record(slot.send_bytes);
   }
   bool cut = slot.send_bytes < slot.slice.length;
   uint64_t records = cut ? slot.records * slot.send_bytes / slot.slice.length : slot.records;
@@ -468,7 +470,7 @@ void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
       count_sent(here, fetch, *slot);
     }
   }
-  if (fetch.watches != nullptr) here.sessions->end_fetch(*fetch.watches);
+  if (fetch.watches != nullptr) here.services->sessions.end_fetch(*fetch.watches);
   FetchResponse response;
   response.responses = topics.topics();
   response.session_id = fetch.session != nullptr ? fetch.session->id : kNoSession;
@@ -515,7 +517,7 @@ void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
   limits.follower = fetch.replica;
   limits.follower_epoch = asked->replica_state.replica_epoch;
   if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
-  fetch.delayed = &request.make_state<DelayedFetch>(here, request, limits, &respond);
+  fetch.delayed = &request.make_state<DelayedFetch>(here, here.services->fetch_shards, request, limits, &respond);
   fetch.delayed->start(slots, fetch.watches);
 }
 
@@ -551,19 +553,19 @@ ShardId next_of(BrokerShard& here) {
 void look_for_session(BrokerShard& here, Request& request) {
   auto& fetch = *static_cast<FetchState*>(request.state);
   if (here.shard.id() == fetch.home) {
-    here.sessions->put(std::move(fetch.taken), here.shard.loop().now_ns());
+    here.services->sessions.put(std::move(fetch.taken), here.shard.loop().now_ns());
     return read(here, request);
   }
   int32_t id = fetch.asked->session_id;
-  if (!ends_session(*fetch.asked)) fetch.taken = here.sessions->take(id);
-  bool found = fetch.taken != nullptr || (ends_session(*fetch.asked) && here.sessions->close(id));
+  if (!ends_session(*fetch.asked)) fetch.taken = here.services->sessions.take(id);
+  bool found = fetch.taken != nullptr || (ends_session(*fetch.asked) && here.services->sessions.close(id));
   request.hop(found ? fetch.home : next_of(here), &look_for_session);
 }
 
 // Produce requests that wait for followers may hold all request memory. Only decoding shows whether a fetch comes from
 // a follower, so every fetch on their listener may overdraw the budget, up to twice its size.
 void allow_overdraft(BrokerShard& here, Request& request) {
-  const RequestMemory& memory = here.connections->memory();
+  const RequestMemory& memory = here.services->connections.memory();
   size_t needed = std::min(proto::Arena::limit_for(request.body().size()), kReplicaDecodeBytes);
   if (memory.left() >= needed || memory.used_bytes() >= 2 * memory.limit_bytes()) return;
   if (request.connection().listener != here.config.inter_broker_listener) return;
@@ -573,13 +575,13 @@ void allow_overdraft(BrokerShard& here, Request& request) {
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  if (here.config.cluster.enabled) allow_overdraft(here, request);
+  if (here.config.cluster.has_other_brokers()) allow_overdraft(here, request);
   auto* asked = request.decode<FetchRequest>();
   if (asked == nullptr) return;
   begin(here, request, *asked);
   // Who ends its session goes: a fetch of its own that still waits in front of this would only keep it.
   if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) Connection::of(request).end_waits();
-  bool elsewhere = asked->session_id != kNoSession && !here.sessions->contains(asked->session_id);
+  bool elsewhere = asked->session_id != kNoSession && !here.services->sessions.contains(asked->session_id);
   if (elsewhere && here.shard.count() > 1) return request.hop(next_of(here), &look_for_session);
   read(here, request);
 }

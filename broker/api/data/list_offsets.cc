@@ -5,12 +5,13 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/helper_turn.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/timestamp_lookup.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -80,7 +81,7 @@ void take_found(OffsetSlot& slot) {
 }
 
 bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
-  slot.lookup.emplace(here, partition, slot.turn, &slot, [](void* owner) {
+  slot.lookup.emplace(here, here.services->produce, partition, slot.turn, &slot, [](void* owner) {
     auto& its_slot = *static_cast<OffsetSlot*>(owner);
     take_found(its_slot);
     FanOut<OffsetSlot>::finish(its_slot);
@@ -222,7 +223,7 @@ void handle(BrokerShard& here, Request& request) {
       slot.index = partition.partition_index;
       slot.timestamp = partition.timestamp;
       slot.current_leader_epoch = partition.current_leader_epoch;
-      if (here.config.cluster.enabled) slot.replica_id = asked->replica_id.value;
+      if (here.config.cluster.has_other_brokers()) slot.replica_id = asked->replica_id.value;
       slot.read_committed = asked->isolation_level == 1;
       slot.turn = turn_of(request.connection());
       if (request.time_meter) slot.turn.cpu_ns = &slot.worker_ns;

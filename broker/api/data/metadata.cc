@@ -3,7 +3,6 @@
 #include "proto/messages/metadata.h"
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -14,15 +13,14 @@
 
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"
-#include "broker/control/controller/internal_topics.h"
-#include "broker/control/controller/metadata_log.h"
+#include "broker/api/services/services.h"
 #include "broker/control/controller/topic_changes.h"
-#include "broker/control/controller/writer.h"
 #include "broker/core/metadata/topology.h"
+#include "broker/core/metadata/well_known.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
-#include "broker/security/quota/mutation_quota.h"
 
 namespace pelton::broker::metadata_api {
 namespace {
@@ -40,9 +38,7 @@ constexpr int16_t kTopicIdsFrom = 12;  // as what is asked for; answers carry th
 
 struct State {
   const MetadataRequest* asked = nullptr;
-  // Why a topic could not be created; kNone is never in it.
-  std::map<std::string_view, ErrorCode> refused;
-  std::set<std::string_view> creatable;  // The missing topics that the client may create.
+  TopicCreation creation;                // The missing topics that the client may create.
   std::vector<Topic> topics;             // The rows of the response.
 };
 
@@ -58,41 +54,6 @@ bool asks_by_id(const MetadataRequest& asked, int16_t version) {
 
 // Topics that one request may create; clients ask again for what is still missing.
 constexpr size_t kMaxCreated = 100;
-
-class AutoCreate final : public CatalogChange {
- public:
-  AutoCreate(BrokerShard& here, Request& request, State& state, Request::Continue next)
-      : here_(here), request_(request), state_(state), next_(next) {}
-
-  void plan(const CatalogReplay& catalog, MetadataRecords& records) override {
-    for (std::string_view name : state_.creatable) {
-      if (catalog.find(name) != nullptr) continue;
-      if (ErrorCode error = plan_one(catalog, name, records); error != ErrorCode::kNone) state_.refused[name] = error;
-    }
-  }
-  void done(ErrorCode) override { request_.hop(request_.home(), next_); }
-  const Request* origin() const override { return &request_; }
-
- private:
-  ErrorCode plan_one(const CatalogReplay& catalog, std::string_view name, MetadataRecords& records) {
-    NewTopic topic;
-    topic.name = name;
-    if (name == kOffsetsTopic) topic = internal_topic(name, here_.config);
-    MetadataRecords discarded;
-    TopicOutcome outcome = plan_create_topic(catalog, here_.config, replica_home(here_), topic,
-                                             random_uuid(here_.shard.io()),
-                                             quota::rejects_mutations(here_, request_) ? discarded : records);
-    if (outcome.error != ErrorCode::kNone) return outcome.error;
-    // Metadata has no error for an exceeded quota. The topic stays unknown, and the client retries.
-    bool admitted = quota::admit_mutations(here_, request_, outcome.added_partitions);
-    return admitted ? ErrorCode::kNone : ErrorCode::kUnknownTopicOrPartition;
-  }
-
-  BrokerShard& here_;
-  Request& request_;
-  State& state_;
-  Request::Continue next_;
-};
 
 class Answer {
  public:
@@ -165,7 +126,7 @@ class Answer {
     }
     if (const TopicInfo* topic = catalog_.find(name)) return add(*topic);
     ErrorCode error = ErrorCode::kUnknownTopicOrPartition;
-    if (auto refused = state_.refused.find(name); refused != state_.refused.end()) {
+    if (auto refused = state_.creation.refused.find(name); refused != state_.creation.refused.end()) {
       error = refused->second;
     } else if (!check_topic_name(name).empty()) {
       error = ErrorCode::kInvalidTopicException;
@@ -176,7 +137,7 @@ class Answer {
   }
 
   ErrorCode leader_error(const PartitionInfo& info) const {
-    const BrokerInfo* leader = here_.config.cluster.enabled ? catalog_.find_broker(info.leader) : nullptr;
+    const BrokerInfo* leader = here_.config.cluster.has_other_brokers() ? catalog_.find_broker(info.leader) : nullptr;
     bool lacks_listener = leader != nullptr && leader->listener(request_.connection().listener) == nullptr;
     return lacks_listener && request_.version() >= kListenerErrorFrom ? ErrorCode::kListenerNotFound
                                                                       : ErrorCode::kLeaderNotAvailable;
@@ -335,12 +296,6 @@ void answer(BrokerShard& here, Request& request) {
   request.respond(response);
 }
 
-void create_missing(BrokerShard& here, Request& request) {
-  auto& state = *static_cast<State*>(request.state);
-  auto change = std::make_unique<AutoCreate>(here, request, state, answer);
-  if (auto left = here.catalog_writer->submit(std::move(change))) request.hop(request.home(), answer);
-}
-
 // Finds the missing topics to create. A topic that the client may not describe is never created.
 void authorize_creation(const BrokerShard& here, const Request& request, State& state) {
   const MetadataRequest& asked = *state.asked;
@@ -348,15 +303,15 @@ void authorize_creation(const BrokerShard& here, const Request& request, State& 
   if (asks_by_id(asked, request.version())) return;
   for (const Asked& topic : *asked.topics) {
     std::string_view name = *topic.name;
-    if (here.catalog->find(name) != nullptr || state.refused.contains(name)) continue;
+    if (here.catalog->find(name) != nullptr || state.creation.refused.contains(name)) continue;
     if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, name)) continue;
     if (!authorize_quietly(request, Operation::kCreate, ResourceType::kCluster, kClusterResource) &&
         !authorize(request, Operation::kCreate, ResourceType::kTopic, name)) {
-      state.refused[name] = ErrorCode::kTopicAuthorizationFailed;
+      state.creation.refused[name] = ErrorCode::kTopicAuthorizationFailed;
     } else if (name != kOffsetsTopic && (is_internal_topic(name) || name == kMetadataTopic)) {
-      state.refused[name] = ErrorCode::kUnknownTopicOrPartition;  // Only the broker itself creates it.
-    } else if (state.creatable.size() < kMaxCreated && check_topic_name(name).empty()) {
-      state.creatable.insert(name);
+      state.creation.refused[name] = ErrorCode::kUnknownTopicOrPartition;  // Only the broker itself creates it.
+    } else if (state.creation.names.size() < kMaxCreated && check_topic_name(name).empty()) {
+      state.creation.names.insert(name);
     }
   }
 }
@@ -394,12 +349,9 @@ void handle(BrokerShard& here, Request& request) {
   request.state = &state;
   if (asks_for_all(*asked, request.version())) return request.make_state<AllTopics>(here, request, state).start();
   authorize_creation(here, request, state);
-  if (!state.creatable.empty()) {
-    if (here.forwarder == nullptr) return request.hop(kCatalogShard, create_missing);
-    // The topics stay unknown in this response, and the client asks again.
-    create_in_cluster(here, state.creatable, &request);
-  }
-  answer(here, request);
+  if (state.creation.names.empty()) return answer(here, request);
+  // If a topic is still unknown in the response, the client asks again.
+  here.services->controller.create_topics(request, state.creation, answer);
 }
 
 }  // namespace pelton::broker::metadata_api

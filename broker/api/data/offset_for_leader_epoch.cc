@@ -4,9 +4,9 @@
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/topic_permission.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 

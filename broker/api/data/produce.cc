@@ -5,6 +5,7 @@
 #include <span>
 
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/produce/batch_check.h"
@@ -178,6 +179,7 @@ void report_refusals(ProduceState& state, FanOut<ProduceSlot>& fan_out, uint64_t
   ShardId shard = 0;
   for (ProduceSlot& carrier : state.request.make_states<ProduceSlot>(state.home.shard.count())) {
     carrier.shard = shard++;
+    carrier.produce = &state.home.services->produce_shards[carrier.shard];
     carrier.refusals = &refusals;
     carrier.muted_ns = muted_ns;
     fan_out.add(carrier);
@@ -186,11 +188,11 @@ void report_refusals(ProduceState& state, FanOut<ProduceSlot>& fan_out, uint64_t
 
 BufferPressure buffer_pressure(const ProduceState& state) {
   const bool holds_output = state.rebuilt_bytes > 0;
-  if (holds_output && state.home.produce->overdue_outputs() > 0) return BufferPressure::kOverdrawn;
+  if (holds_output && state.produce.overdue_outputs() > 0) return BufferPressure::kOverdrawn;
   // Small requests hold no receive buffer. They outlive their connections, so each retry would add to those that wait.
-  const RequestMemory& memory = state.home.connections->memory();
+  const RequestMemory& memory = state.connections.memory();
   if (memory.used_bytes() >= memory.limit_bytes() / 4 * 3) return BufferPressure::kOverdrawn;
-  const ReceivePool& pool = state.home.connections->receive_pool();
+  const ReceivePool& pool = state.connections.receive_pool();
   if (pool.has_plenty()) return holds_output ? BufferPressure::kHigh : BufferPressure::kNone;
   return pool.has_overdraft() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;
 }
@@ -203,6 +205,7 @@ void append_all(ProduceOrder::Place& place) {
   const uint64_t muted_ns = ns_of_ms(state.request.throttle_ms());
   bool has_refusals = false;
   for (ProduceSlot& slot : state.slots) {
+    if (slot.shard != kNoShard) slot.produce = &state.home.services->produce_shards[slot.shard];
     slot.pressure = pressure;
     slot.muted_ns = muted_ns;
     has_refusals = has_refusals || slot.shard == kNoShard;
@@ -238,19 +241,19 @@ void submit_jobs(BrokerShard& here, Request& request) {
   if (request.quota != nullptr) pause_near_quota(state);
   for (ProduceSlot& slot : state.slots)
     if (slot.job != nullptr) slot.job->submit();
-  if (state.pending_jobs == 0) here.produce->order().ready(state);
+  if (state.pending_jobs == 0) here.services->produce.order().ready(state);
 }
 
 void refuse_jobs(BrokerShard& here, Request& request) {
   ProduceState& state = state_of(request);
   for (ProduceSlot& slot : state.slots)
     if (slot.job != nullptr) refuse_for_quota(slot);
-  here.produce->order().ready(state);
+  here.services->produce.order().ready(state);
 }
 
 // Appends the batches when their jobs have ended and the connection's earlier requests have been appended.
 void append_in_order(ProduceState& state) {
-  ProduceOrder& order = state.home.produce->order();
+  ProduceOrder& order = state.produce.order();
   if (!state.has_jobs && order.free(state.connection)) return append_all(state);
   order.enter(state);
   if (!state.has_jobs) return order.ready(state);
@@ -291,7 +294,8 @@ void handle(BrokerShard& here, Request& request) {
   if (request.quota != nullptr && asked->acks == 0) request.quota->exempt();
   size_t count = 0;
   for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
-  auto& state = request.make_state<ProduceState>(here, request, *asked, request.make_states<ProduceSlot>(count));
+  auto& state = request.make_state<ProduceState>(here, here.services->produce, here.services->connections, request,
+                                                 *asked, request.make_states<ProduceSlot>(count));
   request.state = &state;
   state.start = &append_all;
   state.connection = request.connection().id;

@@ -7,16 +7,16 @@
 #include <vector>
 
 #include "broker/api/dispatch/dispatch.h"
-#include "broker/api/dispatch/forwarded.h"
 #include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
 #include "broker/control/controller/registration.h"
 #include "broker/core/config/features.h"
 #include "broker/core/metadata/member_features.h"
 #include "broker/core/metadata/topology.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
-#include "broker/network/peer/peer_shard.h"
 
 namespace pelton::broker::api_versions_api {
 namespace {
@@ -38,16 +38,13 @@ Range range_of(const ApiHandler& handler, const BrokerConfig& config) {
 
 // A forwarded request keeps its version, so the controller must support that version too.
 void limit_to_controller(const BrokerShard& here, Range& range) {
-  auto key = static_cast<proto::ApiKey>(range.api_key);
-  bool alters_configs = key == proto::ApiKey::kAlterConfigs || key == proto::ApiKey::kIncrementalAlterConfigs;
-  if (!alters_configs && forwarded_api::find(key) == nullptr) return;
-  auto supported = here.peer_shard->controller_versions(key);
-  range.min_version = std::max(range.min_version, supported.min);
-  range.max_version = std::min(range.max_version, supported.max);
+  auto [lowest, highest] = here.services->controller.versions(static_cast<proto::ApiKey>(range.api_key));
+  range.min_version = std::max(range.min_version, lowest);
+  range.max_version = std::min(range.max_version, highest);
 }
 
 void refuse_version(const BrokerConfig& config, Request& request) {
-  Range own = range_of(*find_handler(static_cast<int16_t>(proto::ApiKey::kApiVersions)), config);
+  Range own = range_of(*find_handler(config, static_cast<int16_t>(proto::ApiKey::kApiVersions)), config);
   ApiVersionsResponse response;
   response.error_code = static_cast<int16_t>(ErrorCode::kUnsupportedVersion);
   response.api_keys = {&own, 1};
@@ -123,14 +120,14 @@ void handle(BrokerShard& here, Request& request) {
                                           asked->client_software_version);
     for (const proto::ApiInfo& api : proto::all_apis()) {
       const ApiHandler* handler =
-          handlers_for(here.config)(static_cast<int16_t>(api.key), request.connection().controller);
+          find_handler(here.config, static_cast<int16_t>(api.key), request.connection().controller);
       if (handler == nullptr) continue;
       Range range = range_of(*handler, here.config);
-      if (here.config.cluster.enabled) limit_to_controller(here, range);
+      if (handler->uses_controller) limit_to_controller(here, range);
       if (range.min_version <= range.max_version) ranges.push_back(range);
     }
     response.api_keys = ranges;
-    features.put_into(response, *here.catalog, request.version(), here.config.cluster.enabled);
+    features.put_into(response, *here.catalog, request.version(), !here.config.cluster.owns_metadata_log());
   }
   request.respond(response);
 }

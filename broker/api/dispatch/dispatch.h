@@ -11,8 +11,6 @@
 namespace pelton::broker {
 
 // controller: only what is answered on the controller's listeners.
-const ApiHandler* find_handler(int16_t key, bool controller = false);
-// Returns find_handler, or in a cluster a lookup that prefers the rows of forwarded.h.
-FindHandler handlers_for(const BrokerConfig& config);
+const ApiHandler* find_handler(const BrokerConfig& config, int16_t key, bool controller = false);
 
 }  // namespace pelton::broker

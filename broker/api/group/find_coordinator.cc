@@ -3,10 +3,12 @@
 #include "proto/messages/find_coordinator.h"
 
 #include "broker/api/services/handlers.h"
-#include "broker/control/controller/internal_topics.h"
+#include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/metadata/topology.h"
+#include "broker/core/metadata/well_known.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/security/auth/authorize.h"
@@ -135,7 +137,9 @@ void handle(BrokerShard& here, Request& request) {
   Finding* finding = request.arena().make<Finding>();
   *finding = {type == KeyType::kGroup ? kOffsetsTopic : kTransactionsTopic, answers};
   request.state = finding;
-  ensure_internal_topic(here, request, finding->topic, &find);
+  if (here.catalog->find(finding->topic) != nullptr) return find(here, request);
+  auto& creation = request.make_state<TopicCreation>(TopicCreation{.names = {finding->topic}, .for_client = false});
+  here.services->controller.create_topics(request, creation, &find);
 }
 
 }  // namespace pelton::broker::find_coordinator_api

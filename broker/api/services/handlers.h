@@ -12,22 +12,14 @@ using Handler = void(BrokerShard& here, Request& request);
 
 namespace add_offsets_to_txn_api { Handler handle; }
 namespace add_partitions_to_txn_api { Handler handle; }
-namespace alter_client_quotas_api { Handler handle; }
 namespace alter_configs_api { Handler handle; }
-namespace alter_partition_reassignments_api { Handler handle; }
 namespace alter_replica_log_dirs_api { Handler handle; }
-namespace alter_user_scram_credentials_api { Handler handle; }
 namespace api_versions_api { Handler handle; }
 namespace consumer_group_describe_api { Handler handle; }
 namespace consumer_group_heartbeat_api { Handler handle; }
-namespace create_acls_api { Handler handle; }
 namespace create_delegation_token_api { Handler handle; }
-namespace create_partitions_api { Handler handle; }
-namespace create_topics_api { Handler handle; }
-namespace delete_acls_api { Handler handle; }
 namespace delete_groups_api { Handler handle; }
 namespace delete_records_api { Handler handle; }
-namespace delete_topics_api { Handler handle; }
 namespace describe_acls_api { Handler handle; }
 namespace describe_client_quotas_api { Handler handle; }
 namespace describe_cluster_api { Handler handle; }
@@ -36,11 +28,9 @@ namespace describe_delegation_token_api { Handler handle; }
 namespace describe_groups_api { Handler handle; }
 namespace describe_log_dirs_api { Handler handle; }
 namespace describe_producers_api { Handler handle; }
-namespace describe_quorum_api { Handler handle; }
 namespace describe_topic_partitions_api { Handler handle; }
 namespace describe_transactions_api { Handler handle; }
 namespace describe_user_scram_credentials_api { Handler handle; }
-namespace elect_leaders_api { Handler handle; }
 namespace end_txn_api { Handler handle; }
 namespace expire_delegation_token_api { Handler handle; }
 namespace fetch_api { Handler handle; }
@@ -53,7 +43,6 @@ namespace leave_group_api { Handler handle; }
 namespace list_config_resources_api { Handler handle; }
 namespace list_groups_api { Handler handle; }
 namespace list_offsets_api { Handler handle; }
-namespace list_partition_reassignments_api { Handler handle; }
 namespace list_transactions_api { Handler handle; }
 namespace metadata_api { Handler handle; }
 namespace offset_commit_api { Handler handle; }
@@ -66,7 +55,6 @@ namespace sasl_authenticate_api { Handler handle; }
 namespace sasl_handshake_api { Handler handle; }
 namespace sync_group_api { Handler handle; }
 namespace txn_offset_commit_api { Handler handle; }
-namespace update_features_api { Handler handle; }
 namespace write_txn_markers_api { Handler handle; }
 
 }  // namespace pelton::broker

@@ -4,22 +4,69 @@
 // ServerShard owns the object and the subsystems. They are used only on their shard's thread.
 #pragma once
 
+#include "broker/core/shard/sharded.h"
+
+namespace pelton::storage {
+class LogStarts;
+}
+
 namespace pelton::broker {
 
+class ConnectionLimits;
+class ConnectionSet;
+class ControllerClient;
+class DirectoryShard;
+class DiskSpace;
+class FetchSessions;
+class FollowerShard;
+class IsrShard;
+class Listening;
+class ProduceShard;
+class TlsWatch;
+struct FetchShard;
+struct MembershipStatus;
 namespace coordinator {
 class TransactionChannel;
 }
 namespace group {
 class GroupShard;
 }
+namespace quota {
+class QuotaShard;
+}
+namespace sasl {
+class SaslShard;
+}
 namespace transaction {
 class TransactionShard;
 }
 
+// The objects that exist once in the process. Server owns them, and they belong to kCatalogShard.
+struct CatalogShardServices {
+  storage::LogStarts& log_starts;
+  DiskSpace* disk_space;  // It is null in a server without threads, which keeps no disk reserve.
+  ConnectionLimits& connection_limits;
+  TlsWatch& tls_watch;
+  Listening& listening;
+  const MembershipStatus& membership;  // It never changes on a single node.
+};
+
 struct Services {
+  sasl::SaslShard& sasl;
+  quota::QuotaShard& quotas;
+  ConnectionSet& connections;
+  ControllerClient& controller;
+  IsrShard& isr;             // It is idle on a single node.
+  FollowerShard& followers;  // It is idle on a single node.
+  DirectoryShard& directories;
+  FetchSessions& sessions;
+  ProduceShard& produce;
   group::GroupShard& groups;
   transaction::TransactionShard& transactions;
   coordinator::TransactionChannel& transaction_channel;
+  const Sharded<const FetchShard>& fetch_shards;
+  const Sharded<ProduceShard>& produce_shards;
+  const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
 };
 
 }  // namespace pelton::broker

@@ -14,9 +14,9 @@
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/metadata/well_known.h"
-#include "broker/core/request/fan_out.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/security/auth/authorize.h"
 
 namespace pelton::broker::add_partitions_to_txn_api {
@@ -140,7 +140,7 @@ void on_coordinator(BrokerShard& here, Slot& slot) {
     call.client_version = transaction::kEpochBumpVersion;
     // The producers of another broker share its connection, so its calls must not be parked until markers are written.
     const transaction::TransactionMetadata* current = found.coordinator->find(wanted.transactional_id);
-    if (here.config.cluster.enabled && current != nullptr && current->ending()) {
+    if (here.config.cluster.has_other_brokers() && current != nullptr && current->ending()) {
       return verify(*found.coordinator, slot, producer);
     }
   }

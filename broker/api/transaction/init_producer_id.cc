@@ -7,9 +7,9 @@
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/metadata/well_known.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/core/shard/producer_id_source.h"
 #include "broker/security/auth/authorize.h"
 
 namespace pelton::broker::init_producer_id_api {
@@ -44,7 +44,7 @@ void on_producer_id(void* owner, ErrorCode error, int64_t producer_id) {
 }
 
 void ask_for_id(BrokerShard& here, Request& request) {
-  here.producer_ids->next_producer_id(*static_cast<State*>(request.state));
+  here.services->controller.next_producer_id(*static_cast<State*>(request.state));
 }
 
 void init_on_coordinator(BrokerShard& here, Request& request) {
@@ -90,7 +90,7 @@ void handle(BrokerShard& here, Request& request) {
   state.ready = on_producer_id;
   state.request = &request;
   // Apache Kafka gives this error while it waits for the controller. Clients retry it without a coordinator lookup.
-  if (here.config.cluster.enabled) state.unavailable = ErrorCode::kCoordinatorLoadInProgress;
+  if (!here.config.cluster.owns_metadata_log()) state.unavailable = ErrorCode::kCoordinatorLoadInProgress;
   request.state = &state;
   request.hop(kCatalogShard, ask_for_id);
 }

@@ -39,8 +39,9 @@ const char* registration_advice(proto::ErrorCode error) {
 
 }  // namespace
 
-BrokerLifecycle::BrokerLifecycle(BrokerShard& here, MembershipStatus& status, ShardProbes& probes, Listener& listener)
-    : here_(here), status_(status), probes_(probes), listener_(listener) {}
+BrokerLifecycle::BrokerLifecycle(BrokerShard& here, PeerShard& peers, MembershipStatus& status, ShardProbes& probes,
+                                 Listener& listener)
+    : here_(here), peers_(peers), status_(status), probes_(probes), listener_(listener) {}
 
 void BrokerLifecycle::start(const BrokerConfig& config, Uuid incarnation, int64_t previous_epoch) {
   incarnation_ = incarnation;
@@ -49,7 +50,7 @@ void BrokerLifecycle::start(const BrokerConfig& config, Uuid incarnation, int64_
   registered_dirs_ = here_.log_dirs.ids();
   // A heartbeat that is lost leaves time for another one within the session.
   int32_t timeout_ms = std::max(config.cluster.session_timeout_ms / 2, 1);
-  controller_ = std::make_unique<Peer>(here_, Peer::kActiveController, timeout_ms);
+  controller_ = std::make_unique<Peer>(peers_, Peer::kActiveController, timeout_ms);
   hurry();
 }
 

@@ -38,7 +38,8 @@ class BrokerLifecycle {
     ~Listener() = default;
   };
 
-  BrokerLifecycle(BrokerShard& here, MembershipStatus& status, ShardProbes& probes, Listener& listener);
+  BrokerLifecycle(BrokerShard& here, PeerShard& peers, MembershipStatus& status, ShardProbes& probes,
+                  Listener& listener);
 
   // `config` includes the dynamic listeners. `previous_epoch` is -1 unless the last shutdown was clean.
   void start(const BrokerConfig& config, Uuid incarnation, int64_t previous_epoch);
@@ -64,6 +65,7 @@ class BrokerLifecycle {
   void on_heartbeat(const proto::BrokerHeartbeatResponse& response);
 
   BrokerShard& here_;
+  PeerShard& peers_;
   MembershipStatus& status_;
   ShardProbes& probes_;
   Listener& listener_;

@@ -104,7 +104,7 @@ MemberDirectories::Outcome MemberDirectories::claim(BrokerShard& here) const {
     if (done && read_member_file(files, directory->path()) != text) {
       done = write_file_atomically(files, directory->path() + "/" + kMemberFile, text);
     }
-    if (done || here.log_dir_failures->report(here, *directory, done.error())) continue;
+    if (done || here.disk_failures.report(here, *directory, done.error())) continue;
     return std::unexpected(storage::sentence(directory->path(), done.error()));
   }
   return {};

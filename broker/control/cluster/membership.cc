@@ -12,7 +12,6 @@
 #include "broker/control/cluster/shard_probes.h"
 #include "broker/control/publication/publication.h"
 #include "broker/core/metadata/unsupported_state.h"
-#include "broker/replica/directories/directory_shard.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 
@@ -47,11 +46,13 @@ void log_broker_changes(const CatalogSnapshot& before, const CatalogSnapshot& af
 
 class Member final : public Membership, MetadataObserver::Listener, BrokerLifecycle::Listener {
  public:
-  Member(BrokerShard& here, int64_t previous_epoch, Hooks hooks)
-      : here_(here), previous_epoch_(previous_epoch), hooks_(std::move(hooks)) {
-    here.membership = this;
-    here.producer_ids = &producer_ids_;
-  }
+  Member(BrokerShard& here, const Sharded<PeerShard>& peers, ProducerIdBlocks& producer_ids, int64_t previous_epoch,
+         Hooks hooks)
+      : here_(here),
+        peers_(peers),
+        producer_ids_(producer_ids),
+        previous_epoch_(previous_epoch),
+        hooks_(std::move(hooks)) {}
 
   void join() override { here_.shard.send_from_outside(join_); }
 
@@ -138,9 +139,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   // A replica that has lost records must be reported before the controller can elect it.
   void await_directories() {
     if (status_.state != MemberState::kRecovering) return;
-    for (ShardId id = 0; id < here_.shard.count(); ++id) {
-      if (!here_.peer(id).directories->ready()) return start_timer(directories_timer_, kDirectoriesPollMs);
-    }
+    if (!hooks_.directories_ready()) return start_timer(directories_timer_, kDirectoriesPollMs);
     lifecycle_.allow_unfencing();
   }
 
@@ -160,6 +159,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   }
 
   void on_published() {
+    hooks_.published();
     publishing_ = false;
     if (stopped()) return;
     const BrokerInfo* own = here_.catalog->find_broker(here_.config.node_id);
@@ -214,15 +214,16 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   }
 
   BrokerShard& here_;
+  const Sharded<PeerShard>& peers_;
+  ProducerIdBlocks& producer_ids_;
   int64_t previous_epoch_;
   Hooks hooks_;
   MembershipStatus status_;
   PeerAddress controller_;
-  ShardProbes probes_{here_.shard};
-  MetadataObserver observer_{here_, status_, *this};
-  BrokerLifecycle lifecycle_{here_, status_, probes_, *this};
+  ShardProbes probes_{here_.shard, peers_};
+  MetadataObserver observer_{here_, peers_[kCatalogShard], status_, *this};
+  BrokerLifecycle lifecycle_{here_, peers_[kCatalogShard], status_, probes_, *this};
   Publication publication_{here_, this, [](void* self, bool) { static_cast<Member*>(self)->on_published(); }};
-  ProducerIdBlocks producer_ids_{here_};
   bool loaded_ = false;
   bool publishing_ = false;
   bool released_ = false;
@@ -237,8 +238,9 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
 
 }  // namespace
 
-std::unique_ptr<Membership> Membership::create(BrokerShard& here, int64_t previous_epoch, Hooks hooks) {
-  return std::make_unique<Member>(here, previous_epoch, std::move(hooks));
+std::unique_ptr<Membership> Membership::create(BrokerShard& here, const Sharded<PeerShard>& peers,
+                                               ProducerIdBlocks& producer_ids, int64_t previous_epoch, Hooks hooks) {
+  return std::make_unique<Member>(here, peers, producer_ids, previous_epoch, std::move(hooks));
 }
 
 }  // namespace pelton::broker

@@ -10,15 +10,24 @@
 
 #include "broker/control/cluster/membership_status.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/sharded.h"
 
 namespace pelton::broker {
 
+class PeerShard;
+class ProducerIdBlocks;
 struct BrokerRegistration;
 
 class Membership {
  public:
-  // Each function runs at most once.
   struct Hooks {
+    // Returns whether DirectoryShard::ready() holds on every shard.
+    std::function<bool()> directories_ready;
+    // Every shard shows a new catalog.
+    std::function<void()> published;
+
+    // Each of the remaining functions runs at most once.
+
     // Prepares the log directories for the registration, and returns the incarnation id. The argument may be null.
     std::function<Result<Uuid, std::string>(const BrokerRegistration* previous)> prepare;
     // Loads the partitions of the first catalog on every shard. The broker is registered and fenced.
@@ -29,8 +38,9 @@ class Membership {
     std::function<void(std::string)> failed;
   };
 
-  // Sets here.membership and here.producer_ids. `previous_epoch` is -1 unless the last shutdown was clean.
-  static std::unique_ptr<Membership> create(BrokerShard& here, int64_t previous_epoch, Hooks hooks);
+  // `previous_epoch` is -1 unless the last shutdown was clean.
+  static std::unique_ptr<Membership> create(BrokerShard& here, const Sharded<PeerShard>& peers,
+                                            ProducerIdBlocks& producer_ids, int64_t previous_epoch, Hooks hooks);
   virtual ~Membership() = default;
 
   // May be called before the event loop runs.

@@ -59,8 +59,8 @@ const char* fetch_advice(proto::ErrorCode error) {
 
 }  // namespace
 
-MetadataObserver::MetadataObserver(BrokerShard& here, MembershipStatus& status, Listener& listener)
-    : here_(here), static_config_(here.config), status_(status), listener_(listener), log_([this] {
+MetadataObserver::MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, Listener& listener)
+    : here_(here), peers_(peers), static_config_(here.config), status_(status), listener_(listener), log_([this] {
         return make_state();
       }) {}
 
@@ -98,7 +98,7 @@ void MetadataObserver::connect_to(PeerAddress address) {
   address_ = std::move(address);
   int32_t timeout_ms =
       std::min(static_config_.cluster.quorum_request_timeout_ms, std::numeric_limits<int32_t>::max() - kMetadataWaitMs);
-  peer_ = std::make_unique<Peer>(here_, address_, timeout_ms + kMetadataWaitMs);
+  peer_ = std::make_unique<Peer>(peers_, address_, timeout_ms + kMetadataWaitMs);
 }
 
 void MetadataObserver::send_next() { log_.download() != nullptr ? fetch_snapshot() : fetch(); }

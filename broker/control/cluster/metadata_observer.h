@@ -37,7 +37,7 @@ class MetadataObserver {
     ~Listener() = default;
   };
 
-  MetadataObserver(BrokerShard& here, MembershipStatus& status, Listener& listener);
+  MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, Listener& listener);
 
   void start();
   void stop();
@@ -64,6 +64,7 @@ class MetadataObserver {
   void apply(Shard& shard);
 
   BrokerShard& here_;
+  PeerShard& peers_;
   const BrokerConfig static_config_;
   MembershipStatus& status_;
   Listener& listener_;

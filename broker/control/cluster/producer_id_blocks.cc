@@ -8,8 +8,8 @@
 
 namespace pelton::broker {
 
-ProducerIdBlocks::ProducerIdBlocks(BrokerShard& here)
-    : here_(here), controller_(here, Peer::kActiveController, here.config.cluster.session_timeout_ms) {}
+ProducerIdBlocks::ProducerIdBlocks(BrokerShard& here, PeerShard& peers)
+    : here_(here), controller_(peers, Peer::kActiveController, here.config.cluster.session_timeout_ms) {}
 
 void ProducerIdBlocks::next_producer_id(ProducerIdWaiter& waiter) {
   if (blocks_.empty() && !stopped_) {

@@ -6,16 +6,16 @@
 #include <cstdint>
 #include <deque>
 
-#include "broker/core/shard/producer_id_source.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/network/peer/peer.h"
 
 namespace pelton::broker {
 
-class ProducerIdBlocks final : public ProducerIdSource {
+class ProducerIdBlocks {
  public:
-  explicit ProducerIdBlocks(BrokerShard& here);
+  ProducerIdBlocks(BrokerShard& here, PeerShard& peers);
 
-  void next_producer_id(ProducerIdWaiter& waiter) override;
+  void next_producer_id(ProducerIdWaiter& waiter);
   // Requests a block unless enough ids are left.
   void refill();
   // Fails the waiters. The remaining ids are still handed out.

@@ -4,7 +4,7 @@
 
 namespace pelton::broker {
 
-ShardProbes::ShardProbes(Shard& shard) : shard_(shard) {
+ShardProbes::ShardProbes(Shard& shard, const Sharded<PeerShard>& peers) : shard_(shard), peers_(peers) {
   for (ShardId id = 0; id < shard.count(); ++id) probes_.push_back(std::make_unique<Probe>(*this, id));
 }
 
@@ -35,7 +35,7 @@ void ShardProbes::Probe::send() {
 }
 
 void ShardProbes::Probe::on_arrived(Shard& there) {
-  PeerShard& peers = *there.context<BrokerShard>().peer_shard;
+  PeerShard& peers = owner.peers_[target];
   if (peers.controller() != controller) peers.set_controller(controller);
   there.send(kCatalogShard, come_back);
 }

@@ -10,13 +10,14 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/network/peer/peer.h"
 
 namespace pelton::broker {
 
 class ShardProbes {
  public:
-  explicit ShardProbes(Shard& shard);
+  ShardProbes(Shard& shard, const Sharded<PeerShard>& peers);
 
   void set_controller(const PeerAddress& address);
   // Probes every shard whose last probe has returned.
@@ -40,6 +41,7 @@ class ShardProbes {
   };
 
   Shard& shard_;
+  const Sharded<PeerShard>& peers_;
   std::optional<PeerAddress> controller_;
   std::vector<std::unique_ptr<Probe>> probes_;
 };

@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/control/controller/listener_trial.h"
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/request_change.h"
 #include "broker/control/forward/forward_request.h"
 #include "broker/core/config/keys.h"
@@ -115,7 +115,7 @@ void tell_idle(BrokerShard& here, const ConfigChange& change) {
   size_t count = 0;
   for (const ConfigAlteration& alteration : change.alterations) {
     const BrokerKey* key = find_broker_key(without_listener(alteration.name));
-    if (key == nullptr || key->acts_in(here.config.cluster.enabled)) continue;
+    if (key == nullptr || key->acts_in(here.config.cluster.has_other_brokers())) continue;
     if (count++ == 0) first = key;
   }
   if (count == 1) notice.tell("Configuration key {} was stored. {}", first->name, first->text());
@@ -181,7 +181,7 @@ class ForwardedConfigs {
       : here_(here), request_(request), asked_(*static_cast<ConfigRequest*>(request.state)) {}
 
   template <class Message, class Response>
-  void forward() {
+  void forward(Forwarder& forwarder) {
     validate();
     if (pending_.empty()) return asked_.respond(request_, asked_);
     auto respond = [this](const Response* response, const ForwardOutcome& outcome) {
@@ -193,7 +193,7 @@ class ForwardedConfigs {
       for (const auto& [resource, change] : pending_) asked_.outcomes[change.index] = missing;
       asked_.respond(request_, asked_);
     };
-    forward_request<Response>(request_, encode<Message>(), 0, respond);
+    forward_request<Response>(forwarder, request_, encode<Message>(), 0, respond);
   }
 
  private:
@@ -260,14 +260,6 @@ class ForwardedConfigs {
   std::map<std::pair<int8_t, std::string_view>, Pending> pending_;  // The key is a resource's type and name.
 };
 
-void forward_changes(BrokerShard& here, Request& request) {
-  auto& changes = request.make_state<ForwardedConfigs>(here, request);
-  if (request.api_key() == proto::ApiKey::kAlterConfigs) {
-    return changes.forward<proto::AlterConfigsRequest, proto::AlterConfigsResponse>();
-  }
-  changes.forward<proto::IncrementalAlterConfigsRequest, proto::IncrementalAlterConfigsResponse>();
-}
-
 class AlterConfigs final : public RequestChange {
  public:
   AlterConfigs(BrokerShard& here, Request& request)
@@ -313,18 +305,9 @@ class AlterConfigs final : public RequestChange {
   std::vector<std::string> audit_entries_;
 };
 
-void change_catalog(BrokerShard& here, Request& request) {
-  bool validate_only = static_cast<ConfigRequest*>(request.state)->validate_only;
-  run_change(here, std::make_unique<AlterConfigs>(here, request), validate_only);
-}
-
-void change(BrokerShard& here, Request& request) {
-  try_listener_changes(here, request, here.forwarder != nullptr ? forward_changes : change_catalog);
-}
-
 }  // namespace
 
-void change_configs(BrokerShard& here, Request& request, ConfigRequest& asked) {
+bool prepare_config_changes(BrokerShard& here, Request& request, ConfigRequest& asked) {
   asked.outcomes.resize(asked.changes.size());
   use_persisted_names(here, request, asked);
   size_t count = asked.changes.size();
@@ -334,12 +317,22 @@ void change_configs(BrokerShard& here, Request& request, ConfigRequest& asked) {
                          fmt::format("a request may contain at most {} resources and keys in total",
                                      kMaxChangesPerRequest)};
     std::ranges::fill(asked.outcomes, too_many);
-    return asked.respond(request, asked);
+    return false;
   }
-  if (!preprocess(here, request, asked)) return asked.respond(request, asked);
-  if (here.forwarder != nullptr) hold_connection(request);
-  request.state = &asked;
-  request.hop(kCatalogShard, change);
+  return preprocess(here, request, asked);
+}
+
+void commit_config_changes(BrokerShard& here, ChangePlanner& planner, Request& request) {
+  bool validate_only = static_cast<ConfigRequest*>(request.state)->validate_only;
+  planner.run(std::make_unique<AlterConfigs>(here, request), validate_only);
+}
+
+void forward_config_changes(BrokerShard& here, Forwarder& forwarder, Request& request) {
+  auto& changes = request.make_state<ForwardedConfigs>(here, request);
+  if (request.api_key() == proto::ApiKey::kAlterConfigs) {
+    return changes.forward<proto::AlterConfigsRequest, proto::AlterConfigsResponse>(forwarder);
+  }
+  changes.forward<proto::IncrementalAlterConfigsRequest, proto::IncrementalAlterConfigsResponse>(forwarder);
 }
 
 }  // namespace pelton::broker

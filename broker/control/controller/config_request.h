@@ -10,6 +10,9 @@
 
 namespace pelton::broker {
 
+class Forwarder;
+class ChangePlanner;
+
 // State of the request; made on its home shard.
 struct ConfigRequest {
   std::vector<ConfigChange> changes;
@@ -19,9 +22,11 @@ struct ConfigRequest {
   void (*respond)(Request& request, const ConfigRequest& asked) = nullptr;
 };
 
-// Changes loggers at once, the rest through the catalog's writer or the cluster's controller, then calls `respond`.
-// `asked` is state of the request, its changes and `respond` filled in.
-void change_configs(BrokerShard& here, Request& request, ConfigRequest& asked);
+// Checks and authorizes the changes, and applies those of loggers. Returns whether any is left for the controller.
+bool prepare_config_changes(BrokerShard& here, Request& request, ConfigRequest& asked);
+// These complete a prepared request on kCatalogShard, and call its `respond`.
+void commit_config_changes(BrokerShard& here, ChangePlanner& planner, Request& request);
+void forward_config_changes(BrokerShard& here, Forwarder& forwarder, Request& request);
 
 // The answer of either request.
 template <class Response>

@@ -148,7 +148,7 @@ class Opener {
  public:
   Opener(BrokerShard& here, CatalogReplay& replay) : here_(here), replay_(replay) {}
 
-  Result<MetadataLog, std::string> open() {
+  Result<OpenedMetadataLog, std::string> open() {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
     bool accept_loss = accepts_loss(files(), directory());  // Loading the log removes the marker.
@@ -236,12 +236,12 @@ class Opener {
   BrokerShard& here_;
   CatalogReplay& replay_;
   storage::TopicPartition id_{std::string(kMetadataTopic), 0};
-  MetadataLog opened_;
+  OpenedMetadataLog opened_;
 };
 
 }  // namespace
 
-Result<MetadataLog, std::string> open_metadata_log(BrokerShard& here, CatalogReplay& replay) {
+Result<OpenedMetadataLog, std::string> open_metadata_log(BrokerShard& here, CatalogReplay& replay) {
   return Opener(here, replay).open();
 }
 

@@ -16,7 +16,7 @@
 
 namespace pelton::broker {
 
-struct MetadataLog {
+struct OpenedMetadataLog {
   std::unique_ptr<Partition> partition;
   int32_t leader_epoch = 1;
   bool empty = true;
@@ -29,7 +29,7 @@ struct MetadataLog {
 
 // Opens or creates the log and replays the newest snapshot and everything after it. If `replay` already has
 // a part of the log, only the rest is read. Blocking. The error is one sentence for the user.
-Result<MetadataLog, std::string> open_metadata_log(BrokerShard& here, CatalogReplay& replay);
+Result<OpenedMetadataLog, std::string> open_metadata_log(BrokerShard& here, CatalogReplay& replay);
 
 struct ReplayFault {
   std::string text;

@@ -128,7 +128,7 @@ void RemovedTopics::Removal::Rewrite::start() {
       queue(), this, [this](FileSystem&) { return directory.forget(removal.partitions_); },
       [this](Status forgotten) {
         if (!forgotten) return removal.leave(forgotten);
-        removal.here_.log_starts->wait(starts_forgotten, {&directory});
+        removal.all_.log_starts_.wait(starts_forgotten, {&directory});
       });
 }
 
@@ -149,7 +149,7 @@ void RemovedTopics::Removal::Rewrite::sync() {
 void RemovedTopics::Removal::Rewrite::on_synced(Status outcome) {
   BrokerShard& here = removal.here_;
   bool lost = !outcome && !storage::is_transient(outcome.error()) &&
-              here.log_dir_failures->report(here, directory, outcome.error());
+              here.disk_failures.report(here, directory, outcome.error());
   removal.leave(lost ? Status() : outcome);
 }
 
@@ -166,8 +166,8 @@ void RemovedTopics::Removal::leave(Status outcome) {
   all_.done_(number_, outcome_);
 }
 
-RemovedTopics::RemovedTopics(BrokerShard& here, Overdue overdue, Done done)
-    : here_(here), overdue_(std::move(overdue)), done_(std::move(done)) {}
+RemovedTopics::RemovedTopics(BrokerShard& here, storage::LogStarts& log_starts, Overdue overdue, Done done)
+    : here_(here), log_starts_(log_starts), overdue_(std::move(overdue)), done_(std::move(done)) {}
 
 RemovedTopics::~RemovedTopics() = default;
 

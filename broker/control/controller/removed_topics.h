@@ -18,6 +18,7 @@
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/broker_shard.h"
+#include "storage/dir/log_starts.h"
 
 namespace pelton::broker {
 
@@ -27,7 +28,7 @@ class RemovedTopics {
   using Overdue = std::function<void(uint64_t removal)>;
   using Done = std::function<void(uint64_t removal, Status outcome)>;
 
-  RemovedTopics(BrokerShard& here, Overdue overdue, Done done);
+  RemovedTopics(BrokerShard& here, storage::LogStarts& log_starts, Overdue overdue, Done done);
   // Waits for a rewrite of the checkpoints that is in progress.
   ~RemovedTopics();
 
@@ -47,6 +48,7 @@ class RemovedTopics {
   class Removal;
 
   BrokerShard& here_;
+  storage::LogStarts& log_starts_;
   Overdue overdue_;
   Done done_;
   std::vector<storage::TopicPartition> partitions_;

@@ -134,16 +134,14 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
   return outcome;
 }
 
-ReplicaHome replica_home(const BrokerShard& here) {
-  ReplicaHome home{.node_id = here.config.node_id};
-  if (here.catalog_writer != nullptr) home.removed = &here.catalog_writer->removed_topics();
+ReplicaHome replica_home(const BrokerShard& here, const RemovedTopics& removed) {
+  ReplicaHome home{.node_id = here.config.node_id, .removed = &removed};
   std::vector<Uuid> responsive;
   for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
     if (!place.serves_partitions()) continue;
     if (!here.config.cordons.has(place.path)) {
       const storage::LogDir& directory = *place.directory;
-      const bool hangs = here.partitions->directory_choice().hangs(directory) ||
-                         (home.removed != nullptr && home.removed->is_overdue_in(directory));
+      const bool hangs = here.partitions->directory_choice().hangs(directory) || removed.is_overdue_in(directory);
       home.directories.push_back(directory.directory_id());
       if (!hangs) responsive.push_back(directory.directory_id());
     }

@@ -32,7 +32,7 @@ struct ReplicaHome {
   const RemovedTopics* removed = nullptr;
 };
 
-ReplicaHome replica_home(const BrokerShard& here);
+ReplicaHome replica_home(const BrokerShard& here, const RemovedTopics& removed);
 
 struct ManualAssignment {
   int32_t partition = 0;

@@ -83,7 +83,7 @@ void Forwarder::start_next() {
   Job& job = *std::next(jobs_.begin(), static_cast<std::ptrdiff_t>(started_++));
   job.peer = std::move(spare_peer_);
   if (!job.peer) {
-    job.peer = std::make_unique<Peer>(here_, Peer::kActiveController, here_.config.cluster.controller_timeout_ms);
+    job.peer = std::make_unique<Peer>(peers_, Peer::kActiveController, here_.config.cluster.controller_timeout_ms);
   }
   start_timer(head_start_, kHeadStartMs);
   job.send();

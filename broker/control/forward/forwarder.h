@@ -60,7 +60,7 @@ class Forwarder final : public ClusterService {
   static constexpr size_t kMaxTopicsInCreation = 256;
   static constexpr size_t kMaxConnections = 16;
 
-  explicit Forwarder(BrokerShard& here) : here_(here) {}
+  Forwarder(BrokerShard& here, PeerShard& peers) : here_(here), peers_(peers) {}
 
   // `done` runs once. If the request cannot be queued, it runs inside this call.
   void forward(ForwardedCall call);
@@ -96,6 +96,7 @@ class Forwarder final : public ClusterService {
   void log_creation_failure(ForwardOutcome outcome, std::string_view first_topic);
 
   BrokerShard& here_;
+  PeerShard& peers_;
   std::unique_ptr<Peer> spare_peer_;
   std::list<Job> jobs_;
   size_t started_ = 0;  // The jobs that have started are at the front.

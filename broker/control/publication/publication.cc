@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/partition/partition_set.h"
 
 namespace pelton::broker {
@@ -48,7 +47,6 @@ void Publication::Part::on_show(Shard& there) {
 
 void Publication::Part::on_shown(Shard&) {
   if (--all.missing_ > 0) return;
-  if (all.here_.config.cluster.enabled && all.here_.disk_space != nullptr) all.here_.disk_space->note_metadata_change();
   all.done_(all.owner_, all.failed_);
 }
 

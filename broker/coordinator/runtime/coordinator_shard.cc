@@ -43,7 +43,7 @@ CoordinatorShard::Hosted::Hosted(CoordinatorShard& shard, Partition& partition, 
 // A new leader's high watermark may be below records that its predecessor has acknowledged, and the end of its log may
 // never be committed. The load therefore begins when the high watermark has reached that end.
 void CoordinatorShard::Hosted::load() {
-  if (!host.here_.config.cluster.enabled) return on_log_committed(ErrorCode::kNone);
+  if (!host.here_.config.cluster.has_other_brokers()) return on_log_committed(ErrorCode::kNone);
   Partition* partition = host.here_.partitions->find(topic_id, runtime.partition_index());
   if (host.stopped_ || log_committed.is_linked() || partition == nullptr || partition->log().failed()) return;
   log_committed.offset = partition->log().next_offset();

@@ -29,7 +29,7 @@ void RemoteSender::send(RemoteCall call) {
 
 template <class Request, class Response>
 void RemoteSender::start(Lane& lane) {
-  if (!lane.peer) lane.peer.emplace(here_, broker_, kRemoteTimeoutMs);
+  if (!lane.peer) lane.peer.emplace(peers_, broker_, kRemoteTimeoutMs);
   Loop& loop = here_.shard.loop();
   loop.timers().start(lane.deadline, loop.now_ns() + ns_of_ms(kMaxSetupMs));
   auto build = [&loop, &lane](Request& request, proto::Arena& arena, int16_t version) {

@@ -20,7 +20,8 @@ class RemoteSender {
  public:
   enum class Kind : uint8_t { kAdditions, kMarkers };
 
-  RemoteSender(BrokerShard& here, int32_t broker, Kind kind) : here_(here), broker_(broker), kind_(kind) {}
+  RemoteSender(BrokerShard& here, PeerShard& peers, int32_t broker, Kind kind)
+      : here_(here), peers_(peers), broker_(broker), kind_(kind) {}
 
   // The call's callback never runs inside this function.
   void send(RemoteCall call);
@@ -50,6 +51,7 @@ class RemoteSender {
   [[nodiscard]] bool may_repeat(const Lane& lane, const RemoteCall& call) const;
 
   BrokerShard& here_;
+  PeerShard& peers_;
   int32_t broker_;
   Kind kind_;
   RemoteQueue queue_;

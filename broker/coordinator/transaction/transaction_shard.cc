@@ -30,8 +30,9 @@ coordinator::CoordinatorShard::Options transaction_shard_options(const Transacti
 
 }  // namespace
 
-TransactionShard::TransactionShard(BrokerShard& here)
+TransactionShard::TransactionShard(BrokerShard& here, coordinator::TransactionChannel& channel)
     : here_(here),
+      channel_(channel),
       memory_(transaction_memory_limit(here.config, here.shard.count()), this),
       coordinators_(here, transaction_shard_options(here.config.transactions), *this) {}
 
@@ -74,7 +75,7 @@ void TransactionShard::add_partition(coordinator::AddPartition call, coordinator
 ErrorCode TransactionShard::find_transactions(std::span<const int64_t> producer_ids,
                                               std::vector<coordinator::TransactionStatus>& found) {
   // Another broker may know the producers, whatever this catalog shows.
-  if (here_.config.cluster.enabled) return ErrorCode::kCoordinatorNotAvailable;
+  if (here_.config.cluster.has_other_brokers()) return ErrorCode::kCoordinatorNotAvailable;
   const TopicInfo* topic = here_.catalog->find(kTransactionsTopic);
   if (topic == nullptr) return ErrorCode::kNone;
   // The catalog is the list to check, because an offline partition has no coordinator but may know the ids.
@@ -112,6 +113,6 @@ bool TransactionShard::exists(const TransactionPartition& partition) const {
   return here_.catalog->find_partition(partition.topic, partition.index) != nullptr;
 }
 
-coordinator::TransactionChannel& TransactionShard::channel() { return *here_.transaction_channel; }
+coordinator::TransactionChannel& TransactionShard::channel() { return channel_; }
 
 }  // namespace pelton::broker::transaction

@@ -23,7 +23,7 @@ class TransactionShard final : public MetadataListener,
                                public MemoryGauge::Relief,
                                public TransactionContext {
  public:
-  explicit TransactionShard(BrokerShard& here);
+  TransactionShard(BrokerShard& here, coordinator::TransactionChannel& channel);
   ~TransactionShard();
 
   void on_catalog_applied(BrokerShard& here) override;
@@ -62,6 +62,7 @@ class TransactionShard final : public MetadataListener,
   coordinator::TransactionChannel& channel() override;
 
   BrokerShard& here_;
+  coordinator::TransactionChannel& channel_;
   MemoryGauge memory_;
   TransactionCounters counters_;
   LogLimiter memory_log_;

@@ -18,6 +18,17 @@ struct ControllerAddress {
 struct ClusterConfig {
   static constexpr int64_t kUnthrottled = std::numeric_limits<int64_t>::max();
 
+  // Only configuration and broker/server read `enabled`. Other code asks the question that it depends on.
+
+  // Other brokers may lead, follow or coordinate, and they are listed in the catalog.
+  [[nodiscard]] bool has_other_brokers() const { return enabled; }
+  // The metadata may change without waiting for this broker, so its catalog can be late and can skip states.
+  [[nodiscard]] bool catalog_may_lag() const { return enabled; }
+  // A lost or damaged log can be fetched again from another replica.
+  [[nodiscard]] bool can_refill_logs() const { return enabled; }
+  // This process keeps the metadata log in one of its directories. To change metadata, call ControllerClient.
+  [[nodiscard]] bool owns_metadata_log() const { return !enabled; }
+
   bool enabled = false;  // If it is false, the broker is a single node and no other field applies.
   std::vector<ControllerAddress> controllers;
   std::string controller_listener;  // The first of controller.listener.names.

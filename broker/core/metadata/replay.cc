@@ -343,7 +343,7 @@ std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
   snapshot->brokers_ = shared_brokers_;
   snapshot->features_ = features_;
   // The control record holds its own version and then the level, in 16 bits each.
-  if (from_files_.cluster.enabled && kraft_version_.size() >= 2 * sizeof(int16_t)) {
+  if (!from_files_.cluster.owns_metadata_log() && kraft_version_.size() >= 2 * sizeof(int16_t)) {
     auto level = load_be<int16_t>(kraft_version_.data() + sizeof(int16_t));
     if (level > 0) snapshot->features_["kraft.version"] = level;
   }

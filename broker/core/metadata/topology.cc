@@ -67,7 +67,7 @@ Topology::Topology(const CatalogSnapshot& snapshot, const ConnectionInfo& connec
                    const BrokerConfig& config)
     : snapshot_(snapshot),
       node_id_(config.node_id),
-      cluster_(config.cluster.enabled),
+      cluster_(config.cluster.has_other_brokers()),
       self_(make_node(connection, config)),
       nodes_(&self_, 1) {
   if (cluster_) {

@@ -183,6 +183,18 @@ class Request : public InFlight {
   // Runs `next` on shard `to` with this request (in a later turn, also when `to` is this shard).
   void hop(ShardId to, Continue next);
 
+  // Turns a callable into a continuation. `state` is borrowed until that runs, and is restored before the call.
+  template <class Then>
+  Continue continuation(Then then) {
+    using Saved = std::pair<Then, void*>;
+    state = &make_state<Saved>(std::move(then), state);
+    return [](BrokerShard& there, Request& request) {
+      Saved saved = std::move(*static_cast<Saved*>(request.state));
+      request.state = saved.second;
+      saved.first(there, request);
+    };
+  }
+
   // What the handler keeps between hops and waits; points into the arena.
   void* state = nullptr;
   // It is null if no quota applies. Only the home shard may use it.

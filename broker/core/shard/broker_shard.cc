@@ -8,10 +8,11 @@ namespace pelton::broker {
 
 BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
                          const storage::LogDirs& its_log_dirs,
-                         const std::vector<std::unique_ptr<BrokerShard>>& peers)
+                         DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers)
     : shard(its_shard),
       config(config_),
       log_dirs(its_log_dirs),
+      disk_failures(its_disk_failures),
       storage(its_shard, share_descriptors(its_shard.count()).segments),
       notices(its_shard.loop()),
       config_(its_config),

@@ -18,10 +18,7 @@
 #include "broker/core/metadata/kept_metadata.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/disk_failure_listener.h"
-#include "broker/core/shard/full_disk_listener.h"
 #include "broker/core/shard/metadata_listener.h"
-#include "broker/core/shard/unopened_logs.h"
-#include "broker/security/tls/tls_contexts.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/log/shard_storage.h"
@@ -30,48 +27,13 @@ namespace pelton {
 class HelperThreads;     // reactor/workers/helper_threads.h
 }
 
-namespace pelton::storage {
-class LogStarts;           // log_starts.h
-}
-
 namespace pelton::broker {
 
-// Subsystems of higher layers. ServerShard and Server own them, and only code in their layer or above can call them.
+// Subsystems of higher layers. ServerShard owns them, and only code in their layer or above can call them.
 struct Services;         // api/services/services.h
 class AuditLog;          // auth/audit_log.h
 class Authorizer;        // auth/authorizer.h
-class CatalogWriter;     // controller/writer.h
-class DiskSpace;         // controller/disk_space.h
-class FetchSessions;     // fetch/fetch_session.h
 class PartitionSet;      // partition/partition_set.h
-class ProduceShard;      // produce/produce_shard.h
-class ConnectionLimits;  // net/connection_limits.h
-class ConnectionSet;     // net/connection_set.h
-class Listening;         // listener/listening.h
-class TlsWatch;          // listener/tls_watch.h
-class ClusterService;    // cluster_service.h
-class Membership;        // cluster/membership.h
-class PeerShard;         // peer/peer_shard.h
-class IsrShard;          // isr/isr_shard.h
-class FollowerShard;     // follower/follower_shard.h
-class Forwarder;         // forward/forwarder.h
-class DirectoryShard;    // directories/directory_shard.h
-class ProducerIdSource;  // producer_id_source.h
-namespace group {
-class GroupShard;        // group/group_shard.h
-}
-namespace coordinator {
-class TransactionChannel;  // coordinator/transaction_channel.h
-}
-namespace quota {
-class QuotaShard;  // quota/quota_shard.h
-}
-namespace sasl {
-class SaslShard;  // sasl/sasl_shard.h
-}
-namespace transaction {
-class TransactionShard;  // transaction/transaction_shard.h
-}
 
 struct ShardCounters {
   uint64_t requests = 0;
@@ -96,6 +58,7 @@ struct BrokerShard {
   // This shard's own copy of the newest configuration; changes in use_catalog(), between two turns' work.
   const BrokerConfig& config;
   const storage::LogDirs& log_dirs;
+  DiskFailureListener& disk_failures;
   storage::ShardStorage storage;
   Notices notices;  // before those that tell
 
@@ -103,39 +66,11 @@ struct BrokerShard {
   std::shared_ptr<const CatalogSnapshot> catalog;
   KeptMetadata kept_metadata;  // of that one
   PartitionSet* partitions = nullptr;
-  const Services* services = nullptr;
-  UnopenedLogs* unopened_logs = nullptr;  // It is null when no log of this shard is unopened.
-  FetchSessions* sessions = nullptr;
-  ProduceShard* produce = nullptr;
-  group::GroupShard* groups = nullptr;
-  transaction::TransactionShard* transactions = nullptr;
-  coordinator::TransactionChannel* transaction_channel = nullptr;
   Authorizer* authorizer = nullptr;  // It is null without authorizer.class.name.
   AuditLog* audit = nullptr;
-  sasl::SaslShard* sasl = nullptr;
-  quota::QuotaShard* quotas = nullptr;
-  TlsContexts tls_contexts;
-  ConnectionSet* connections = nullptr;
-  CatalogWriter* catalog_writer = nullptr;            // on kCatalogShard only
-  storage::LogStarts* log_starts = nullptr;           // on kCatalogShard only
-  ConnectionLimits* connection_limits = nullptr;      // on kCatalogShard only
-  TlsWatch* tls_watch = nullptr;                      // on kCatalogShard only
-  Listening* listening = nullptr;                     // on kCatalogShard only
-  HelperThreads* helpers = nullptr;         // of the process; may be called from any shard
-  DiskFailureListener* log_dir_failures = nullptr;  // likewise
-  FullDiskListener* full_disks = nullptr;  // It is null in a server without threads, which keeps no disk reserve.
-  DiskSpace* disk_space = nullptr;         // It is the same object as full_disks, on kCatalogShard only.
+  const Services* services = nullptr;  // Only api/, monitoring/ and server/ use it.
+  HelperThreads* helpers = nullptr;    // of the process; may be called from any shard
   std::vector<MetadataListener*> metadata_listeners;
-  ProducerIdSource* producer_ids = nullptr;  // It exists on kCatalogShard only.
-
-  // These are null or empty on a single node. In a cluster, catalog_writer is null instead.
-  Membership* membership = nullptr;  // It exists on kCatalogShard only.
-  PeerShard* peer_shard = nullptr;
-  IsrShard* isr = nullptr;
-  FollowerShard* followers = nullptr;
-  Forwarder* forwarder = nullptr;
-  DirectoryShard* directories = nullptr;
-  std::vector<ClusterService*> cluster_services;
   int64_t broker_epoch = -1;  // It is set before the shard gets its first partition.
 
   ShardCounters counters;
@@ -155,7 +90,7 @@ struct BrokerShard {
 
   // peers: those of all shards by id, this one included; complete before the loops run.
   BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
-              const std::vector<std::unique_ptr<BrokerShard>>& peers);
+              DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers);
   virtual ~BrokerShard();
 
   const BrokerShard& peer(ShardId id) const { return *peers_[id]; }

@@ -8,6 +8,8 @@ namespace pelton::broker {
 class ClusterService : public MetadataListener {
  public:
   virtual ~ClusterService() = default;
+  // A service that is not started stays idle, and receives no other call of this interface.
+  virtual void start() {}
   // Shutdown calls this after the controller has moved leadership away, and before the logs are synced and closed.
   virtual void stop() {}
   // After stop(), the event loop runs until this returns true.

@@ -1,9 +1,10 @@
-// The interface through which any layer reports a failed disk. LogDirFailures implements it and decides what follows.
+// The interface through which any layer reports a failed or full disk. LogDirFailures implements it.
 //
 // One instance serves the whole process.
 #pragma once
 
 #include "reactor/base/result.h"
+#include "reactor/core/io.h"
 
 namespace pelton::storage {
 class LogDir;
@@ -18,6 +19,10 @@ class DiskFailureListener {
   // Takes the directory offline because its disk returned `error`. Returns false, and leaves the directory online, if
   // it holds the metadata log or if one of its files was merely removed. It may be called on any shard.
   virtual bool report(BrokerShard& here, storage::LogDir& directory, SysError error) = 0;
+  // Reports a segment file of this shard that could not be read, although its directory stays online.
+  virtual void report_unreadable(BrokerShard& here, FileFd file) = 0;
+  // `blocks_retention` specifies that retention could not delete segments, and not only that an append was refused.
+  virtual void report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) = 0;
   // Stops the broker. It must be called on kCatalogShard.
   virtual void metadata_log_failed() = 0;
 

@@ -7,8 +7,10 @@
 
 namespace pelton::broker {
 
-DelayedFetch::DelayedFetch(BrokerShard& home, Request& request, const Limits& limits, Done done)
+DelayedFetch::DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request,
+                           const Limits& limits, Done done)
     : home_(home),
+      shards_(shards),
       request_(request),
       limits_(limits),
       done_(done),

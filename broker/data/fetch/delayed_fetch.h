@@ -22,19 +22,30 @@
 
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/data/fetch/fetch_wait.h"
 #include "broker/data/fetch/shelved_fetch.h"
 #include "broker/replica/partition/partition.h"
 #include "proto/messages/error_code.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/net/send_queue.h"
 #include "storage/file/file_slice.h"
 #include "storage/format/transaction_index.h"
 
 namespace pelton::broker {
 
 class FetchPart;
+class FetchSessions;
+class IsrShard;
 class SessionWatches;
 class ShardWatches;
+
+// What a FetchPart uses on the shard that owns its partitions.
+struct FetchShard {
+  FetchSessions& sessions;
+  IsrShard& isr;
+  const SendOptions& send_options;
+};
 
 // One partition of a fetch: asked, read, waited for.
 struct FetchSlot {
@@ -109,7 +120,8 @@ class DelayedFetch {
     std::string_view rack;  // It is empty unless a consumer may be sent to a follower in this rack.
   };
 
-  DelayedFetch(BrokerShard& home, Request& request, const Limits& limits, Done done);
+  DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, const Limits& limits,
+               Done done);
 
   // Reads, waits if it must, and calls `done`. `slots` are in the order in which they share max_bytes.
   // With `watches`, the fetch also covers the session's idle partitions, and slots() gains those that have changed.
@@ -142,6 +154,7 @@ class DelayedFetch {
   void finish();
 
   BrokerShard& home_;
+  const Sharded<const FetchShard>& shards_;
   Request& request_;
   Limits limits_;
   Done done_;

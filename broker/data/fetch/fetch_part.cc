@@ -3,11 +3,10 @@
 #include <algorithm>
 
 #include "broker/core/common/leader_epoch.h"
-#include "broker/core/shard/unopened_logs.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/fetch/replica_reads.h"
 #include "broker/data/fetch/shard_watches.h"
-#include "broker/network/net/connection_set.h"
+#include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/segment/read_windows.h"
@@ -18,6 +17,7 @@ using proto::ErrorCode;
 
 FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
     : fetch_(fetch),
+      owner_(fetch.shards_[shard]),
       shard_(shard),
       timer_(Timer::bind<&FetchPart::expire>(this)),
       command_message_(Message::bind<&FetchPart::commanded>(this)),
@@ -154,7 +154,7 @@ void FetchPart::read_more() {
 
 ErrorCode FetchPart::check_role(const FetchSlot& slot, const Partition* partition) const {
   if (partition == nullptr) {
-    bool elsewhere = here_->config.cluster.enabled && here_->catalog->find(slot.topic_id) != nullptr;
+    bool elsewhere = here_->config.cluster.has_other_brokers() && here_->catalog->find(slot.topic_id) != nullptr;
     return elsewhere ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kUnknownTopicOrPartition;
   }
   if (partition->retired()) return ErrorCode::kNotLeaderOrFollower;
@@ -180,9 +180,9 @@ bool FetchPart::apply_cluster_rules(FetchSlot& slot, Partition& partition) {
     slot.preferred_replica = preferred_read_replica(*here_, partition, slot, fetch_);
     return slot.preferred_replica < 0;
   }
-  if (first_read_) note_follower(*here_, partition, slot, limits);
+  if (first_read_) note_follower(owner_.isr, partition, slot, limits);
   slot.has_news = has_news_for_follower(partition, slot);
-  slot.throttle = throttle_for(*here_, partition, limits.follower);
+  slot.throttle = throttle_for(owner_.isr, partition, limits.follower);
   return true;
 }
 
@@ -202,7 +202,7 @@ void FetchPart::request_opens(const FetchSlot* slot) {
   for (; slot != nullptr; slot = slot->next) {
     Partition* partition = here_->partitions->find(slot->topic_id, slot->index);
     if (partition == nullptr || !partition->log().unopened()) continue;
-    here_->unopened_logs->when_open(slot->topic_id, slot->index, [] {});
+    here_->partitions->opener().when_open(slot->topic_id, slot->index, [] {});
   }
 }
 
@@ -212,14 +212,14 @@ bool FetchPart::read_slot(FetchSlot& slot) {
   slot.caught_up = slot.has_news = false;
   slot.diverging = {};
   slot.preferred_replica = -1;
-  here_->sessions->count_visit();
+  owner_.sessions.count_visit();
   refuse(slot, ErrorCode::kNone);  // it may have been read before a wait
   Partition* partition = here_->partitions->find(slot.topic_id, slot.index);
   slot.error = check_role(slot, partition);
   if (slot.error != ErrorCode::kNone) return true;
   storage::Log& log = partition->log();
   if (log.unopened()) {
-    here_->unopened_logs->when_open(slot.topic_id, slot.index, [this] { read_more(); });
+    here_->partitions->opener().when_open(slot.topic_id, slot.index, [this] { read_more(); });
     if (!std::exchange(opens_requested_, true)) request_opens(slot.next);
     return false;
   }
@@ -240,7 +240,7 @@ bool FetchPart::read_slot(FetchSlot& slot) {
   if (standing_ != nullptr && slot.fetch_offset >= limit.offset && slot.fetch_offset <= log.written_end().offset &&
       may_become_idle(*partition)) {
     slot.caught_up = true;
-    standing_->arm(*here_, slot, *partition, fetch_.limits_.reads_to);
+    standing_->arm(here_->shard.loop(), owner_.sessions, slot, *partition, fetch_.limits_.reads_to);
   }
   // Most partitions of a large session have nothing new.
   if (const storage::LogPosition& end = log.written_end(); slot.fetch_offset == end.offset) {
@@ -286,7 +286,7 @@ void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::
   slot.slice = std::move(*slice);
   // Only of an answer that leaves at once: it would pin its windows behind others, and a large one has to take turns.
   bool leaves_at_once = !fetch_.limits_.behind_others && bytes_ + slot.slice.length <= kSmallRange;
-  if (leaves_at_once && !slot.slice.copy && here_->connections->send_options().path == SendPath::kAuto)
+  if (leaves_at_once && !slot.slice.copy && owner_.send_options.path == SendPath::kAuto)
     here_->storage.windows->copy(slot.slice);
   slot.start = start_of(slot, log);
   if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;
@@ -326,7 +326,7 @@ std::optional<ShelvedFetch::Wait> FetchPart::take_wait() {
 bool FetchPart::measure(FetchSlot& slot) {
   FetchProgress progress = progress_of(*here_, wait_of(slot));
   if (slot.throttle == FetchSlot::Throttle::kPaused && (progress.segment_ended || !progress.answer_now)) progress = {};
-  if (fetch_.limits_.follower >= 0 && here_->isr != nullptr && !progress.answer_now)
+  if (fetch_.limits_.follower >= 0 && here_->config.cluster.has_other_brokers() && !progress.answer_now)
     progress.answer_now = has_news_for_follower(*here_->partitions->find(slot.topic_id, slot.index), slot);
   slot.available = progress.bytes;
   segment_ended_ = segment_ended_ || progress.segment_ended;

@@ -78,6 +78,7 @@ class FetchPart {
   void report();
 
   DelayedFetch& fetch_;
+  const FetchShard& owner_;
   ShardWatches* standing_ = nullptr;  // It is null unless the session has standing watches.
   BrokerShard* here_ = nullptr;   // the owner, from the first command on
   FetchSlot* first_ = nullptr;

@@ -20,13 +20,13 @@ ErrorCode check_reader(const BrokerShard& here, const Partition& partition, cons
   return error != ErrorCode::kNone && slot.current_leader_epoch < 0 ? ErrorCode::kNotLeaderOrFollower : error;
 }
 
-void note_follower(BrokerShard& here, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits) {
+void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits) {
   const storage::Log& log = partition.log();
   if (slot.fetch_offset < log.log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
-  here.isr->on_fetch(partition, {.id = limits.follower,
-                                 .broker_epoch = limits.follower_epoch,
-                                 .end_offset = slot.fetch_offset,
-                                 .log_start_offset = slot.follower_log_start});
+  isr.on_fetch(partition, {.id = limits.follower,
+                           .broker_epoch = limits.follower_epoch,
+                           .end_offset = slot.fetch_offset,
+                           .log_start_offset = slot.follower_log_start});
 }
 
 // An empty follower goes back to the start of the batch by itself.
@@ -37,11 +37,11 @@ bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice) {
          slice.first_batch_offset < slot.fetch_offset;
 }
 
-FetchSlot::Throttle throttle_for(const BrokerShard& here, const Partition& partition, int32_t follower) {
+FetchSlot::Throttle throttle_for(const IsrShard& isr, const Partition& partition, int32_t follower) {
   using enum FetchSlot::Throttle;
   if (!partition.replica()->leader_throttled()) return kNone;
   if (partition.replica()->isr_state()->maybe_in_isr(follower)) return kCounted;
-  return ReplicationThrottle(here, ReplicationThrottle::Kind::kLeader).delay_ns() > 0 ? kPaused : kLimited;
+  return isr.throttle().delay_ns() > 0 ? kPaused : kLimited;
 }
 
 // An offset that the session has already reported is no news, even if the follower could not adopt it.

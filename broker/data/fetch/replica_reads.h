@@ -14,13 +14,13 @@ proto::ErrorCode check_reader(const BrokerShard& here, const Partition& partitio
                               const DelayedFetch::Limits& limits);
 
 // Takes the slot's offset as the follower's progress. The slot must have passed all checks.
-void note_follower(BrokerShard& here, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits);
+void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits);
 
 // Returns whether the follower's log ends inside the first batch that was read for it, for example because it holds a
 // part of the records that a repair has replaced. Apache Kafka's followers give up unless they are told to truncate.
 bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice);
 
-FetchSlot::Throttle throttle_for(const BrokerShard& here, const Partition& partition, int32_t follower);
+FetchSlot::Throttle throttle_for(const IsrShard& isr, const Partition& partition, int32_t follower);
 
 // Returns whether a follower should get a response without records, to learn of a new high watermark or log start.
 bool has_news_for_follower(Partition& partition, const FetchSlot& slot);

@@ -41,8 +41,9 @@ void sort_in_session_order(std::vector<FetchSlot*>& slots, const SessionMembers&
   std::ranges::sort(slots, {}, [&](const FetchSlot* slot) { return members[slot->member].order; });
 }
 
-void ShardWatches::arm(BrokerShard& owner, const FetchSlot& slot, Partition& partition, ReadsTo reads_to) {
-  if (!std::exchange(registered_, true)) owner.sessions->registry().add(owner.shard.loop(), shared_from_this());
+void ShardWatches::arm(Loop& loop, FetchSessions& sessions, const FetchSlot& slot, Partition& partition,
+                       ReadsTo reads_to) {
+  if (!std::exchange(registered_, true)) sessions.registry().add(loop, shared_from_this());
   SessionWatch& watch = *members_[slot.member].watch;
   watch.unlink();
   partition.watch_standing(watch, reads_to == ReadsTo::kLogEnd);

@@ -58,7 +58,7 @@ class ShardWatches : public std::enable_shared_from_this<ShardWatches> {
   // The following functions are called on the owning shard, by the part of a fetch.
 
   // Links the standing watch of a slot that has just been read and has no unread data.
-  void arm(BrokerShard& owner, const FetchSlot& slot, Partition& partition, ReadsTo reads_to);
+  void arm(Loop& loop, FetchSessions& sessions, const FetchSlot& slot, Partition& partition, ReadsTo reads_to);
   // Creates the slot for one idle partition that has changed. Returns null if there is none.
   FetchSlot* next_changed();
   // Links waiter(), which is then notified once, when an idle partition changes.

@@ -44,7 +44,7 @@ void ShelvedFetch::shelve(BrokerShard& here, Request& request, const Wait& wait,
   auto* fetch = new (place) ShelvedFetch(here, request, wait, std::move(session), incremental, resume);
   if (!client.empty()) std::memcpy(fetch->bytes(), client.data(), client.size());
   std::memcpy(fetch->bytes() + client.size(), body.data(), body.size());
-  here.connections->memory().charge(fetch->charged_, bytes);
+  fetch->connection_.set().memory().charge(fetch->charged_, bytes);
   fetch->connection_.put_in_place_of(request, *fetch);
   ++here.delayed_fetches;
   ++here.fetch_watches;
@@ -69,7 +69,7 @@ void ShelvedFetch::expire() {
 void ShelvedFetch::unshelve() {
   --here_.delayed_fetches;
   --here_.fetch_watches;
-  here_.connections->memory().charge(charged_, 0);
+  connection_.set().memory().charge(charged_, 0);
   MutableBytes frame(bytes(), size_t{client_id_bytes_} + body_bytes_);
   proto::RequestHead head{.api_key = static_cast<int16_t>(proto::ApiKey::kFetch),
                           .api_version = version_,

@@ -18,9 +18,11 @@ constexpr size_t kInlineCost = ProduceShard::kInlinePerTurn / 16;
 
 }  // namespace
 
-TimestampLookup::TimestampLookup(BrokerShard& here, Partition& partition, const HelperTurn& turn, void* owner,
+TimestampLookup::TimestampLookup(BrokerShard& here, ProduceShard& produce, Partition& partition, const HelperTurn& turn,
+                                 void* owner,
                                  Done done)
     : here_(here),
+      produce_(produce),
       topic_id_(partition.topic_id()),
       index_(partition.id().partition),
       turn_(turn),
@@ -47,7 +49,7 @@ bool TimestampLookup::go_on() {
       searching_ = true;
     }
     bool far_off = cold_ && cold_->gives_up();
-    if (far_off || !here_.produce->may_work_inline(here_.shard.loop().now_ns(), kInlineCost)) break;
+    if (far_off || !produce_.may_work_inline(here_.shard.loop().now_ns(), kInlineCost)) break;
     if (!search_inline()) return false;
     if (step_ && !*step_) break;
     searching_ = false;
@@ -85,9 +87,9 @@ TimestampLookup::Next TimestampLookup::find_segment() {
 }
 
 bool TimestampLookup::search_inline() {
-  here_.produce->worked_inline(kInlineCost);
+  produce_.worked_inline(kInlineCost);
   return run_lookup(here_.storage, cold_, this, &TimestampLookup::on_cold_read,
-                    [this] { step_ = search_->run(kInline, &here_.produce->contexts()); });
+                    [this] { step_ = search_->run(kInline, &produce_.contexts()); });
 }
 
 void TimestampLookup::on_cold_read(void* self) { static_cast<TimestampLookup*>(self)->resume(); }

@@ -21,6 +21,8 @@
 
 namespace pelton::broker {
 
+class ProduceShard;
+
 class TimestampLookup {
  public:
   using Found = Result<storage::TimestampOffset, proto::ErrorCode>;
@@ -28,7 +30,8 @@ class TimestampLookup {
 
   // done: called on this shard when start() has returned false.
   // turn: of the connection that asks.
-  TimestampLookup(BrokerShard& here, Partition& partition, const HelperTurn& turn, void* owner, Done done);
+  TimestampLookup(BrokerShard& here, ProduceShard& produce, Partition& partition, const HelperTurn& turn, void* owner,
+                  Done done);
   ~TimestampLookup();
 
   // The first record at or after `timestamp` that lies before `upper`; with kLargest the one with the largest
@@ -60,6 +63,7 @@ class TimestampLookup {
   void on_later_turn(Shard&);
 
   BrokerShard& here_;
+  ProduceShard& produce_;
   Uuid topic_id_;
   int32_t index_;
   HelperTurn turn_;

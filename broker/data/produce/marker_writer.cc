@@ -13,6 +13,7 @@ namespace pelton::broker {
 
 struct PendingMarker : ListHook<MarkerWriter> {
   BrokerShard* here = nullptr;
+  TransactionVerifier* verifier = nullptr;
   Uuid topic_id;
   int32_t index = 0;
   coordinator::Marker marker;
@@ -68,7 +69,7 @@ bool append_marker(PendingMarker& pending, Partition& partition) {
       partition.append(pending.batch, storage::AppendOrigin::kCoordinator, now_ms, marker.transaction_version);
   pending.error = appended.error;
   if (pending.error != ErrorCode::kNone) return true;
-  pending.here->produce->verifier().on_marker(partition, marker);
+  pending.verifier->on_marker(partition, marker);
   pending.partition = &partition;
   pending.waiter.offset = appended.last_offset + 1;
   pending.waiter.owner = &pending;
@@ -79,7 +80,7 @@ bool append_marker(PendingMarker& pending, Partition& partition) {
 
 }  // namespace
 
-MarkerWriter::MarkerWriter(BrokerShard& here) : here_(here) {}
+MarkerWriter::MarkerWriter(BrokerShard& here, TransactionVerifier& verifier) : here_(here), verifier_(verifier) {}
 
 MarkerWriter::~MarkerWriter() { pending_.clear_and_dispose(std::default_delete<PendingMarker>()); }
 
@@ -87,6 +88,7 @@ PendingMarker& MarkerWriter::add(Partition& partition, const coordinator::Marker
   pending_.push_back(*new PendingMarker());
   PendingMarker& pending = pending_.back();
   pending.here = &here_;
+  pending.verifier = &verifier_;
   pending.topic_id = partition.topic_id();
   pending.index = partition.id().partition;
   pending.marker = marker;

@@ -14,12 +14,13 @@
 
 namespace pelton::broker {
 
+class TransactionVerifier;
 struct BrokerShard;
 struct PendingMarker;
 
 class MarkerWriter {
  public:
-  explicit MarkerWriter(BrokerShard& here);
+  MarkerWriter(BrokerShard& here, TransactionVerifier& verifier);
   ~MarkerWriter();
   MarkerWriter(const MarkerWriter&) = delete;
   MarkerWriter& operator=(const MarkerWriter&) = delete;
@@ -35,6 +36,7 @@ class MarkerWriter {
   PendingMarker& add(Partition& partition, const coordinator::Marker& marker);
 
   BrokerShard& here_;
+  TransactionVerifier& verifier_;
   IntrusiveList<PendingMarker, MarkerWriter> pending_;  // The list owns its elements.
 };
 

@@ -18,18 +18,18 @@ void OutputWatch::on_overdue() {
   BrokerShard& home = state_.home;
   const HelperThreads::Usage usage = home.helpers->usage();
   const bool scarce = usage.waiting > 0 || usage.reserved > home.helpers->byte_limit() / 2;
-  if (!scarce || !home.connections->memory().has_plenty()) return start_timer();
-  home.connections->memory().charge(charged_, state_.rebuilt_bytes);
+  if (!scarce || !state_.connections.memory().has_plenty()) return start_timer();
+  state_.connections.memory().charge(charged_, state_.rebuilt_bytes);
   home.helpers->release(state_.loan, state_.rebuilt_bytes);
-  ++home.produce->overdue_outputs();
+  ++state_.produce.overdue_outputs();
 }
 
 bool OutputWatch::end() {
   BrokerShard& home = state_.home;
   home.shard.loop().timers().cancel(timer_);
   if (charged_ == 0) return true;
-  home.connections->memory().charge(charged_, 0);
-  --home.produce->overdue_outputs();
+  state_.connections.memory().charge(charged_, 0);
+  --state_.produce.overdue_outputs();
   return false;
 }
 

@@ -87,7 +87,7 @@ void fill(Request& request, const ProduceSlot& slot, LeaderHints& hints,
   if (slot.refused != nullptr) fill_record_errors(request, *slot.refused, answer);
   if (slot.error != ErrorCode::kNotLeaderOrFollower || slot.version < kFirstVersionWithHints) return;
   const BrokerShard& here = request.here();
-  const TopicInfo* topic = here.config.cluster.enabled ? here.catalog->find(slot.topic_id) : nullptr;
+  const TopicInfo* topic = here.config.cluster.has_other_brokers() ? here.catalog->find(slot.topic_id) : nullptr;
   if (topic != nullptr) hints.add(*topic->partition(slot.index), answer.current_leader);
 }
 

@@ -27,8 +27,8 @@ constexpr uint64_t kLateCommitUnderPressureNs = ns_of_ms(5);
 constexpr uint64_t kMaxWriteCheckIntervalNs = ns_of_ms(250);
 
 // A released batch has been written, so the log knows its producer.
-void note_result(BrokerShard& here, const ProduceSlot& slot) {
-  if (slot.error != ErrorCode::kNone && !slot.released && is_sent_again(slot.error)) remember_refusal(here, slot);
+void note_result(const ProduceSlot& slot) {
+  if (slot.error != ErrorCode::kNone && !slot.released && is_sent_again(slot.error)) remember_refusal(slot);
 }
 
 void on_append_done(void* owner, ErrorCode error) {
@@ -67,7 +67,7 @@ bool disk_is_stalled(BrokerShard& here, const storage::Log& log) {
 // A batch needs its frame until it is written. It must not wait for a stalled log in the overdraft of the receive pool.
 bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partition) {
   if (slot.pressure == BufferPressure::kNone) return false;
-  StalledLogs& logs = here.produce->stalled_logs();
+  StalledLogs& logs = slot.produce->stalled_logs();
   const uint64_t now_ns = here.shard.loop().now_ns();
   const bool stalled = logs.sample(partition, now_ns) || logs.sample_unprepared(*here.partitions, partition, now_ns);
   if (slot.pressure != BufferPressure::kOverdrawn) return false;
@@ -79,7 +79,7 @@ bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partitio
 }
 
 bool admit_slot(ProduceSlot& slot, Partition& partition) {
-  if (proto::BatchView(slot.batch).transactional()) return slot.here->produce->verifier().admit(slot, partition);
+  if (proto::BatchView(slot.batch).transactional()) return slot.produce->verifier().admit(slot, partition);
   return append_admitted(slot, partition);
 }
 
@@ -91,7 +91,7 @@ bool overtakes_refused(const RefusedBatches& refused, const SequencedBatch& batc
 }
 
 void append_in_sequence(ProduceSlot& slot, Partition& partition) {
-  RefusedBatches& refused = slot.here->produce->refused();
+  RefusedBatches& refused = slot.produce->refused();
   std::optional<SequencedBatch> batch;
   if (!refused.empty()) batch = SequencedBatch::of(slot.topic_id, partition.id().topic, slot.index, slot.batch);
   if (batch && partition.is_leader() && overtakes_refused(refused, *batch, partition.log())) {
@@ -122,14 +122,14 @@ bool start_append(BrokerShard& here, ProduceSlot& slot) {
 
 }  // namespace
 
-void remember_refusal(BrokerShard& here, const ProduceSlot& slot) {
+void remember_refusal(const ProduceSlot& slot) {
   if (auto batch = SequencedBatch::of(slot.topic_id, {}, slot.index, slot.batch)) {
-    here.produce->refused().remember(*batch, slot.muted_ns);
+    slot.produce->refused().remember(*batch, slot.muted_ns);
   }
 }
 
 void finish_slot(ProduceSlot& slot) {
-  note_result(*slot.here, slot);
+  note_result(slot);
   FanOut<ProduceSlot>::finish(slot);
 }
 
@@ -143,7 +143,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
   }
   if (!hides_start_offset(slot.error)) slot.log_start_offset = partition.log().log_start_offset();
   if (slot.error != ErrorCode::kNone) {
-    note_result(here, slot);  // The batches that wait behind this one may be appended before it is finished.
+    note_result(slot);  // The batches that wait behind this one may be appended before it is finished.
     return true;
   }
   slot.partition = &partition;
@@ -184,19 +184,19 @@ void ProduceSlot::on_timeout() {
 
 bool ProduceSlot::declines_to_wait(BrokerShard& owner) {
   if (!refuse_if_stalled(owner, *this, *owner.partitions->find(topic_id, index))) return false;
-  note_result(owner, *this);
+  note_result(*this);
   return true;
 }
 
 bool append_slot(BrokerShard& here, ProduceSlot& slot) {
   if (const OriginRefusals* refusals = slot.refusals) {
     for (const SequencedBatch& batch : refusals->batches) {
-      here.produce->refused().remember(batch, slot.muted_ns, refusals->catalog_offset);
+      slot.produce->refused().remember(batch, slot.muted_ns, refusals->catalog_offset);
     }
     return true;
   }
   if (!start_append(here, slot)) return false;
-  note_result(here, slot);
+  note_result(slot);
   return true;
 }
 

@@ -17,6 +17,6 @@ bool append_admitted(ProduceSlot& slot, Partition& partition);
 // Ends a slot for which one of the two has returned false.
 void finish_slot(ProduceSlot& slot);
 // Keeps later batches of the slot's producer from overtaking its batch.
-void remember_refusal(BrokerShard& here, const ProduceSlot& slot);
+void remember_refusal(const ProduceSlot& slot);
 
 }  // namespace pelton::broker

@@ -48,7 +48,7 @@ bool is_quick(Codec codec, const proto::CompressionLevels& levels) {
 }
 
 // What the shard does itself of this batch; no output: nothing.
-PrepareLimits inline_limits(BrokerShard& home, const BatchView& batch, const BatchRules& rules) {
+PrepareLimits inline_limits(ProduceState& state, const BatchView& batch, const BatchRules& rules) {
   size_t size = batch.bytes().size();
   bool plain = batch.codec() == Codec::kNone;
   bool same = rules.target(batch) == batch.codec();
@@ -56,7 +56,7 @@ PrepareLimits inline_limits(BrokerShard& home, const BatchView& batch, const Bat
   if (plain && same) return {.max_output = size, .may_rebuild = false, .final = true};
   bool rebuilds = plain && is_quick(rules.target(batch), rules.levels);
   size_t most = same ? ProduceShard::kInlineBatch : rebuilds ? ProduceShard::kInlineRebuild : 0;
-  if (size > most || !home.produce->may_work_inline(home.shard.loop().now_ns(), size)) return {};
+  if (size > most || !state.produce.may_work_inline(state.home.shard.loop().now_ns(), size)) return {};
   return {.max_output = ProduceShard::kInlineOutput, .may_rebuild = plain, .final = false};
 }
 
@@ -80,8 +80,9 @@ uint64_t cost_ns(const BatchView& batch, const BatchRules& rules) {
 }
 
 // A job holds its frame. In the overdraft of the receive pool, it must not join a queue that hardly moves.
-bool would_stall(BrokerShard& home, const HelperTurn& turn, size_t reserved) {
-  if (!home.connections->receive_pool().has_overdraft()) return false;
+bool would_stall(ProduceState& state, const HelperTurn& turn, size_t reserved) {
+  if (!state.connections.receive_pool().has_overdraft()) return false;
+  BrokerShard& home = state.home;
   const HelperThreads::Usage usage = home.helpers->usage();
   const bool lacks_memory = reserved > 0 && usage.reserved + reserved > home.helpers->byte_limit();
   return usage.waiting > 0 && (turn.cost_ns > HelperTurn::kShortNs || lacks_memory);
@@ -105,7 +106,7 @@ void ProduceJob::submit() {
   if (state_.request.quota != nullptr) turn.cpu_ns = &cpu_ns_;
   ++state_.pending_jobs;
   BrokerShard& home = state_.home;
-  if (!would_stall(home, turn, reserved_) && home.helpers->submit(home.shard, job_, turn, state_.loan, reserved_))
+  if (!would_stall(state_, turn, reserved_) && home.helpers->submit(home.shard, job_, turn, state_.loan, reserved_))
     return;
   --state_.pending_jobs;
   log_limit(Limit::kWorkerQueue, state_.request.connection().client.host);
@@ -134,17 +135,16 @@ void ProduceJob::done(Shard&) {
     log_limit(Limit::kRecompressedBatches, state_.request.connection().client.host);
     slot_.refuse(ErrorCode::kMessageTooLarge, "the recompressed batches of the request need too much memory");
   }
-  if (--state_.pending_jobs == 0) state_.home.produce->order().ready(state_);
+  if (--state_.pending_jobs == 0) state_.produce.order().ready(state_);
 }
 
 void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConfig& config) {
-  BrokerShard& home = state.home;
   BatchRules rules = BatchRules::of(config, state.now_ms);
-  PrepareLimits limits = inline_limits(home, BatchView(slot.batch), rules);
+  PrepareLimits limits = inline_limits(state, BatchView(slot.batch), rules);
   if (limits.max_output > 0) {
-    PreparedBatch prepared = prepare(slot.batch, rules, limits, &home.produce->contexts());
+    PreparedBatch prepared = prepare(slot.batch, rules, limits, &state.produce.contexts());
     if (!limits.final)
-      home.produce->worked_inline(prepared.needs_more  ? limits.max_output
+      state.produce.worked_inline(prepared.needs_more  ? limits.max_output
                                   : limits.may_rebuild ? ProduceShard::kRebuildWork
                                                        : prepared.plain_bytes);
     if (!prepared.needs_more) return take(slot, std::move(prepared), rules, 0);

@@ -4,10 +4,11 @@
 
 namespace pelton::broker {
 
-ProduceShard::ProduceShard(BrokerShard& here)
+ProduceShard::ProduceShard(BrokerShard& here, coordinator::TransactionChannel& channel,
+                           FindCoordinator find_coordinator)
     : refused_(here.shard.loop()),
-      verifier_(here),
-      markers_(here),
+      verifier_(here, *this, channel, find_coordinator),
+      markers_(here, verifier_),
       hanging_(here.shard.loop(), LogLevel::kWarn, "hanging transactions were ended on this shard") {
   here.metadata_listeners.push_back(&refused_);
 }

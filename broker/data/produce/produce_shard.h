@@ -30,7 +30,7 @@ class ProduceShard {
   // A batch that is written anew counts as so much of it.
   static constexpr size_t kRebuildWork = 32 * 1024;
 
-  explicit ProduceShard(BrokerShard& here);
+  ProduceShard(BrokerShard& here, coordinator::TransactionChannel& channel, FindCoordinator find_coordinator);
 
   TransactionVerifier& verifier() { return verifier_; }
   RefusedBatches& refused() { return refused_; }

@@ -10,10 +10,10 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/core/request/fan_out.h"
 #include "broker/data/produce/prepare.h"
 #include "broker/data/produce/produce_order.h"
 #include "broker/data/produce/refused_batches.h"
+#include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition.h"
 #include "proto/messages/produce.h"
 #include "reactor/core/timer_wheel.h"
@@ -22,8 +22,10 @@
 
 namespace pelton::broker {
 
+class ConnectionSet;
 class OutputWatch;
 class ProduceJob;
+class ProduceShard;
 
 // The state of the memory that a request holds until its batches are written.
 enum class BufferPressure : uint8_t {
@@ -78,6 +80,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
 
   // while it waits, on the owner's shard
   BrokerShard* here = nullptr;
+  ProduceShard* produce = nullptr;  // The origin shard sets it before it sends the slot.
   Partition* partition = nullptr;
   std::unique_ptr<storage::ColdRead> cold;  // while the disk is asked for what the append needs
   CommitWaiter waiter;
@@ -98,11 +101,18 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
 };
 
 struct ProduceState : ProduceOrder::Place {
-  ProduceState(BrokerShard& home_shard, Request& its_request, proto::ProduceRequest& its_asked,
-               std::span<ProduceSlot> its_slots)
-      : home(home_shard), request(its_request), asked(its_asked), slots(its_slots) {}
+  ProduceState(BrokerShard& home_shard, ProduceShard& its_produce, ConnectionSet& its_connections, Request& its_request,
+               proto::ProduceRequest& its_asked, std::span<ProduceSlot> its_slots)
+      : home(home_shard),
+        produce(its_produce),
+        connections(its_connections),
+        request(its_request),
+        asked(its_asked),
+        slots(its_slots) {}
 
   BrokerShard& home;
+  ProduceShard& produce;
+  ConnectionSet& connections;
   Request& request;
   proto::ProduceRequest& asked;
   std::span<ProduceSlot> slots;

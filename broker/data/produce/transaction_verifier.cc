@@ -4,7 +4,6 @@
 #include <boost/container_hash/hash.hpp>
 #include <string>
 
-#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/core/common/limit_log.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
@@ -81,7 +80,9 @@ size_t TransactionVerifier::KeyHash::operator()(const Key& key) const noexcept {
   return hash;
 }
 
-TransactionVerifier::TransactionVerifier(BrokerShard& here) : here_(here) {}
+TransactionVerifier::TransactionVerifier(BrokerShard& here, ProduceShard& produce,
+                                         coordinator::TransactionChannel& channel, FindCoordinator find_coordinator)
+    : here_(here), produce_(produce), channel_(channel), find_coordinator_(find_coordinator) {}
 
 TransactionVerifier::~TransactionVerifier() = default;
 
@@ -136,13 +137,12 @@ void TransactionVerifier::query(Verification& verification) {
   verification.coordinator_partition = coordinator_of(slot);
   Queries& queries = queries_[verification.coordinator_partition];
   if (queries.count++ == 0) queries.progress_ns = here_.shard.loop().now_ns();
-  here_.transaction_channel->add_partition(
-      {.transactional_id = std::string(slot.transactional_id),
-       .producer_id = verification.key.producer_id,
-       .producer_epoch = proto::BatchView(slot.batch).producer_epoch(),
-       .partition = verification.partition,
-       .verify_only = !adds_partition(slot)},
-      [this, &verification](ErrorCode error) { on_response(verification, error); });
+  channel_.add_partition({.transactional_id = std::string(slot.transactional_id),
+                          .producer_id = verification.key.producer_id,
+                          .producer_epoch = proto::BatchView(slot.batch).producer_epoch(),
+                          .partition = verification.partition,
+                          .verify_only = !adds_partition(slot)},
+                         [this, &verification](ErrorCode error) { on_response(verification, error); });
 }
 
 void TransactionVerifier::on_response(Verification& verification, ErrorCode error) {
@@ -191,9 +191,9 @@ bool TransactionVerifier::append_verified(ProduceSlot& slot, Partition& partitio
   // The coordinator has moved on to a later epoch, so no marker will come for this transaction. Its records must not
   // become part of the new one.
   if (producer && producer->transaction_first_offset >= 0 && producer->epoch < batch.producer_epoch()) {
-    slot.error = here_.produce->markers().append_now(partition, abort_marker_for(*producer));
+    slot.error = produce_.markers().append_now(partition, abort_marker_for(*producer));
     if (slot.error != ErrorCode::kNone) return true;
-    here_.produce->log_hanging_transaction(partition, *producer, /*committed=*/false);
+    produce_.log_hanging_transaction(partition, *producer, /*committed=*/false);
   }
   return append_admitted(slot, partition);
 }
@@ -205,12 +205,11 @@ void TransactionVerifier::reject(ProduceSlot& slot, ErrorCode error) {
   } else if (slot.error == ErrorCode::kNotEnoughReplicas) {
     slot.message = "the transaction coordinator cannot verify the partition now";
   }
-  remember_refusal(here_, slot);
+  remember_refusal(slot);
 }
 
 int32_t TransactionVerifier::coordinator_of(const ProduceSlot& slot) const {
-  auto place = coordinator::place_of(*here_.catalog, kTransactionsTopic, slot.transactional_id);
-  return place ? place->partition : -1;
+  return find_coordinator_(*here_.catalog, slot.transactional_id);
 }
 
 // The first batches for all partitions of a stopped broker would fill the overdraft. A partition therefore also counts
@@ -260,7 +259,7 @@ void TransactionVerifier::advance(Verification& verification) {
 
 void TransactionVerifier::on_marker(const Partition& partition, const coordinator::Marker& marker) {
   Key key{partition.topic_id(), partition.id().partition, marker.producer_id};
-  here_.produce->refused().forget(
+  produce_.refused().forget(
       {.topic_id = key.topic_id, .topic = partition.id().topic, .index = key.index, .producer_id = key.producer_id});
   auto found = verifications_.find(key);
   if (found == verifications_.end() || found->second->slots.empty()) return;

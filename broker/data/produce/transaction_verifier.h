@@ -11,19 +11,26 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 
+#include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/transaction_channel.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/base/uuid.h"
 
 namespace pelton::broker {
 
+class ProduceShard;
 struct BrokerShard;
 struct ProduceSlot;
 
+// Returns the partition of __transaction_state that coordinates a transactional id, or -1.
+using FindCoordinator = int32_t (*)(const CatalogSnapshot& catalog, std::string_view transactional_id);
+
 class TransactionVerifier {
  public:
-  explicit TransactionVerifier(BrokerShard& here);
+  TransactionVerifier(BrokerShard& here, ProduceShard& produce, coordinator::TransactionChannel& channel,
+                      FindCoordinator find_coordinator);
   ~TransactionVerifier();
 
   // Appends the slot's transactional batch, now or after its verification. Returns whether the slot has its result.
@@ -64,6 +71,9 @@ class TransactionVerifier {
   void advance(Verification& verification);
 
   BrokerShard& here_;
+  ProduceShard& produce_;
+  coordinator::TransactionChannel& channel_;
+  FindCoordinator find_coordinator_;
   boost::unordered_flat_map<Key, std::unique_ptr<Verification>, KeyHash> verifications_;
   boost::unordered_flat_map<int32_t, Queries> queries_;
 };

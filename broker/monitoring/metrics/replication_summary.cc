@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/api/services/services.h"
 #include "broker/control/cluster/membership.h"
 #include "broker/replica/partition/replica.h"
 
@@ -94,8 +95,8 @@ ClusterCensus ClusterCensus::of(const CatalogSnapshot& catalog) {
 }
 
 std::optional<MembershipSample> MembershipSample::of(const BrokerShard& here) {
-  if (here.membership == nullptr) return std::nullopt;
-  const MembershipStatus& current = here.membership->status();
+  if (!here.config.cluster.has_other_brokers() || here.shard.id() != kCatalogShard) return std::nullopt;
+  const MembershipStatus& current = here.services->catalog_shard->membership;
   MembershipSample sample{.state = member_state_name(current),
                           .status = current,
                           .lag_records = std::max<int64_t>(current.high_watermark - current.applied_end, 0)};

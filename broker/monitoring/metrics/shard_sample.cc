@@ -40,52 +40,48 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.stalled_turns = loop.stalled_turns;
   sample_.longest_turn_ns = loop.longest_turn_ns;
   sample_.busy_poll_ns = loop.busy_poll_ns;
-  sample_.open_connections = here.connections->open_connections();
+  sample_.open_connections = here.services->connections.open_connections();
   sample_.requests_in_flight = here.requests_in_flight;
   sample_.unsent_bytes = here.unsent_bytes;
-  sample_.request_memory_used = here.connections->memory().used_bytes();
-  sample_.request_memory_limit = here.connections->memory().limit_bytes();
-  if (here.connection_limits != nullptr) {
-    sample_.listeners = here.connection_limits->listener_counts();
-    sample_.connections_most = here.connection_limits->most();
-    sample_.connections_waited = here.connection_limits->waited();
+  sample_.request_memory_used = here.services->connections.memory().used_bytes();
+  sample_.request_memory_limit = here.services->connections.memory().limit_bytes();
+  if (sample_.shard == kCatalogShard) {
+    sample_.listeners = here.services->catalog_shard->connection_limits.listener_counts();
+    sample_.connections_most = here.services->catalog_shard->connection_limits.most();
+    sample_.connections_waited = here.services->catalog_shard->connection_limits.waited();
   }
-  sample_.tls_connections = here.connections->tls_connections();
-  if (here.tls_watch != nullptr) sample_.tls_listeners = here.tls_watch->facts();
-  sample_.buffer_bytes_used = here.connections->buffer_bytes();
-  sample_.buffer_bytes_limit = here.connections->buffer_limit_bytes();
+  sample_.tls_connections = here.services->connections.tls_connections();
+  if (sample_.shard == kCatalogShard) sample_.tls_listeners = here.services->catalog_shard->tls_watch.facts();
+  sample_.buffer_bytes_used = here.services->connections.buffer_bytes();
+  sample_.buffer_bytes_limit = here.services->connections.buffer_limit_bytes();
   const MemoryGauge& group_memory = here.services->groups.memory();
   sample_.group_memory_used = group_memory.used();
   sample_.group_memory_limit = group_memory.limit();
   sample_.group_requests_turned_away = group_memory.turned_away();
-  if (here.transactions != nullptr) {
-    const MemoryGauge& memory = here.services->transactions.memory();
-    sample_.transactions = here.services->transactions.counters();
-    sample_.transaction_memory_used = memory.used();
-    sample_.transaction_memory_limit = memory.limit();
-    sample_.transaction_requests_rejected = memory.turned_away();
-  }
+  const MemoryGauge& memory = here.services->transactions.memory();
+  sample_.transactions = here.services->transactions.counters();
+  sample_.transaction_memory_used = memory.used();
+  sample_.transaction_memory_limit = memory.limit();
+  sample_.transaction_requests_rejected = memory.turned_away();
   if (sample_.shard == kCatalogShard) take_process(here);
   sample_.delayed_fetches = here.delayed_fetches;
   sample_.delayed_produces = here.delayed_produces;
   sample_.fetch_watches = here.fetch_watches;
   sample_.produce_watches = here.produce_watches;
-  sample_.fetch_sessions = here.sessions->size();
-  sample_.fetch_session_partitions = here.sessions->partitions();
-  sample_.fetch_session_bytes = here.sessions->bytes();
-  sample_.fetch_session_evictions = here.sessions->evictions();
+  sample_.fetch_sessions = here.services->sessions.size();
+  sample_.fetch_session_partitions = here.services->sessions.partitions();
+  sample_.fetch_session_bytes = here.services->sessions.bytes();
+  sample_.fetch_session_evictions = here.services->sessions.evictions();
   sample_.partition_count = here.partitions->size();
   sample_.offline_partitions = here.partitions->uncreated();
   sample_.traffic = here.partitions->total_traffic();
   sample_.requests = here.request_metrics.sample();
   sample_.errors = here.request_metrics.errors();
-  if (here.quotas != nullptr) sample_.throttled = here.quotas->throttled();
+  sample_.throttled = here.services->quotas.throttled();
   sample_.membership = MembershipSample::of(here);
-  if (here.isr != nullptr) sample_.isr = here.isr->counters();
-  if (here.followers != nullptr) {
-    sample_.follower_counters = here.followers->counters();
-    sample_.followed = here.followers->status();
-  }
+  sample_.isr = here.services->isr.counters();
+  sample_.follower_counters = here.services->followers.counters();
+  sample_.followed = here.services->followers.status();
   partitions_.start(here);
 }
 

@@ -17,7 +17,7 @@ class BrokersQuery final : public Query {
 
   JsonResponse render() const override {
     Json::array_t items;
-    if (!context_.catalog->broker_config()->cluster.enabled) return page_response({}, std::nullopt);
+    if (!context_.catalog->broker_config()->cluster.has_other_brokers()) return page_response({}, std::nullopt);
     for (const auto& [id, broker] : *context_.catalog->brokers()) {
       if (std::cmp_less(id, cursor_)) continue;
       if (items.size() == limit_) return page_response(std::move(items), std::to_string(id));

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/monitoring/status/json.h"
 #include "broker/monitoring/status/query.h"
 #include "broker/network/net/connection_set.h"
@@ -24,7 +25,7 @@ class ConnectionsQuery final : public Query {
 
   // `rows_` keeps one connection more than the page, which is the cursor of the next page.
   bool visit(BrokerShard& here, Slice& slice) override {
-    const ConnectionSet::ById& connections = here.connections->by_id();
+    const ConnectionSet::ById& connections = here.services->connections.by_id();
     const uint64_t now_ns = here.shard.loop().now_ns();
     for (auto each = connections.lower_bound(next_id_); each != connections.end(); ++each) {
       next_id_ = each->info().id;

@@ -26,8 +26,8 @@ class DisksQuery final : public Query {
       Json& item = items.emplace_back();
       item["path"] = disk.path;
       item["state"] = state_of(place);
-      item["holds_metadata"] =
-          !context_.catalog->broker_config()->cluster.enabled && place.directory.get() == &log_dirs_->metadata();
+      item["holds_metadata"] = context_.catalog->broker_config()->cluster.owns_metadata_log() &&
+                               place.directory.get() == &log_dirs_->metadata();
       item["total_bytes"] = disk.space ? Json(disk.space->total_bytes) : Json();
       item["usable_bytes"] = disk.space ? Json(disk.space->usable_bytes) : Json();
       item["partitions"] = context_.totals ? Json(context_.totals->directories[index].partitions) : Json();

@@ -58,7 +58,7 @@ class OverviewQuery final : public Query {
     }
     check_memory(here);
     ++shards_;
-    connections_ += here.connections->open_connections();
+    connections_ += here.services->connections.open_connections();
     traffic_ += here.partitions->total_traffic();
     for (const auto& [api, metrics] : here.request_metrics.sample()) {
       const auto key = static_cast<proto::ApiKey>(api);
@@ -197,13 +197,14 @@ class OverviewQuery final : public Query {
   }
 
   void check_listeners(const BrokerShard& here) {
-    for (const ConnectionLimits::ListenerCount& listener : here.connection_limits->listener_counts()) {
+    for (const ConnectionLimits::ListenerCount& listener :
+         here.services->catalog_shard->connection_limits.listener_counts()) {
       if (listener.waiting == 0) continue;
       warn("connections_waiting", fmt::format("Connections that wait for admission on {}: {}. Raise max.connections, "
                                               "max.connection.creation.rate or the open file limit.",
                                               listener.name, listener.waiting));
     }
-    for (const TlsWatch::Facts& tls : here.tls_watch->facts()) {
+    for (const TlsWatch::Facts& tls : here.services->catalog_shard->tls_watch.facts()) {
       const int64_t left_s = tls.expires_s - now_ms_ / 1000;
       if (left_s < 0) {
         fail("certificate_expired", fmt::format("The certificate of listener {} has expired.", tls.listener));
@@ -215,7 +216,7 @@ class OverviewQuery final : public Query {
   }
 
   void check_memory(const BrokerShard& here) {
-    const RequestMemory& requests = here.connections->memory();
+    const RequestMemory& requests = here.services->connections.memory();
     if (nearly_exhausted(requests.used_bytes(), requests.limit_bytes())) {
       warn("request_memory", fmt::format("Shard {} uses over 90% of its request memory. At the limit, it stops reading "
                                          "from clients.",

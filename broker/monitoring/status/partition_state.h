@@ -36,7 +36,8 @@ struct PartitionState {
 
   // The partition is remote if only other brokers have a replica.
   static PartitionState of(const BrokerShard& here, const TopicInfo& topic, const PartitionInfo& info) {
-    const bool remote = here.config.cluster.enabled && std::ranges::count(info.replicas, here.config.node_id) == 0;
+    const bool remote =
+        here.config.cluster.has_other_brokers() && std::ranges::count(info.replicas, here.config.node_id) == 0;
     return remote ? PartitionState{.kind = Kind::kRemote} : of(here.partitions->find(topic.id, info.index));
   }
 

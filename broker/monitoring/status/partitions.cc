@@ -102,7 +102,7 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
   }
 
   bool visit(BrokerShard& here, Slice& slice) override {
-    return !here.config.cluster.enabled || (select(slice) && PartitionRowsQuery::visit(here, slice));
+    return !here.config.cluster.has_other_brokers() || (select(slice) && PartitionRowsQuery::visit(here, slice));
   }
 
   JsonResponse render() const override { return page_response(items(), next_); }

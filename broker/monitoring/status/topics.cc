@@ -35,7 +35,7 @@ class TopicsQuery final : public Query {
         const PartitionInfo& info = row.topic->partitions[partition_];
         if (info.shard != here.shard.id()) continue;
         row.add(PartitionState::of(here, *row.topic, info));
-        if (!here.config.cluster.enabled) continue;
+        if (!here.config.cluster.has_other_brokers()) continue;
         row.leaderless += info.leader < 0 ? 1 : 0;
         row.under_replicated += info.leader >= 0 && is_under_replicated(info) ? 1 : 0;
       }

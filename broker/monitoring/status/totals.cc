@@ -25,7 +25,7 @@ class TotalsQuery final : public Query {
     totals_->directories.resize(here.log_dirs.places().size());
     if (partitions_.finished()) {
       partitions_.start(here);
-      if (here.config.cluster.enabled) cluster_ = here.catalog;
+      if (here.config.cluster.has_other_brokers()) cluster_ = here.catalog;
       totals_->offline_partitions += here.partitions->uncreated();
     }
     partitions_.step(here, kPartitionsPerSlice, [&](Partition& partition) { count(here, partition); });

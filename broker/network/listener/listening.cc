@@ -17,18 +17,22 @@ namespace {
 
 constexpr uint64_t kRetryNs = 1'000'000'000;
 
-const char* encrypts(const BrokerShard& here, const ListenerConfig& listener) {
-  if (!here.tls_contexts.find(listener.name)->kernel_offload())
+const char* encrypts(ConnectionSet& set, const ListenerConfig& listener) {
+  if (!set.tls_contexts().find(listener.name)->kernel_offload())
     return "in user space because pelton.tls.kernel.offload is off";
-  if (!here.connections->kernel_encrypts())
+  if (!set.kernel_encrypts())
     return "in user space: the kernel TLS module is not loaded or not available (modprobe tls)";
   return "by the kernel (kTLS) for the ciphers it supports";
 }
 
 }  // namespace
 
-Listening::Listening(BrokerShard& here)
+Listening::Listening(BrokerShard& here, const Sharded<ConnectionSet>& connections, sasl::SaslShard& sasl,
+                     TlsWatch& tls_watch)
     : here_(here),
+      connections_(connections),
+      sasl_(sasl),
+      tls_watch_(tls_watch),
       there_(Message::bind<&Listening::on_there>(this)),
       back_(Message::bind<&Listening::on_back>(this)),
       timer_(Timer::bind<&Listening::try_again>(this)),
@@ -45,21 +49,19 @@ bool Listening::holds(const SocketAddress& address) const {
          (errand_ && has(errand_->listener));
 }
 
-Result<void, std::string> Listening::start(const BrokerConfig& of_files,
-                                           std::vector<std::unique_ptr<BrokerShard>>& shards) {
-  for (auto& there : shards) there->sasl->start();
+Result<void, std::string> Listening::start(const BrokerConfig& of_files) {
   for (const auto* group : {&of_files.listeners, &of_files.controller_listeners}) {
     for (const ListenerConfig& listener : *group) {
       if (!is_wanted(listener)) continue;
       Errand errand{.listener = listener, .opening = Opening{++openings_}};
-      for (auto& there : shards) {
-        errand.run(*there);
+      for (ShardId id = 0; id < here_.shard.count(); ++id) {
+        errand.run(id, connections_[id]);
         if (!errand.fault.empty()) return std::unexpected(errand.fault);
       }
       note_open(errand);
     }
   }
-  if (auto opened = open_advertised_port(of_files, shards); !opened) return opened;
+  if (auto opened = open_advertised_port(of_files); !opened) return opened;
   started_ = true;
   if (here_.config.replaced_listeners.empty()) return {};
   log_warn("Dynamic configuration overrides the listeners of the static configuration; to undo this, run "
@@ -71,8 +73,7 @@ Result<void, std::string> Listening::start(const BrokerConfig& of_files,
 
 // A second socket of the same listener shares its security settings and limits. It is optional, because a proxy that
 // forwards to the default port may have the advertised port.
-Result<void, std::string> Listening::open_advertised_port(const BrokerConfig& of_files,
-                                                          std::vector<std::unique_ptr<BrokerShard>>& shards) {
+Result<void, std::string> Listening::open_advertised_port(const BrokerConfig& of_files) {
   const ListenerConfig& standard = of_files.listeners.front();
   if (!of_files.advertised_bind || standard.direct()) return {};
   const SocketAddress& address = *of_files.advertised_bind;
@@ -81,10 +82,10 @@ Result<void, std::string> Listening::open_advertised_port(const BrokerConfig& of
   if (of_files.metrics_listener && of_files.metrics_listener->port == address.port) return {};
   Errand errand{.listener = standard, .opening = Opening{++openings_}};
   errand.listener.bind = address;
-  for (auto& there : shards) {
-    errand.run(*there);
+  for (ShardId id = 0; id < here_.shard.count(); ++id) {
+    errand.run(id, connections_[id]);
     if (errand.fault.empty()) continue;
-    if (there != shards.front()) return std::unexpected(errand.fault);
+    if (id > 0) return std::unexpected(errand.fault);
     log_warn("The advertised port stays closed: {}. If that port is forwarded to port {}, set listeners={}://:{}",
              errand.fault.substr(0, errand.fault.find(';')), standard.bind.port, standard.name, standard.bind.port);
     return {};
@@ -94,11 +95,11 @@ Result<void, std::string> Listening::open_advertised_port(const BrokerConfig& of
   return {};
 }
 
-void Listening::Errand::run(BrokerShard& there) {
-  if (!opens) return there.connections->close_listener(listener.name);
+void Listening::Errand::run(ShardId id, ConnectionSet& there) {
+  if (!opens) return there.close_listener(listener.name);
   ListenerConfig on_port = listener;
-  if (there.shard.id() > 0) on_port.bind.port = static_cast<uint16_t>(port + (listener.direct() ? 1 : 0));
-  auto taken = there.connections->listen(on_port, opening);
+  if (id > 0) on_port.bind.port = static_cast<uint16_t>(port + (listener.direct() ? 1 : 0));
+  auto taken = there.listen(on_port, opening);
   if (taken) {
     port = *taken;
     return;
@@ -116,7 +117,8 @@ void Listening::note_open(const Errand& done) {
              listener.first_broker_id + here_.shard.count() - 1);
   else
     log_info("Listening on {}://{}", listener.name, SocketAddress{listener.bind.host, done.port}.to_string());
-  if (listener.tls) log_info("{}: outgoing data is encrypted {}", listener.name, encrypts(here_, listener));
+  if (listener.tls)
+    log_info("{}: outgoing data is encrypted {}", listener.name, encrypts(connections_[kCatalogShard], listener));
   if (auto warning = anonymous_super_user_warning(here_.config, listener)) log_warn("{}", *warning);
 }
 
@@ -145,7 +147,7 @@ void Listening::go_on() {
   for (const ListenerConfig& each : here_.config.listeners) {
     if (std::ranges::count(open_, each) > 0 || std::ranges::count(put_off_, each.name) > 0) continue;
     if (each.tls) {
-      texts_ = here_.sasl->tls_settings(each.name);
+      texts_ = sasl_.tls_settings(each.name);
       if (!here_.helpers->submit(here_.shard, job_, {})) {
         put_off_.push_back(each.name);
         continue;
@@ -167,13 +169,13 @@ void Listening::on_tls_loaded(Shard&) {
     errand_->fault = fmt::format("cannot open listener {}: {}", errand_->listener.name, tls.error().why);
     return finish();
   }
-  here_.tls_watch->add(errand_->listener.name, std::move(*tls));
+  tls_watch_.add(errand_->listener.name, std::move(*tls));
   send_errand();
 }
 
 void Listening::on_there(Shard& there) {
   auto& broker = there.context<BrokerShard>();
-  if (!broker.stopping) errand_->run(broker);
+  if (!broker.stopping) errand_->run(there.id(), connections_[there.id()]);
   there.send(kCatalogShard, back_);
 }
 
@@ -193,7 +195,7 @@ void Listening::on_back(Shard&) {
 void Listening::finish() {
   Errand done = *std::exchange(errand_, std::nullopt);
   const std::string& name = done.listener.name;
-  if (!done.opens) here_.tls_watch->remove(name);
+  if (!done.opens) tls_watch_.remove(name);
   if (!done.fault.empty()) {
     put_off_.push_back(name);
     if (std::exchange(told_[name], done.fault) != done.fault) log_error("{}; will retry", done.fault);

@@ -17,19 +17,24 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/metadata_listener.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/network/net/acceptors.h"
+#include "broker/security/sasl/sasl_shard.h"
 #include "broker/security/tls/listener_tls.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 
+class ConnectionSet;
+class TlsWatch;
+
 class Listening final : public MetadataListener {
  public:
-  explicit Listening(BrokerShard& here);
+  Listening(BrokerShard& here, const Sharded<ConnectionSet>& connections, sasl::SaslShard& sasl, TlsWatch& tls_watch);
 
   // While no loop runs: binds those of the files that still hold. The others follow when the loops run. Accepting
   // begins with ConnectionSet::start(). The error is one sentence for the user.
-  Result<void, std::string> start(const BrokerConfig& of_files, std::vector<std::unique_ptr<BrokerShard>>& shards);
+  Result<void, std::string> start(const BrokerConfig& of_files);
   // The configuration has changed.
   void on_config_changed() override;
   bool is_wanted(const ListenerConfig& listener) const;
@@ -46,11 +51,10 @@ class Listening final : public MetadataListener {
     uint16_t port = 0;  // that the last shard has taken
     std::string fault;  // why it cannot be opened
 
-    void run(BrokerShard& there);
+    void run(ShardId id, ConnectionSet& there);
   };
 
-  Result<void, std::string> open_advertised_port(const BrokerConfig& of_files,
-                                                 std::vector<std::unique_ptr<BrokerShard>>& shards);
+  Result<void, std::string> open_advertised_port(const BrokerConfig& of_files);
   void go_on();
   void try_again();
   void load_tls(HelperContext&);
@@ -62,6 +66,9 @@ class Listening final : public MetadataListener {
   void note_open(const Errand& done);
 
   BrokerShard& here_;
+  const Sharded<ConnectionSet>& connections_;
+  sasl::SaslShard& sasl_;
+  TlsWatch& tls_watch_;
   bool started_ = false;
   uint32_t openings_ = 0;
   std::vector<ListenerConfig> open_;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/connection_set.h"
 #include "broker/security/sasl/sasl_shard.h"
 #include "broker/security/tls/tls_contexts.h"
 #include "reactor/base/log.h"
@@ -16,12 +17,13 @@ constexpr uint64_t kPeriodNs = 1'000'000'000;
 
 // A context on its way to a shard.
 struct Delivery {
+  TlsContexts& contexts;
   std::string listener;
   ListenerTls tls;
   Message message = Message::bind<&Delivery::arrived>(this);
 
-  void arrived(Shard& there) {
-    there.context<BrokerShard>().tls_contexts.set(listener, tls.context, tls.principals);
+  void arrived(Shard&) {
+    contexts.set(listener, tls.context, tls.principals);
     delete this;
   }
 };
@@ -52,8 +54,10 @@ Result<std::vector<ListenerTlsAtStart>, std::string> load_tls_at_start(const Bro
   return loaded;
 }
 
-TlsWatch::TlsWatch(BrokerShard& here)
+TlsWatch::TlsWatch(BrokerShard& here, const Sharded<ConnectionSet>& connections, sasl::SaslShard& sasl)
     : here_(here),
+      connections_(connections),
+      sasl_(sasl),
       timer_(Timer::bind<&TlsWatch::look>(this)),
       job_(HelperJob::bind<&TlsWatch::read_files, &TlsWatch::have_read>(this)) {}
 
@@ -116,7 +120,7 @@ void TlsWatch::look() {
   for (Watched& each : watched_) {
     warn_of_end(each);
     looks_.push_back(
-        {each.listener, here_.sasl->tls_settings(each.listener), each.tls, each.last_seen, each.refused});
+        {each.listener, sasl_.tls_settings(each.listener), each.tls, each.last_seen, each.refused});
   }
   if (looks_.empty() || !here_.helpers->submit(here_.shard, job_, {})) start_timer();
 }
@@ -177,7 +181,7 @@ void TlsWatch::warn_of_end(Watched& watched) {
 
 void TlsWatch::publish(const Watched& watched) {
   for (ShardId id = 0; id < here_.shard.count(); ++id)
-    here_.shard.send(id, (new Delivery{watched.listener, watched.tls})->message);
+    here_.shard.send(id, (new Delivery{connections_[id].tls_contexts(), watched.listener, watched.tls})->message);
 }
 
 std::vector<TlsWatch::Facts> TlsWatch::facts() const {

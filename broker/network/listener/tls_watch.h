@@ -13,13 +13,17 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/shard/sharded.h"
+#include "broker/security/sasl/sasl_shard.h"
 #include "broker/security/tls/listener_tls.h"
+#include "broker/security/tls/tls_contexts.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
 
+class ConnectionSet;
 struct BrokerConfig;
 struct BrokerShard;
 class TlsContexts;
@@ -35,7 +39,7 @@ Result<std::vector<ListenerTlsAtStart>, std::string> load_tls_at_start(const Bro
 
 class TlsWatch {
  public:
-  explicit TlsWatch(BrokerShard& here);
+  TlsWatch(BrokerShard& here, const Sharded<ConnectionSet>& connections, sasl::SaslShard& sasl);
   // Takes what was loaded, or what the dynamic configuration puts in its place. Before the loops run: waits for the
   // disk.
   void start(std::vector<ListenerTlsAtStart> loaded);
@@ -87,6 +91,8 @@ class TlsWatch {
   void start_timer();
 
   BrokerShard& here_;
+  const Sharded<ConnectionSet>& connections_;
+  sasl::SaslShard& sasl_;
   std::vector<Watched> watched_;
   std::vector<Look> looks_;  // while the job is away: one for each that was watched when it left
   Timer timer_;

@@ -30,8 +30,8 @@ void Admission::tell_home(Shard& limits_shard, State decided) {
   limits_shard.send(home, to_home_);
 }
 
-void Admission::at_limits(Shard& limits_shard) {
-  ConnectionLimits& limits = *limits_shard.context<BrokerShard>().connection_limits;
+void Admission::at_limits(Shard&) {
+  ConnectionLimits& limits = set.limits();
   if (state == State::kAsks) return limits.ask(*this);
   limits.leave(*this);
 }

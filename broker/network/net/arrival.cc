@@ -25,13 +25,13 @@ Arrival::Arrival(ConnectionSet& set, BrokerShard& here, SocketFd socket, Connect
     : set_(set),
       here_(here),
       socket_(socket),
-      principals_(here.tls_contexts.principals(info.listener)),
+      principals_(set.tls_contexts().principals(info.listener)),
       info_(std::move(info)),
       admission_(admission),
       handshake_(Completion::bind<&Arrival::on_handshake>(this)),
       end_(Completion::bind<&Arrival::on_end>(this)),
       deadline_(Timer::bind<&Arrival::on_deadline>(this)) {
-  auto context = here.tls_contexts.find(info_.listener);
+  auto context = set.tls_contexts().find(info_.listener);
   CHECK(context != nullptr, "a TLS listener has a context before it opens");
   auto session = std::make_unique<TlsSession>(std::move(context), socket, set.kernel_encrypts());
   stream_ = std::make_unique<TlsStream>(here.shard.loop(), socket, std::move(session), set.send_options());

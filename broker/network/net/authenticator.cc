@@ -8,7 +8,9 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
+#include "broker/network/net/connection_set.h"
 #include "broker/security/auth/audit.h"
+#include "broker/security/sasl/sasl_shard.h"
 #include "proto/messages/api_versions.h"
 #include "proto/messages/sasl_authenticate.h"
 #include "proto/messages/sasl_handshake.h"
@@ -132,7 +134,7 @@ void Authenticator::on_handshake(Request& request) {
                 [](Request& refused) { respond_to_handshake(refused, proto::ErrorCode::kIllegalSaslState, nullptr); });
   }
   mechanism_ = asked->mechanism.substr(0, kMaxMechanismName);
-  settings_ = sasl::find_listener_sasl(here_, info_.listener);
+  settings_ = connection_.set().sasl().find(info_.listener);
   std::span<const sasl::EnabledMechanism> enabled;
   if (settings_ != nullptr) enabled = settings_->mechanisms;
   const auto chosen = std::ranges::find(enabled, asked->mechanism, &sasl::EnabledMechanism::name);

@@ -33,7 +33,7 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       sender_(stream_->sender()),
       responses_(set, here, sender_),
       deadlines_(*this, here, reader_, responses_, migrated.has_value()),
-      affinity_(here),
+      affinity_(here, set),
       flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
       next_turn_(Completion::bind<&Connection::on_may_read>(this)),
       move_timer_(Timer::bind<&Connection::update_reading>(this)),
@@ -42,7 +42,8 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       turn_time_(kMostOfTurnNs),
       usual_ns_(kLongNs),  // Its requests count as long until they prove to be short.
       end_(Completion::bind<&Connection::on_end>(this)) {
-  if (here.config.cluster.enabled && info_.listener == here.config.inter_broker_listener) reader_.allow_reserve();
+  if (here.config.cluster.has_other_brokers() && info_.listener == here.config.inter_broker_listener)
+    reader_.allow_reserve();
   if (!info_.sasl) return;
   authenticator_ = std::make_unique<Authenticator>(*this, here, info_, migrated.value_or(SaslSession{}));
   limit_for_login();
@@ -74,7 +75,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   if (handler == nullptr) return log_unsupported_request(info_, frame);
 
   Request& request = begin_request(hold, frame, *head);
-  quota_.before_handler(here_, request);
+  quota_.before_handler(here_, set_.quotas(), request);
   handler->handle(here_, request);
   request.times().returned = here_.shard.io().now_ns();
   const uint64_t took_ns = request.times().returned - request.times().begun;
@@ -109,7 +110,7 @@ void Connection::count_frame(size_t frame_bytes) {
 
 // Ends the connection and returns null if the listener does not serve the request.
 const ApiHandler* Connection::find_handler(const proto::RequestHead& head) {
-  const ApiHandler* handler = set_.find_handler(head.api_key, info_.controller);
+  const ApiHandler* handler = set_.handler_lookup()(here_.config, head.api_key, info_.controller);
   if (handler == nullptr) {
     end_at_bad_request("request for an API that this listener does not support");
     return nullptr;
@@ -160,7 +161,7 @@ Request& Connection::take_up_again(InFlight& place, MutableBytes frame, const pr
   Request& request = set_.take_request();
   request.begin(*this, {}, frame, head);
   responses_.restore(place, request);
-  quota_.attach(here_, request);
+  quota_.attach(here_, set_.quotas(), request);
   return request;
 }
 
@@ -180,7 +181,7 @@ void Connection::on_answered(Request& request) {
     login_request_ = nullptr;
     if (!awaits_login()) ListHook<NewConnectionTag>::unlink();
   } else {
-    quota_.on_response(here_, request);
+    quota_.on_response(here_, set_.quotas(), request);
     if (is_muted()) mute();
   }
   if (waits_for_ == &request) {
@@ -221,7 +222,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
   if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
   responses_.on_sent(request, end);
   if (closed()) return end_if_done();
-  if (end == SendEnd::kDiskFailed && here_.config.cluster.enabled && sender_.read_fault().error == 0)
+  if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() && sender_.read_fault().error == 0)
     return close(CloseReason::kSendFailed, "a log was truncated while its records were being sent");
   if (end == SendEnd::kDiskFailed) return close(CloseReason::kDiskFailed, "response data could not be read from disk");
   if (end != SendEnd::kSent) return close(CloseReason::kSendFailed);

@@ -73,6 +73,7 @@ class Connection final : public FrameSink,
   ClientDetails& details() { return details_; }
   const ClientDetails& details() const { return details_; }
   Admission& admission() { return admission_; }
+  ConnectionSet& set() { return set_; }
   quota::ConnectionQuota& quota() { return quota_; }
   uint64_t last_active_ns() const { return deadlines_.last_active_ns(); }
   uint64_t started_ns() const { return deadlines_.started_ns(); }

@@ -36,13 +36,15 @@ ConnectionLimits::Listener::Listener(ConnectionLimits& limits, std::string its_n
 
 void ConnectionLimits::Listener::on_time() { all.let_in(*this); }
 
-ConnectionLimits::ConnectionLimits(BrokerShard& here, size_t shards, size_t most, size_t most_waiting)
+ConnectionLimits::ConnectionLimits(BrokerShard& here, const quota::QuotaShard& quotas,
+                                   const Sharded<ConnectionSet>& connections, size_t most, size_t most_waiting)
     : here_(here),
+      quotas_(quotas),
       most_(most),
       most_waiting_(most_waiting),
       clients_{.rate = rate_of(here.config)},
       controllers_{.rate = rate_of(here.config)},
-      shedding_(here, shards, this,
+      shedding_(here, connections, this,
                 [](void* self, size_t closed) { static_cast<ConnectionLimits*>(self)->on_shed(closed); }),
       descriptors_(here.shard, most, [this] { let_all_in(); }) {
   on_config_changed();
@@ -166,7 +168,7 @@ void ConnectionLimits::log_wait(Listener& listener) {
 // The delay slows down a client that reconnects as soon as it is rejected. It uses only descriptors that are spare.
 bool ConnectionLimits::reject_for_address_rate(Admission& admission) {
   uint64_t now_ns = here_.shard.loop().now_ns();
-  uint64_t delay_ns = address_quotas_.admit(here_.quotas->buckets(), here_.quotas->windows(),
+  uint64_t delay_ns = address_quotas_.admit(quotas_.buckets(), quotas_.windows(),
                                             *here_.catalog->client_quotas(), admission.address, now_ns);
   if (delay_ns == 0) return false;
   if (throttled_count_ >= kMaxThrottledSockets || sockets() >= descriptors_.available() / 2) {

@@ -27,6 +27,7 @@
 #include "broker/network/net/descriptor_loan.h"
 #include "broker/network/net/shedding.h"
 #include "broker/security/quota/address_quotas.h"
+#include "broker/security/quota/quota_shard.h"
 #include "reactor/base/log.h"
 #include "reactor/core/timer_wheel.h"
 
@@ -35,7 +36,8 @@ namespace pelton::broker {
 class ConnectionLimits final : public MetadataListener {
  public:
   // most: connections that the process's descriptors allow.
-  ConnectionLimits(BrokerShard& here, size_t shards, size_t most, size_t most_waiting);
+  ConnectionLimits(BrokerShard& here, const quota::QuotaShard& quotas, const Sharded<ConnectionSet>& connections,
+                   size_t most, size_t most_waiting);
   ~ConnectionLimits();
 
   void ask(Admission& admission);
@@ -112,6 +114,7 @@ class ConnectionLimits final : public MetadataListener {
   void on_shed(size_t closed);
 
   BrokerShard& here_;
+  const quota::QuotaShard& quotas_;
   size_t most_;
   size_t most_waiting_;
   Group clients_;

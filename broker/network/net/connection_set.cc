@@ -25,8 +25,12 @@ MemoryBudgets budgets_of(const BrokerShard& here) { return memory_budgets(here.c
 
 }  // namespace
 
-ConnectionSet::ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingSessions& sessions)
+ConnectionSet::ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& all_sets, sasl::SaslShard& sasl,
+                             quota::QuotaShard& quotas, FindHandler handlers, MigratingSessions& sessions)
     : here_(here),
+      all_sets_(all_sets),
+      sasl_(sasl),
+      quotas_(quotas),
       find_handler_(handlers),
       sessions_(sessions),
       buffers_(here.shard.loop(), budgets_of(here).receive_buffers, budgets_of(here).kept_buffers),
@@ -233,6 +237,7 @@ struct ConnectionSet::HandOver {
   SaslSession sasl;
   Admission& admission;
   quota::ConnectionQuota quota;
+  const Sharded<ConnectionSet>& sets;
   bool taken = false;
   Message offer = Message::bind<&HandOver::offered>(this);
   Message answer = Message::bind<&HandOver::answered>(this);
@@ -249,12 +254,12 @@ struct ConnectionSet::HandOver {
   }
   void answered(Shard& home) {
     auto& broker = home.context<BrokerShard>();
-    --broker.connections->handed_over_;
+    --sets[from].handed_over_;
     if (!taken) go_on(broker);
     delete this;
   }
   void go_on(BrokerShard& broker) {
-    ConnectionSet& set = *broker.connections;
+    ConnectionSet& set = sets[broker.shard.id()];
     set.sessions_.put(std::move(session), broker.shard.loop().now_ns());
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, sasl);
@@ -281,7 +286,7 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
                               Admission& admission) {
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
                                   connection.info(), connection.details(), sessions_.take(session_id), sasl,
-                                  admission, std::move(connection.quota())};
+                                  admission, std::move(connection.quota()), all_sets_};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }
@@ -290,7 +295,7 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
 
 void ConnectionSet::close_listener(const std::string& name) {
   acceptors_.close(name);
-  here_.tls_contexts.erase(name);
+  tls_contexts_.erase(name);
   for (Arrival& arrival : arrivals_)
     if (arrival.info().listener == name) arrival.close(CloseReason::kListenerClosed);
   for (Connection& connection : connections_)

@@ -15,6 +15,7 @@
 
 #include "broker/core/config/broker_config.h"
 #include "broker/core/request/request_memory.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/network/net/acceptors.h"
 #include "broker/network/net/admission.h"
 #include "broker/network/net/api_handler.h"
@@ -27,11 +28,15 @@
 #include "broker/network/net/stall.h"
 #include "broker/network/net/tls_connections.h"
 #include "broker/network/net/turn_time.h"
+#include "broker/security/tls/tls_contexts.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
 
 struct BrokerShard;
+namespace sasl {
+class SaslShard;
+}
 
 class ConnectionSet {
  public:
@@ -44,13 +49,16 @@ class ConnectionSet {
                                           boost::intrusive::key_of_value<IdOf>,
                                           boost::intrusive::constant_time_size<false>>;
 
-  ConnectionSet(BrokerShard& here, FindHandler handlers, MigratingSessions& sessions);
+  ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& all_sets, sasl::SaslShard& sasl,
+                quota::QuotaShard& quotas, FindHandler handlers, MigratingSessions& sessions);
   ~ConnectionSet();
 
   // Opens the shard's socket for one listener; see Acceptors::open.
   Result<uint16_t> listen(const ListenerConfig& listener, Opening opening);
   // Closes it; its connections end when what they have asked is answered.
   void close_listener(const std::string& name);
+  // The limits are created later than the sets. Call this before the first socket is accepted.
+  void use_limits(ConnectionLimits& limits) { limits_ = &limits; }
   // Accepts from now on.
   void start();
   // Takes over a connected socket, if the limits let it in.
@@ -83,7 +91,7 @@ class ConnectionSet {
   const RequestMemory& memory() const { return memory_; }
 
   // --- for Connection and Arrival ---
-  const ApiHandler* find_handler(int16_t key, bool controller) const { return find_handler_(key, controller); }
+  FindHandler handler_lookup() const { return find_handler_; }
   Request& take_request();
   void give_back(Request& request);
   void remove(Connection& connection);  // destroys it
@@ -94,6 +102,10 @@ class ConnectionSet {
   void log_end(const ConnectionInfo& info, CloseReason reason, std::string_view why);
   // The kernel can encrypt what is sent over TLS.
   bool kernel_encrypts() const { return kernel_encrypts_.value_or(false); }
+  ConnectionLimits& limits() const { return *limits_; }  // They belong to kCatalogShard.
+  sasl::SaslShard& sasl() { return sasl_; }
+  quota::QuotaShard& quotas() { return quotas_; }
+  TlsContexts& tls_contexts() { return tls_contexts_; }
   TlsConnections& tls_connections() { return tls_connections_; }
   ReceivePool& receive_pool() { return receive_pool_; }
   TurnLine& receive_turns() { return receive_turns_; }
@@ -125,8 +137,13 @@ class ConnectionSet {
   ConnectionInfo describe(const ListenerConfig& listener, const SocketAddress& client, const SocketAddress& local);
 
   BrokerShard& here_;
+  const Sharded<ConnectionSet>& all_sets_;
+  sasl::SaslShard& sasl_;
+  quota::QuotaShard& quotas_;
   FindHandler find_handler_;
   MigratingSessions& sessions_;
+  ConnectionLimits* limits_ = nullptr;
+  TlsContexts tls_contexts_;
   BufferPool buffers_;           // frames beyond a receive buffer
   BufferPool read_buffers_;      // file ranges read to be sent, which frames must not keep from being sent
   SendTurns send_turns_;

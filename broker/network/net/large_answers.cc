@@ -21,11 +21,11 @@ constexpr uint64_t kLeastRead = uint64_t{1} << 20;
 constexpr size_t kMaxScale = 8;  // The largest response must fit into Request::kStateLimit.
 
 LargeAnswers& line_of(const Request& request) {
-  return Connection::of(request).broker_shard().connections->large_answers();
+  return Connection::of(request).set().large_answers();
 }
 
 bool is_short_of_memory(const Request& request) {
-  return Connection::of(request).broker_shard().connections->memory().is_short();
+  return Connection::of(request).set().memory().is_short();
 }
 
 double scale_for(const Request& request, size_t free_bytes) {

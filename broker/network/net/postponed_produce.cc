@@ -57,7 +57,8 @@ class PostponedProduce {
   }
 
   [[nodiscard]] bool memory_is_short() const {
-    return !here_.connections->receive_pool().has_plenty() || here_.connections->memory().is_short();
+    ConnectionSet& set = Connection::of(request_).set();
+    return !set.receive_pool().has_plenty() || set.memory().is_short();
   }
 
   // A client that times out reconnects, and its wait would start over. It therefore gets a response after 2/3 of its

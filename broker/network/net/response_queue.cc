@@ -5,7 +5,6 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/network/net/connection_set.h"
-#include "broker/replica/partition/partition_set.h"
 #include "storage/log/append_queue.h"
 
 namespace pelton::broker {
@@ -157,8 +156,8 @@ void ResponseQueue::report_disk_failure(Reply& reply) {
   auto unread = std::ranges::find(reply.ranges(), fault.file, &ReplyRange::file);
   if (unread == reply.ranges().end() || unread->home == nullptr) return;
   const SysError error{fault.error};
-  if (!storage::says_disk_failed(error) || here_.log_dir_failures->report(here_, *unread->home, error)) return;
-  if (here_.config.cluster.enabled) here_.partitions->read_watch().report({&fault.file, 1});
+  if (!storage::says_disk_failed(error) || here_.disk_failures.report(here_, *unread->home, error)) return;
+  here_.disk_failures.report_unreadable(here_, fault.file);
 }
 
 uint64_t ResponseQueue::max_unsent_bytes() const {

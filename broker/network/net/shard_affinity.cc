@@ -28,7 +28,7 @@ bool ShardAffinity::note_target(ShardId shard, RequestWork work) {
 
 bool ShardAffinity::try_migration(Pace pace) {
   begin_streak(target_);
-  return here_.connections->may_move_to(target_, work_, pace);
+  return set_.may_move_to(target_, work_, pace);
 }
 
 void ShardAffinity::begin_streak(ShardId shard) {

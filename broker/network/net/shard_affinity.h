@@ -9,12 +9,14 @@
 
 namespace pelton::broker {
 
+class ConnectionSet;
+
 // A busy client sends at least 32 requests in a second.
 enum class Pace : uint8_t { kBusy, kSeldom };
 
 class ShardAffinity {
  public:
-  explicit ShardAffinity(BrokerShard& here) : here_(here) {}
+  ShardAffinity(BrokerShard& here, const ConnectionSet& set) : here_(here), set_(set) {}
   ~ShardAffinity() { set_work(RequestWork::kPartitions); }
   ShardAffinity(const ShardAffinity&) = delete;
   ShardAffinity& operator=(const ShardAffinity&) = delete;
@@ -32,6 +34,7 @@ class ShardAffinity {
   void begin_streak(ShardId shard);
 
   BrokerShard& here_;
+  const ConnectionSet& set_;
   uint64_t streak_began_ns_ = 0;
   int streak_ = 0;  // The consecutive requests for target_, not counting the first.
   ShardId target_ = kNoShard;

@@ -13,10 +13,10 @@ Shedding::Visit::Visit(Shedding& shedding, ShardId its_shard)
       go(Message::bind<&Visit::arrived>(this)),
       come(Message::bind<&Visit::back>(this)) {}
 
-Shedding::Shedding(BrokerShard& here, size_t shards, void* owner, Done done)
-    : here_(here), owner_(owner), done_(done) {
-  for (size_t shard = 0; shard < shards; ++shard)
-    visits_.push_back(std::make_unique<Visit>(*this, static_cast<ShardId>(shard)));
+Shedding::Shedding(BrokerShard& here, const Sharded<ConnectionSet>& connections, void* owner, Done done)
+    : here_(here), connections_(connections), owner_(owner), done_(done) {
+  for (ShardId shard = 0; shard < here.shard.count(); ++shard)
+    visits_.push_back(std::make_unique<Visit>(*this, shard));
 }
 
 void Shedding::start(size_t count, ShedFilter filter) {
@@ -36,7 +36,7 @@ void Shedding::send(bool closes) {
 }
 
 void Shedding::Visit::arrived(Shard& there) {
-  ConnectionSet& connections = *there.context<BrokerShard>().connections;
+  ConnectionSet& connections = all.connections_[shard];
   if (closes) {
     count = connections.shed(count, all.filter_);
   } else {

@@ -11,10 +11,13 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/network/net/stall.h"
 #include "reactor/core/shard.h"
 
 namespace pelton::broker {
+
+class ConnectionSet;
 
 class Shedding {
  public:
@@ -22,7 +25,7 @@ class Shedding {
   // closed: how many connections were asked to end.
   using Done = void (*)(void* owner, size_t closed);
 
-  Shedding(BrokerShard& here, size_t shards, void* owner, Done done);
+  Shedding(BrokerShard& here, const Sharded<ConnectionSet>& connections, void* owner, Done done);
 
   bool running() const { return away_ > 0; }
   // Not while one runs. It closes at most `count` of the connections that the filter accepts.
@@ -48,6 +51,7 @@ class Shedding {
   void send(bool closes);
 
   BrokerShard& here_;
+  const Sharded<ConnectionSet>& connections_;
   void* owner_;
   Done done_;
   std::vector<std::unique_ptr<Visit>> visits_;

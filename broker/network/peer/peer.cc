@@ -17,15 +17,15 @@ constexpr int32_t kMaxUnprobedTimeoutMs = 5'000;
 
 }  // namespace
 
-Peer::Peer(BrokerShard& here, int32_t target, int32_t timeout_ms)
-    : loop_(here.shard.loop()),
-      link_(here.peer_shard->adopt(std::make_unique<PeerLink>(here, target, std::nullopt, timeout_ms))),
+Peer::Peer(PeerShard& peers, int32_t target, int32_t timeout_ms)
+    : loop_(peers.here_.shard.loop()),
+      link_(peers.adopt(std::make_unique<PeerLink>(peers.here_, peers, target, std::nullopt, timeout_ms))),
       timeout_ms_(timeout_ms) {}
 
-Peer::Peer(BrokerShard& here, PeerAddress controller, int32_t timeout_ms)
-    : loop_(here.shard.loop()),
-      link_(here.peer_shard->adopt(
-          std::make_unique<PeerLink>(here, kActiveController, std::move(controller), timeout_ms))),
+Peer::Peer(PeerShard& peers, PeerAddress controller, int32_t timeout_ms)
+    : loop_(peers.here_.shard.loop()),
+      link_(peers.adopt(
+          std::make_unique<PeerLink>(peers.here_, peers, kActiveController, std::move(controller), timeout_ms))),
       timeout_ms_(timeout_ms) {}
 
 Peer::~Peer() { link_.abandon(); }

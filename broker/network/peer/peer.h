@@ -22,6 +22,7 @@
 
 namespace pelton::broker {
 
+class PeerShard;
 struct BrokerShard;
 class PeerLink;
 
@@ -55,9 +56,9 @@ class Peer {
 
   // `target` is kActiveController, or a broker whose inter-broker listener is taken from the catalog.
   // `timeout_ms` limits the connection setup and each request, including the time that the other node holds it.
-  Peer(BrokerShard& here, int32_t target, int32_t timeout_ms);
+  Peer(PeerShard& peers, int32_t target, int32_t timeout_ms);
   // Connects to the controller listener at a fixed address.
-  Peer(BrokerShard& here, PeerAddress controller, int32_t timeout_ms);
+  Peer(PeerShard& peers, PeerAddress controller, int32_t timeout_ms);
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
   ~Peer();

@@ -49,8 +49,10 @@ client::detail::ClientConfig link_config(const BrokerConfig& broker, int32_t tar
 
 }  // namespace
 
-PeerLink::PeerLink(BrokerShard& here, int32_t target, std::optional<PeerAddress> fixed, int32_t timeout_ms)
+PeerLink::PeerLink(BrokerShard& here, PeerShard& peers, int32_t target, std::optional<PeerAddress> fixed,
+                   int32_t timeout_ms)
     : here_(here),
+      peers_(peers),
       target_(target),
       fixed_(std::move(fixed)),
       config_(link_config(here.config, target, timeout_ms)),
@@ -63,9 +65,9 @@ PeerListener PeerLink::listener() const {
 }
 
 std::optional<PeerAddress> PeerLink::address() const {
-  if (here_.peer_shard->stopped()) return std::nullopt;
+  if (peers_.stopped()) return std::nullopt;
   if (fixed_) return fixed_;
-  if (target_ == Peer::kActiveController) return here_.peer_shard->controller();
+  if (target_ == Peer::kActiveController) return peers_.controller();
   const BrokerInfo* broker = here_.catalog->find_broker(target_);
   const BrokerListener* found = broker != nullptr ? broker->listener(here_.config.inter_broker_listener) : nullptr;
   if (found == nullptr) return std::nullopt;
@@ -98,7 +100,7 @@ void PeerLink::abandon() {
   queue_.clear();
   in_flight_.reset();
   connection_.disconnect({client::ErrorCode::kClosed, "The connection has been closed"});
-  here_.peer_shard->collect_soon();
+  peers_.collect_soon();
 }
 
 void PeerLink::advance() {
@@ -122,13 +124,13 @@ void PeerLink::advance() {
     dialed_epoch_ = target_epoch();
     connecting_ = true;
     connection_.set_endpoint(std::move(*next));
-    here_.peer_shard->security().apply(listener(), config_);
-    if (!authenticator_) authenticator_ = here_.peer_shard->security().authenticator(listener());
+    peers_.security().apply(listener(), config_);
+    if (!authenticator_) authenticator_ = peers_.security().authenticator(listener());
     connection_.set_authenticator(authenticator_.get());
     return connection_.connect();
   }
   if (!connection_.can_send() || stalled_.active()) return;
-  proto::Arena& arena = here_.peer_shard->arena();
+  proto::Arena& arena = peers_.arena();
   arena.reset(kMaxRequestArenaBytes);
   auto handler = [this](client::detail::Response& response) { on_response(response); };
   if (PeerError unsupported = queue_.front()->send(connection_, arena, handler)) return stall(std::move(unsupported));
@@ -142,7 +144,7 @@ void PeerLink::on_response(client::detail::Response& response) {
 }
 
 void PeerLink::on_stalled() {
-  if (target_ != Peer::kActiveController || connection_.active()) here_.peer_shard->report(target_, stall_cause_);
+  if (target_ != Peer::kActiveController || connection_.active()) peers_.report(target_, stall_cause_);
   // A missing version concerns only the API of the first call.
   fail_queued(stall_cause_, stall_cause_.code() == client::ErrorCode::kUnsupportedVersion ? 1 : queue_.size());
   if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);
@@ -159,7 +161,7 @@ void PeerLink::fail_queued(const PeerError& error, size_t count) {
 
 void PeerLink::on_can_send(client::detail::Connection& /*connection*/) {
   if (std::exchange(connecting_, false) && target_ == Peer::kActiveController) {
-    here_.peer_shard->set_controller_versions(connection_.versions());
+    peers_.set_controller_versions(connection_.versions());
   }
   if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);
 }
@@ -167,7 +169,7 @@ void PeerLink::on_can_send(client::detail::Connection& /*connection*/) {
 void PeerLink::on_disconnected(client::detail::Connection& /*connection*/, const PeerError& error) {
   if (error && error.code() != client::ErrorCode::kClosed) {
     // The end of an unused connection is no failure.
-    if (lost_response_ || !queue_.empty()) here_.peer_shard->report(target_, error);
+    if (lost_response_ || !queue_.empty()) peers_.report(target_, error);
     fail_queued(error, queue_.size());
   }
   if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);

@@ -17,7 +17,7 @@ namespace pelton::broker {
 
 class PeerLink final : private client::detail::ConnectionListener {
  public:
-  PeerLink(BrokerShard& here, int32_t target, std::optional<PeerAddress> fixed, int32_t timeout_ms);
+  PeerLink(BrokerShard& here, PeerShard& peers, int32_t target, std::optional<PeerAddress> fixed, int32_t timeout_ms);
   ~PeerLink() override;
 
   bool enqueue(std::unique_ptr<PeerCall> call);
@@ -44,6 +44,7 @@ class PeerLink final : private client::detail::ConnectionListener {
   void on_disconnected(client::detail::Connection& connection, const PeerError& error) override;
 
   BrokerShard& here_;
+  PeerShard& peers_;
   const int32_t target_;
   const std::optional<PeerAddress> fixed_;
   client::detail::ClientConfig config_;

@@ -46,10 +46,11 @@ class PeerSecurity::Login final : public client::detail::Authenticator {
 // A worker thread reads the source of one listener every second, and owns all fields meanwhile.
 class PeerSecurity::Watch {
  public:
-  Watch(BrokerShard& here, PeerListener listener, std::shared_ptr<const PeerSettings> settings)
-      : here_(here),
+  Watch(PeerSecurity& owner, PeerListener listener, std::shared_ptr<const PeerSettings> settings)
+      : owner_(owner),
+        here_(owner.here_),
         listener_(listener),
-        setup_(here.sasl->setup()),
+        setup_(owner.sasl_.setup()),
         in_use_(std::move(settings)),
         tried_(in_use_->source) {
     wait();
@@ -57,11 +58,12 @@ class PeerSecurity::Watch {
 
  private:
   struct Update {
-    void arrive(Shard& there) {
-      there.context<BrokerShard>().peer_shard->security().use(listener, std::move(settings));
+    void arrive(Shard& /*there*/) {
+      target.use(listener, std::move(settings));
       delete this;
     }
 
+    PeerSecurity& target;
     PeerListener listener;
     std::shared_ptr<const PeerSettings> settings;
     Message message = Message::bind<&Update::arrive>(this);
@@ -72,7 +74,7 @@ class PeerSecurity::Watch {
   void submit() {
     if (here_.stopping) return;
     config_ = here_.catalog->broker_config();
-    if (listener_ == PeerListener::kInterBroker) opened_ = here_.sasl->opened_with(in_use_->source.listener);
+    if (listener_ == PeerListener::kInterBroker) opened_ = owner_.sasl_.opened_with(in_use_->source.listener);
     if (!here_.helpers->submit(here_.shard, job_, {})) wait();
   }
 
@@ -97,10 +99,12 @@ class PeerSecurity::Watch {
     if (!loaded_) return log_error("Keeping the previous security settings for {}", printable(loaded_.error()));
     if (*loaded_ == nullptr) return;
     in_use_ = *loaded_;
-    for (ShardId id = 0; id < shard.count(); ++id) shard.send(id, (new Update{listener_, in_use_})->message);
+    for (ShardId id = 0; id < shard.count(); ++id)
+      shard.send(id, (new Update{owner_.all_[id].security(), listener_, in_use_})->message);
     log_info("Loaded new security settings for connections to listener {} of other nodes", in_use_->source.listener);
   }
 
+  PeerSecurity& owner_;
   BrokerShard& here_;
   const PeerListener listener_;
   const std::shared_ptr<const sasl::SaslSetup> setup_;
@@ -114,7 +118,8 @@ class PeerSecurity::Watch {
   HelperJob job_ = HelperJob::bind<&Watch::load, &Watch::publish>(this);
 };
 
-PeerSecurity::PeerSecurity(BrokerShard& here) : here_(here) {}
+PeerSecurity::PeerSecurity(BrokerShard& here, const Sharded<PeerShard>& all, sasl::SaslShard& sasl)
+    : here_(here), all_(all), sasl_(sasl) {}
 
 PeerSecurity::~PeerSecurity() = default;
 
@@ -123,7 +128,7 @@ void PeerSecurity::start(const AllPeerSettings& settings) {
     if (settings[i] == nullptr) continue;
     auto listener = static_cast<PeerListener>(i);
     use(listener, settings[i]);
-    if (here_.shard.id() == kCatalogShard) watches_[i] = std::make_unique<Watch>(here_, listener, settings[i]);
+    if (here_.shard.id() == kCatalogShard) watches_[i] = std::make_unique<Watch>(*this, listener, settings[i]);
   }
 }
 

@@ -7,16 +7,19 @@
 #include <array>
 #include <memory>
 
+#include "broker/core/shard/sharded.h"
 #include "broker/network/peer/peer_settings.h"
+#include "broker/security/sasl/sasl_shard.h"
 #include "client/net/connection.h"
 
 namespace pelton::broker {
 
+class PeerShard;
 struct BrokerShard;
 
 class PeerSecurity {
  public:
-  explicit PeerSecurity(BrokerShard& here);
+  PeerSecurity(BrokerShard& here, const Sharded<PeerShard>& all, sasl::SaslShard& sasl);
   ~PeerSecurity();
 
   // Call it on every shard before the first connection attempt, after SaslShard::use().
@@ -34,6 +37,8 @@ class PeerSecurity {
   void use(PeerListener listener, std::shared_ptr<const PeerSettings> settings);
 
   BrokerShard& here_;
+  const Sharded<PeerShard>& all_;
+  sasl::SaslShard& sasl_;
   // The index of both arrays is a PeerListener.
   std::array<std::shared_ptr<Current>, 2> current_;
   std::array<std::unique_ptr<Watch>, 2> watches_;

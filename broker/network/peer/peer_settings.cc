@@ -144,7 +144,7 @@ std::string PeerSettings::subject() const {
 
 Result<AllPeerSettings, std::string> load_peer_settings(const BrokerConfig& config, const sasl::SaslSetup& setup) {
   AllPeerSettings all;
-  if (!config.cluster.enabled) return all;
+  if (!config.cluster.has_other_brokers()) return all;
   for (PeerListener kind : {PeerListener::kController, PeerListener::kInterBroker}) {
     PeerSource source = PeerSource::read(config, setup, kind);
     if (!source.tls && !source.sasl) continue;

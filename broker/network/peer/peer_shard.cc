@@ -19,7 +19,8 @@ constexpr int64_t kReportIntervalMs = 30'000;
 
 }  // namespace
 
-PeerShard::PeerShard(BrokerShard& here) : here_(here), security_(here) {
+PeerShard::PeerShard(BrokerShard& here, const Sharded<PeerShard>& all, sasl::SaslShard& sasl)
+    : here_(here), all_(all), security_(here, all, sasl) {
   for (auto& range : controller_versions_) range.store({0, INT16_MAX}, std::memory_order_relaxed);
 }
 
@@ -36,7 +37,7 @@ void PeerShard::set_controller(std::optional<PeerAddress> address) {
 }
 
 PeerShard::VersionRange PeerShard::controller_versions(proto::ApiKey key) const {
-  const PeerShard& source = *here_.peer(kCatalogShard).peer_shard;
+  const PeerShard& source = all_[kCatalogShard];
   return source.controller_versions_.at(static_cast<size_t>(key)).load(std::memory_order_relaxed);
 }
 

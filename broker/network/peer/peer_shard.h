@@ -24,7 +24,7 @@ class PeerShard final : public ClusterService {
     int16_t max;
   };
 
-  explicit PeerShard(BrokerShard& here);
+  PeerShard(BrokerShard& here, const Sharded<PeerShard>& all, sasl::SaslShard& sasl);
   ~PeerShard() override;
 
   // The metadata observer reports the active controller to every shard.
@@ -55,6 +55,7 @@ class PeerShard final : public ClusterService {
   void collect();
 
   BrokerShard& here_;
+  const Sharded<PeerShard>& all_;
   PeerSecurity security_;
   std::optional<PeerAddress> controller_;
   // The index is the API key. Other shards read the array of the catalog's shard.

@@ -5,7 +5,7 @@
 
 #include <set>
 
-#include "broker/replica/partition/replica_key.h"
+#include "broker/core/metadata/replica_key.h"
 #include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {

@@ -17,9 +17,11 @@ constexpr uint64_t kRepeatCheckNs = 1'000'000'000;
 
 }  // namespace
 
-DirectoryAssigner::DirectoryAssigner(BrokerShard& here)
-    : here_(here), enabled_(here.config.cluster.enabled || here.log_dirs.several()) {
-  if (!here.config.cluster.enabled) return;
+DirectoryAssigner::DirectoryAssigner(BrokerShard& here, ControllerClient& controller)
+    : here_(here),
+      controller_(controller),
+      enabled_(here.config.cluster.has_other_brokers() || here.log_dirs.several()) {
+  if (!has_elections()) return;
   guard_ = std::make_unique<ElectionGuard>(here);
   here.partitions->add_listener(*this);
 }
@@ -27,7 +29,8 @@ DirectoryAssigner::DirectoryAssigner(BrokerShard& here)
 void DirectoryAssigner::on_catalog_applied() {
   if (!enabled_) return;
   const std::shared_ptr<const CatalogSnapshot> before = std::exchange(seen_, here_.catalog);
-  if (!before && !here_.config.cluster.enabled) return;  // The startup of a single node has corrected the catalog.
+  if (!before && here_.config.cluster.owns_metadata_log())
+    return;  // The startup of a single node has corrected the catalog.
   for_each_changed_partition(before.get(), *seen_, [&](const TopicInfo& topic, const PartitionInfo& info) {
     if (info.shard == here_.shard.id() && has_local_replica(here_.config, info)) mark({topic.id, info.index});
   });
@@ -48,7 +51,7 @@ void DirectoryAssigner::anticipate(const std::optional<DirectoryAssignment>& mov
 
 void DirectoryAssigner::stop() {
   stopped_ = true;
-  if (guard_) guard_->stop();
+  if (has_elections()) guard_->stop();
 }
 
 void DirectoryAssigner::on_log_opened(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
@@ -57,6 +60,8 @@ void DirectoryAssigner::on_log_offline(Partition& partition) { mark({partition.t
 void DirectoryAssigner::on_condition_changed(Partition& partition) {
   mark({partition.topic_id(), partition.id().partition});
 }
+
+bool DirectoryAssigner::has_elections() const { return here_.config.cluster.has_other_brokers(); }
 
 void DirectoryAssigner::mark(const ReplicaKey& key) {
   to_check_.insert(key);
@@ -90,9 +95,8 @@ void DirectoryAssigner::check_some() {
   const bool repeats = !to_repeat_.empty() || !to_watch_.empty();
   if (repeats && !repeat_.active()) loop.timers().start(repeat_, loop.now_ns() + kRepeatCheckNs);
   if (!assignments.empty()) {
-    if (!channel_) channel_ = AssignmentChannel::create(here_);
     sending_ = true;
-    channel_->send(std::move(assignments), [this] {
+    controller_.assign_directories(std::move(assignments), [this] {
       sending_ = false;
       schedule();
     });
@@ -113,9 +117,9 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   const PartitionInfo* info = topic != nullptr ? topic->partition(key.index) : nullptr;
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
-  if (guard_ && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
+  if (has_elections() && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
   if (!assigned) return std::nullopt;
-  if (guard_) return check_in_cluster(key, partition, *info);
+  if (has_elections()) return check_in_cluster(key, partition, *info);
   // An old metadata version has no directories.
   if (partition == nullptr || partition->log().home() == nullptr || info->directory.is_zero()) return std::nullopt;
   const Uuid wanted = own_directory(key, *partition);

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "broker/core/metadata/snapshot.h"
-#include "broker/replica/directories/assignment_channel.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/replica/directories/election_guard.h"
 #include "broker/replica/partition/replica_listener.h"
 
@@ -19,7 +19,7 @@ namespace pelton::broker {
 
 class DirectoryAssigner final : private ReplicaListener {
  public:
-  explicit DirectoryAssigner(BrokerShard& here);
+  DirectoryAssigner(BrokerShard& here, ControllerClient& controller);
 
   void on_catalog_applied();
   // Assigns a replica to the directory that it is about to move to, until the next call.
@@ -33,6 +33,7 @@ class DirectoryAssigner final : private ReplicaListener {
   void on_log_offline(Partition& partition) override;
   void on_condition_changed(Partition& partition) override;
 
+  [[nodiscard]] bool has_elections() const;
   void mark(const ReplicaKey& key);
   void schedule();
   void check_some();
@@ -43,9 +44,9 @@ class DirectoryAssigner final : private ReplicaListener {
   [[nodiscard]] Uuid own_directory(const ReplicaKey& key, Partition& partition) const;
 
   BrokerShard& here_;
+  ControllerClient& controller_;
   const bool enabled_;
-  std::unique_ptr<ElectionGuard> guard_;        // It is null on a single node.
-  std::unique_ptr<AssignmentChannel> channel_;  // It is created at its first use.
+  std::unique_ptr<ElectionGuard> guard_;  // It exists only if has_elections().
   std::shared_ptr<const CatalogSnapshot> seen_;
   std::set<ReplicaKey> to_check_;
   std::set<ReplicaKey> to_repeat_;

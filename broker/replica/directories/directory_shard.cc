@@ -7,8 +7,9 @@
 
 namespace pelton::broker {
 
-DirectoryShard::DirectoryShard(BrokerShard& here)
-    : assigner_(std::make_unique<DirectoryAssigner>(here)), mover_(std::make_unique<LogMover>(here, *assigner_)) {}
+DirectoryShard::DirectoryShard(BrokerShard& here, ControllerClient& controller, ThrottleClock& move_clock)
+    : assigner_(std::make_unique<DirectoryAssigner>(here, controller)),
+      mover_(std::make_unique<LogMover>(here, move_clock, *assigner_)) {}
 
 DirectoryShard::~DirectoryShard() = default;
 

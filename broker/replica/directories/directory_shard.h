@@ -7,12 +7,14 @@
 
 namespace pelton::broker {
 
+class ControllerClient;
+class ThrottleClock;
 class DirectoryAssigner;
 class LogMover;
 
 class DirectoryShard final : public ClusterService {
  public:
-  explicit DirectoryShard(BrokerShard& here);
+  DirectoryShard(BrokerShard& here, ControllerClient& controller, ThrottleClock& move_clock);
   ~DirectoryShard() override;
 
   // Returns whether the broker may be unfenced as far as this shard is concerned: every log has been opened, and the

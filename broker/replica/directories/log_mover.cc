@@ -28,7 +28,8 @@ ReplicaKey replica_key_of(const Partition& partition) { return {partition.topic_
 
 }  // namespace
 
-LogMover::LogMover(BrokerShard& here, DirectoryAssigner& assigner) : here_(here), assigner_(assigner) {
+LogMover::LogMover(BrokerShard& here, ThrottleClock& clock, DirectoryAssigner& assigner)
+    : here_(here), clock_(clock), assigner_(assigner) {
   here.partitions->add_listener(*this);
 }
 
@@ -158,7 +159,7 @@ void LogMover::check_progress() {
   here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
   if (stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
   const bool throttled = here_.config.cluster.log_move_rate != ClusterConfig::kUnthrottled &&
-                         shared_clock().delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;
+                         clock_.delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;
   if (throttled || ++checks_without_progress_ < kChecksUntilYield) return;
   const std::optional<ReplicaKey> next = choose_next();
   if (!next || checks_without_progress_ < (kChecksUntilYield << route_of(*moves_.at(*next)).yields)) return;
@@ -175,8 +176,6 @@ void LogMover::begin_turn(ReplicaKey key) {
 }
 
 Partition& LogMover::current_partition() { return *here_.partitions->find(current_->topic_id, current_->index); }
-ThrottleClock& LogMover::shared_clock() { return here_.peer(kCatalogShard).directories->mover().clock_; }
-
 void LogMover::wait(uint64_t delay_ns) {
   here_.shard.loop().timers().start(step_, here_.shard.loop().now_ns() + delay_ns);
 }
@@ -197,8 +196,7 @@ void LogMover::step() {
 
 void LogMover::copy() {
   const int64_t rate = here_.config.cluster.log_move_rate;
-  const uint64_t delay_ns =
-      rate == ClusterConfig::kUnthrottled ? 0 : shared_clock().delay_ns(here_.shard.loop().now_ns());
+  const uint64_t delay_ns = rate == ClusterConfig::kUnthrottled ? 0 : clock_.delay_ns(here_.shard.loop().now_ns());
   if (delay_ns > 0) return wait(std::min(delay_ns, kMaxThrottleWaitNs));
   storage::LogMove& running = *moves_.at(*current_);
   if (!running.can_copy()) return wait(kMovePollNs);
@@ -217,7 +215,7 @@ void LogMover::on_copied(ReplicaKey key, Status outcome) {
   if (current_ == key) stage_ = Stage::kWaiting;
   if (!outcome) return abandon(key, outcome.error());
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  shared_clock().record(running.progress().bytes_in_pass, here_.config.cluster.log_move_rate, now_ns);
+  clock_.record(running.progress().bytes_in_pass, here_.config.cluster.log_move_rate, now_ns);
   if (current_ != key) return;
   if (!running.progress().caught_up) {
     checks_without_progress_ = 0;

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/core/metadata/replica_key.h"
 #include "broker/replica/isr/replication_throttle.h"
-#include "broker/replica/partition/replica_key.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/future_logs.h"
@@ -24,7 +24,7 @@ class DirectoryAssigner;
 
 class LogMover final : private ReplicaListener {
  public:
-  LogMover(BrokerShard& here, DirectoryAssigner& assigner);
+  LogMover(BrokerShard& here, ThrottleClock& clock, DirectoryAssigner& assigner);
 
   // Replaces any earlier move of the partition, so a move to its present directory is a cancellation.
   void move(Partition& partition, storage::LogDir& target);
@@ -60,9 +60,9 @@ class LogMover final : private ReplicaListener {
   void abandon(ReplicaKey key, SysError error);
   void end(ReplicaKey key);
   Partition& current_partition();
-  ThrottleClock& shared_clock();
 
   BrokerShard& here_;
+  ThrottleClock& clock_;
   DirectoryAssigner& assigner_;
   std::map<ReplicaKey, std::unique_ptr<storage::LogMove>> moves_;
   std::multimap<ReplicaKey, storage::FutureLog> interrupted_;  // These wait until their source is open.
@@ -73,7 +73,6 @@ class LogMover final : private ReplicaListener {
   uint64_t drain_deadline_ns_ = 0;
   storage::LogDir* next_target_ = nullptr;  // It was requested during the switch.
   bool stopped_ = false;
-  ThrottleClock clock_;  // All shards use that of kCatalogShard.
   Timer check_ = Timer::bind<&LogMover::check_progress>(this);
   Timer step_ = Timer::bind<&LogMover::step>(this);
 };

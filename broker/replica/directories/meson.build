@@ -1,6 +1,5 @@
 sources = files(
   'adoptions.cc',
-  'assignment_channel.cc',
   'directory_assigner.cc',
   'directory_shard.cc',
   'election_guard.cc',

@@ -97,7 +97,7 @@ void ReplicaHealth::check() {
   Loop& loop = here_.shard.loop();
   const uint64_t now_ns = loop.now_ns();
   std::erase_if(troubles_, [&](const auto& entry) { return !entry.second.active && now_ns >= entry.second.next_ns; });
-  const bool reports_full = here_.full_disks != nullptr && now_ns >= next_full_report_ns_;
+  const bool reports_full = now_ns >= next_full_report_ns_;
   if (reports_full) next_full_report_ns_ = now_ns + ns_of_ms(kFullReportIntervalMs);
   for (storage::LogDir* home : here_.log_dirs.online()) {
     std::vector<std::pair<uint64_t, ReplicaKey>> due;
@@ -111,7 +111,7 @@ void ReplicaHealth::check() {
       if (now_ns >= trouble.next_ns && !stalled && !partition->log().failed()) due.emplace_back(trouble.next_ns, key);
     }
     // No append reports the full disk any more, but deletions must still take effect at once.
-    if (is_full && reports_full) here_.full_disks->report_full(here_, *home, /*blocks_retention=*/false);
+    if (is_full && reports_full) here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/false);
     if (due.empty() || home->short_of_space() || probing_.contains(home)) continue;
     std::vector<ReplicaKey> keys(std::min(due.size(), kMaxProbesPerJob));
     std::ranges::partial_sort(due, due.begin() + std::ssize(keys));

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/replica_key.h"
 #include "broker/replica/partition/partition.h"
-#include "broker/replica/partition/replica_key.h"
 #include "broker/replica/partition/replica_listener.h"
 
 namespace pelton::broker {

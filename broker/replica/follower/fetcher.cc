@@ -43,7 +43,8 @@ Fetcher::Fetcher(FollowerShard& shard, int32_t leader)
 void Fetcher::connect() {
   const ClusterConfig& config = here_.config.cluster;
   const int64_t timeout_ms = int64_t{config.replica_socket_timeout_ms} + config.replica_fetch_wait_max_ms;
-  peer_ = std::make_unique<Peer>(here_, leader_, std::min<int64_t>(timeout_ms, std::numeric_limits<int32_t>::max()));
+  peer_ = std::make_unique<Peer>(shard_.peers_, leader_,
+                                 std::min<int64_t>(timeout_ms, std::numeric_limits<int32_t>::max()));
 }
 
 void Fetcher::join() {
@@ -108,7 +109,7 @@ void Fetcher::advance() {
   if (!need_end_.empty()) return send_list_offsets(need_end_, kListLatest);
   if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
   if (!throttled_.empty()) {
-    const uint64_t delay_ns = ReplicationThrottle(here_, ReplicationThrottle::Kind::kFollower).delay_ns();
+    const uint64_t delay_ns = shard_.throttle_.delay_ns();
     while (delay_ns > 0 && !throttled_.empty()) {
       throttled_.front().pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
     }

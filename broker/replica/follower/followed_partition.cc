@@ -169,7 +169,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   Bytes records = row.records.bytes;
   if (repair_) {
     shard_.counters_.bytes_in += records.size();
-    if (role_.throttled) ReplicationThrottle(shard_.here_, ReplicationThrottle::Kind::kFollower).record(records.size());
+    if (role_.throttled) shard_.throttle_.record(records.size());
     if (!repair_->take(records, row.high_watermark)) return request_refill(Refill::kMissingSegments);
     return repair_->next_offset() == repair_offset_ ? advance() : write_repair();
   }
@@ -211,7 +211,7 @@ void FollowedPartition::append() {
   }
   // If an error followed these batches, the next response begins with its cause.
   shard_.counters_.bytes_in += appended.bytes;
-  if (role_.throttled) ReplicationThrottle(here, ReplicationThrottle::Kind::kFollower).record(appended.bytes);
+  if (role_.throttled) shard_.throttle_.record(appended.bytes);
   min_fetch_offset_ = 0;
   ends_in_gap_ = appended.ends_in_gap;
   partition_.replica()->watch_disk();

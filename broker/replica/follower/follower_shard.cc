@@ -24,10 +24,13 @@ FollowedPartition::Mode follower_mode(Partition& partition, Uuid directory, bool
 
 }  // namespace
 
-FollowerShard::FollowerShard(BrokerShard& here)
-    : here_(here), failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard") {
-  here.partitions->add_listener(*this);
-}
+FollowerShard::FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle)
+    : here_(here),
+      peers_(peers),
+      throttle_(throttle),
+      failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard") {}
+
+void FollowerShard::start() { here_.partitions->add_listener(*this); }
 
 FollowerShard::~FollowerShard() = default;
 

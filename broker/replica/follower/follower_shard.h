@@ -14,12 +14,14 @@
 
 #include "broker/core/common/notices.h"
 #include "broker/core/shard/cluster_service.h"
+#include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker {
 
+class PeerShard;
 class CatalogSnapshot;
 class Fetcher;
 class FollowedPartition;
@@ -39,7 +41,7 @@ struct FollowerStatus {
 
 class FollowerShard final : public ClusterService, private ReplicaListener {
  public:
-  explicit FollowerShard(BrokerShard& here);
+  FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle);
   ~FollowerShard() override;
 
   [[nodiscard]] const FollowerCounters& counters() const { return counters_; }
@@ -49,6 +51,7 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   [[nodiscard]] int64_t lag(const Partition& partition) const;
 
   void on_catalog_applied(BrokerShard& here) override;
+  void start() override;
   void stop() override;
   [[nodiscard]] bool idle() const override;
 
@@ -73,6 +76,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   void collect();
 
   BrokerShard& here_;
+  PeerShard& peers_;
+  ReplicationThrottle throttle_;
   std::shared_ptr<const CatalogSnapshot> applied_;
   FollowerCounters counters_;
   RepeatedNotice failures_;

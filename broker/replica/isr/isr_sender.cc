@@ -34,10 +34,10 @@ void log_isr_change(EventKind& kind, const Partition& partition, const std::vect
 
 }  // namespace
 
-IsrSender::IsrSender(BrokerShard& here, IsrCounters& counters)
+IsrSender::IsrSender(BrokerShard& here, PeerShard& peers, IsrCounters& counters)
     : here_(here),
       counters_(counters),
-      controller_(here, Peer::kActiveController, here.config.cluster.controller_timeout_ms),
+      controller_(peers, Peer::kActiveController, here.config.cluster.controller_timeout_ms),
       rejected_(here.shard.loop(), LogLevel::kInfo, "ISR changes of this shard were not accepted") {}
 
 void IsrSender::submit(const Partition& partition) {

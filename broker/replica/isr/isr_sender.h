@@ -19,7 +19,7 @@ struct IsrCounters;
 
 class IsrSender {
  public:
-  IsrSender(BrokerShard& here, IsrCounters& counters);
+  IsrSender(BrokerShard& here, PeerShard& peers, IsrCounters& counters);
 
   void submit(const Partition& partition);
 

@@ -20,7 +20,8 @@ bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
 
 }  // namespace
 
-IsrShard::IsrShard(BrokerShard& here) : here_(here) {}
+IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle)
+    : here_(here), peers_(peers), throttle_(throttle) {}
 
 IsrShard::~IsrShard() = default;
 
@@ -81,7 +82,7 @@ void IsrShard::check(Partition& partition) {
 
 void IsrShard::submit(const Partition& partition) {
   if (stopped_) return;
-  if (!sender_) sender_ = std::make_unique<IsrSender>(here_, counters_);
+  if (!sender_) sender_ = std::make_unique<IsrSender>(here_, peers_, counters_);
   sender_->submit(partition);
 }
 

@@ -1,7 +1,6 @@
 // IsrShard decides when the partitions that one shard leads change their ISR.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 
@@ -11,6 +10,7 @@
 
 namespace pelton::broker {
 
+class PeerShard;
 class IsrSender;
 struct FollowerFetch;
 
@@ -23,7 +23,7 @@ struct IsrCounters {
 
 class IsrShard final : public ClusterService {
  public:
-  explicit IsrShard(BrokerShard& here);
+  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle);
   ~IsrShard() override;
 
   // Records a follower's progress in a partition that this broker leads.
@@ -32,8 +32,7 @@ class IsrShard final : public ClusterService {
   void stop() override;
 
   IsrCounters& counters() { return counters_; }
-  // All shards use the clocks of kCatalogShard.
-  ThrottleClock& throttle_clock(ReplicationThrottle::Kind kind) { return clocks_.at(static_cast<size_t>(kind)); }
+  [[nodiscard]] const ReplicationThrottle& throttle() const { return throttle_; }
 
  private:
   void check_after(uint64_t delay_ns);
@@ -42,13 +41,14 @@ class IsrShard final : public ClusterService {
   void submit(const Partition& partition);
 
   BrokerShard& here_;
+  PeerShard& peers_;
+  ReplicationThrottle throttle_;
   std::shared_ptr<const CatalogSnapshot> applied_;
   std::unique_ptr<IsrSender> sender_;  // It is created for the first proposal.
   PartitionWalk walk_;
   Timer timer_ = Timer::bind<&IsrShard::check_some>(this);
   bool stopped_ = false;
   IsrCounters counters_;
-  std::array<ThrottleClock, 3> clocks_;
 };
 
 }  // namespace pelton::broker

@@ -22,19 +22,16 @@ void ThrottleClock::record(uint64_t bytes, int64_t bytes_per_second, uint64_t no
 }
 
 uint64_t ReplicationThrottle::delay_ns() const {
-  return rate() == ClusterConfig::kUnthrottled ? 0 : clock().delay_ns(here_.shard.loop().now_ns());
+  return rate() == ClusterConfig::kUnthrottled ? 0 : clock_.delay_ns(here_.shard.loop().now_ns());
 }
 
 void ReplicationThrottle::record(uint64_t bytes) const {
-  if (bytes > 0 && rate() != ClusterConfig::kUnthrottled) clock().record(bytes, rate(), here_.shard.loop().now_ns());
+  if (bytes > 0 && rate() != ClusterConfig::kUnthrottled) clock_.record(bytes, rate(), here_.shard.loop().now_ns());
 }
 
 int64_t ReplicationThrottle::rate() const {
   const ClusterConfig& config = here_.config.cluster;
-  if (kind_ == Kind::kLeader) return config.leader_throttled_rate;
-  return kind_ == Kind::kFollower ? config.follower_throttled_rate : config.log_move_rate;
+  return kind_ == Kind::kLeader ? config.leader_throttled_rate : config.follower_throttled_rate;
 }
-
-ThrottleClock& ReplicationThrottle::clock() const { return here_.peer(kCatalogShard).isr->throttle_clock(kind_); }
 
 }  // namespace pelton::broker

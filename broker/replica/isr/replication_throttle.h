@@ -23,12 +23,13 @@ class ThrottleClock {
   std::atomic<uint64_t> paid_at_ns_{0};
 };
 
-// A handle that is cheap to create, on any shard of a broker in a cluster. It follows changes of the configured rate.
+// One shard's access to a shared clock. It follows changes of the configured rate.
 class ReplicationThrottle {
  public:
-  enum class Kind : uint8_t { kLeader, kFollower, kLogMove };
+  enum class Kind : uint8_t { kLeader, kFollower };
 
-  ReplicationThrottle(const BrokerShard& here, Kind kind) : here_(here), kind_(kind) {}
+  ReplicationThrottle(const BrokerShard& here, Kind kind, ThrottleClock& clock)
+      : here_(here), kind_(kind), clock_(clock) {}
 
   // Returns how long throttled traffic must pause, which is 0 if it may flow now.
   [[nodiscard]] uint64_t delay_ns() const;
@@ -37,10 +38,9 @@ class ReplicationThrottle {
   [[nodiscard]] int64_t rate() const;
 
  private:
-  [[nodiscard]] ThrottleClock& clock() const;
-
   const BrokerShard& here_;
   Kind kind_;
+  ThrottleClock& clock_;
 };
 
 }  // namespace pelton::broker

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "broker/control/controller/writer.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/partition_set.h"
@@ -31,7 +30,7 @@ int64_t shortened_to(int64_t ms, int64_t interval_ms) { return interval_ms > 0 ?
 int64_t high_watermark_interval_ms(const BrokerConfig& config) {
   constexpr int64_t kClusterDefaultMs = 5'000;
   const int64_t ms = config.high_watermark_checkpoint_interval_ms;
-  return ms <= 0 && config.cluster.enabled ? kClusterDefaultMs : ms;
+  return ms <= 0 && config.cluster.has_other_brokers() ? kClusterDefaultMs : ms;
 }
 
 // One round writes all checkpoint files, so rounds run at the shortest of the intervals.
@@ -46,8 +45,11 @@ int64_t checkpoint_interval_ms(const BrokerConfig& config) {
 
 }  // namespace
 
-Background::Background(BrokerShard& here, std::vector<Background*>& all, const DiskThreads& disk_threads)
+Background::Background(BrokerShard& here, storage::LogStarts& log_starts, const MetadataCheckpoint& checkpoint_metadata,
+                       std::vector<Background*>& all, const DiskThreads& disk_threads)
     : here_(here),
+      log_starts_(log_starts),
+      checkpoint_metadata_(checkpoint_metadata),
       all_(all),
       disk_threads_(disk_threads),
       retention_(Timer::bind<&Background::on_retention>(this)),
@@ -61,7 +63,7 @@ Background::Background(BrokerShard& here, std::vector<Background*>& all, const D
       collect_(Message::bind<&Background::collect>(this)),
       collected_(Message::bind<&Background::collected>(this)),
       producer_expiry_(here) {
-  for (storage::LogDir* directory : here.log_dirs.online()) disks_.emplace_back(here, *directory);
+  for (storage::LogDir* directory : here.log_dirs.online()) disks_.emplace_back(*this, *directory);
 }
 
 // Returns null for a directory that was offline from the start.
@@ -183,7 +185,7 @@ bool Background::joins_round() {
   const uint64_t writes = here_.storage.counters.writes + here_.storage.counters.log_starts_raised;
   const bool wrote = std::exchange(writes_seen_, writes) != writes;
   const bool wrote_before = std::exchange(wrote_before_, wrote);
-  if (here_.config.cluster.enabled && !wrote && !wrote_before && now_ns < may_skip_until_ns_) return false;
+  if (here_.config.cluster.has_other_brokers() && !wrote && !wrote_before && now_ns < may_skip_until_ns_) return false;
   may_skip_until_ns_ = now_ns + ns_of_ms(configured_interval_ms(here_.config));
   return true;
 }
@@ -211,14 +213,12 @@ void Background::collected(Shard&) {
 }
 
 void Background::write() {
-  CatalogWriter* writer = here_.catalog_writer;
-  std::shared_ptr<const CatalogSnapshot> catalog = writer != nullptr ? writer->snapshot() : here_.catalog;
+  std::shared_ptr<const CatalogSnapshot> catalog = checkpoint_metadata_();
   // An entry that was read at startup has no topic id until a round has confirmed it.
   auto is_stale = [&](const storage::PartitionCheckpoint& line) {
     return line.topic_id != kMetadataTopicId && catalog->find(line.topic_id) == nullptr;
   };
   for (storage::LogDir* directory : here_.log_dirs.online()) {
-    if (writer != nullptr) directory->update_checkpoints({checkpoint_of(writer->metadata_log())});
     if (std::ranges::any_of(all_, &Background::in_round_)) directory->end_checkpoint_round(is_stale);
   }
   // A directory that is still writing an earlier round gets its entries with a later one.
@@ -235,9 +235,9 @@ void Background::Disk::save(HelperContext&) { saved = directory.save_checkpoints
 
 void Background::Disk::on_saved(Shard&) {
   saving = false;
-  if (here.stopping) return;
+  if (owner.here_.stopping) return;
   if (!saved) log_error("Writing the checkpoints failed: {}", to_string(saved.error()));
-  here.log_starts->write();
+  owner.log_starts_.write();
 }
 
 void Background::start_checkpoint_timer(int64_t delay_ms) {

@@ -8,6 +8,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <memory>
 #include <set>
 #include <utility>
 #include <vector>
@@ -20,14 +22,19 @@
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_dir.h"
+#include "storage/dir/log_starts.h"
 #include "storage/log/disk_lookups.h"
 
 namespace pelton::broker {
 
 class Background {
  public:
+  // Adds the metadata log to a round of checkpoints if this process has one. Returns the newest committed catalog.
+  using MetadataCheckpoint = std::function<std::shared_ptr<const CatalogSnapshot>()>;
+
   // `all`: one for each shard, by id; complete before start().
-  Background(BrokerShard& here, std::vector<Background*>& all, const DiskThreads& disk_threads);
+  Background(BrokerShard& here, storage::LogStarts& log_starts, const MetadataCheckpoint& checkpoint_metadata,
+             std::vector<Background*>& all, const DiskThreads& disk_threads);
   void start();
   // Applies retention to the partitions where it is overdue (Partition::retention_overdue), before the next check.
   void run_overdue_retention();
@@ -35,11 +42,11 @@ class Background {
  private:
   using Key = std::pair<Uuid, int32_t>;
   struct Disk {
-    Disk(BrokerShard& its_here, storage::LogDir& its_directory) : here(its_here), directory(its_directory) {}
+    Disk(Background& its_owner, storage::LogDir& its_directory) : owner(its_owner), directory(its_directory) {}
     void save(HelperContext&);
     void on_saved(Shard&);
 
-    BrokerShard& here;
+    Background& owner;
     storage::LogDir& directory;
     Key reading_for;        // The retention check of this partition has started the latest read.
     std::set<Key> blocked;  // The checks of these partitions have met a read in flight.
@@ -66,6 +73,8 @@ class Background {
   void start_checkpoint_timer(int64_t delay_ms);
 
   BrokerShard& here_;
+  storage::LogStarts& log_starts_;
+  MetadataCheckpoint checkpoint_metadata_;
   std::vector<Background*>& all_;
   const DiskThreads& disk_threads_;
   std::deque<Disk> disks_;

@@ -80,7 +80,7 @@ void DiskSpace::on_reported(Shard& /*shard*/) {
     if (disk.reported.exchange(false)) disk.urgent_until_ns = here_.shard.loop().now_ns() + kUrgentForNs;
   }
   // A follower learns of deleted records from its leader, so no request makes retention run for it.
-  if (here_.config.cluster.enabled) retention_due_ = true;
+  if (here_.config.cluster.has_other_brokers()) retention_due_ = true;
   if (!std::exchange(urgent_, true)) refill_due_ = true;
   advance();
 }

@@ -22,7 +22,6 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/disk_threads.h"
-#include "broker/core/shard/full_disk_listener.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
@@ -30,7 +29,7 @@
 
 namespace pelton::broker {
 
-class DiskSpace final : public FullDiskListener {
+class DiskSpace {
  public:
   // Makes room for the startup on disks that are full, and waits for the disk to do so. `run_retention` is called on
   // each shard when overdue retention should not wait for the next check.
@@ -47,7 +46,7 @@ class DiskSpace final : public FullDiskListener {
   // In a cluster, metadata changes borrow no reserve. This lets a lower retention limit act at once on a full disk.
   void note_metadata_change() { retention_due_ = retention_due_ || urgent_; }
 
-  void report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) override;
+  void report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention);
 
  private:
   enum class Step : uint8_t {

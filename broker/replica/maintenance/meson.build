@@ -3,6 +3,7 @@ sources = files(
   'compaction_warnings.cc',
   'compactor.cc',
   'disk_space.cc',
+  'log_dir_failures.cc',
   'producer_expiry.cc',
   'stale_copies.cc',
   'strays.cc',

@@ -75,7 +75,7 @@ Status keep_current_copy(BrokerShard& here, const std::string& name, ReplicaCopi
 }  // namespace
 
 Result<void, std::string> set_stale_copies_aside(BrokerShard& here, const CatalogSnapshot& catalog) {
-  if (!here.config.cluster.enabled || !here.log_dirs.several()) return {};
+  if (!here.config.cluster.can_refill_logs() || !here.log_dirs.several()) return {};
   for (auto& [name, copies] : find_copies(here, catalog)) {
     if (const Status kept = keep_current_copy(here, name, copies); !kept)
       return std::unexpected("cannot rename stray partition " + name + ": " + to_string(kept.error()));

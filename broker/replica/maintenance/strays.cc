@@ -19,7 +19,7 @@ using Outcome = Result<bool, std::string>;
 const TopicInfo* local_topic(const BrokerShard& here, const CatalogSnapshot& catalog,
                              const storage::TopicPartition& id) {
   const TopicInfo* topic = catalog.find(id.topic);
-  if (topic == nullptr || !here.config.cluster.enabled) return topic;
+  if (topic == nullptr || !here.config.cluster.has_other_brokers()) return topic;
   const PartitionInfo* info = topic->partition(id.partition);
   return info != nullptr && has_local_replica(here.config, *info) ? topic : nullptr;
 }
@@ -88,7 +88,7 @@ Outcome set_aside(BrokerShard& here, storage::LogDir& directory, const CatalogSn
 Result<void, std::string> settle_log_dirs(BrokerShard& here) {
   for (storage::LogDir* directory : here.log_dirs.online()) {
     Status settled = directory->settle();
-    if (settled || here.log_dir_failures->report(here, *directory, settled.error())) continue;
+    if (settled || here.disk_failures.report(here, *directory, settled.error())) continue;
     return std::unexpected("cannot sync " + directory->path() + ": " + to_string(settled.error()));
   }
   return {};

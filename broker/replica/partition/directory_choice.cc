@@ -35,7 +35,7 @@ bool has_offline_directory(const storage::LogDirs& directories) {
 }
 
 bool has_local_replica(const BrokerConfig& config, const PartitionInfo& info) {
-  return !config.cluster.enabled || std::ranges::count(info.replicas, config.node_id) > 0;
+  return !config.cluster.has_other_brokers() || std::ranges::count(info.replicas, config.node_id) > 0;
 }
 
 DirectoryChoice::DirectoryChoice(BrokerShard& here) : here_(here), disks_(here.log_dirs.places().size()) {}
@@ -50,7 +50,7 @@ storage::LogDir* DirectoryChoice::choose(const storage::TopicPartition& id, Uuid
     const auto entry = preferred_.extract(id.directory_name());
     if (entry && !entry.mapped()->offline() && !here_.config.cordons.has(entry.mapped()->path())) return entry.mapped();
   }
-  if (!here_.config.cluster.enabled) return here_.log_dirs.for_new(assigned);
+  if (here_.config.cluster.owns_metadata_log()) return here_.log_dirs.for_new(assigned);
   if (storage::LogDir* named = find_named_directory(here_.log_dirs, assigned)) return named;
   // The controller has already placed the replica here, so a cordoned or hung directory is better than none.
   storage::LogDir* best = nullptr;

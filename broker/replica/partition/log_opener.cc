@@ -72,7 +72,7 @@ LogOpener::LogOpener(BrokerShard& here, std::function<void(Partition&)> announce
     : here_(here), announce_(std::move(announce)) {}
 
 LogOpener::~LogOpener() {
-  here_.unopened_logs = nullptr;
+  active_ = false;
   for (auto& batch : batches_) batch->opener = nullptr;
   for (auto& batch : batches_) storage::drain(batch->io, [&] { return batch->task.done.pending(); });
 }
@@ -93,13 +93,13 @@ void LogOpener::add(Partition& partition) {
 void LogOpener::start() {
   if (entries_.empty()) return;
   for (auto& [key, entry] : entries_) storage::LogLoad::write_marks(entry.partition->log());
-  here_.unopened_logs = this;
+  active_ = true;
   total_ = entries_.size();
   began_ns_ = reported_ns_ = here_.shard.io().now_ns();
   schedule();
 }
 
-bool LogOpener::must_wait(Uuid topic_id, int32_t index) const {
+bool LogOpener::has_entry(Uuid topic_id, int32_t index) const {
   return entries_.contains(here_.partitions->find(topic_id, index));
 }
 
@@ -139,7 +139,7 @@ void LogOpener::close() {
   if (to_recover_ > 0) {
     log_info("Shard {} leaves the recovery of {} partitions to the next startup", here_.shard.id(), to_recover_);
   }
-  here_.unopened_logs = nullptr;
+  active_ = false;
   for (auto& [key, entry] : std::exchange(entries_, {})) {
     for (Resume& resume : entry.waiters) resume();
   }
@@ -151,7 +151,7 @@ void LogOpener::schedule() { here_.shard.loop().at_turn_end(dispatch_); }
 void LogOpener::dispatch() {
   if (stopped_) return;
   if (entries_.empty() && !loading()) {
-    here_.unopened_logs = nullptr;
+    active_ = false;
     batches_.clear();
     entries_ = {};
     disks_.clear();

@@ -6,6 +6,8 @@
 // request does not queue behind the recovery of other logs.
 //
 // It belongs to one shard's PartitionSet. When the last log is open it holds no memory and runs no timer.
+//
+// An unopened log reports failed(), so code that does not wait can only respond with a retriable storage error.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -16,7 +18,6 @@
 #include <memory>
 #include <vector>
 
-#include "broker/core/shard/unopened_logs.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/core/loop.h"
 
@@ -28,8 +29,10 @@ namespace pelton::broker {
 
 struct BrokerShard;
 
-class LogOpener final : public UnopenedLogs {
+class LogOpener {
  public:
+  using Resume = std::move_only_function<void()>;
+
   // `announce` is called after each load, before its waiters. A LogReloader takes over the logs that fail to load.
   LogOpener(BrokerShard& here, std::function<void(Partition&)> announce);
   LogOpener(const LogOpener&) = delete;
@@ -41,8 +44,13 @@ class LogOpener final : public UnopenedLogs {
   void add(Partition& partition);
   void start();
 
-  [[nodiscard]] bool must_wait(Uuid topic_id, int32_t index) const override;
-  void when_open(Uuid topic_id, int32_t index, Resume resume) override;
+  // Returns whether any log of this shard may be unopened.
+  [[nodiscard]] bool active() const { return active_; }
+  // Returns whether the partition's log is unopened, or earlier callers of when_open() have not been resumed yet.
+  [[nodiscard]] bool must_wait(Uuid topic_id, int32_t index) const { return active_ && has_entry(topic_id, index); }
+  // Opens the log ahead of the background work. must_wait() or Log::unopened() must be true. Callers are resumed later,
+  // in order of arrival, and must find the partition again: it is then open, offline, retired or deleted.
+  void when_open(Uuid topic_id, int32_t index, Resume resume);
 
   // Returns whether a worker is using the files of this partition.
   [[nodiscard]] bool uses(const Partition& partition) const;
@@ -75,6 +83,7 @@ class LogOpener final : public UnopenedLogs {
   };
   struct Batch;
 
+  [[nodiscard]] bool has_entry(Uuid topic_id, int32_t index) const;
   void schedule();
   void dispatch();
   Disk& disk_of(Partition& partition);
@@ -91,6 +100,7 @@ class LogOpener final : public UnopenedLogs {
   boost::unordered_flat_map<const Partition*, Entry> entries_;
   std::vector<Disk> disks_;
   std::vector<std::unique_ptr<Batch>> batches_;
+  bool active_ = false;
   bool stopped_ = false;
 
   size_t total_ = 0;

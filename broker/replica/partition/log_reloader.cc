@@ -148,7 +148,7 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     finish(/*again=*/true);
     return;
   }
-  if (!exists_ && (old.next_offset() > 0 || (here_.config.cluster.enabled && is_damaged(*partition_)))) {
+  if (!exists_ && (old.next_offset() > 0 || (here_.config.cluster.can_refill_logs() && is_damaged(*partition_)))) {
     note_failure(current_, *partition_, {.text = missing_directory(*partition_)}, 0);
     finish(/*again=*/true);
     return;
@@ -219,7 +219,7 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, storage
 void LogReloader::give_up(Partition& partition, SysError error) {
   log_error("{} stays offline because its files could not be synced: {}. Check the disk, then restart the broker",
             partition.id().directory_name(), to_string(error));
-  here_.log_dir_failures->report(here_, *partition.log().home(), error);
+  here_.disk_failures.report(here_, *partition.log().home(), error);
 }
 
 void LogReloader::finish(bool again) {

@@ -17,8 +17,8 @@
 #include <string>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/replica_key.h"
 #include "broker/replica/partition/partition.h"
-#include "broker/replica/partition/replica_key.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/load_error.h"
 #include "storage/dir/log_load.h"

@@ -79,7 +79,7 @@ void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
     std::pair<Origin, storage::LogDir*> place(Origin::kNotFound, here_.log_dirs.for_missing(info.directory));
     if (holder != directories.end()) {
       place = {Origin::kFound, *holder};
-    } else if (here_.config.cluster.enabled) {
+    } else if (here_.config.cluster.can_refill_logs()) {
       place = place_missing(topic, info);
     } else if (was_moving(topic.id, info.index)) {
       place.second = nullptr;  // The catalog may name the target already, although the log is in the missing source.
@@ -265,7 +265,7 @@ Result<void, std::string> PartitionSet::add(const TopicInfo& topic, const Partit
                                                /*always_synced=*/topic.internal);
   storage::LogConfig config = Partition::effective(topic.log_config, topic.internal);
   bool now = created_[home] < made_at_once() || topic.internal;
-  if (here_.config.cluster.enabled) {
+  if (here_.config.cluster.has_other_brokers()) {
     now = false;  // The changes of leadership in this catalog and the next must not wait for the disk.
     auto line = origin == Origin::kFound ? home->checkpoint_of(id) : std::nullopt;
     partition->join_cluster(*replica_shard_, line ? line->high_watermark : 0);
@@ -334,7 +334,7 @@ Result<void, std::string> PartitionSet::attach_log(Partition& partition, const s
     reloader_for(partition).add_missing(partition);
     return {};
   }
-  if (!here_.config.cluster.enabled && held_before(*home, id, partition.topic_id(), origin) > 0) {
+  if (!here_.config.cluster.can_refill_logs() && held_before(*home, id, partition.topic_id(), origin) > 0) {
     partition.attach(offline(partition, config, home), config);
     auto files = storage::fingerprint_partition(here_.shard.io().files(), partition.log().directory());
     reloader_for(partition).add_unloaded(partition, {.text = LogReloader::missing_directory(partition)}, files, 0);
@@ -355,7 +355,7 @@ Result<void, std::string> PartitionSet::on_creation_failed(Partition& partition,
     return std::unexpected("cannot create the log of " + name + ": " + home.path() + "/" + name +
                            " already exists with other contents; move it away");
   bool passes = storage::is_transient(error) || error.code == EACCES || error.code == EPERM;
-  if (passes || !here_.log_dir_failures->report(here_, home, error))
+  if (passes || !here_.disk_failures.report(here_, home, error))
     return std::unexpected("cannot create the log of " + name + ": " + to_string(error));
   partition.attach(offline(partition, config, &home), config);
   return {};
@@ -382,7 +382,7 @@ std::unique_ptr<storage::Log> PartitionSet::offline(Partition& partition, const 
 void PartitionSet::on_log_failed(Partition& partition, SysError error) {
   storage::Log& log = partition.log();
   if (log.failed()) announce(partition);
-  if (log.home() == nullptr || here_.log_dir_failures->report(here_, *log.home(), error)) return;
+  if (log.home() == nullptr || here_.disk_failures.report(here_, *log.home(), error)) return;
   // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
   if (!log.failed()) return unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
   // A removed file is not a failed write or sync, so the remaining files can be trusted.
@@ -393,7 +393,7 @@ void PartitionSet::on_log_failed(Partition& partition, SysError error) {
 }
 
 void PartitionSet::on_disk_full(Partition& partition, bool blocks_retention) {
-  if (here_.full_disks != nullptr) here_.full_disks->report_full(here_, *partition.log().home(), blocks_retention);
+  here_.disk_failures.report_full(here_, *partition.log().home(), blocks_retention);
 }
 
 void PartitionSet::announce(Partition& partition) {
@@ -475,7 +475,7 @@ void PartitionSet::dispose(Partition& partition, storage::LogRemoval::Files file
   std::unique_ptr<storage::Log> log = partition.release_log();
   storage::LogDir* home = log->home();
   choice_.count(home, -1);
-  if (!here_.config.cluster.enabled) {
+  if (!here_.config.cluster.catalog_may_lag()) {
     // The catalog's writer removes the checkpoint entries before it lets the name return (removed_topics.h).
     if (home != nullptr) home->delete_log(here_.storage, std::move(log), partition.id());
   } else if (home != nullptr) {

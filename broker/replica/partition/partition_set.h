@@ -23,11 +23,11 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/replica_key.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/partition/directory_choice.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/read_watch.h"
-#include "broker/replica/partition/replica_key.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/future_logs.h"
@@ -47,7 +47,7 @@ class PartitionSet final : private PartitionOwner {
   PartitionSet& operator=(const PartitionSet&) = delete;
   ~PartitionSet();
 
-  // nullptr when this shard does not own it (or it is gone). Its log may be unopened (unopened_logs.h).
+  // nullptr when this shard does not own it (or it is gone). Its log may be unopened (log_opener.h).
   Partition* find(Uuid topic_id, int32_t index);
 
   // Adds the partitions of the first snapshot. Most logs that exist on disk are opened later (log_opener.h). Missing
@@ -81,6 +81,7 @@ class PartitionSet final : private PartitionOwner {
   // Returns false if the call has to be repeated later.
   bool discard(Partition& partition, storage::LogRemoval::Files files);
   void report_impairment(Partition& partition, Impairment cause) override;
+  LogOpener& opener() { return *opener_; }
   ReadWatch& read_watch() { return read_watch_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition);

@@ -43,8 +43,8 @@ bool PartitionSet::name_in_use(const TopicInfo& topic, int32_t index) {
   if (!departed_.empty() && departed_.contains(storage::TopicPartition{topic.name, index}.directory_name())) {
     return true;
   }
-  if (removal_.size() > 0 && removal_.holds({topic.name, index})) return here_.config.cluster.enabled;
-  const TopicInfo* earlier = applied_ && here_.config.cluster.enabled ? applied_->find(topic.name) : nullptr;
+  if (removal_.size() > 0 && removal_.holds({topic.name, index})) return here_.config.cluster.catalog_may_lag();
+  const TopicInfo* earlier = applied_ && here_.config.cluster.catalog_may_lag() ? applied_->find(topic.name) : nullptr;
   return earlier != nullptr && earlier->id != topic.id && find(earlier->id, index) != nullptr;
 }
 
@@ -69,12 +69,12 @@ void PartitionSet::announce_condition(Partition& partition) {
 }
 
 void PartitionSet::on_removed(storage::LogDir& home, const storage::TopicPartition& id, Status outcome) {
-  if (!outcome && !here_.log_dir_failures->report(here_, home, outcome.error())) {
+  if (!outcome && !here_.disk_failures.report(here_, home, outcome.error())) {
     here_.notices.failed.tell("Cannot remove {} from {}: {}. Check the disk, then restart the broker",
                               id.directory_name(), home.path(), to_string(outcome.error()));
     unremoved_.insert(id.directory_name());
   }
-  if (here_.config.cluster.enabled) free_name(id);
+  if (here_.config.cluster.catalog_may_lag()) free_name(id);
 }
 
 void PartitionSet::free_name(const storage::TopicPartition& id) {

@@ -56,7 +56,7 @@ bool authorize_broker(const Request& request) {
   if (here.authorizer != nullptr) {
     return authorize(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
   }
-  if (here.config.cluster.enabled) return true;
+  if (here.config.cluster.has_other_brokers()) return true;
   const ConnectionInfo& from = request.connection();
   bool authenticated = (from.tls != nullptr || from.sasl) && from.principal != ConnectionInfo{}.principal;
   return authenticated && std::ranges::binary_search(parse_super_users(here.config.super_users), from.principal);

@@ -29,18 +29,18 @@ ConnectionQuota::ConnectionQuota(ConnectionQuota&&) noexcept = default;
 ConnectionQuota& ConnectionQuota::operator=(ConnectionQuota&&) noexcept = default;
 ConnectionQuota::~ConnectionQuota() = default;
 
-void ConnectionQuota::attach(BrokerShard& here, Request& request) {
-  bool applies = here.catalog->client_quotas()->limits_clients() && meter_for(here, request).has_quota();
+void ConnectionQuota::attach(BrokerShard& here, QuotaShard& quotas, Request& request) {
+  const bool limits_clients = here.catalog->client_quotas()->limits_clients();
+  if (limits_clients && meter_ == nullptr) {
+    meter_ = std::make_unique<ClientMeter>(quotas.buckets(), quotas.windows(), user_of(request.connection()));
+  }
+  bool applies = limits_clients && meter_for(here, request).has_quota();
   request.quota = applies ? this : nullptr;
   if (applies) request.time_meter = meter_->time_meter();
 }
 
 // Requests in flight may have different client ids, so each call selects the quotas of its own request.
 ClientMeter& ConnectionQuota::meter_for(BrokerShard& here, const Request& request) {
-  if (meter_ == nullptr) {
-    meter_ =
-        std::make_unique<ClientMeter>(here.quotas->buckets(), here.quotas->windows(), user_of(request.connection()));
-  }
   refresh(here);
   meter_->select(*here.catalog->client_quotas(), request.client_id());
   return *meter_;
@@ -50,8 +50,8 @@ void ConnectionQuota::refresh(BrokerShard& here) {
   if (meter_ != nullptr && meter_->refresh(*here.catalog->client_quotas())) muted_until_ns_ = 0;
 }
 
-void ConnectionQuota::before_handler(BrokerShard& here, Request& request) {
-  attach(here, request);
+void ConnectionQuota::before_handler(BrokerShard& here, QuotaShard& quotas, Request& request) {
+  attach(here, quotas, request);
   if (request.quota == nullptr) return;
   timed_ = &request;
   if (carries_broker_markers(request)) return exempt();
@@ -68,12 +68,12 @@ void ConnectionQuota::exempt() {
   if (timed_ != nullptr) std::exchange(timed_, nullptr)->time_meter.reset();
 }
 
-void ConnectionQuota::on_response(BrokerShard& here, const Request& request) {
+void ConnectionQuota::on_response(BrokerShard& here, QuotaShard& quotas, const Request& request) {
   auto delay_ms = static_cast<uint64_t>(request.throttle_ms());
   if (delay_ms == 0) return;
   ++here.counters.throttled_requests;
   here.counters.throttle_ms += delay_ms;
-  ThrottleCount& count = here.quotas->throttled()[request.api_key()];
+  ThrottleCount& count = quotas.throttled()[request.api_key()];
   ++count.requests;
   count.ms += delay_ms;
   muted_until_ns_ = std::max(muted_until_ns_, loop_time(here) + delay_ms * kNsPerMs);

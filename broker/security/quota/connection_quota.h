@@ -15,6 +15,7 @@ class Request;
 namespace pelton::broker::quota {
 
 class ClientMeter;
+class QuotaShard;
 
 class ConnectionQuota {
  public:
@@ -27,13 +28,13 @@ class ConnectionQuota {
   ~ConnectionQuota();
 
   // The connection calls these for each request after authentication. before_handler() sets Request::quota.
-  void before_handler(BrokerShard& here, Request& request);
+  void before_handler(BrokerShard& here, QuotaShard& quotas, Request& request);
   void after_handler(BrokerShard& here, uint64_t took_ns);
   // The response is ready, or the request has ended without one.
-  void on_response(BrokerShard& here, const Request& request);
+  void on_response(BrokerShard& here, QuotaShard& quotas, const Request& request);
 
   // Sets Request::quota and Request::time_meter of a parked fetch that becomes a request again.
-  void attach(BrokerShard& here, Request& request);
+  void attach(BrokerShard& here, QuotaShard& quotas, Request& request);
   // Ends the muting if the quotas of this connection have changed.
   void refresh(BrokerShard& here);
 

@@ -13,12 +13,14 @@ class Request;
 
 namespace pelton::broker::quota {
 
+class QuotaShard;
+
 // Returns whether the client's quota is exhausted and the request's version knows THROTTLING_QUOTA_EXCEEDED.
 // It is also true for a Metadata request, which must then skip the automatic creation of topics.
-bool rejects_mutations(BrokerShard& here, const Request& request);
+bool rejects_mutations(BrokerShard& here, const QuotaShard& usage, const Request& request);
 
 // Charges the partitions of one topic and sets the request's throttle time. If it returns false, nothing was charged
 // and the topic must fail with THROTTLING_QUOTA_EXCEEDED.
-bool admit_mutations(BrokerShard& here, Request& request, int64_t partitions);
+bool admit_mutations(BrokerShard& here, const QuotaShard& usage, Request& request, int64_t partitions);
 
 }  // namespace pelton::broker::quota

@@ -14,9 +14,8 @@ uint64_t window_ns(int64_t count, int64_t seconds) {
 
 }  // namespace
 
-QuotaShard::QuotaShard(BrokerShard& here)
-    : buckets_(here.shard.id() == 0 ? std::make_shared<BucketTable>(here.shard.io().random())
-                                    : here.peer(0).quotas->buckets_) {
+QuotaShard::QuotaShard(BrokerShard& here, const Sharded<QuotaShard>& all)
+    : buckets_(here.shard.id() == 0 ? std::make_shared<BucketTable>(here.shard.io().random()) : all[0].buckets_) {
   const BrokerConfig& config = here.config;
   windows_ = {.one_ns = window_ns(1, config.connection_limits.window_seconds),
               .all_ns = window_ns(config.connection_limits.window_num, config.connection_limits.window_seconds),

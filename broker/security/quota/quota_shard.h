@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "broker/core/common/connection_info.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/security/quota/bucket_table.h"
 #include "broker/security/quota/limit.h"
 #include "broker/security/quota/throttle_counts.h"
@@ -19,7 +20,7 @@ namespace pelton::broker::quota {
 
 class QuotaShard {
  public:
-  explicit QuotaShard(BrokerShard& here);
+  QuotaShard(BrokerShard& here, const Sharded<QuotaShard>& all);
 
   [[nodiscard]] BucketTable& buckets() const { return *buckets_; }
   [[nodiscard]] const Windows& windows() const { return windows_; }

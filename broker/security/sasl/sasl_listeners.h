@@ -23,7 +23,4 @@ struct ListenerSasl {
   std::vector<std::string> skipped;  // The configuration lists these mechanisms, but they are not supported.
 };
 
-// Returns the present settings of a listener, or null if it has none.
-std::shared_ptr<const ListenerSasl> find_listener_sasl(BrokerShard& here, std::string_view listener);
-
 }  // namespace pelton::broker::sasl

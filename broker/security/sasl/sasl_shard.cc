@@ -97,8 +97,4 @@ std::shared_ptr<const ListenerSasl> SaslShard::find(std::string_view listener) {
   return kept;
 }
 
-std::shared_ptr<const ListenerSasl> find_listener_sasl(BrokerShard& here, std::string_view listener) {
-  return here.sasl->find(listener);
-}
-
 }  // namespace pelton::broker::sasl

@@ -1,7 +1,7 @@
 // TlsContexts: what new connections of a shard's TLS listeners begin with: the newest context, and how the subject of a
 // client's certificate becomes its principal.
 //
-// Owner: BrokerShard; its shard alone. Filled before the listeners open; entries are replaced while connections keep
+// Owner: ConnectionSet; its shard alone. Filled before the listeners open; entries are replaced while connections keep
 // what they began with.
 #pragma once
 

@@ -65,7 +65,7 @@ ErrorCode expected_marker_error(ErrorCode error) {
 transaction::RemoteSender* ClusterTransactionChannel::sender_for(const TransactionPartition& route, Kind kind) {
   const PartitionInfo* info = broker().catalog->find_partition(route.topic, route.index);
   if (closed() || info == nullptr || info->leader < 0 || info->leader == broker().config.node_id) return nullptr;
-  return &senders_.try_emplace({info->leader, kind}, broker(), info->leader, kind).first->second;
+  return &senders_.try_emplace({info->leader, kind}, broker(), peers_, info->leader, kind).first->second;
 }
 
 void ClusterTransactionChannel::add_partition(coordinator::AddPartition call, coordinator::ErrorCallback done) {

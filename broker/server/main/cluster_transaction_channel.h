@@ -17,7 +17,7 @@ namespace pelton::broker {
 
 class ClusterTransactionChannel final : public LocalTransactionChannel, public MetadataListener {
  public:
-  using LocalTransactionChannel::LocalTransactionChannel;
+  ClusterTransactionChannel(BrokerShard& here, PeerShard& peers) : LocalTransactionChannel(here), peers_(peers) {}
 
   void add_partition(coordinator::AddPartition call, coordinator::ErrorCallback done) override;
   void write_markers(const coordinator::Marker& marker, std::vector<coordinator::TransactionPartition> partitions,
@@ -34,6 +34,7 @@ class ClusterTransactionChannel final : public LocalTransactionChannel, public M
   // Returns null unless another broker leads the partition.
   transaction::RemoteSender* sender_for(const coordinator::TransactionPartition& route, Kind kind);
 
+  PeerShard& peers_;
   std::map<std::pair<int32_t, Kind>, transaction::RemoteSender> senders_;
 };
 

@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/metadata/well_known.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/core/shard/producer_id_source.h"
 #include "broker/data/produce/produce_shard.h"
+#include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 
 namespace pelton::broker {
@@ -24,7 +26,8 @@ struct LocalTransactionChannel::Call : ListHook<LocalTransactionChannel> {
   virtual void complete() = 0;
 
   void deliver(Shard& shard) {
-    if (!served) return serve(static_cast<LocalTransactionChannel&>(*shard.context<BrokerShard>().transaction_channel));
+    if (!served)
+      return serve(static_cast<LocalTransactionChannel&>(shard.context<BrokerShard>().services->transaction_channel));
     std::unique_ptr<Call> self(this);
     complete();
   }
@@ -37,7 +40,7 @@ struct LocalTransactionChannel::Call : ListHook<LocalTransactionChannel> {
 struct LocalTransactionChannel::AddCall final : Call {
   void serve(LocalTransactionChannel& channel) override {
     if (error != ErrorCode::kNone) return channel.reply(*this);
-    channel.here_.transactions->add_partition(std::move(add), [this, &channel](ErrorCode result) {
+    channel.here_.services->transactions.add_partition(std::move(add), [this, &channel](ErrorCode result) {
       if (channel.closed_) return;
       error = result;
       channel.reply(*this);
@@ -92,7 +95,7 @@ struct LocalTransactionChannel::MarkersCall final : Call {
 struct LocalTransactionChannel::StatusCall final : Call {
   void serve(LocalTransactionChannel& channel) override {
     Shard& shard = channel.here_.shard;
-    error = channel.here_.transactions->find_transactions(producer_ids, found);
+    error = channel.here_.services->transactions.find_transactions(producer_ids, found);
     if (error != ErrorCode::kNone || shard.id() + 1 == shard.count()) return channel.reply(*this);
     shard.send(static_cast<ShardId>(shard.id() + 1), message);
   }
@@ -114,7 +117,7 @@ struct LocalTransactionChannel::ProducerIdCall final : Call {
       call.producer_id = id;
       call.server->reply(call);
     };
-    channel.here_.producer_ids->next_producer_id(waiter);
+    channel.here_.services->controller.next_producer_id(waiter);
   }
   void complete() override { done(error, producer_id); }
 
@@ -211,25 +214,25 @@ void write_marker_now(BrokerShard& here, Uuid topic_id, int32_t index, const coo
     if (!producer || producer->transaction_first_offset < 0) return done(ErrorCode::kNone);
   }
   if (partition->id().topic != kOffsetsTopic) {
-    return here.produce->markers().write(*partition, marker, std::move(done), expected);
+    return here.services->produce.markers().write(*partition, marker, std::move(done), expected);
   }
   if (expected && partition->log().find_producer(marker.producer_id) != expected) {
     return done(ErrorCode::kConcurrentTransactions);
   }
-  here.groups->complete_transaction(index, marker, std::move(done));
+  here.services->groups.complete_transaction(index, marker, std::move(done));
 }
 
 }  // namespace
 
 void write_local_marker(BrokerShard& here, Uuid topic_id, int32_t index, const coordinator::Marker& marker,
                         coordinator::ErrorCallback done, const std::optional<storage::ActiveProducer>& expected) {
-  if (here.unopened_logs == nullptr || !here.unopened_logs->must_wait(topic_id, index)) {
+  if (!here.partitions->opener().must_wait(topic_id, index)) {
     return write_marker_now(here, topic_id, index, marker, std::move(done), expected);
   }
   auto resume = [&here, topic_id, index, marker, expected, done = std::move(done)]() mutable {
     write_marker_now(here, topic_id, index, marker, std::move(done), expected);
   };
-  here.unopened_logs->when_open(topic_id, index, std::move(resume));
+  here.partitions->opener().when_open(topic_id, index, std::move(resume));
 }
 
 }  // namespace pelton::broker

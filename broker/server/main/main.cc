@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include "broker/api/services/services.h"
 #include "broker/core/common/descriptors.h"
 #include "broker/core/common/shutdown_progress.h"
 #include "broker/core/config/direct_listeners.h"
@@ -166,8 +167,8 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   (*server)->use_tls(std::move(*tls));
   for (Shard* shard : (*server)->shards()) {
     BrokerShard& here = (*server)->shard(shard->id());
-    here.sasl->use(*sasl_setup);
-    if (here.peer_shard != nullptr) here.peer_shard->security().start(*peer_settings);
+    here.services->sasl.use(*sasl_setup);
+    if (config.cluster.enabled) (*server)->peers(shard->id()).security().start(*peer_settings);
   }
   // Accepts are pending from here on, which the shards alone could take back: no destructors.
   auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };

@@ -1,9 +1,14 @@
 #include "broker/server/main/member_startup.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/control/cluster/generations.h"
+#include "broker/control/remote/remote_controller.h"
 #include "broker/network/net/connection_set.h"
+#include "broker/replica/directories/directory_shard.h"
+#include "broker/replica/maintenance/disk_space.h"
 #include "broker/server/main/server.h"
 #include "broker/server/startup/log_startup.h"
 #include "reactor/base/log.h"
@@ -18,6 +23,13 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
   auto empty = CatalogReplay(first_.shard.count(), server.config()).snapshot();
   for (auto& here : server.broker_shards_) here->catalog = empty;
   Membership::Hooks hooks;
+  hooks.directories_ready = [this] {
+    return std::ranges::all_of(server_.broker_shards_,
+                               [](const auto& here) { return here->services->directories.ready(); });
+  };
+  hooks.published = [this] {
+    if (server_.disk_space_) server_.disk_space_->note_metadata_change();
+  };
   hooks.prepare = [this](const BrokerRegistration* previous) {
     Result<Uuid, std::string> incarnation;
     pause_.during([&] { incarnation = begin_generation(first_.shard.io(), first_.log_dirs, previous); });
@@ -34,7 +46,9 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
     server_.failure_ = std::move(reason);
     if (give_up != nullptr) give_up();
   };
-  membership_ = Membership::create(first_, directories_.previous_epoch(first_.log_dirs), std::move(hooks));
+  auto& controller = static_cast<RemoteController&>(first_.services->controller);
+  membership_ = Membership::create(first_, server.links_.peers, controller.producer_ids(),
+                                   directories_.previous_epoch(first_.log_dirs), std::move(hooks));
 }
 
 // The listeners are bound here, because clients may connect as soon as another broker sees this one unfenced.
@@ -51,7 +65,7 @@ Result<void, std::string> MemberStartup::load(const std::shared_ptr<const Catalo
 }
 
 void MemberStartup::serve() {
-  pause_.on_each_shard([](BrokerShard& here) { here.connections->start(); });
+  pause_.on_each_shard([](BrokerShard& here) { here.services->connections.start(); });
   server_.ready_ = true;
 }
 

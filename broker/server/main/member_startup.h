@@ -22,6 +22,7 @@ class MemberStartup {
   // Gives every shard an empty catalog. It runs before the event loops.
   MemberStartup(Server& server, MemberDirectories directories, bool has_threads, void (*give_up)());
 
+  Membership& membership() { return *membership_; }
   [[nodiscard]] Logs logs() const { return logs_; }
   // Ends a shutdown while the logs are untouched, so that the next startup needs no recovery because of this one.
   Status renew_markers();

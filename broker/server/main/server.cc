@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "broker/control/controller/log_dir_failures.h"
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/writer.h"
+#include "broker/control/local/local_controller.h"
 #include "broker/core/common/descriptors.h"
 #include "broker/core/common/helper_context.h"
 #include "broker/core/config/resources.h"
@@ -17,6 +18,8 @@
 #include "broker/replica/maintenance/background.h"
 #include "broker/replica/maintenance/compactor.h"
 #include "broker/replica/maintenance/disk_space.h"
+#include "broker/replica/maintenance/log_dir_failures.h"
+#include "broker/replica/partition/checkpoints.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server_shard.h"
 #include "broker/server/startup/lockout_warnings.h"
@@ -58,8 +61,11 @@ Result<void, std::string> Server::start_up(const Options& options) {
   if (!opened) return std::unexpected(opened.error());
   log_dirs_ = std::move(opened->directories);
   config_.cluster_id = log_dirs_->cluster_id();
+  log_dir_failures_ =
+      std::make_unique<LogDirFailures>(*shards_[kCatalogShard], links_.controllers, *log_dirs_, options.give_up);
   for (auto& shard : shards_)
-    broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, broker_shards_));
+    broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
+                                                           broker_shards_, links_, options.transaction_channel));
   for (auto& here : broker_shards_) here->storage.syncs->use_journals(opened->journals.options);
   create_shared_services(options);
   if (config_.cluster.enabled) {
@@ -68,18 +74,14 @@ Result<void, std::string> Server::start_up(const Options& options) {
     return loaded;
   }
   create_network_services();
-  if (!member_) start_maintenance();
+  if (!config_.cluster.enabled) start_maintenance();
   return {};
 }
 
 void Server::create_shared_services(const Options& options) {
   helpers_ = std::make_unique<HelperThreads>(
       shards_.size(), worker_options(config_, shards_.size(), options.has_threads), &BrokerHelperContext::make);
-  log_dir_failures_ = std::make_unique<LogDirFailures>(broker_shards_, *log_dirs_, options.give_up);
-  for (auto& here : broker_shards_) {
-    here->helpers = helpers_.get();
-    here->log_dir_failures = log_dir_failures_.get();
-  }
+  for (auto& here : broker_shards_) here->helpers = helpers_.get();
   disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
   if (options.has_threads) {
     // With several directories the wait for a reserve is limited, so its jobs must not queue behind compaction.
@@ -87,20 +89,20 @@ void Server::create_shared_services(const Options& options) {
     disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
                                               reserve_threads_ ? *reserve_threads_ : *disk_threads_,
                                               [this](ShardId id) { background_[id]->run_overdue_retention(); });
-    broker_shards_[kCatalogShard]->disk_space = disk_space_.get();
+    log_dir_failures_->use_reserve(*disk_space_);
   }
-  for (auto& here : broker_shards_) here->full_disks = disk_space_.get();
-
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
-  broker_shards_[kCatalogShard]->log_starts = log_starts_.get();
 }
 
 Result<void, std::string> Server::load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options) {
-  auto writer = CatalogWriter::open(*broker_shards_[kCatalogShard], std::move(replayed));
-  if (!writer) return std::unexpected(writer.error());
-  catalog_writer_ = std::move(*writer);
-  broker_shards_[kCatalogShard]->catalog_writer = catalog_writer_.get();
-  broker_shards_[kCatalogShard]->producer_ids = catalog_writer_.get();
+  BrokerShard& first = shard(kCatalogShard);
+  auto writer = std::make_unique<CatalogWriter>(first, *log_starts_, disk_space_.get());
+  if (auto opened = writer->open(std::move(replayed)); !opened) return opened;
+  catalog_writer_ = std::move(writer);
+  planner_ = std::make_unique<ChangePlanner>(first, *catalog_writer_, first.services->quotas);
+  producer_ids_ = std::make_unique<ProducerIdAllocator>(*catalog_writer_, config_.node_id);
+  for (auto& here : broker_shards_)
+    static_cast<LocalController&>(here->services->controller).attach(*planner_, *producer_ids_);
   RunOnShards run = run_before_loops(broker_shards_, options.has_threads);
   if (auto loaded = load_partitions(broker_shards_, catalog_writer_->snapshot(), run); !loaded) return loaded;
   for (auto& here : broker_shards_) here->notify_catalog_applied();
@@ -110,21 +112,32 @@ Result<void, std::string> Server::load_single_node(std::unique_ptr<CatalogReplay
 
 void Server::create_network_services() {
   DescriptorShares descriptors = share_descriptors(broker_shards_.size());
+  ServerShard& first = shard(kCatalogShard);
   connection_limits_ = std::make_unique<ConnectionLimits>(
-      *broker_shards_[kCatalogShard], broker_shards_.size(), descriptors.connections,
+      first, first.services->quotas, links_.connections, descriptors.connections,
       std::min(descriptors.waiting, static_cast<size_t>(config_.socket_listen_backlog)));
-  broker_shards_[kCatalogShard]->connection_limits = connection_limits_.get();
-  tls_watch_ = std::make_unique<TlsWatch>(*broker_shards_[kCatalogShard]);
-  broker_shards_[kCatalogShard]->tls_watch = tls_watch_.get();
-  listening_ = std::make_unique<Listening>(*broker_shards_[kCatalogShard]);
-  broker_shards_[kCatalogShard]->listening = listening_.get();
-  broker_shards_[kCatalogShard]->metadata_listeners.push_back(connection_limits_.get());
-  broker_shards_[kCatalogShard]->metadata_listeners.push_back(listening_.get());
+  for (auto& here : broker_shards_) here->services->connections.use_limits(*connection_limits_);
+  tls_watch_ = std::make_unique<TlsWatch>(first, links_.connections, first.services->sasl);
+  listening_ = std::make_unique<Listening>(first, links_.connections, first.services->sasl, *tls_watch_);
+  first.metadata_listeners.push_back(connection_limits_.get());
+  first.metadata_listeners.push_back(listening_.get());
+  static const MembershipStatus kNotAMember;
+  const MembershipStatus& membership = config_.cluster.enabled ? member_->membership().status() : kNotAMember;
+  first.provide(catalog_shard_.emplace(*log_starts_, disk_space_.get(), *connection_limits_, *tls_watch_, *listening_,
+                                       membership));
+}
+
+std::shared_ptr<const CatalogSnapshot> Server::checkpoint_metadata() {
+  if (config_.cluster.enabled) return shard(kCatalogShard).catalog;
+  for (storage::LogDir* directory : log_dirs_->online())
+    directory->update_checkpoints({checkpoint_of(catalog_writer_->metadata_log())});
+  return catalog_writer_->snapshot();
 }
 
 void Server::start_maintenance() {
+  auto checkpoint = [this] { return checkpoint_metadata(); };
   for (auto& here : broker_shards_)
-    background_.push_back(std::make_unique<Background>(*here, backgrounds_, *disk_threads_));
+    background_.push_back(std::make_unique<Background>(*here, *log_starts_, checkpoint, backgrounds_, *disk_threads_));
   for (auto& each : background_) backgrounds_.push_back(each.get());
   for (auto& each : background_) each->start();
   CompactionTurns& of_process = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
@@ -141,12 +154,12 @@ void Server::start_maintenance() {
 void Server::use_tls(std::vector<ListenerTlsAtStart> loaded) { tls_at_start_ = std::move(loaded); }
 
 Result<void, std::string> Server::listen() {
-  if (member_) {
-    broker_shards_[kCatalogShard]->membership->join();
+  if (config_.cluster.enabled) {
+    member_->membership().join();
     return {};
   }
   if (auto bound = bind_listeners(); !bound) return bound;
-  for (auto& here : broker_shards_) here->connections->start();
+  for (auto& here : broker_shards_) here->services->connections.start();
   ready_ = true;
   return {};
 }
@@ -158,9 +171,10 @@ Result<void, std::string> Server::bind_listeners() {
     return found != config_.listeners.end() && !listening_->is_wanted(*found);
   });
   tls_watch_->start(std::move(tls_at_start_));
-  for (auto& each : broker_shards_) tls_watch_->fill(each->tls_contexts);
+  for (auto& each : broker_shards_) tls_watch_->fill(each->services->connections.tls_contexts());
   warn_of_lockouts(*broker_shards_[kCatalogShard]);
-  if (auto opened = listening_->start(config_, broker_shards_); !opened) return opened;
+  for (auto& each : broker_shards_) each->services->sasl.start();
+  if (auto opened = listening_->start(config_); !opened) return opened;
   // Not before: it may take long, and nobody has to wait for it.
   std::vector<std::string> leftovers;
   for (storage::LogDir* directory : log_dirs_->online())

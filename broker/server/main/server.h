@@ -9,11 +9,13 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/core/config/broker_config.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/server/main/server_shard.h"
 #include "broker/server/main/server_stop.h"
 #include "reactor/core/mailbox.h"
 #include "reactor/core/shard.h"
@@ -25,13 +27,13 @@ class Background;    // background.h
 class Compactor;     // compactor.h
 struct CompactionTurns;
 class DiskThreads;   // shard/disk_threads.h
-class DiskSpace;     // controller/disk_space.h
 class HttpListener;  // status/http_listener.h
-class Listening;     // listener/listening.h
-class TlsWatch;      // listener/tls_watch.h
 struct ListenerTlsAtStart;
 class LogDirFailures;  // log_dir_failures.h
 class CatalogReplay;   // metadata/replay.h
+class CatalogWriter;
+class ChangePlanner;
+class ProducerIdAllocator;
 class MemberStartup;   // member_startup.h
 
 class Server {
@@ -42,6 +44,8 @@ class Server {
     // Starts the process's stop when the metadata log or the membership fails or no log directory is left;
     // from any thread.
     void (*give_up)() = nullptr;
+    // A test with one shard can replace the transaction coordinators of a single node with it.
+    coordinator::TransactionChannel* transaction_channel = nullptr;
   };
 
   // One Io for each shard. The error is one sentence for the user.
@@ -62,7 +66,10 @@ class Server {
   // Opens the metrics listener, where one is configured.
   Result<void, std::string> listen_metrics(const std::string& version);
   std::vector<Shard*> shards();
-  BrokerShard& shard(ShardId id) { return *broker_shards_[id]; }
+  ServerShard& shard(ShardId id) { return static_cast<ServerShard&>(*broker_shards_[id]); }
+  PeerShard& peers(ShardId id) { return links_.peers[id]; }
+  // Only a single node has a planner.
+  ChangePlanner& planner() { return *planner_; }
   const BrokerConfig& config() const { return config_; }
   const storage::LogDirs& log_dirs() const { return *log_dirs_; }
 
@@ -78,12 +85,15 @@ class Server {
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();
   void start_maintenance();
+  std::shared_ptr<const CatalogSnapshot> checkpoint_metadata();
   Result<void, std::string> bind_listeners();
 
   BrokerConfig config_;
   std::unique_ptr<storage::LogDirs> log_dirs_;
   Mailboxes mailboxes_;
   std::vector<std::unique_ptr<Shard>> shards_;
+  ShardLinks links_;
+  std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise
@@ -95,11 +105,13 @@ class Server {
   std::unique_ptr<HelperThreads> helpers_;
   std::unique_ptr<DiskThreads> disk_threads_;
   std::unique_ptr<DiskThreads> reserve_threads_;  // It is null with a single directory.
-  std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::unique_ptr<storage::LogStarts> log_starts_;
-  std::unique_ptr<CatalogWriter> catalog_writer_;  // It is null in a cluster.
-  std::unique_ptr<MemberStartup> member_;          // It is null on a single node.
+  std::unique_ptr<CatalogWriter> catalog_writer_;  // Only a single node creates it and the next two.
+  std::unique_ptr<ChangePlanner> planner_;
+  std::unique_ptr<ProducerIdAllocator> producer_ids_;
+  std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
+  std::optional<CatalogShardServices> catalog_shard_;
   std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
   std::vector<ListenerTlsAtStart> tls_at_start_;
   std::atomic<bool> ready_{false};

@@ -4,10 +4,14 @@
 
 #include "broker/api/dispatch/dispatch.h"
 #include "broker/api/services/services.h"
-#include "broker/control/forward/forwarder.h"
+#include "broker/control/local/local_controller.h"
+#include "broker/control/remote/remote_controller.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/resources.h"
+#include "broker/core/metadata/well_known.h"
+#include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/network/net/connection_set.h"
@@ -35,73 +39,92 @@ std::unique_ptr<FetchSessions> make_fetch_sessions(const BrokerConfig& config, s
   return std::make_unique<FetchSessions>(share, with_migrated);
 }
 
+int32_t find_transaction_coordinator(const CatalogSnapshot& catalog, std::string_view transactional_id) {
+  auto place = coordinator::place_of(catalog, kTransactionsTopic, transactional_id);
+  return place ? place->partition : -1;
+}
+
 }  // namespace
 
-template <class Service>
-std::unique_ptr<Service> ServerShard::start_in_cluster(Service*& pointer) {
-  return config.cluster.enabled ? start(pointer) : nullptr;
-}
-
-template <class Service>
-std::unique_ptr<Service> ServerShard::start(Service*& pointer) {
-  auto service = std::make_unique<Service>(*this);
-  pointer = service.get();
-  metadata_listeners.push_back(pointer);
-  cluster_services.push_back(pointer);
-  return service;
-}
-
 ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
-                         const std::vector<std::unique_ptr<BrokerShard>>& peers)
-    : BrokerShard(its_shard, its_config, its_log_dirs, peers) {
+                         DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers,
+                         ShardLinks& links, coordinator::TransactionChannel* test_channel)
+    : BrokerShard(its_shard, its_config, its_log_dirs, its_disk_failures, peers) {
   shard.loop().set_busy_poll(uint64_t{1000} * static_cast<uint64_t>(config.busy_poll_us));
+  create_security(links);
+  create_replication(links);
+  if (config.cluster.enabled) {
+    auto channel = std::make_unique<ClusterTransactionChannel>(*this, *peer_shard_);
+    create_request_path(links, *channel);
+    // It calls back into the coordinators, so it follows them.
+    metadata_listeners.push_back(channel.get());
+    channel_ = std::move(channel);
+  } else {
+    channel_ = std::make_unique<LocalTransactionChannel>(*this);
+    create_request_path(links, test_channel != nullptr ? *test_channel : *channel_);
+    // Recovery needs the state of every coordinator, and a member of a cluster hosts only some of them.
+    recovery_ = std::make_unique<TransactionRecovery>(*this);
+    metadata_listeners.push_back(recovery_.get());
+  }
+}
+
+void ServerShard::create_security(ShardLinks& links) {
   audit_ = std::make_unique<AuditLog>(shard.loop());
   audit = audit_.get();
   if (config.authorizer) authorizer_ = std::make_unique<Authorizer>(config);
   authorizer = authorizer_.get();
   sasl_ = std::make_unique<sasl::SaslShard>(*this);
-  sasl = sasl_.get();
-  metadata_listeners.push_back(sasl);
-  peer_shard_ = start_in_cluster(peer_shard);
-  ClusterTransactionChannel* cluster_channel = nullptr;
-  if (config.cluster.enabled) {
-    auto channel = std::make_unique<ClusterTransactionChannel>(*this);
-    cluster_channel = channel.get();
-    channel_ = std::move(channel);
-  } else {
-    channel_ = std::make_unique<LocalTransactionChannel>(*this);
-  }
-  transaction_channel = channel_.get();
-  quotas_ = std::make_unique<quota::QuotaShard>(*this);
-  quotas = quotas_.get();
+  metadata_listeners.push_back(sasl_.get());
+  quotas_ = std::make_unique<quota::QuotaShard>(*this, links.quotas);
+  links.quotas.add(*quotas_);
+}
+
+void ServerShard::create_replication(ShardLinks& links) {
+  using Kind = ReplicationThrottle::Kind;
+  peer_shard_ = std::make_unique<PeerShard>(*this, links.peers, *sasl_);
+  links.peers.add(*peer_shard_);
   partitions_ = std::make_unique<PartitionSet>(*this);
   partitions = partitions_.get();
-  isr_ = start_in_cluster(isr);
-  followers_ = start_in_cluster(followers);
-  forwarder_ = start_in_cluster(forwarder);
-  directories_ = start(directories);
-  sessions_ = make_fetch_sessions(config, shard.count());
-  sessions = sessions_.get();
-  produce_ = std::make_unique<ProduceShard>(*this);
-  produce = produce_.get();
-  connections_ = std::make_unique<ConnectionSet>(*this, handlers_for(config), *sessions);
-  connections = connections_.get();
-  groups_ = std::make_unique<group::GroupShard>(*this);
-  groups = groups_.get();
-  metadata_listeners.push_back(groups);
-  transactions_ = std::make_unique<transaction::TransactionShard>(*this);
-  transactions = transactions_.get();
-  metadata_listeners.push_back(transactions);
-  services_ = std::make_unique<Services>(*groups_, *transactions_, *channel_);
-  services = services_.get();
-  if (cluster_channel != nullptr) {
-    // It calls back into the coordinators, so it follows them.
-    metadata_listeners.push_back(cluster_channel);
+  isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock));
+  followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
+                                               ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
+  if (config.cluster.enabled) {
+    auto remote = std::make_unique<RemoteController>(*this, *peer_shard_);
+    start(*peer_shard_);
+    start(*isr_);
+    start(*followers_);
+    start(remote->forwarder());
+    controller_ = std::move(remote);
   } else {
-    // Recovery needs the state of every coordinator, and a member of a cluster hosts only some of them.
-    recovery_ = std::make_unique<TransactionRecovery>(*this);
-    metadata_listeners.push_back(recovery_.get());
+    controller_ = std::make_unique<LocalController>(*this);
   }
+  links.controllers.add(*controller_);
+  directories_ = std::make_unique<DirectoryShard>(*this, *controller_, links.move_clock);
+  start(*directories_);
+}
+
+void ServerShard::create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel) {
+  sessions_ = make_fetch_sessions(config, shard.count());
+  produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
+  links.produce.add(*produce_);
+  connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
+  links.connections.add(*connections_);
+  fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options());
+  links.fetch.add(*fetch_);
+  groups_ = std::make_unique<group::GroupShard>(*this);
+  metadata_listeners.push_back(groups_.get());
+  transactions_ = std::make_unique<transaction::TransactionShard>(*this, channel);
+  metadata_listeners.push_back(transactions_.get());
+  services_ =
+      std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *isr_, *followers_, *directories_,
+                                 *sessions_, *produce_, *groups_, *transactions_, channel, links.fetch, links.produce);
+  services = services_.get();
+}
+
+void ServerShard::start(ClusterService& service) {
+  metadata_listeners.push_back(&service);
+  cluster_services_.push_back(&service);
+  service.start();
 }
 
 ServerShard::~ServerShard() { channel_->close(); }

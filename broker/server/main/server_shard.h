@@ -6,26 +6,49 @@
 #include <memory>
 #include <vector>
 
+#include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/isr/replication_throttle.h"
 
 namespace pelton::broker {
 
+class ClusterService;
 class LocalTransactionChannel;
+class PeerShard;
 class TransactionRecovery;
+
+// The links between the shards of a server. Each ServerShard adds its subsystems, and passes on the parts they need.
+struct ShardLinks {
+  Sharded<quota::QuotaShard> quotas;
+  Sharded<PeerShard> peers;
+  Sharded<ConnectionSet> connections;
+  Sharded<ControllerClient> controllers;
+  Sharded<const FetchShard> fetch;
+  Sharded<ProduceShard> produce;
+  ThrottleClock leader_clock;
+  ThrottleClock follower_clock;
+  ThrottleClock move_clock;
+};
 
 class ServerShard final : public BrokerShard {
  public:
+  // `test_channel` is Server::Options::transaction_channel.
   ServerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
-              const std::vector<std::unique_ptr<BrokerShard>>& peers);
+              DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers,
+              ShardLinks& links, coordinator::TransactionChannel* test_channel);
   ~ServerShard() override;
 
- private:
-  template <class Service>
-  std::unique_ptr<Service> start(Service*& pointer);
-  // Does nothing on a single node.
-  template <class Service>
-  std::unique_ptr<Service> start_in_cluster(Service*& pointer);
+  void provide(const CatalogShardServices& shared) { services_->catalog_shard = &shared; }
+  // Returns the services that shutdown has to stop, in the order in which they were started.
+  [[nodiscard]] const std::vector<ClusterService*>& cluster_services() const { return cluster_services_; }
 
+ private:
+  void create_security(ShardLinks& links);
+  void create_replication(ShardLinks& links);
+  void create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel);
+  void start(ClusterService& service);
+
+  std::vector<ClusterService*> cluster_services_;
   // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
   std::unique_ptr<AuditLog> audit_;
   std::unique_ptr<Authorizer> authorizer_;
@@ -36,7 +59,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<PartitionSet> partitions_;
   std::unique_ptr<IsrShard> isr_;
   std::unique_ptr<FollowerShard> followers_;
-  std::unique_ptr<Forwarder> forwarder_;
+  std::unique_ptr<ControllerClient> controller_;
   std::unique_ptr<DirectoryShard> directories_;
   std::unique_ptr<FetchSessions> sessions_;
   std::unique_ptr<ProduceShard> produce_;
@@ -44,6 +67,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<transaction::TransactionShard> transactions_;
   std::unique_ptr<TransactionRecovery> recovery_;
   std::unique_ptr<ConnectionSet> connections_;
+  std::unique_ptr<FetchShard> fetch_;
   std::unique_ptr<Services> services_;
 };
 

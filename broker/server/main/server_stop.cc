@@ -4,7 +4,6 @@
 #include <ranges>
 #include <utility>
 
-#include "broker/control/controller/log_dir_failures.h"
 #include "broker/control/controller/writer.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
@@ -14,6 +13,7 @@
 #include "broker/network/net/connection_limits.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/maintenance/log_dir_failures.h"
 #include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/security/auth/audit_log.h"
@@ -32,7 +32,7 @@ constexpr uint64_t kNoLimit = uint64_t{1} << 62;  // The process exits if the ph
 
 }  // namespace
 
-ServerStop::OneShard::OneShard(ServerStop& stop, BrokerShard& its_shard)
+ServerStop::OneShard::OneShard(ServerStop& stop, ServerShard& its_shard)
     : all(stop),
       here(its_shard),
       poll_timer(Timer::bind<&OneShard::poll>(this)),
@@ -49,11 +49,17 @@ void ServerStop::request() {
   server_.shards_[kCatalogShard]->send_from_outside(requested_);
 }
 
+bool ServerStop::in_cluster() const { return server_.config().cluster.enabled; }
+
+Membership& ServerStop::membership() const { return server_.member_->membership(); }
+
+bool ServerStop::OneShard::runs_membership() const { return all.in_cluster() && here.shard.id() == kCatalogShard; }
+
 void ServerStop::begin(Shard&) {
   log_info("Stopping");
   for (auto& here : server_.broker_shards_)
-    shards_.push_back(std::make_unique<OneShard>(*this, *here));
-  enter_all(server_.member_ ? Phase::kResign : Phase::kDrain);
+    shards_.push_back(std::make_unique<OneShard>(*this, server_.shard(here->shard.id())));
+  enter_all(in_cluster() ? Phase::kResign : Phase::kDrain);
 }
 
 void ServerStop::enter_all(Phase phase) {
@@ -68,21 +74,22 @@ void ServerStop::enter_all(Phase phase) {
 void ServerStop::OneShard::enter(Shard& shard) {
   switch (phase) {
     case Phase::kResign:
-      if (here.membership != nullptr) here.membership->leave();
+      if (runs_membership()) all.membership().leave();
       return wait(kNoLimit);
     case Phase::kDrain:
       here.stopping = true;
-      if (here.connection_limits != nullptr) here.connection_limits->stop();
+      if (shard.id() == kCatalogShard) all.server_.connection_limits_->stop();
       here.helpers->stop();
-      here.connections->stop_accepting();
-      if (here.isr != nullptr) here.isr->stop();  // No follower can fetch any more, so waiting for one is useless.
-      here.transactions->stop();
-      here.groups->stop();
+      here.services->connections.stop_accepting();
+      // No follower can fetch any more, so waiting for one is useless.
+      if (all.in_cluster()) here.services->isr.stop();
+      here.services->transactions.stop();
+      here.services->groups.stop();
       here.partitions->for_each([](Partition& partition) { partition.end_waits(); });
-      here.connections->drain();
+      here.services->connections.drain();
       return wait(kDrainNs);
     case Phase::kDetach:
-      for (ClusterService* service : std::views::reverse(here.cluster_services)) service->stop();
+      for (ClusterService* service : std::views::reverse(here.cluster_services())) service->stop();
       return wait(kNoLimit);
     case Phase::kSync:
       here.audit->flush();
@@ -109,12 +116,12 @@ void ServerStop::OneShard::wait(uint64_t at_most_ns) {
 }
 
 bool ServerStop::OneShard::busy() const {
-  if (phase == Phase::kResign) return here.membership != nullptr && !here.membership->has_left();
-  if (phase >= Phase::kDetach && !std::ranges::all_of(here.cluster_services, &ClusterService::idle)) return true;
+  if (phase == Phase::kResign) return runs_membership() && !all.membership().has_left();
+  if (phase >= Phase::kDetach && !std::ranges::all_of(here.cluster_services(), &ClusterService::idle)) return true;
   if (phase == Phase::kDetach) return false;
   if (phase == Phase::kSync) return !here.storage.syncs->idle() || here.partitions->loading();
   if (phase == Phase::kDrain && here.partitions->unrecovered() > 0) return true;
-  return !here.connections->is_drained() || metrics_busy();
+  return !here.services->connections.is_drained() || metrics_busy();
 }
 
 // While it scrapes no log may be closed.
@@ -129,7 +136,7 @@ void ServerStop::OneShard::poll() {
   uint64_t operations = here.storage.counters.syncs + here.storage.counters.writes;
   if (std::exchange(file_operations, operations) != operations) ShutdownProgress::of_process().note_step();
   // The controlled shutdown has a time limit of its own, so the service manager should wait for it.
-  if (here.membership != nullptr && here.membership->status().state == MemberState::kShuttingDown)
+  if (runs_membership() && all.membership().status().state == MemberState::kShuttingDown)
     ShutdownProgress::of_process().note_step();
   if (busy() && loop.now_ns() < wait_until_ns)
     return loop.timers().start(poll_timer, loop.now_ns() + kPollNs);
@@ -143,7 +150,7 @@ void ServerStop::OneShard::close() {
     failed = true;
   }
   checkpoints = checkpoints_of(*here.partitions);
-  here.connections->close_all();
+  here.services->connections.close_all();
   here.shard.send(kCatalogShard, to_catalog);
 }
 
@@ -169,7 +176,7 @@ bool ServerStop::close_metadata_log(std::vector<storage::PartitionCheckpoint>& c
 
 Status ServerStop::mark_clean(const std::vector<storage::PartitionCheckpoint>& checkpoints) {
   MemberStartup* member = server_.member_.get();
-  if (member != nullptr && member->logs() == MemberStartup::Logs::kUntouched) return member->renew_markers();
+  if (in_cluster() && member->logs() == MemberStartup::Logs::kUntouched) return member->renew_markers();
   server_.log_dirs_->note_checkpoints(checkpoints);
   if (Status saved = server_.log_dirs_->save_checkpoints(); !saved) return saved;
   return server_.log_dirs_->mark_clean_shutdown(server_.shard(kCatalogShard).broker_epoch);
@@ -177,12 +184,12 @@ Status ServerStop::mark_clean(const std::vector<storage::PartitionCheckpoint>& c
 
 void ServerStop::finish() {
   ShutdownProgress::BlockingWork work(ShutdownProgress::of_process());
-  if (server_.catalog_writer_) server_.catalog_writer_->stop();
+  if (!in_cluster()) server_.catalog_writer_->stop();
   server_.log_starts_->stop({ECANCELED});
   bool failed = server_.log_dir_failures_->gave_up();
   std::vector<storage::PartitionCheckpoint> all;
-  if (server_.catalog_writer_ && !close_metadata_log(all)) failed = true;
-  if (server_.member_ && server_.member_->logs() == MemberStartup::Logs::kPartlyLoaded) failed = true;
+  if (!in_cluster() && !close_metadata_log(all)) failed = true;
+  if (in_cluster() && server_.member_->logs() == MemberStartup::Logs::kPartlyLoaded) failed = true;
   for (auto& one : shards_) {
     failed = failed || one->failed;
     all.insert(all.end(), one->checkpoints.begin(), one->checkpoints.end());

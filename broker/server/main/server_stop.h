@@ -25,8 +25,9 @@
 
 namespace pelton::broker {
 
-struct BrokerShard;
+class Membership;
 class Server;
+class ServerShard;
 
 class ServerStop {
  public:
@@ -43,17 +44,18 @@ class ServerStop {
   enum class Phase : uint8_t { kNone, kResign, kDrain, kDetach, kSync, kClose, kEnd, kLeave };
 
   struct OneShard {
-    OneShard(ServerStop& stop, BrokerShard& here);
+    OneShard(ServerStop& stop, ServerShard& here);
     void enter(Shard&);    // on its shard: begin `phase`
     void back(Shard&);     // on the catalog's shard: `phase` is done here
     void wait(uint64_t at_most_ns);
     void poll();
+    bool runs_membership() const;
     bool busy() const;
     bool metrics_busy() const;
     void close();
 
     ServerStop& all;
-    BrokerShard& here;
+    ServerShard& here;
     Phase phase = Phase::kNone;
     uint64_t wait_until_ns = 0;
     uint64_t file_operations = 0;  // The count at the last poll. A change is progress.
@@ -64,6 +66,8 @@ class ServerStop {
     Message to_catalog;
   };
 
+  bool in_cluster() const;
+  Membership& membership() const;
   void begin(Shard&);
   void enter_all(Phase phase);
   void one_done();

@@ -4,6 +4,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/produce/produce_shard.h"
@@ -93,7 +94,7 @@ void TransactionRecovery::begin_round() {
   }
   pending_ = 1;
   if (round_.empty()) return finish_one();
-  here_.transaction_channel->find_transactions(
+  here_.services->transaction_channel.find_transactions(
       std::move(producer_ids),
       [this](ErrorCode error, const std::vector<TransactionStatus>& found) { on_status(error, found); });
 }
@@ -132,7 +133,7 @@ void TransactionRecovery::resolve(const OpenTransaction& open, const Transaction
     if (error != ErrorCode::kNone) {
       deferred_.push_back(open);
     } else if (Partition* written = here_.partitions->find(open.topic_id, open.index)) {
-      here_.produce->log_hanging_transaction(*written, open.producer, commit);
+      here_.services->produce.log_hanging_transaction(*written, open.producer, commit);
     }
     finish_one();
   };

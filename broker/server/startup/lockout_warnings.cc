@@ -2,11 +2,12 @@
 
 #include <string>
 
+#include "broker/api/services/services.h"
 #include "broker/core/acl/acl_store.h"
 #include "broker/core/config/initial_scram_users.h"
 #include "broker/core/config/super_users.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/security/sasl/sasl_listeners.h"
+#include "broker/security/sasl/sasl_shard.h"
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
 
@@ -14,7 +15,7 @@ namespace pelton::broker {
 namespace {
 
 void warn_of_missing_users(BrokerShard& here, const std::string& listener) {
-  auto settings = sasl::find_listener_sasl(here, listener);
+  auto settings = here.services->sasl.find(listener);
   if (settings == nullptr) return;
   bool offers_scram = false;
   bool has_scram_users = false;

@@ -35,7 +35,7 @@ class ServedBroker {
 
   std::string data() const { return directory_.path() + "/data"; }
 
-  void start() {
+  void start(coordinator::TransactionChannel* channel = nullptr) {
     port_ = free_port();
     config.listeners = {{.name = "PLAINTEXT", .bind = {"127.0.0.1", port_}}};
     std::vector<Io*> ios;
@@ -43,7 +43,7 @@ class ServedBroker {
       ios_.push_back(make_io());
       ios.push_back(ios_.back().get());
     }
-    auto opened = Server::open(config, ios, {.has_threads = false, .shuffle = true});
+    auto opened = Server::open(config, ios, {.has_threads = false, .shuffle = true, .transaction_channel = channel});
     ASSERT_TRUE(opened.has_value()) << opened.error();
     server = std::move(*opened);
     auto listening = server->listen();

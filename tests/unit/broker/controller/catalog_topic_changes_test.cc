@@ -196,7 +196,7 @@ TEST_F(TopicChangesTest, AddsPartitions) {
 
 TEST_F(TopicChangesTest, InternalTopicsStayAsTheyAre) {
   config.offsets_topic_num_partitions = 4;
-  EXPECT_EQ(create_error(internal_topic(kOffsetsTopic, config)), ErrorCode::kNone);
+  EXPECT_EQ(create_error(*internal_topic(kOffsetsTopic, config)), ErrorCode::kNone);
   auto snapshot = state.snapshot();
   const TopicInfo* offsets = snapshot->find(kOffsetsTopic);
   EXPECT_EQ(offsets->partitions.size(), 4u);

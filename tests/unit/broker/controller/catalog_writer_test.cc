@@ -12,8 +12,10 @@
 #include <gtest/gtest.h>
 
 #include "broker/control/controller/metadata_log.h"
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/registration.h"
 #include "broker/control/controller/topic_changes.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/server.h"
 #include "tests/support/test_io.h"
@@ -103,7 +105,7 @@ class CatalogWriterTest : public ::testing::Test {
     FAIL() << "nothing more happens";
   }
 
-  CatalogWriter& writer() { return *server_->shard(kCatalogShard).catalog_writer; }
+  CatalogWriter& writer() { return server_->planner().writer(); }
   const TopicInfo* topic(std::string_view name) {
     return server_->shard(0).catalog->find(name);
   }
@@ -127,7 +129,7 @@ class CatalogWriterTest : public ::testing::Test {
         : test_(test), topic_(std::move(topic)), outcome_(outcome) {}
     void plan(const CatalogReplay& state, MetadataRecords& records) override {
       BrokerShard& here = test_.server_->shard(kCatalogShard);
-      outcome_.topic = plan_create_topic(state, here.config, replica_home(here), topic_,
+      outcome_.topic = plan_create_topic(state, here.config, test_.server_->planner().home(), topic_,
                                          random_uuid(here.shard.io()), records);
     }
     void done(ErrorCode error) override {
@@ -348,7 +350,7 @@ TEST_F(CatalogWriterTest, ProducerIdsAreNeverGivenTwice) {
   auto take = [&](int count) {
     for (int i = 0; i < count; ++i) {
       IdWaiter waiter;
-      writer().next_producer_id(waiter);
+      server_->shard(kCatalogShard).services->controller.next_producer_id(waiter);
       turn_until([&] { return waiter.done; });
       EXPECT_EQ(waiter.error, ErrorCode::kNone);
       EXPECT_TRUE(seen.insert(waiter.id).second) << waiter.id;
@@ -368,7 +370,7 @@ TEST_F(CatalogWriterTest, ProducerIdsAreGivenThoughAPartitionOfTheirRoundIsMissi
   Outcome taken;
   ASSERT_TRUE(submit("taken", 1, taken));
   IdWaiter waiter;
-  writer().next_producer_id(waiter);
+  server_->shard(kCatalogShard).services->controller.next_producer_id(waiter);
   turn_until([&] { return taken.done && waiter.done; });
   EXPECT_EQ(taken.error, ErrorCode::kKafkaStorageError);
   EXPECT_EQ(waiter.error, ErrorCode::kNone);

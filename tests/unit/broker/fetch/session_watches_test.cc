@@ -116,11 +116,11 @@ class SessionWatchesTest : public ::testing::TestWithParam<int> {
     return sum([](BrokerShard& shard) { return shard.fetch_watches; });
   }
   uint64_t session_bytes() {
-    return sum([](BrokerShard& shard) { return shard.sessions->bytes(); });
+    return sum([](BrokerShard& shard) { return shard.services->sessions.bytes(); });
   }
   // Returns how many partitions fetches have visited since the previous call.
   uint64_t visits() {
-    uint64_t total = sum([](BrokerShard& shard) { return shard.sessions->visits(); });
+    uint64_t total = sum([](BrokerShard& shard) { return shard.services->sessions.visits(); });
     return total - std::exchange(visits_, total);
   }
   // Nothing that these tests wait for involves the disk or a timer, so a few iterations finish it.
@@ -295,8 +295,8 @@ TEST_P(SessionWatchesTest, ClosingTheSessionDuringAWaitReleasesItsMemory) {
   settle();
   EXPECT_EQ(session_bytes(), 0u);
   auto registered = [](BrokerShard& shard) {
-    shard.sessions->registry().destroy_released();
-    return shard.sessions->registry().size();
+    shard.services->sessions.registry().destroy_released();
+    return shard.services->sessions.registry().size();
   };
   EXPECT_EQ(sum(registered), 0u);
   append("t", 0);
@@ -307,7 +307,7 @@ TEST_P(SessionWatchesTest, ASmallSessionHasNoWatches) {
   open_session(client, 8);
   client.fetch();
   EXPECT_EQ(visits(), 8u);
-  EXPECT_EQ(sum([](BrokerShard& shard) { return shard.sessions->registry().size(); }), 0u);
+  EXPECT_EQ(sum([](BrokerShard& shard) { return shard.services->sessions.registry().size(); }), 0u);
 }
 
 std::shared_ptr<FetchSession> add_session(FetchSessions& sessions, int32_t id) {
@@ -443,7 +443,7 @@ class SessionModelTest : public SessionWatchesTest {
   void send_both() {
     for (size_t i = 0; i < clients_.size(); ++i) {
       for (int shard = 0; shard < GetParam(); ++shard)
-        broker_.server->shard(static_cast<ShardId>(shard)).sessions->set_min_watched(i == 0 ? SIZE_MAX : 2);
+        broker_.server->shard(static_cast<ShardId>(shard)).services->sessions.set_min_watched(i == 0 ? SIZE_MAX : 2);
       visits();
       clients_[i]->send();
       settle();

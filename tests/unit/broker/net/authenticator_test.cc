@@ -71,7 +71,7 @@ class AuthenticatorTest : public testing::Test, public test::ServedBroker {
   }
   void migrate() {
     create_topic("t", 2);
-    const ShardId other = server->shard(0).connections->open_connections() > 0 ? 1 : 0;
+    const ShardId other = server->shard(0).services->connections.open_connections() > 0 ? 1 : 0;
     const int32_t partition = server->shard(0).catalog->find_partition("t", 0)->shard == other ? 0 : 1;
     for (int i = 0; i < 40; ++i) {
       send_list_offsets(partition);
@@ -121,7 +121,7 @@ TEST_F(AuthenticatorTest, ShutdownDoesNotWaitForTheFailureDelay) {
   send_password("wrong");
   turn_until([&] { return total(&ShardCounters::failed_logins) == 1; });
   disconnect();
-  for (Shard* shard : server->shards()) server->shard(shard->id()).connections->drain();
+  for (Shard* shard : server->shards()) server->shard(shard->id()).services->connections.drain();
   turn_until([&] { return closed(CloseReason::kStopping) == 1; });
 }
 

@@ -46,10 +46,11 @@ class ConnectionLimitsTest : public ::testing::Test, protected test::ServedBroke
     char byte;
     return ::recv(socket, &byte, 1, MSG_DONTWAIT) == 0;
   }
-  ConnectionLimits& limits() { return *server->shard(kCatalogShard).connection_limits; }
+  ConnectionLimits& limits() { return server->shard(kCatalogShard).services->catalog_shard->connection_limits; }
   ConnectionLimits::ListenerCount count() { return limits().listener_counts().front(); }
   size_t open() {
-    return server->shard(0).connections->open_connections() + server->shard(1).connections->open_connections();
+    return server->shard(0).services->connections.open_connections() +
+           server->shard(1).services->connections.open_connections();
   }
   uint64_t closed_because(CloseReason reason) {
     uint64_t closed = 0;

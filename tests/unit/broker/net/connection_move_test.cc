@@ -35,7 +35,7 @@ TEST(ConnectionMove, ARequestThatComesHomeLateSendsItNowhereElse) {
   test::ServedBroker broker;
   broker.start();
   broker.create_topic("t", 2);
-  bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+  bool at_first = broker.server->shard(0).services->connections.open_connections() > 0;
   BrokerShard& here = broker.server->shard(at_first ? 0 : 1);
   BrokerShard& there = broker.server->shard(at_first ? 1 : 0);
   uint64_t before = here.counters.requests;
@@ -68,7 +68,7 @@ class PipelinedMove : public testing::Test {
   void SetUp() override {
     broker.start();
     broker.create_topic("t", 2);
-    bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+    bool at_first = broker.server->shard(0).services->connections.open_connections() > 0;
     here = &broker.server->shard(at_first ? 0 : 1);
     there = &broker.server->shard(at_first ? 1 : 0);
     here->counters.requests = 0;
@@ -105,7 +105,7 @@ TEST_F(PipelinedMove, RequestsThatHaveComeGoAlong) {
   broker.turn_until([&] { return there->counters.requests == kBehind && there->requests_in_flight == 0; });
   EXPECT_EQ(there->counters.connections_moved_here, 1u);
   EXPECT_EQ(here->counters.requests, uint64_t{kUntilItMoves});
-  broker.turn_until([&] { return here->connections->is_drained(); });
+  broker.turn_until([&] { return here->services->connections.is_drained(); });
 }
 
 // To close it would be a reset, which takes from the client the answers that it has not received.
@@ -113,7 +113,7 @@ TEST_F(PipelinedMove, AShardThatStopsGivesItBack) {
   there->stopping = true;
   send(kUntilItMoves + kBehind);
   broker.turn_until([&] {
-    EXPECT_FALSE(here->connections->is_drained());
+    EXPECT_FALSE(here->services->connections.is_drained());
     return here->counters.requests == kUntilItMoves + kBehind && here->requests_in_flight == 0;
   });
   EXPECT_EQ(there->counters.connections_moved_here, 0u);
@@ -125,7 +125,7 @@ TEST_F(PipelinedMove, TheFirstBytesOnTheOtherShardAreNoTlsHello) {
   broker.send_bytes(as_bytes("\x16\x03\x01\x02"));
   broker.turn_until([&] { return there->counters.connections_moved_here == 1; });
   broker.disconnect();
-  broker.turn_until([&] { return there->connections->is_drained(); });
+  broker.turn_until([&] { return there->services->connections.is_drained(); });
   EXPECT_EQ(closed(*there, CloseReason::kBadRequest), 1u);
 }
 
@@ -136,7 +136,7 @@ TEST_F(PipelinedMove, ItDoesNotWaitForALongPollWhoseClientIsGone) {
   broker.turn_until([&] { return here->counters.requests == kUntilItMoves; });
   broker.disconnect();
   broker.pass(2 * kSlowNs);
-  broker.turn_until([&] { return here->connections->is_drained(); });
+  broker.turn_until([&] { return here->services->connections.is_drained(); });
   EXPECT_EQ(there->counters.connections_moved_here, 0u);
 }
 
@@ -166,12 +166,12 @@ TEST_F(SlowMove, TheNextRequestIsTakenAlong) {
 
 TEST_F(SlowMove, ItHasAWiderLimitThanABusyOne) {
   there->open_connections += 1000;
-  EXPECT_FALSE(here->connections->may_move_to(there->shard.id(), Request::Work::kPartitions));
+  EXPECT_FALSE(here->services->connections.may_move_to(there->shard.id(), Request::Work::kPartitions));
   ask();
   ask();
   EXPECT_EQ(there->counters.connections_moved_here, 1u);
   there->open_connections = 2000;
-  EXPECT_FALSE(here->connections->may_move_to(there->shard.id(), Request::Work::kPartitions, Pace::kSeldom));
+  EXPECT_FALSE(here->services->connections.may_move_to(there->shard.id(), Request::Work::kPartitions, Pace::kSeldom));
   there->open_connections = 1;
 }
 
@@ -192,7 +192,7 @@ TEST_F(SlowMove, ItIsReadWhileAFetchWaits) {
   send(1);
   broker.turn_until([&] { return here->counters.requests == 3; });
   broker.disconnect();
-  broker.turn_until([&] { return here->connections->is_drained(); });
+  broker.turn_until([&] { return here->services->connections.is_drained(); });
   EXPECT_EQ(there->counters.connections_moved_here, 0u);
 }
 
@@ -200,7 +200,7 @@ TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
   HastyBroker broker;
   broker.start();
   broker.call<proto::FindCoordinatorResponse>(proto::FindCoordinatorRequest{.key = "g"}, 3);
-  bool at_first = broker.server->shard(0).connections->open_connections() > 0;
+  bool at_first = broker.server->shard(0).services->connections.open_connections() > 0;
   BrokerShard& here = broker.server->shard(at_first ? 0 : 1);
   BrokerShard& there = broker.server->shard(at_first ? 1 : 0);
   std::string name = "g";
@@ -222,7 +222,7 @@ TEST(ConnectionMove, AMemberFollowsItsCoordinator) {
 TEST(ConnectionMove, MembersKeepNobodyFromAPartitionsShard) {
   test::ServedBroker broker;
   broker.start();
-  ConnectionSet& here = *broker.server->shard(0).connections;
+  ConnectionSet& here = broker.server->shard(0).services->connections;
   BrokerShard& there = broker.server->shard(1);
   there.open_connections = 300;
   EXPECT_FALSE(here.may_move_to(1, Request::Work::kPartitions));

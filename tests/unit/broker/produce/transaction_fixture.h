@@ -46,10 +46,7 @@ class TransactionFixture : public ::testing::Test {
     start();
     broker_.create_topic("t", 1, {{"flush.messages", "1000000"}});
   }
-  void start() {
-    broker_.start();
-    shard().transaction_channel = &channel_;
-  }
+  void start() { broker_.start(&channel_); }
 
   BrokerShard& shard() { return broker_.server->shard(0); }
   storage::Log& log() { return broker_.partition("t").log(); }
@@ -99,7 +96,8 @@ class TransactionFixture : public ::testing::Test {
 
   proto::ErrorCode write_marker(const coordinator::Marker& marker) {
     std::optional<proto::ErrorCode> error;
-    shard().produce->markers().write(broker_.partition("t"), marker, [&](proto::ErrorCode done) { error = done; });
+    shard().services->produce.markers().write(broker_.partition("t"), marker,
+                                              [&](proto::ErrorCode done) { error = done; });
     await([&] { return error.has_value(); });
     return error.value_or(proto::ErrorCode::kUnknownServerError);
   }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/writer.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "proto/messages/metadata.h"
@@ -31,7 +32,7 @@ class BoundedStepsTest : public ::testing::Test {
     broker_.send(request, 7);
   }
   size_t replayed_partitions() {
-    const TopicInfo* topic = shard(kCatalogShard).catalog_writer->state().find("t");
+    const TopicInfo* topic = broker_.server->planner().writer().state().find("t");
     return topic == nullptr ? 0 : topic->partitions.size();
   }
 
@@ -86,8 +87,8 @@ TEST_F(BoundedStepsTest, ShutdownDuringReplayKeepsTheChange) {
   request_topic(kPartitions);
   broker_.turn_until([&] { return replayed_partitions() > 0; });
   ASSERT_LT(replayed_partitions(), kPartitions);
-  shard(kCatalogShard).catalog_writer->stop();
-  EXPECT_EQ(shard(kCatalogShard).catalog_writer->snapshot()->partition_count(), kPartitions);
+  broker_.server->planner().writer().stop();
+  EXPECT_EQ(broker_.server->planner().writer().snapshot()->partition_count(), kPartitions);
   EXPECT_TRUE(broker_.stop());
   broker_.start();
   EXPECT_EQ(shard(0).catalog->partition_count(), kPartitions);

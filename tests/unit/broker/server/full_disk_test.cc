@@ -5,6 +5,7 @@
 #include <string_view>
 #include <thread>
 
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/registration.h"
 #include "broker/control/controller/writer.h"
 #include "proto/messages/delete_records.h"
@@ -221,7 +222,7 @@ TEST_F(FullDiskTest, TheMetadataIsReadAgainWhenAFileCanBeOpened) {
   broker_.turn_until([&] { return broker_.disk.unopened > 0; });
   broker_.disk.room.reset();
   broker_.disk.no_descriptors = false;
-  const CatalogWriter& writer = *broker_.server->shard(kCatalogShard).catalog_writer;
+  const CatalogWriter& writer = broker_.server->planner().writer();
   within_seconds(20, [&] {
     broker_.turn_until([turns = 0]() mutable { return ++turns > 100; });
     return writer.state().find("full") == nullptr;

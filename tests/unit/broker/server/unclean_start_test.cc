@@ -1,6 +1,7 @@
 // The start of a whole broker after a crash.
 #include <filesystem>
 
+#include "broker/control/controller/planner.h"
 #include "broker/control/controller/writer.h"
 #include "proto/messages/metadata.h"
 #include "proto/messages/offset_for_leader_epoch.h"
@@ -50,7 +51,7 @@ TEST_F(UncleanStart, WhatIsWrittenBehindACutHasAnEpochOfItsOwn) {
   std::string log = broker_.data() + "/cached-0/00000000000000000000.log";
   std::filesystem::resize_file(log, std::filesystem::file_size(log) / 2);
   broker_.start();
-  storage::Log& metadata = broker_.server->shard(kCatalogShard).catalog_writer->metadata_log().log();
+  storage::Log& metadata = broker_.server->planner().writer().metadata_log().log();
   EXPECT_EQ(metadata.written_end().offset, metadata.next_offset()) << "before anybody is told of the epoch";
   produce("cached", 10);
   EXPECT_EQ(leader_epoch("cached"), 1);

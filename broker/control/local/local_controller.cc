@@ -1,0 +1,144 @@
+#include "broker/control/local/local_controller.h"
+
+#include <memory>
+#include <span>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "broker/control/controller/config_request.h"
+#include "broker/control/controller/internal_topics.h"
+#include "broker/control/controller/leaders.h"
+#include "broker/control/local/local_handlers.h"
+#include "broker/replica/partition/directory_choice.h"
+#include "proto/messages/metadata_records.h"
+
+namespace pelton::broker {
+namespace {
+
+class DirectoryChange final : public CatalogChange {
+ public:
+  explicit DirectoryChange(std::vector<DirectoryAssignment> assignments) : assignments_(std::move(assignments)) {}
+
+  [[nodiscard]] bool makes_nothing() const override { return true; }
+  [[nodiscard]] bool frees_space() const override { return true; }  // A move is a way off a full disk.
+  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+    for (auto& [directory, replica] : assignments_) {
+      const TopicInfo* topic = state.find(replica.topic_id);
+      const PartitionInfo* info = topic != nullptr ? topic->partition(replica.index) : nullptr;
+      if (info == nullptr || info->directory == directory) continue;
+      proto::PartitionChangeRecord record;
+      record.partition_id = replica.index;
+      record.topic_id = replica.topic_id;
+      record.directories = std::span(&directory, 1);
+      records.add(record, partition_record_version(state));
+    }
+  }
+  void done(proto::ErrorCode /*error*/) override {}
+
+ private:
+  std::vector<DirectoryAssignment> assignments_;
+};
+
+class AutomaticTopics final : public CatalogChange {
+ public:
+  AutomaticTopics(BrokerShard& here, Request& request, ChangePlanner& planner, TopicCreation& topics, ShardId caller,
+                  Request::Continue next)
+      : here_(here), request_(request), planner_(planner), topics_(topics), caller_(caller), next_(next) {}
+
+  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+    for (std::string_view name : topics_.names) {
+      if (state.find(name) == nullptr) plan_one(state, name, records);
+    }
+  }
+  void done(proto::ErrorCode /*error*/) override { request_.hop(caller_, next_); }
+  [[nodiscard]] const Request* origin() const override { return &request_; }
+
+ private:
+  void plan_one(const CatalogReplay& state, std::string_view name, MetadataRecords& records) {
+    const NewTopic topic = internal_topic(name, here_.config).value_or(NewTopic{.name = std::string(name)});
+    const bool throttled = topics_.for_client && planner_.rejects_mutations(request_);
+    MetadataRecords discarded;
+    const TopicOutcome outcome = plan_create_topic(state, here_.config, planner_.home(), topic,
+                                                   random_uuid(here_.shard.io()), throttled ? discarded : records);
+    if (outcome.error != proto::ErrorCode::kNone) {
+      topics_.refused[name] = outcome.error;
+      if (!topics_.for_client) here_.notices.internal_topic.tell("cannot create {}: {}", name, outcome.message);
+    } else if (topics_.for_client && !planner_.admit_mutations(request_, outcome.added_partitions)) {
+      // Metadata has no error for an exceeded quota. The topic stays unknown, and the client retries.
+      topics_.refused[name] = proto::ErrorCode::kUnknownTopicOrPartition;
+    }
+  }
+
+  BrokerShard& here_;
+  Request& request_;
+  ChangePlanner& planner_;
+  TopicCreation& topics_;
+  ShardId caller_;
+  Request::Continue next_;
+};
+
+}  // namespace
+
+void LocalController::submit(Request& request) {
+  using enum proto::ApiKey;
+  switch (request.api_key()) {
+    case kAlterConfigs:
+    case kIncrementalAlterConfigs:
+      return commit_config_changes(here_, *planner_, request);
+    case kCreateTopics:
+      return create_topics_api::handle(here_, *planner_, request);
+    case kDeleteTopics:
+      return delete_topics_api::handle(here_, *planner_, request);
+    case kCreateAcls:
+      return create_acls_api::handle(here_, *planner_, request);
+    case kDeleteAcls:
+      return delete_acls_api::handle(here_, *planner_, request);
+    case kCreatePartitions:
+      return create_partitions_api::handle(here_, *planner_, request);
+    case kElectLeaders:
+      return elect_leaders_api::handle(here_, *planner_, request);
+    case kAlterPartitionReassignments:
+      return alter_partition_reassignments_api::handle(here_, *planner_, request);
+    case kListPartitionReassignments:
+      return list_partition_reassignments_api::handle(here_, *planner_, request);
+    case kAlterClientQuotas:
+      return alter_client_quotas_api::handle(here_, *planner_, request);
+    case kAlterUserScramCredentials:
+      return alter_user_scram_credentials_api::handle(here_, *planner_, request);
+    case kDescribeQuorum:
+      return describe_quorum_api::handle(here_, *planner_, request);
+    case kUpdateFeatures:
+      return update_features_api::handle(here_, *planner_, request);
+    default:
+      CHECK(false, "the dispatch table submits an API that the controller does not serve");
+  }
+}
+
+void LocalController::create_topics(Request& request, TopicCreation& topics, Request::Continue next) {
+  planner_->start<AutomaticTopics>(request, false, std::ref(*planner_), std::ref(topics), here_.shard.id(), next);
+}
+
+void LocalController::assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) {
+  assignments_ = std::move(assignments);
+  assigned_ = std::move(done);
+  here_.shard.send(kCatalogShard, submit_);
+}
+
+void LocalController::submit_assignments(Shard& shard) {
+  auto& there = shard.context<BrokerShard>();
+  if (there.stopping) return;
+  CatalogWriter& writer = planner_->writer();
+  std::ignore = writer.submit(std::make_unique<DirectoryChange>(std::move(assignments_)));
+  // A partition has a leader only if its directory is online.
+  if (has_offline_directory(there.log_dirs)) std::ignore = writer.submit(std::make_unique<LostLogDirChange>(there));
+  shard.send(here_.shard.id(), submitted_);
+}
+
+void LocalController::on_assignments_submitted(Shard& /*shard*/) { std::exchange(assigned_, nullptr)(); }
+
+bool LocalController::report_failed_directories() {
+  return planner_->writer().submit(std::make_unique<LostLogDirChange>(here_)) == nullptr;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,16 @@
+sources = files(
+  'acl_search.cc',
+  'alter_client_quotas.cc',
+  'alter_partition_reassignments.cc',
+  'alter_user_scram_credentials.cc',
+  'create_acls.cc',
+  'create_partitions.cc',
+  'create_topics.cc',
+  'delete_acls.cc',
+  'delete_topics.cc',
+  'describe_quorum.cc',
+  'elect_leaders.cc',
+  'list_partition_reassignments.cc',
+  'local_controller.cc',
+  'update_features.cc',
+)

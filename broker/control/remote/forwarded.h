@@ -1,0 +1,12 @@
+// The admin APIs that a broker in a cluster passes to the active controller. The controller authorizes them.
+#pragma once
+
+#include "broker/control/forward/forwarder.h"
+#include "broker/core/request/request.h"
+
+namespace pelton::broker::forwarded_api {
+
+// Forwards the request and responds to it. See ControllerClient::submit().
+void submit(Forwarder& forwarder, Request& request);
+
+}  // namespace pelton::broker::forwarded_api

@@ -1,0 +1,4 @@
+sources = files(
+  'forwarded.cc',
+  'remote_controller.cc',
+)

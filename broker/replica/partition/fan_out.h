@@ -1,0 +1,173 @@
+// FanOut: one request's work split by the shards that own its partitions, and brought together again.
+//
+// A slot is the work for one partition. Slots of one shard travel as one part, by message; the part for
+// the home shard runs in place. When every slot has finished, `done` runs on the home shard.
+// A slot has the members topic_id and index, and runs only after the log of that partition has been opened.
+// If it has a method declines_to_wait(BrokerShard&) that returns true, it is finished instead of waiting for that.
+// Lifetime: state of its request (Request::make_state); slots too.
+#pragma once
+
+#include <span>
+
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/log_opener.h"
+#include "broker/replica/partition/partition_set.h"
+#include "reactor/core/shard.h"
+
+namespace pelton::broker {
+
+template <class Slot>
+class FanOut {
+ public:
+  // True: the slot is finished. False: finish(slot) will be called later, on the same shard.
+  using Run = bool (*)(BrokerShard& here, Slot& slot);
+  using Done = void (*)(BrokerShard& home, Request& request);
+
+  struct Part;
+  // What every slot begins with.
+  struct SlotBase {
+    ShardId shard = kNoShard;  // kNoShard: nothing to do, it has its answer
+    bool released = false;     // See release().
+    Part* part = nullptr;
+    Slot* next = nullptr;
+  };
+
+  struct Part {
+    Part(FanOut* its_all, ShardId its_shard)
+        : all(its_all),
+          shard(its_shard),
+          message(Message::bind<&Part::arrived>(this)),
+          release_message(Message::bind<&Part::release_arrived>(this)) {}
+
+    void run(BrokerShard& where) {
+      here = &where;
+      pending = 1;  // held until every slot has been started
+      for (Slot* slot = first; slot != nullptr;) {
+        Slot* following = slot->next;
+        ++pending;
+        if (where.partitions->opener().must_wait(slot->topic_id, slot->index)) {
+          run_when_open(*slot);
+        } else {
+          run_slot(*slot);
+        }
+        slot = following;
+      }
+      finish_one();
+    }
+    void run_when_open(Slot& slot) {
+      if constexpr (requires { slot.declines_to_wait(*here); }) {
+        if (slot.declines_to_wait(*here)) return finish_one();
+      }
+      here->partitions->opener().when_open(slot.topic_id, slot.index, [this, &slot] { run_slot(slot); });
+    }
+    void run_slot(Slot& slot) {
+      if (all->run_(*here, slot)) finish_one();
+    }
+    void finish_one() {
+      if (--pending > 0) return report_if_released();
+      if (here == &all->home_) return all->part_done(*this);
+      finished = true;
+      here->shard.send(all->home_.shard.id(), message);
+    }
+    // Messages between two shards keep their order, so this one arrives before the part does.
+    void report_if_released() {
+      if (released != pending || reported) return;
+      reported = true;
+      if (here == &all->home_) return all->part_released();
+      here->shard.send(all->home_.shard.id(), release_message);
+    }
+    void release_arrived(Shard&) { all->part_released(); }
+    void arrived(Shard& at) {
+      const MeteredScope metered(at.io(), all->request_.time_meter);
+      if (finished) return all->part_done(*this);
+      run(at.context<BrokerShard>());
+    }
+
+    FanOut* all;
+    ShardId shard;
+    Slot* first = nullptr;
+    Slot* last = nullptr;
+    Part* next_part = nullptr;
+    BrokerShard* here = nullptr;
+    int pending = 0;
+    int released = 0;       // The number of pending slots for which release() was called.
+    bool reported = false;  // The home shard has been told that this holds for all of them.
+    bool finished = false;
+    Message message;
+    Message release_message;
+  };
+
+  // `released` runs on the home shard when all unfinished slots have called release(). It is optional otherwise.
+  FanOut(BrokerShard& home, Request& request, Run run, Done done, Done released = nullptr)
+      : home_(home), request_(request), run_(run), done_(done), released_(released) {}
+
+  // Adds a slot to those of start(), and must be called before it.
+  void add(Slot& slot) {
+    Part* part = parts_;
+    while (part != nullptr && part->shard != slot.shard) part = part->next_part;
+    if (part == nullptr) {
+      part = &request_.template make_state<Part>(this, slot.shard);
+      part->next_part = parts_;
+      parts_ = part;
+    }
+    slot.part = part;
+    (part->last != nullptr ? part->last->next : part->first) = &slot;
+    part->last = &slot;
+  }
+
+  void start(std::span<Slot> slots) {
+    for (Slot& slot : slots)
+      if (slot.shard != kNoShard) add(slot);
+    if (parts_ != nullptr) request_.works_on(parts_->next_part == nullptr ? parts_->shard : kNoShard);
+    parts_pending_ = 1;  // held until every part has been sent
+    Part* local = nullptr;
+    for (Part* part = parts_; part != nullptr; part = part->next_part) {
+      ++parts_pending_;
+      if (part->shard == home_.shard.id()) {
+        local = part;
+        continue;
+      }
+      ++home_.counters.requests_hopped;
+      home_.shard.send(part->shard, part->message);
+    }
+    if (local != nullptr) local->run(home_);
+    count_done();
+  }
+
+  static void finish(Slot& slot) {
+    if (slot.released) --slot.part->released;
+    slot.part->finish_one();
+  }
+  // Declares that a slot goes on waiting, but no longer reads the request's frame. Call it at most once.
+  static void release(Slot& slot) {
+    slot.released = true;
+    ++slot.part->released;
+    slot.part->report_if_released();
+  }
+
+ private:
+  void part_done(const Part& part) {
+    if (!part.reported) return count_done();
+    --parts_released_;
+    if (--parts_pending_ == 0) done_(home_, request_);
+  }
+  void count_done() {
+    if (--parts_pending_ == 0) return done_(home_, request_);
+    if (parts_released_ == parts_pending_) released_(home_, request_);
+  }
+  void part_released() {
+    if (++parts_released_ == parts_pending_) released_(home_, request_);
+  }
+
+  BrokerShard& home_;
+  Request& request_;
+  Run run_;
+  Done done_;
+  Done released_;
+  Part* parts_ = nullptr;
+  int parts_pending_ = 0;
+  int parts_released_ = 0;
+};
+
+}  // namespace pelton::broker
