@@ -32,11 +32,20 @@ if compiler.get_id() == 'gcc' and get_option('optimization') in ['2', '3']
 endif
 add_project_arguments('-std=c++23', '-D_GNU_SOURCE', language : 'cpp')
 
+if compiler.get_id() == 'gcc'
+  # g++ collects its garbage less often with a larger heap. The unit is KiB.
+  add_project_arguments('--param=ggc-min-heapsize=524288', language : 'cpp')
+else
+  add_project_arguments(compiler.get_supported_arguments('-fpch-instantiate-templates'), language : 'cpp')
+endif
+# Code that neither produces nor fetches records nor serves a group is built with these options, which compile faster.
+cold = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
+
 root_include = include_directories('.')
 sanitized = get_option('b_sanitize') != 'none'
 
-# Reading headers and instantiating their templates takes longer than compiling our own code, so the sources of a folder
-# are compiled as one unit. These are the arguments of a custom_target that writes such a unit.
+# Reading headers and instantiating their templates takes longer than compiling our own code, so the sources of one or
+# more folders are compiled as one unit. These are the arguments of a custom_target that writes such a unit.
 folder_units = get_option('folder_units')
 unit_of = {'command' : [find_program('tools/unity_source'), '@INPUT@'], 'capture' : true}
 if meson.is_subproject()

@@ -4,7 +4,10 @@ unit = folder_units ? custom_target(input : sources, output : 'wire.cc', kwargs 
 wire_lib = static_library('wire', unit, dependencies : base_dep)
 subdir('messages')
 unit = folder_units ? custom_target(input : sources, output : 'messages.cc', kwargs : unit_of) : sources
-messages_lib = static_library('messages', unit, used_codecs, generated_headers, dependencies : base_dep)
+messages_lib = [
+  static_library('messages', unit, used_codecs, generated_headers, dependencies : base_dep),
+  static_library('admin_messages', admin_codecs, generated_headers, dependencies : base_dep, override_options : cold),
+]
 messages_dep = declare_dependency(
   link_with : [messages_lib, wire_lib],
   sources : generated_headers,

@@ -12,9 +12,14 @@ base_dep = declare_dependency(link_with : base_lib, include_directories : root_i
 threads_dep = dependency('threads')
 reactor_uses = [base_dep, dependency('liburing'), dependency('openssl', version : '>=3.0'), threads_dep]
 reactor_libs = []
-foreach folder : ['core', 'linux', 'uring', 'epoll', 'workers', 'net', 'tls']
-  subdir(folder)
-  unit = folder_units ? custom_target(input : sources, output : 'reactor_' + folder + '.cc', kwargs : unit_of) : sources
-  reactor_libs += static_library('reactor_' + folder, unit, dependencies : reactor_uses)
+foreach folders : [['core', 'linux'], ['uring', 'epoll'], ['workers'], ['net', 'tls']]
+  members = []
+  foreach folder : folders
+    subdir(folder)
+    members += sources
+  endforeach
+  name = 'reactor_' + folders[0]
+  unit = folder_units ? custom_target(input : members, output : name + '.cc', kwargs : unit_of) : members
+  reactor_libs += static_library(name, unit, dependencies : reactor_uses)
 endforeach
 reactor_dep = declare_dependency(link_with : reactor_libs, dependencies : reactor_uses)

@@ -3,7 +3,7 @@
 import re
 
 from .cpp import Code, banner, boolean
-from .emit_source import type_name
+from .emit_header import header_name
 from .model import OPEN, SchemaError
 
 
@@ -46,16 +46,20 @@ def api_table(files):
 def message_table(files):
     messages = [m for f in files for m in f.messages]
     code = Code()
-    for message in messages:
-        code.add(f"extern const MessageType {type_name(message)};")
+    for file in files:
+        for message in file.messages:
+            name, key = message.name, -1 if message.key is None else message.key
+            code.add(f'const MessageType k{name}Type = make_message_type<{name}>("{name}", '
+                     f'MessageKind::k{message.kind.capitalize()}, {key}, "{file.family or ""}");')
     code.add("extern const MessageType* const kMessageTable[];")
     code.add("extern const size_t kMessageTableSize;")
     code.open("const MessageType* const kMessageTable[] =")
     for message in messages:
-        code.add(f"&{type_name(message)},")
+        code.add(f"&k{message.name}Type,")
     code.close(";")
     code.add(f"const size_t kMessageTableSize = {len(messages)};")
-    return namespaced(banner("proto/schema") + '#include "proto/messages/any_message.h"\n\n', code)
+    includes = "".join(f'#include "proto/messages/{name}"\n' for name in ["any_message.h", *map(header_name, files)])
+    return namespaced(banner("proto/schema") + includes + "\n", code)
 
 
 def parse_error_codes(text, path):

@@ -1,5 +1,4 @@
-"""Writes the .cc of one schema file: the functions of emit_codec and emit_dump, the members that
-call them, and each message's entry for the message table."""
+"""Writes the .cc of one schema file: the functions of emit_codec and emit_dump, and the members that call them."""
 
 from . import emit_codec, emit_dump
 from .cpp import Code, banner
@@ -13,16 +12,16 @@ def emit(file):
         emit_dump.emit_functions(code, message)
     head = banner(file.path)
     head += f'#include "proto/messages/{header_name(file)}"\n\n'
-    head += "".join(f'#include "proto/{h}.h"\n' for h in ("messages/any_message", "wire/json_dump", "wire/wire"))
+    head += "".join(f'#include "proto/{h}.h"\n' for h in ("wire/json_dump", "wire/wire"))
     head += "\nnamespace pelton::proto {\nnamespace {\n\n"
     tail = Code()
     for message in file.messages:
-        emit_members(tail, file, message)
+        emit_members(tail, message)
     return head + code.text() + "}  // namespace\n" + tail.text() + \
         "\n}  // namespace pelton::proto\n"
 
 
-def emit_members(code, file, message):
+def emit_members(code, message):
     name = message.name
     code.add()
     code.open(f"void {name}::decode(WireReader& in, int16_t version)")
@@ -42,11 +41,3 @@ def emit_members(code, file, message):
     code.add("JsonDump json(out);")
     code.add("dump_struct(json, *this, version);")
     code.close()
-    key = -1 if message.key is None else message.key
-    code.add(f"extern const MessageType {type_name(message)};")
-    code.add(f'const MessageType {type_name(message)} = make_message_type<{name}>("{name}", '
-             f'MessageKind::k{message.kind.capitalize()}, {key}, "{file.family or ""}");')
-
-
-def type_name(message):
-    return f"k{message.name}Type"

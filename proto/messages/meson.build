@@ -3,24 +3,52 @@ sources = files('api.cc', 'error_code.cc', 'frame.cc')
 # Everything generated from proto/schema: one .h and one .cc per schema file, and the tables over all.
 # The generator writes only what changed, and stops when these lists and the schemas differ.
 
-# The broker or the client links these codecs. When the linker misses a codec, move its schema here from the list below.
+# The broker or the client links these codecs. When the linker misses a codec, move its schema here from other_schemas.
 used_schemas = [
   'api/add_offsets_to_txn',
   'api/add_partitions_to_txn',
+  'api/alter_partition',
+  'api/api_versions',
+  'api/broker_heartbeat',
+  'api/consumer_group_heartbeat',
+  'api/end_txn',
+  'api/fetch',
+  'api/find_coordinator',
+  'api/heartbeat',
+  'api/init_producer_id',
+  'api/join_group',
+  'api/leave_group',
+  'api/list_offsets',
+  'api/metadata',
+  'api/offset_commit',
+  'api/offset_fetch',
+  'api/offset_for_leader_epoch',
+  'api/produce',
+  'api/sasl_authenticate',
+  'api/sasl_handshake',
+  'api/sync_group',
+  'api/txn_offset_commit',
+  'api/write_txn_markers',
+  'record/consumer_group_records',
+  'record/consumer_protocol',
+  'record/control_records',
+  'record/metadata_records',
+  'record/offset_records',
+  'record/principal',
+  'record/transaction_records',
+]
+# They link these codecs too. Only administration uses them, so they are optimized less, which compiles faster.
+admin_schemas = [
   'api/add_raft_voter',
   'api/allocate_producer_ids',
   'api/alter_client_quotas',
   'api/alter_configs',
-  'api/alter_partition',
   'api/alter_partition_reassignments',
   'api/alter_replica_log_dirs',
   'api/alter_user_scram_credentials',
-  'api/api_versions',
   'api/assign_replicas_to_dirs',
-  'api/broker_heartbeat',
   'api/broker_registration',
   'api/consumer_group_describe',
-  'api/consumer_group_heartbeat',
   'api/create_acls',
   'api/create_delegation_token',
   'api/create_partitions',
@@ -42,45 +70,20 @@ used_schemas = [
   'api/describe_transactions',
   'api/describe_user_scram_credentials',
   'api/elect_leaders',
-  'api/end_txn',
   'api/envelope',
   'api/expire_delegation_token',
-  'api/fetch',
   'api/fetch_snapshot',
-  'api/find_coordinator',
-  'api/heartbeat',
   'api/incremental_alter_configs',
-  'api/init_producer_id',
-  'api/join_group',
-  'api/leave_group',
   'api/list_config_resources',
   'api/list_groups',
-  'api/list_offsets',
   'api/list_partition_reassignments',
   'api/list_transactions',
-  'api/metadata',
-  'api/offset_commit',
   'api/offset_delete',
-  'api/offset_fetch',
-  'api/offset_for_leader_epoch',
-  'api/produce',
   'api/remove_raft_voter',
   'api/renew_delegation_token',
-  'api/sasl_authenticate',
-  'api/sasl_handshake',
-  'api/sync_group',
-  'api/txn_offset_commit',
   'api/unregister_broker',
   'api/unregister_controller',
   'api/update_features',
-  'api/write_txn_markers',
-  'record/consumer_group_records',
-  'record/consumer_protocol',
-  'record/control_records',
-  'record/metadata_records',
-  'record/offset_records',
-  'record/principal',
-  'record/transaction_records',
 ]
 # Only tests link these codecs, so building the broker does not compile them.
 other_schemas = [
@@ -118,7 +121,7 @@ other_schemas = [
 message_inputs = []
 message_outputs = ['api_key.h', 'api_table.cc', 'message_table.cc', 'error_code_values.h', 'error_code_table.cc']
 used_outputs = ['api_table.cc', 'error_code_table.cc']
-foreach schema : used_schemas + other_schemas
+foreach schema : used_schemas + admin_schemas + other_schemas
   name = schema.split('/')[1]
   message_inputs += files('../schema' / schema + '.schema')
   message_outputs += [name + '.h', name + '.cc']
@@ -158,6 +161,7 @@ generated_messages = custom_target(
 
 generated_headers = []
 used_files = []
+admin_files = []
 other_files = []
 foreach output : generated_messages.to_list()
   name = output.full_path().split('/')[-1]
@@ -165,6 +169,8 @@ foreach output : generated_messages.to_list()
     generated_headers += output
   elif name in used_outputs
     used_files += output
+  elif 'api' / name.split('.')[0] in admin_schemas
+    admin_files += output
   else
     other_files += output
   endif
@@ -172,4 +178,5 @@ endforeach
 
 # Generated sources are always compiled as units, because nobody edits them one at a time.
 used_codecs = custom_target(input : used_files, output : 'used_codecs.cc', kwargs : unit_of)
+admin_codecs = custom_target(input : admin_files, output : 'admin_codecs.cc', kwargs : unit_of)
 other_codecs = custom_target(input : other_files, output : 'other_codecs.cc', kwargs : unit_of)
