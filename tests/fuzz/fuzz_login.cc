@@ -7,10 +7,10 @@
 
 #include "broker/security/oauth/initial_response.h"
 #include "broker/security/oauth/jwt.h"
-#include "proto/sasl/base64.h"
 #include "proto/sasl/jaas.h"
 #include "proto/sasl/plain.h"
 #include "proto/sasl/scram.h"
+#include "reactor/base/base64.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 #include "tests/unit/broker/oauth/rfc_vectors.h"
@@ -21,8 +21,8 @@ namespace {
 namespace wire = proto::sasl;
 
 void fuzz_base64(std::string_view input) {
-  for (wire::Alphabet alphabet : {wire::Alphabet::kStandard, wire::Alphabet::kUrl})
-    if (auto bytes = wire::decode_base64(input, alphabet)) CHECK(wire::encode_base64(*bytes, alphabet) == input);
+  for (Base64Alphabet alphabet : {Base64Alphabet::kStandard, Base64Alphabet::kUrl})
+    if (auto bytes = decode_base64(input, alphabet)) CHECK(encode_base64(*bytes, alphabet) == input);
 }
 
 void fuzz_plain(std::string_view input) {
@@ -74,7 +74,7 @@ void fuzz_jwt(std::string_view input) {
   if (auto identity = check_claims(input, rules, kNowS))
     CHECK(!identity->subject.empty() && identity->expires_ms > (kNowS - rules.clock_skew_s) * 1'000);
   fuzz_token(input);
-  fuzz_token(wire::encode_base64(input, wire::Alphabet::kUrl) + ".e30.AAAA");
+  fuzz_token(encode_base64(input, Base64Alphabet::kUrl) + ".e30.AAAA");
   if (auto response = parse_initial_response(input)) {
     CHECK(!response->token.empty() && !response->token.contains('\x01'));
     fuzz_token(response->token);
