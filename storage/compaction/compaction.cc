@@ -197,7 +197,8 @@ Result<Compaction::Step> Compaction::merge_some() {
   // The merge has had all segments except those below the log start.
   std::erase_if(plan_.segments, [this](const auto& source) { return source.end > plan_.log_start_offset; });
   for (const CompactionPlan::Source& source : merge_->segments()) {
-    plan_.segments.push_back({source.base_offset, source.size, source.end});
+    const bool never_merged = source.merge_class == CompactionPlan::kNeverMerged;
+    plan_.segments.push_back({source.base_offset, source.size, source.end, never_merged ? source.merge_class : 0});
   }
   merge_.reset();
   return read_aborted();

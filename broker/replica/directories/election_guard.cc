@@ -160,7 +160,8 @@ bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
   ReplicaCondition& condition = partition.replica()->condition();
   const bool rejoined = info.directory == kIncompleteDirectoryId && is_in_isr(info) && condition.caught_up;
   if (!rejoined && info.replicas.size() > 1) return false;
-  if (rejoined && partition.config().compact_policy) {
+  // If the new copy has a gap, the old files may be the last that hold those offsets.
+  if (rejoined && partition.config().compact_policy && !partition.log().gap_from(0)) {
     for (storage::LogDir* directory : here_.log_dirs.online()) {
       here_.partitions->removal().delete_refilled(*directory, partition.id(), partition.topic_id());
     }

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/format/placeholders.h"
 
 namespace pelton::broker {
 namespace {
@@ -26,6 +27,7 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   bool compacted = false;
   proto::BatchIterator batches(response.records);
   for (auto batch = batches.next(); batch; batch = batches.next()) {
+    if (storage::is_gap_marker(*batch)) break;  // A leader that has lost segments is no reason to discard this log.
     compacted = compacted || batch->base_offset() > end || batch->count() <= batch->last_offset_delta();
     end = batch->next_offset();
   }

@@ -419,6 +419,28 @@ void slow_copy_misses_no_tombstone(Script& s) {
   s.require(std::ranges::all_of(kBrokerIds, forgot_key), "every replica removes the key in the end");
 }
 
+// Broker 2 returns late with records that its leader has lost, and lacks the later ones of the same gap.
+void overdue_replica_keeps_what_its_leader_lost(Script& s) {
+  fill_segments(s, {{"min.insync.replicas", "1"}});
+  for (int32_t id : {3, 2}) s.shut_down(id);
+  for (const char* letter : {"i", "j", "k", "l"}) s.commit(letter);
+  s.shut_down(1);
+  for (const int64_t base : {6, 8}) s.remove_segment(1, s.route, base);
+  s.controller.configure(
+      ConfigOwner::kTopic, s.route.topic,
+      {{"cleanup.policy", "compact"}, {"delete.retention.ms", "1000"}, {"internal.segment.bytes", "5000"}});
+  restart(s, {1});
+  s.run_for(2 * kHandoverNs);
+  restart(s, {2});
+  s.run_for(4 * kHandoverNs);
+  for (int32_t id : {1, 2}) {
+    s.require(s.stored(id) == "abcdefghkl", "the records that one replica had are on both");
+    s.shut_down(id);
+    restart(s, {id});
+    s.require(s.replica(id, s.route)->log().gap_from(0) == storage::OffsetRange{8, 10}, "no merge has hidden the gap");
+  }
+}
+
 // Neither a short absence with compaction nor a long one of the whole cluster is a reason for a refill.
 void needless_refills(Script& s) {
   create_compacted(s, "30000");
@@ -464,6 +486,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"retention_is_no_damage", retention_is_no_damage},
     {"missed_tombstone", missed_tombstone},
     {"slow_copy_misses_no_tombstone", slow_copy_misses_no_tombstone},
+    {"overdue_replica_keeps_what_its_leader_lost", overdue_replica_keeps_what_its_leader_lost},
     {"needless_refills", needless_refills},
 };
 

@@ -65,6 +65,7 @@ foreach name : [
   'retention_is_no_damage',
   'missed_tombstone',
   'slow_copy_misses_no_tombstone',
+  'overdue_replica_keeps_what_its_leader_lost',
   'needless_refills',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
