@@ -48,6 +48,8 @@ sanitized = get_option('b_sanitize') != 'none'
 # more folders are compiled as one unit. These are the arguments of a custom_target that writes such a unit.
 folder_units = get_option('folder_units')
 unit_of = {'command' : [find_program('tools/unity_source'), '@INPUT@'], 'capture' : true}
+# ccache has to see the headers inside a precompiled one, or it returns stale objects after one of them changes.
+pch_args = compiler.get_supported_arguments('-fpch-deps')
 if meson.is_subproject()
   # A unit names its sources relative to the top build directory. A user's newer compiler may have new warnings.
   add_project_arguments('-iquote', '.', '-Wno-error', language : 'cpp')

@@ -48,8 +48,7 @@ load_options_lib = static_library(
 )
 load_sockets_dep = declare_dependency(link_with : [load_libs['sockets'], load_options_lib], dependencies : reactor_dep)
 
-load_programs = []
-foreach name : [
+load_names = [
   'commit_probe',
   'consumer_group_join',
   'fan_out',
@@ -70,9 +69,25 @@ foreach name : [
   'start_probe',
   'topic_load',
 ]
+load_mains = []
+foreach name : load_names
+  load_mains += 'programs' / name + '.cc'
+endforeach
+# Meson shares a precompiled header only within a target, so this library compiles the programs. Nothing links it.
+load_objects = static_library(
+  'load_objects',
+  load_mains,
+  cpp_args : pch_args,
+  cpp_pch : folder_units ? 'programs/precompiled.h' : [],
+  dependencies : load_uses,
+  implicit_include_directories : false,
+  build_by_default : false,
+)
+load_programs = []
+foreach name : load_names
   load_programs += executable(
     name,
-    files('programs' / name + '.cc'),
+    objects : load_objects.extract_objects('programs' / name + '.cc'),
     link_with : [load_libs['generator'], load_libs['client']],
     dependencies : [load_sockets_dep, load_uses],
     implicit_include_directories : false,

@@ -8,6 +8,9 @@ subdir('storage')
 subdir('broker')
 subdir('bench')
 
+unit_sources = {}
+all_unit_sources = []
+unit_uses = [unit_main_dep]
 foreach program : unit_programs
   name = program['name'] + '_test'
   sources = []
@@ -15,7 +18,25 @@ foreach program : unit_programs
     sources += files(program['folder'] / file)
   endforeach
   unit = folder_units ? custom_target(input : sources, output : name + '.cc', kwargs : unit_of) : sources
-  tests = executable(name, unit, dependencies : [unit_main_dep, program['uses']], override_options : unoptimized)
+  unit_sources += {name : unit}
+  all_unit_sources += unit
+  unit_uses += program['uses']
+endforeach
+# Meson shares a precompiled header only within a target, so this library compiles the programs. Nothing links it.
+unit_objects = static_library(
+  'unit_objects',
+  all_unit_sources,
+  cpp_args : pch_args,
+  cpp_pch : folder_units ? '../support/precompiled.h' : [],
+  dependencies : unit_uses,
+  override_options : unoptimized,
+  build_by_default : false,
+)
+
+foreach program : unit_programs
+  name = program['name'] + '_test'
+  objects = unit_objects.extract_objects(unit_sources[name])
+  tests = executable(name, objects : objects, dependencies : [unit_main_dep, program['uses']])
   foreach file : program['files']
     test(
       program['folder'] / file.replace('_test.cc', ''),
