@@ -40,6 +40,9 @@ install_licenses() {
   local folder=$1 package
   shift
   install -D -m 644 LICENSE "$folder/pelton/copyright"
-  for package in "$@"; do install -D -m 644 "/usr/share/doc/$package/copyright" "$folder/$package/copyright"; done
+  # xxHash is compiled into the broker, so ldd does not list it.
+  for package in "$@" libxxhash-dev; do
+    install -D -m 644 "/usr/share/doc/$package/copyright" "$folder/$package/copyright"
+  done
   cp -r /usr/share/common-licenses "$folder/"
 }

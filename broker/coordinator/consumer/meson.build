@@ -14,5 +14,4 @@ sources = files(
   'regex_resolution.cc',
   'replay.cc',
   'target_computation.cc',
-  'xxh3.cc',
 )

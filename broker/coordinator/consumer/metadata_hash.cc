@@ -4,7 +4,9 @@
 #include <bit>
 #include <vector>
 
-#include "broker/coordinator/consumer/xxh3.h"
+// The function is compiled in, so the broker does not need libxxhash at run time.
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 namespace pelton::broker::consumer_group {
 namespace {
@@ -19,7 +21,7 @@ class HashInput {
     for (char16_t unit : text) put(unit, sizeof unit);
     put(text.size(), sizeof(int32_t));
   }
-  int64_t hash() const { return bytes_.empty() ? 0 : static_cast<int64_t>(xxh3(bytes_)); }
+  int64_t hash() const { return bytes_.empty() ? 0 : static_cast<int64_t>(XXH3_64bits(bytes_.data(), bytes_.size())); }
 
  private:
   std::vector<uint8_t> bytes_;
