@@ -22,6 +22,7 @@
 #include "broker/coordinator/group/group.h"
 #include "broker/coordinator/group/group_config.h"
 #include "broker/coordinator/group/group_migration.h"
+#include "broker/coordinator/group/offset_records.h"
 #include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/group/offset_verifier.h"
 #include "broker/coordinator/group/topic_directory.h"

@@ -9,9 +9,6 @@ namespace {
 
 // The last version that is not flexible: what Kafka writes until a tagged field needs more.
 constexpr int16_t kGroupMetadataVersion = 3;
-constexpr int16_t kOffsetCommitVersion = 4;
-// The only version with an expiry time.
-constexpr int16_t kOffsetCommitExpiryVersion = 1;
 
 template <class AssignmentOf>
 void add_group(RecordBuffer& records, const ClassicGroup& group, AssignmentOf&& assignment_of) {
@@ -62,31 +59,6 @@ void add_new_group(RecordBuffer& records, const ClassicGroup& group) {
 
 void add_group_tombstone(RecordBuffer& records, std::string_view group_id) {
   records.add_tombstone(proto::GroupMetadataKey{.group = group_id});
-}
-
-void add_offset_commit(RecordBuffer& records, std::string_view group_id, std::string_view topic,
-                       int32_t partition, const CommittedOffset& offset) {
-  proto::OffsetCommitValue value{.offset = offset.offset,
-                                 .leader_epoch = offset.leader_epoch,
-                                 .metadata = offset.metadata,
-                                 .commit_timestamp = offset.commit_timestamp,
-                                 .expire_timestamp = -1,
-                                 .topic_id = {}};
-  int16_t version = kOffsetCommitVersion;
-  if (offset.expire_timestamp) {
-    value.expire_timestamp = *offset.expire_timestamp;
-    version = kOffsetCommitExpiryVersion;
-  } else {
-    value.topic_id = offset.topic_id;
-  }
-  records.add(proto::OffsetCommitKey{.group = group_id, .topic = topic, .partition = partition},
-              value, version);
-}
-
-void add_offset_tombstone(RecordBuffer& records, std::string_view group_id, std::string_view topic,
-                          int32_t partition) {
-  records.add_tombstone(
-      proto::OffsetCommitKey{.group = group_id, .topic = topic, .partition = partition});
 }
 
 }  // namespace pelton::broker::group

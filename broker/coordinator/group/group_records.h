@@ -1,6 +1,4 @@
-// The records of groups and offsets in __consumer_offsets, in the formats and versions that Apache
-// Kafka 4.4 writes: OffsetCommit value 4 (1 when the commit has an expiry of its own),
-// GroupMetadata value 3.
+// The records of classic groups in __consumer_offsets, as Apache Kafka 4.4 writes them: GroupMetadata value 3.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +8,6 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/coordinator/group/classic_group.h"
-#include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/runtime/record_buffer.h"
 
 namespace pelton::broker::group {
@@ -28,10 +25,5 @@ void add_group_metadata(RecordBuffer& records, const ClassicGroup& group,
 // A group that was just created.
 void add_new_group(RecordBuffer& records, const ClassicGroup& group);
 void add_group_tombstone(RecordBuffer& records, std::string_view group_id);
-
-void add_offset_commit(RecordBuffer& records, std::string_view group_id, std::string_view topic,
-                       int32_t partition, const CommittedOffset& offset);
-void add_offset_tombstone(RecordBuffer& records, std::string_view group_id, std::string_view topic,
-                          int32_t partition);
 
 }  // namespace pelton::broker::group

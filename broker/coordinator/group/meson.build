@@ -21,6 +21,7 @@ sources = files(
   'group_shard.cc',
   'group_sweep.cc',
   'group_walk.cc',
+  'offset_records.cc',
   'offset_store.cc',
   'offset_verifier.cc',
 )
