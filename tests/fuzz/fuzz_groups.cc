@@ -5,8 +5,8 @@
 #include <optional>
 #include <vector>
 
+#include "broker/coordinator/classic/group_records.h"
 #include "broker/coordinator/group/group_coordinator.h"
-#include "broker/coordinator/group/group_records.h"
 #include "broker/core/metadata/replay.h"
 #include "reactor/base/check.h"
 #include "storage/log/log.h"

@@ -16,10 +16,10 @@
 #include <unordered_set>
 
 #include "broker/coordinator/consumer/group.h"
-#include "broker/coordinator/consumer/group_events.h"
 #include "broker/coordinator/consumer/reconciliation.h"
 #include "broker/coordinator/consumer/records.h"
 #include "broker/coordinator/consumer/regex_resolution.h"
+#include "broker/coordinator/group_type/group_events.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "broker/core/metadata/snapshot.h"
 #include "proto/messages/consumer_group_heartbeat.h"

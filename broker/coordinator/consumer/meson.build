@@ -2,7 +2,6 @@ sources = files(
   'background.cc',
   'consumer_groups.cc',
   'group.cc',
-  'group_events.cc',
   'group_settings.cc',
   'heartbeat.cc',
   'heartbeat_validation.cc',

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 
 namespace pelton::broker::group {
 

@@ -11,8 +11,8 @@
 #include <span>
 #include <string_view>
 
+#include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group/classic_groups.h"
 #include "broker/coordinator/group/group.h"
 #include "broker/coordinator/group/group_migration.h"
 

@@ -1,10 +1,10 @@
 #include "broker/coordinator/group/group.h"
 
+#include "broker/coordinator/classic/classic_group.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
+#include "broker/coordinator/classic/group_records.h"
 #include "broker/coordinator/consumer/group.h"
 #include "broker/coordinator/consumer/records.h"
-#include "broker/coordinator/group/classic_group.h"
-#include "broker/coordinator/group/embedded_protocol.h"
-#include "broker/coordinator/group/group_records.h"
 
 namespace pelton::broker::group {
 

@@ -15,17 +15,17 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/group/classic_adapter.h"
-#include "broker/coordinator/group/classic_groups.h"
 #include "broker/coordinator/group/committed_offsets.h"
 #include "broker/coordinator/group/group.h"
-#include "broker/coordinator/group/group_config.h"
 #include "broker/coordinator/group/group_migration.h"
 #include "broker/coordinator/group/offset_records.h"
 #include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/group/offset_verifier.h"
 #include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/group_type/group_config.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "broker/coordinator/runtime/state_machine.h"
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "broker/coordinator/classic/embedded_protocol.h"
+#include "broker/coordinator/classic/group_records.h"
 #include "broker/coordinator/consumer/records.h"
-#include "broker/coordinator/group/embedded_protocol.h"
-#include "broker/coordinator/group/group_records.h"
 
 namespace pelton::broker::group {
 

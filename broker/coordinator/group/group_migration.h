@@ -9,10 +9,10 @@
 #include <span>
 #include <string_view>
 
+#include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group/classic_groups.h"
-#include "broker/coordinator/group/group_config.h"
 #include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/group_type/group_config.h"
 
 namespace pelton::broker::group {
 

@@ -7,8 +7,8 @@
 #include <memory>
 #include <string_view>
 
-#include "broker/coordinator/group/group_config.h"
 #include "broker/coordinator/group/group_coordinator.h"
+#include "broker/coordinator/group_type/group_config.h"
 #include "broker/coordinator/runtime/coordinator_shard.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/metadata_listener.h"

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/monitoring/status/group_reading.h"
 #include "broker/monitoring/status/json.h"

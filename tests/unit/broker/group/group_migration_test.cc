@@ -1,5 +1,5 @@
 // Upgrades, downgrades, classic members of consumer groups, and consumer groups in deletions and sweeps.
-#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 #include "tests/unit/broker/group/migration_fixture.h"
 
 namespace pelton::broker::group::group_migration_test {

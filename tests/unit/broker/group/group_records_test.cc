@@ -1,5 +1,5 @@
 // The bytes of records, and what of foreign logs is understood.
-#include "broker/coordinator/group/group_records.h"
+#include "broker/coordinator/classic/group_records.h"
 
 #include "broker/coordinator/runtime/java_string.h"
 #include "proto/messages/offset_records.h"

@@ -1,7 +1,7 @@
 // SyncGroup, Heartbeat and LeaveGroup.
 #include <utility>
 
-#include "broker/coordinator/group/classic_groups.h"
+#include "broker/coordinator/classic/classic_groups.h"
 
 namespace pelton::broker::group {
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/coordinator/group/classic_groups.h"
-#include "broker/coordinator/group/static_replacement.h"
+#include "broker/coordinator/classic/classic_groups.h"
+#include "broker/coordinator/classic/static_replacement.h"
 #include "broker/core/common/limit_log.h"
 
 namespace pelton::broker::group {

@@ -1,4 +1,4 @@
-#include "broker/coordinator/group/classic_member.h"
+#include "broker/coordinator/classic/classic_member.h"
 
 #include <algorithm>
 #include <set>

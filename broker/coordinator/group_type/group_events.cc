@@ -1,4 +1,4 @@
-#include "broker/coordinator/consumer/group_events.h"
+#include "broker/coordinator/group_type/group_events.h"
 
 #include <vector>
 

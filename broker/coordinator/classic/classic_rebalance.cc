@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/coordinator/group/classic_groups.h"
+#include "broker/coordinator/classic/classic_groups.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::group {

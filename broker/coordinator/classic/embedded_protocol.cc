@@ -1,4 +1,4 @@
-#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 
 #include <algorithm>
 #include <map>

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/coordinator/group/classic_groups.h"
+#include "broker/coordinator/classic/classic_groups.h"
 
 namespace pelton::broker::group {
 

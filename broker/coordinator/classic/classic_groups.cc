@@ -1,4 +1,4 @@
-#include "broker/coordinator/group/classic_groups.h"
+#include "broker/coordinator/classic/classic_groups.h"
 
 #include <utility>
 

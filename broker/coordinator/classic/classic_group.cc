@@ -1,10 +1,10 @@
-#include "broker/coordinator/group/classic_group.h"
+#include "broker/coordinator/classic/classic_group.h"
 
 #include <algorithm>
 #include <functional>
 #include <utility>
 
-#include "broker/coordinator/group/embedded_protocol.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::group {

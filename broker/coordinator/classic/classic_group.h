@@ -18,7 +18,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "broker/coordinator/group/classic_member.h"
+#include "broker/coordinator/classic/classic_member.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::broker::group {

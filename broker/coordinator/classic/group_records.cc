@@ -1,4 +1,4 @@
-#include "broker/coordinator/group/group_records.h"
+#include "broker/coordinator/classic/group_records.h"
 
 #include <vector>
 

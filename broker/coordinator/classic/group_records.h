@@ -7,7 +7,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "broker/coordinator/group/classic_group.h"
+#include "broker/coordinator/classic/classic_group.h"
 #include "broker/coordinator/runtime/record_buffer.h"
 
 namespace pelton::broker::group {

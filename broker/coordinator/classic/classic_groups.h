@@ -15,10 +15,10 @@
 #include <string_view>
 #include <utility>
 
-#include "broker/coordinator/consumer/group_events.h"
-#include "broker/coordinator/group/classic_group.h"
-#include "broker/coordinator/group/group_config.h"
-#include "broker/coordinator/group/group_records.h"
+#include "broker/coordinator/classic/classic_group.h"
+#include "broker/coordinator/classic/group_records.h"
+#include "broker/coordinator/group_type/group_config.h"
+#include "broker/coordinator/group_type/group_events.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "proto/messages/heartbeat.h"

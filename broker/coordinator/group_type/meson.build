@@ -1,0 +1,3 @@
+sources = files(
+  'group_events.cc',
+)
