@@ -93,8 +93,7 @@ void replay_all(GroupCoordinator& machine, const RecordBuffer& records) {
 
 template <class Visit>
 void for_each_classic_group(GroupCoordinator& machine, const Visit& visit) {
-  for (auto* group = machine.groups().next({}); group != nullptr; group = machine.groups().next(group->id()))
-    visit(*group);
+  for (const ClassicGroup* group : machine.groups().all()) visit(*group);
 }
 
 // Offsets make their group again, when a tombstone had taken it from them.

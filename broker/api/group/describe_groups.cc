@@ -111,7 +111,7 @@ class Describing final : public group::GroupWalk {
     if (group != nullptr && full_) {
       answer.error_code = proto::wire(ErrorCode::kInvalidRequest);
     } else {
-      describe(request(), asked, group, found.coordinator->find_group(answer.group_id).has_value(), answer);
+      describe(request(), asked, group, found.coordinator->find_group(answer.group_id) != nullptr, answer);
     }
     if (!found.coordinator->type_is_committed(answer.group_id))
       found.coordinator->confirm_description(answer.group_id, item.wait());

@@ -11,6 +11,7 @@
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/group/group_statuses.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"

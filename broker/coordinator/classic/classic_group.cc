@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/coordinator/classic/embedded_protocol.h"
+#include "broker/coordinator/classic/group_records.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::group {
@@ -31,14 +32,14 @@ std::string_view to_string(GroupState state) {
 
 ClassicGroup::ClassicGroup(SessionOwner& sessions, MemoryGauge& memory, std::string id,
                            GroupState state, int64_t now_ms)
-    : sessions_(sessions),
+    : Group(kType, std::move(id)),
+      sessions_(sessions),
       memory_(memory),
-      id_(std::move(id)),
       state_(state),
       state_timestamp_(now_ms),
       charge_(memory) {
   constexpr size_t kTimers = 2 * sizeof(Timer) + 64;  // what its owner keeps beside it
-  charge_.set(sizeof(ClassicGroup) + kTimers + kNodeBytes + 2 * id_.size());
+  charge_.set(sizeof(ClassicGroup) + kTimers + kNodeBytes + 2 * this->id().size());
 }
 
 bool ClassicGroup::can_rebalance() const {
@@ -160,7 +161,7 @@ ClassicMember& ClassicGroup::replace_static(ClassicMember& old, std::string new_
   fenced_sync.error_code = proto::wire(ErrorCode::kFencedInstanceId);
   answer_sync(old, fenced_sync);
 
-  auto added = std::make_unique<ClassicMember>(sessions_, memory_, id_, new_id);
+  auto added = std::make_unique<ClassicMember>(sessions_, memory_, id(), new_id);
   added->instance_id = old.instance_id;
   added->client_id = old.client_id;
   added->client_host = old.client_host;
@@ -216,7 +217,7 @@ ErrorCode ClassicGroup::validate(std::string_view member_id,
 }
 
 Session& ClassicGroup::add_pending(std::string member_id) {
-  auto session = std::make_unique<Session>(sessions_, memory_, id_, member_id);
+  auto session = std::make_unique<Session>(sessions_, memory_, id(), member_id);
   return *pending_.emplace(std::move(member_id), std::move(session)).first->second;
 }
 
@@ -333,9 +334,34 @@ std::vector<JoinGroupResponse::JoinGroupResponseMember> ClassicGroup::join_membe
   return all;
 }
 
-ErrorCode ClassicGroup::validate_offset_commit(std::string_view member_id,
-                                               const std::optional<std::string_view>& instance_id,
-                                               int32_t generation, bool transactional) const {
+void ClassicGroup::reject_waiters(ErrorCode error) {
+  for (const auto& [member_id, member] : members_) {
+    proto::JoinGroupResponse join;
+    join.member_id = member_id;
+    join.error_code = proto::wire(error);
+    join.protocol_name = std::nullopt;
+    answer_join(*member, join);
+    proto::SyncGroupResponse sync;
+    sync.error_code = proto::wire(error);
+    answer_sync(*member, sync);
+  }
+}
+
+std::optional<std::string_view> ClassicGroup::next_member_id(std::optional<std::string_view> after) const {
+  auto found = after ? members_.upper_bound(*after) : members_.begin();
+  if (found == members_.end()) return std::nullopt;
+  return found->first;
+}
+
+MemberView ClassicGroup::view_member(std::string_view member_id) const {
+  const ClassicMember& found = *member(member_id);
+  MemberView view{.instance_id = found.instance_id, .client_id = found.client_id, .client_host = found.client_host};
+  if (uses_consumer_protocol()) view.embedded_assignment = Bytes(found.assignment);
+  return view;
+}
+
+ErrorCode ClassicGroup::validate_offset_commit(const Committer& committer) const {
+  const auto& [member_id, instance_id, generation, version, transactional] = committer;
   // Generation -1: an admin client or a consumer without group membership, welcome while nobody
   // else is.
   if (generation < 0 && is(GroupState::kEmpty)) return ErrorCode::kNone;
@@ -349,5 +375,20 @@ ErrorCode ClassicGroup::validate_offset_commit(std::string_view member_id,
   }
   return !transactional && is(GroupState::kCompletingRebalance) ? ErrorCode::kRebalanceInProgress : ErrorCode::kNone;
 }
+
+ErrorCode ClassicGroup::validate_offset_delete() const {
+  // The topics that members of other protocol types read are unknown.
+  return empty() || uses_consumer_protocol() ? ErrorCode::kNone : ErrorCode::kNonEmptyGroup;
+}
+
+std::optional<OffsetRetention> ClassicGroup::offset_retention() const {
+  // A group that has only ever stored offsets counts from each commit.
+  if (!protocol_type_) return OffsetRetention{};
+  if (is(GroupState::kEmpty)) return OffsetRetention{state_timestamp_};
+  if (is(GroupState::kStable) && subscribed_topics_) return OffsetRetention{};
+  return std::nullopt;
+}
+
+void ClassicGroup::add_tombstones(RecordBuffer& records) const { add_group_tombstone(records, id()); }
 
 }  // namespace pelton::broker::group

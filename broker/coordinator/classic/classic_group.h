@@ -1,7 +1,7 @@
 // ClassicGroup: the members, generation and state of one group of the classic protocol. Holds the
 // rules that need one group only; what happens over time is ClassicGroups' (classic_groups.h).
 //
-// Owner: ClassicGroups, on the coordinator partition's shard. Timers and waiters end with it.
+// Owner: the GroupMap, on the coordinator partition's shard. Timers and waiters end with it.
 // Invariants: the leader is a member; awaiting_join() counts the members with a join waiter, owing_sync() those
 // with owes_sync; each static instance id names one member.
 #pragma once
@@ -19,6 +19,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/coordinator/classic/classic_member.h"
+#include "broker/coordinator/group_type/group.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::broker::group {
@@ -33,17 +34,15 @@ enum class GroupState : uint8_t {
 // Kafka's word: "PreparingRebalance".
 std::string_view to_string(GroupState state);
 
-class ClassicGroup {
+class ClassicGroup : public Group {
  public:
+  static constexpr GroupType kType = GroupType::kClassic;
   using Members = std::map<std::string, std::unique_ptr<ClassicMember>, std::less<>>;
   using JoinProtocols = std::span<const proto::JoinGroupRequest::JoinGroupRequestProtocol>;
 
   ClassicGroup(SessionOwner& sessions, MemoryGauge& memory, std::string id, GroupState state,
                int64_t now_ms);
-  ClassicGroup(const ClassicGroup&) = delete;
-  ClassicGroup& operator=(const ClassicGroup&) = delete;
 
-  const std::string& id() const { return id_; }
   GroupState state() const { return state_; }
   GroupState previous_state() const { return previous_state_; }
   bool is(GroupState state) const { return state_ == state; }
@@ -107,20 +106,41 @@ class ClassicGroup {
   void answer_join(ClassicMember& member, const proto::JoinGroupResponse& response);
   // Whether one was waiting.
   bool answer_sync(ClassicMember& member, const proto::SyncGroupResponse& response);
+  void reject_waiters(proto::ErrorCode error);
   // What the leader gets to know of the members.
   std::vector<proto::JoinGroupResponse::JoinGroupResponseMember> join_members() const;
 
   // --- offsets ---
-  proto::ErrorCode validate_offset_commit(std::string_view member_id,
-                                          const std::optional<std::string_view>& instance_id,
-                                          int32_t generation, bool transactional) const;
   std::optional<int64_t> state_timestamp() const { return state_timestamp_; }
   bool uses_consumer_protocol() const { return protocol_type_ == "consumer"; }
   // nullopt: not known (another protocol type, or metadata that does not parse).
   const std::optional<std::set<std::string, std::less<>>>& subscribed_topics() const {
     return subscribed_topics_;
   }
-  bool subscribed_to(std::string_view topic) const;
+
+  // --- Group ---
+  GroupStatus status() const override { return {kType, to_string(state_)}; }
+  std::string_view listed_protocol_type() const override {
+    return protocol_type_ ? std::string_view(*protocol_type_) : std::string_view();
+  }
+  bool empty() const override { return is(GroupState::kEmpty); }
+  bool expects_member() const override { return !pending_.empty(); }
+  size_t member_count() const override { return members_.size(); }
+  std::optional<std::string_view> next_member_id(std::optional<std::string_view> after) const override;
+  MemberView view_member(std::string_view member_id) const override;
+  proto::ErrorCode validate_offset_commit(const Committer& committer) const override;
+  proto::ErrorCode validate_partition_commit(const Committer&, Uuid, int32_t) const override {
+    return proto::ErrorCode::kNone;
+  }
+  proto::ErrorCode validate_offset_fetch(std::optional<std::string_view>, int32_t) const override {
+    return proto::ErrorCode::kNone;
+  }
+  proto::ErrorCode validate_offset_delete() const override;
+  bool subscribed_to(std::string_view topic) const override;
+  std::optional<OffsetRetention> offset_retention() const override;
+  void add_tombstones(coordinator::RecordBuffer& records) const override;
+  // This error makes the waiting members join the group that takes over the id.
+  void before_erase() override { reject_waiters(proto::ErrorCode::kRebalanceInProgress); }
 
   // A new member came while the first rebalance waits for more.
   bool new_member_added = false;
@@ -135,7 +155,6 @@ class ClassicGroup {
 
   SessionOwner& sessions_;
   MemoryGauge& memory_;
-  const std::string id_;
   GroupState state_;
   GroupState previous_state_ = GroupState::kDead;
   std::optional<int64_t> state_timestamp_;

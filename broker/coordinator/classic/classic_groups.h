@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +18,8 @@
 #include "broker/coordinator/classic/group_records.h"
 #include "broker/coordinator/group_type/group_config.h"
 #include "broker/coordinator/group_type/group_events.h"
+#include "broker/coordinator/group_type/group_map.h"
+#include "broker/coordinator/group_type/group_protocol.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "proto/messages/heartbeat.h"
@@ -27,8 +28,6 @@
 #include "proto/messages/sync_group.h"
 
 namespace pelton::broker::group {
-
-using consumer_group::RebalanceCause;
 
 // Who sent a JoinGroup.
 struct JoinContext {
@@ -58,11 +57,10 @@ class GroupOwner {
   ~GroupOwner() = default;
 };
 
-class ClassicGroups final : public SessionOwner {
+class ClassicGroups final : public GroupProtocol, public SessionOwner {
  public:
   ClassicGroups(const GroupConfig& config, coordinator::Environment& environment,
-                coordinator::RecordWriter& writer, MemoryGauge& memory, GroupOwner& owner);
-  ~ClassicGroups();
+                coordinator::RecordWriter& writer, MemoryGauge& memory, GroupOwner& owner, GroupMap& groups);
 
   // What is wrong with a JoinGroup whatever the group is; kNone: it may go to join().
   static proto::ErrorCode check_join(const GroupConfig& config,
@@ -70,7 +68,7 @@ class ClassicGroups final : public SessionOwner {
 
   void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
   void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
-  proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
+  proto::ErrorCode heartbeat(ClassicGroup& group, const proto::HeartbeatRequest& request);
   // Fills one answer a member; the caller waits for what is pending before it answers.
   proto::ErrorCode leave(std::string_view group_id,
                          std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
@@ -78,37 +76,32 @@ class ClassicGroups final : public SessionOwner {
   // A member that commits offsets is alive.
   void keep_alive(ClassicGroup& group, std::string_view member_id);
 
-  ClassicGroup* find(std::string_view group_id) const;
-  size_t size() const { return entries_.size(); }
-  // Returns the group with the smallest id above `after`, or the first group.
-  const ClassicGroup* next(std::optional<std::string_view> after) const;
-
-  // --- replay ---
-  // A new group, or the present one replaced, without members.
+  ClassicGroup* find(std::string_view group_id) const { return entry(group_id); }
+  auto all() const { return groups_.all<ClassicGroup>(); }
+  // Adds a group without members and writes no record. No group may have the id.
   ClassicGroup& put(std::string_view group_id, GroupState state = GroupState::kEmpty);
-  // Members that wait for a response get REBALANCE_IN_PROGRESS, so that they join the group that takes over the id.
-  void erase(std::string_view group_id);
   // Starts the sessions of a stable group that a downgrade has just created.
   void resume(std::string_view group_id, bool rebalance);
 
-  // Everything was replayed: sessions begin anew.
-  void loaded();
-  // Answers all waiters and forgets all groups.
-  void unloaded(proto::ErrorCode error);
+  // --- GroupProtocol ---
+  bool owns_record(int16_t type) const override;
+  bool replay(const coordinator::ReplayedRecord& record, int16_t type) override;
+  void loaded() override;
+  void unloaded(proto::ErrorCode error) override;
+  void topics_changed(const TopicChanges&) override {}  // The group's leader watches the topics.
 
  private:
-  // A group and its timers.
-  struct Entry {
+  // A group and its timers. Every classic group in the map is an Entry.
+  struct Entry final : ClassicGroup {
     Entry(ClassicGroups& owner, std::string id, GroupState state, int64_t now_ms)
-        : groups(owner),
-          incarnation(++owner.incarnations_),
-          group(owner, owner.memory_, std::move(id), state, now_ms) {}
+        : ClassicGroup(owner, owner.memory_, std::move(id), state, now_ms),
+          groups(owner),
+          incarnation(++owner.incarnations_) {}
     void join_due() { groups.join_due(*this); }
     void sync_due() { groups.sync_due(*this); }
 
     ClassicGroups& groups;
     const uint64_t incarnation;  // a group that is deleted and made again is another one
-    ClassicGroup group;
     Timer join_timer = Timer::bind<&Entry::join_due>(this);
     Timer sync_timer = Timer::bind<&Entry::sync_due>(this);
     // The first rebalance of an empty group waits for more members, longer when more come.
@@ -124,12 +117,12 @@ class ClassicGroups final : public SessionOwner {
   friend class AssignmentWrite;
   friend class StaticReplacementWrite;
 
-  Entry* entry(std::string_view group_id) const;
+  Entry* entry(std::string_view group_id) const { return group_cast<Entry>(groups_.find(group_id)); }
   // The same unless the group is another one by now.
   Entry* entry(std::string_view group_id, uint64_t incarnation) const;
   Entry& create(std::string_view group_id, GroupState state = GroupState::kEmpty);
   // A rebalance starts unless its reason is empty.
-  void resume(Entry& entry, std::string_view rebalance_reason);
+  void resume(Entry& group, std::string_view rebalance_reason);
   int64_t now_ms() { return environment_.wall_ms(); }
   void start_timer(Timer& timer, int64_t delay_ms);
   void start_session(ClassicMember& member) { start_session(member, member.session_timeout_ms); }
@@ -147,37 +140,37 @@ class ClassicGroups final : public SessionOwner {
     JoinWaiter& waiter;
   };
   bool accepts(const ClassicGroup& group, std::string_view member_id) const;
-  bool memory_admits(const Entry* entry, const proto::JoinGroupRequest& request);
-  void join_new(Entry& entry, const Join& join);
-  void join_new_dynamic(Entry& entry, const Join& join, std::string new_id);
-  void join_existing(Entry& entry, const Join& join);
-  void rejoin(Entry& entry, ClassicMember& member, const Join& join);
-  void add_member(Entry& entry, const Join& join, std::string member_id);
-  void update_member(Entry& entry, ClassicMember& member, const Join& join);
-  void replace_static_member(Entry& entry, const Join& join, ClassicMember& old,
+  bool memory_admits(const Entry* group, const proto::JoinGroupRequest& request);
+  void join_new(Entry& group, const Join& join);
+  void join_new_dynamic(Entry& group, const Join& join, std::string new_id);
+  void join_existing(Entry& group, const Join& join);
+  void rejoin(Entry& group, ClassicMember& member, const Join& join);
+  void add_member(Entry& group, const Join& join, std::string member_id);
+  void update_member(Entry& group, ClassicMember& member, const Join& join);
+  void replace_static_member(Entry& group, const Join& join, ClassicMember& old,
                              std::string new_id);
   void static_member_stored(const StaticReplacementWrite& write, proto::ErrorCode error);
   std::string new_member_id(std::string_view prefix);
 
   // --- classic_rebalance.cc ---
-  void prepare_or_complete(Entry& entry, const RebalanceCause& cause);
-  void prepare_rebalance(Entry& entry, const RebalanceCause& cause);
-  void log_completion(const Entry& entry);
-  void maybe_complete_join(Entry& entry);
-  void complete_join(Entry& entry);
-  void answer_joins(Entry& entry);
-  void join_due(Entry& entry);
-  void sync_due(Entry& entry);
-  void member_gone(Entry& entry, const RebalanceCause& cause);
+  void prepare_or_complete(Entry& group, const RebalanceCause& cause);
+  void prepare_rebalance(Entry& group, const RebalanceCause& cause);
+  void log_completion(const Entry& group);
+  void maybe_complete_join(Entry& group);
+  void complete_join(Entry& group);
+  void answer_joins(Entry& group);
+  void join_due(Entry& group);
+  void sync_due(Entry& group);
+  void member_gone(Entry& group, const RebalanceCause& cause);
 
   // --- classic_sync.cc ---
   proto::ErrorCode check_sync(const ClassicGroup& group,
                               const proto::SyncGroupRequest& request) const;
-  void sync_completing(Entry& entry, const proto::SyncGroupRequest& request, SyncWaiter& waiter);
+  void sync_completing(Entry& group, const proto::SyncGroupRequest& request, SyncWaiter& waiter);
   void assignment_stored(AssignmentWrite& write, proto::ErrorCode error);
   void propagate_assignment(ClassicGroup& group, proto::ErrorCode error);
-  void sync_received(Entry& entry, ClassicMember& member);
-  proto::ErrorCode leave_one(Entry& entry, const proto::LeaveGroupRequest::MemberIdentity& member);
+  void sync_received(Entry& group, ClassicMember& member);
+  proto::ErrorCode leave_one(Entry& group, const proto::LeaveGroupRequest::MemberIdentity& member);
 
   const GroupConfig& config_;
   coordinator::Environment& environment_;
@@ -185,7 +178,7 @@ class ClassicGroups final : public SessionOwner {
   MemoryGauge& memory_;
   GroupOwner& owner_;
   uint64_t incarnations_ = 0;
-  std::map<std::string, std::unique_ptr<Entry>, std::less<>> entries_;
+  GroupMap& groups_;
   RecordBuffer records_;
 };
 

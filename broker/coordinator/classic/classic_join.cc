@@ -43,6 +43,10 @@ void ClassicGroups::join(const JoinContext& context, const JoinGroupRequest& req
                          JoinWaiter& waiter) {
   Entry* found = entry(request.group_id);
   bool is_new_group = found == nullptr;
+  if (is_new_group && groups_.find(request.group_id) != nullptr) {
+    waiter.reject(ErrorCode::kInconsistentGroupProtocol);  // A group of another type has the id.
+    return;
+  }
   if (is_new_group && !request.member_id.empty()) {
     waiter.reject(ErrorCode::kUnknownMemberId, request.member_id);
     return;
@@ -52,19 +56,19 @@ void ClassicGroups::join(const JoinContext& context, const JoinGroupRequest& req
     waiter.reject(ErrorCode::kCoordinatorLoadInProgress, request.member_id);
     return;
   }
-  Entry& entry = is_new_group ? create(request.group_id) : *found;
+  Entry& group = is_new_group ? create(request.group_id) : *found;
   Join join{context, request, waiter};
-  if (!accepts(entry.group, request.member_id)) {
-    entry.group.remove(request.member_id);
+  if (!accepts(group, request.member_id)) {
+    group.remove(request.member_id);
     waiter.reject(ErrorCode::kGroupMaxSizeReached);
   } else if (request.member_id.empty()) {
-    join_new(entry, join);
+    join_new(group, join);
   } else {
-    join_existing(entry, join);
+    join_existing(group, join);
   }
   if (is_new_group) {
     records_.clear();
-    add_new_group(records_, entry.group);
+    add_new_group(records_, group);
     writer_.write(records_, coordinator::Replay::kNo, nullptr);
     records_.clear();
   }
@@ -89,9 +93,9 @@ bool ClassicGroups::accepts(const ClassicGroup& group, std::string_view member_i
 }
 
 // A member that comes back with no more than it has is always welcome.
-bool ClassicGroups::memory_admits(const Entry* entry, const JoinGroupRequest& request) {
+bool ClassicGroups::memory_admits(const Entry* group, const JoinGroupRequest& request) {
   size_t bytes = ClassicMember::bytes_of(request.protocols);
-  const ClassicMember* member = entry != nullptr ? entry->group.member(request.member_id) : nullptr;
+  const ClassicMember* member = group != nullptr ? group->member(request.member_id) : nullptr;
   if (member == nullptr) {
     bytes += sizeof(ClassicMember) + sizeof(Entry);
   } else {
@@ -100,37 +104,36 @@ bool ClassicGroups::memory_admits(const Entry* entry, const JoinGroupRequest& re
   return memory_.admits(bytes);
 }
 
-void ClassicGroups::join_new(Entry& entry, const Join& join) {
+void ClassicGroups::join_new(Entry& group, const Join& join) {
   const JoinGroupRequest& request = join.request;
-  if (!entry.group.supports(request.protocol_type, request.protocols)) {
+  if (!group.supports(request.protocol_type, request.protocols)) {
     join.waiter.reject(ErrorCode::kInconsistentGroupProtocol);
     return;
   }
   if (!request.group_instance_id) {
-    join_new_dynamic(entry, join, new_member_id(join.context.client_id));
+    join_new_dynamic(group, join, new_member_id(join.context.client_id));
     return;
   }
   std::string new_id = new_member_id(*request.group_instance_id);
-  if (ClassicMember* old = entry.group.static_member(*request.group_instance_id)) {
-    replace_static_member(entry, join, *old, std::move(new_id));
+  if (ClassicMember* old = group.static_member(*request.group_instance_id)) {
+    replace_static_member(group, join, *old, std::move(new_id));
   } else {
-    add_member(entry, join, std::move(new_id));
+    add_member(group, join, std::move(new_id));
   }
 }
 
-void ClassicGroups::join_new_dynamic(Entry& entry, const Join& join, std::string new_id) {
+void ClassicGroups::join_new_dynamic(Entry& group, const Join& join, std::string new_id) {
   if (!join.context.requires_member_id()) {
-    add_member(entry, join, std::move(new_id));
+    add_member(group, join, std::move(new_id));
     return;
   }
-  Session& session = entry.group.add_pending(new_id);
+  Session& session = group.add_pending(new_id);
   session.start(environment_.timers(),
                 environment_.now_ns() + uint64_t(join.request.session_timeout_ms) * 1'000'000);
   join.waiter.reject(ErrorCode::kMemberIdRequired, new_id);
 }
 
-void ClassicGroups::join_existing(Entry& entry, const Join& join) {
-  ClassicGroup& group = entry.group;
+void ClassicGroups::join_existing(Entry& group, const Join& join) {
   const JoinGroupRequest& request = join.request;
   if (!group.supports(request.protocol_type, request.protocols)) {
     join.waiter.reject(ErrorCode::kInconsistentGroupProtocol, request.member_id);
@@ -142,7 +145,7 @@ void ClassicGroups::join_existing(Entry& entry, const Join& join) {
       join.waiter.reject(ErrorCode::kUnknownServerError);
       return;
     }
-    add_member(entry, join, std::string(request.member_id));
+    add_member(group, join, std::string(request.member_id));
     return;
   }
   ErrorCode error = group.validate(request.member_id, request.group_instance_id);
@@ -150,28 +153,27 @@ void ClassicGroups::join_existing(Entry& entry, const Join& join) {
     join.waiter.reject(error, request.member_id);
     return;
   }
-  rejoin(entry, *group.member(request.member_id), join);
+  rejoin(group, *group.member(request.member_id), join);
 }
 
-void ClassicGroups::rejoin(Entry& entry, ClassicMember& member, const Join& join) {
-  ClassicGroup& group = entry.group;
+void ClassicGroups::rejoin(Entry& group, ClassicMember& member, const Join& join) {
   bool same = member.matches(join.request.protocols);
   bool leader = group.is_leader(member.id());
   switch (group.state()) {
     case GroupState::kPreparingRebalance:
-      update_member(entry, member, join);
+      update_member(group, member, join);
       return;
     case GroupState::kCompletingRebalance:
       // The same metadata again: the answer was lost, the generation stands.
       if (!same) {
-        update_member(entry, member, join);
+        update_member(group, member, join);
         return;
       }
       break;
     case GroupState::kStable:
       // The leader may rejoin for reasons that its metadata does not show.
       if (leader || !same) {
-        update_member(entry, member, join);
+        update_member(group, member, join);
         return;
       }
       break;
@@ -191,8 +193,7 @@ void ClassicGroups::rejoin(Entry& entry, ClassicMember& member, const Join& join
   join.waiter.answer(response);
 }
 
-void ClassicGroups::add_member(Entry& entry, const Join& join, std::string member_id) {
-  ClassicGroup& group = entry.group;
+void ClassicGroups::add_member(Entry& group, const Join& join, std::string member_id) {
   const JoinGroupRequest& request = join.request;
   auto member = std::make_unique<ClassicMember>(*this, memory_, group.id(), std::move(member_id));
   if (request.group_instance_id) member->instance_id = std::string(*request.group_instance_id);
@@ -209,20 +210,19 @@ void ClassicGroups::add_member(Entry& entry, const Join& join, std::string membe
   ClassicMember& added = group.add(std::move(member), &join.waiter);
   // It does not know its id yet and cannot send heartbeats; a limit keeps dead ones from piling up.
   start_session(added, config_.new_member_join_timeout_ms);
-  prepare_or_complete(entry, join.cause("member_joined", added));
+  prepare_or_complete(group, join.cause("member_joined", added));
 }
 
-void ClassicGroups::update_member(Entry& entry, ClassicMember& member, const Join& join) {
+void ClassicGroups::update_member(Entry& group, ClassicMember& member, const Join& join) {
   const bool same = member.matches(join.request.protocols);
-  entry.group.update(member, join.request.protocols, join.request.rebalance_timeout_ms,
+  group.update(member, join.request.protocols, join.request.rebalance_timeout_ms,
                      join.request.session_timeout_ms, &join.waiter);
-  prepare_or_complete(entry, join.cause(same ? "leader_rejoined" : "metadata_changed", member));
+  prepare_or_complete(group, join.cause(same ? "leader_rejoined" : "metadata_changed", member));
 }
 
-void ClassicGroups::replace_static_member(Entry& entry, const Join& join, ClassicMember& old,
+void ClassicGroups::replace_static_member(Entry& group, const Join& join, ClassicMember& old,
                                           std::string new_id) {
-  ClassicGroup& group = entry.group;
-  auto write = std::make_unique<StaticReplacementWrite>(*this, entry, old, join.context.version);
+  auto write = std::make_unique<StaticReplacementWrite>(*this, group, old, join.context.version);
   ClassicMember& member = group.replace_static(old, std::move(new_id));
   write->new_member_id = member.id();
   start_session(member);
@@ -231,7 +231,7 @@ void ClassicGroups::replace_static_member(Entry& entry, const Join& join, Classi
   switch (group.state()) {
     case GroupState::kStable:
       if (group.protocol_name() != group.select_protocol()) {
-        prepare_or_complete(entry, join.cause("static_member_replaced", member));
+        prepare_or_complete(group, join.cause("static_member_replaced", member));
         return;
       }
       // The assignment stands: the change is stored, and no other member notices.
@@ -242,12 +242,12 @@ void ClassicGroups::replace_static_member(Entry& entry, const Join& join, Classi
       return;
     case GroupState::kCompletingRebalance:
       // The leader may be assigning to the old id already.
-      prepare_rebalance(entry, join.cause("static_member_replaced", member));
+      prepare_rebalance(group, join.cause("static_member_replaced", member));
       return;
     case GroupState::kPreparingRebalance:
     case GroupState::kEmpty:
     case GroupState::kDead:
-      maybe_complete_join(entry);
+      maybe_complete_join(group);
       return;
   }
 }
@@ -255,7 +255,7 @@ void ClassicGroups::replace_static_member(Entry& entry, const Join& join, Classi
 void ClassicGroups::static_member_stored(const StaticReplacementWrite& write, ErrorCode error) {
   Entry* found = entry(write.group_id, write.incarnation);
   if (found == nullptr) return;
-  ClassicGroup& group = found->group;
+  ClassicGroup& group = *found;
   ClassicMember* member = group.member(write.new_member_id);
   // A rebalance that began meanwhile answers the join.
   if (member == nullptr || !member->awaiting_join() || !group.is(GroupState::kStable)) return;

@@ -14,81 +14,76 @@ namespace {
 
 void remove_timed_out(ClassicGroup& group, const std::string& member_id, std::string_view reason) {
   const ClassicMember& member = *group.member(member_id);
-  consumer_group::log_member_timed_out(group.id(), {reason, member_id, member.client_id, member.client_host});
+  log_member_timed_out(group.id(), {reason, member_id, member.client_id, member.client_host});
   group.remove(member_id);
 }
 
 }  // namespace
 
-void ClassicGroups::prepare_or_complete(Entry& entry, const RebalanceCause& cause) {
-  if (entry.group.can_rebalance()) {
-    prepare_rebalance(entry, cause);
+void ClassicGroups::prepare_or_complete(Entry& group, const RebalanceCause& cause) {
+  if (group.can_rebalance()) {
+    prepare_rebalance(group, cause);
   } else {
-    maybe_complete_join(entry);
+    maybe_complete_join(group);
   }
 }
 
-void ClassicGroups::log_completion(const Entry& entry) {
-  const ClassicGroup& group = entry.group;
-  consumer_group::log_rebalance_completed({group.id(), "classic", group.generation(), group.members().size()},
-                                          group.protocol_name() ? std::string_view(*group.protocol_name()) : "",
-                                          environment_.now_ns() - entry.rebalance_began_ns);
+void ClassicGroups::log_completion(const Entry& group) {
+  log_rebalance_completed({group.id(), "classic", group.generation(), group.members().size()},
+                          group.protocol_name() ? std::string_view(*group.protocol_name()) : "",
+                          environment_.now_ns() - group.rebalance_began_ns);
 }
 
-void ClassicGroups::prepare_rebalance(Entry& entry, const RebalanceCause& cause) {
-  ClassicGroup& group = entry.group;
-  consumer_group::log_rebalance_started({group.id(), "classic", group.generation()}, cause);
-  if (!group.is(GroupState::kCompletingRebalance)) entry.rebalance_began_ns = environment_.now_ns();
+void ClassicGroups::prepare_rebalance(Entry& group, const RebalanceCause& cause) {
+  log_rebalance_started({group.id(), "classic", group.generation()}, cause);
+  if (!group.is(GroupState::kCompletingRebalance)) group.rebalance_began_ns = environment_.now_ns();
   if (group.is(GroupState::kCompletingRebalance)) {
     for (const auto& [id, member] : group.members()) member->set_assignment({});
     propagate_assignment(group, ErrorCode::kRebalanceInProgress);
   }
   group.forgive_syncs();
-  environment_.timers().cancel(entry.sync_timer);
+  environment_.timers().cancel(group.sync_timer);
 
-  entry.initial = group.is(GroupState::kEmpty);
+  group.initial = group.is(GroupState::kEmpty);
   group.transition_to(GroupState::kPreparingRebalance, now_ms());
-  if (entry.initial) {
-    entry.delay_ms = config_.initial_rebalance_delay_ms;
-    entry.remaining_ms = std::max(group.rebalance_timeout_ms() - entry.delay_ms, 0);
-    start_timer(entry.join_timer, entry.delay_ms);
+  if (group.initial) {
+    group.delay_ms = config_.initial_rebalance_delay_ms;
+    group.remaining_ms = std::max(group.rebalance_timeout_ms() - group.delay_ms, 0);
+    start_timer(group.join_timer, group.delay_ms);
   } else if (group.all_joined()) {
-    complete_join(entry);
+    complete_join(group);
   } else {
-    start_timer(entry.join_timer, group.rebalance_timeout_ms());
+    start_timer(group.join_timer, group.rebalance_timeout_ms());
   }
 }
 
-void ClassicGroups::maybe_complete_join(Entry& entry) {
-  const ClassicGroup& group = entry.group;
+void ClassicGroups::maybe_complete_join(Entry& group) {
   bool waits_for_more = group.previous_state() == GroupState::kEmpty;
   if (!group.is(GroupState::kPreparingRebalance) || waits_for_more) return;
   if (group.all_joined()) {
-    complete_join(entry);
-  } else if (group.awaiting_join() > 0 && !entry.join_timer.active()) {
+    complete_join(group);
+  } else if (group.awaiting_join() > 0 && !group.join_timer.active()) {
     // The first to come back after nobody did.
-    start_timer(entry.join_timer, group.rebalance_timeout_ms());
+    start_timer(group.join_timer, group.rebalance_timeout_ms());
   }
 }
 
-void ClassicGroups::join_due(Entry& entry) {
-  ClassicGroup& group = entry.group;
-  if (!entry.initial || !group.new_member_added || entry.remaining_ms == 0) {
-    complete_join(entry);
+void ClassicGroups::join_due(Entry& group) {
+  if (!group.initial || !group.new_member_added || group.remaining_ms == 0) {
+    complete_join(group);
     return;
   }
   group.new_member_added = false;
-  int32_t delay = std::min(config_.initial_rebalance_delay_ms, entry.remaining_ms);
-  entry.remaining_ms = std::max(entry.remaining_ms - entry.delay_ms, 0);
-  entry.delay_ms = delay;
-  start_timer(entry.join_timer, delay);
+  int32_t delay = std::min(config_.initial_rebalance_delay_ms, group.remaining_ms);
+  group.remaining_ms = std::max(group.remaining_ms - group.delay_ms, 0);
+  group.delay_ms = delay;
+  start_timer(group.join_timer, delay);
 }
 
-void ClassicGroups::complete_join(Entry& entry) {
-  ClassicGroup& group = entry.group;
+void ClassicGroups::complete_join(Entry& group) {
   CHECK(group.is(GroupState::kPreparingRebalance));
-  environment_.timers().cancel(entry.join_timer);
-  entry.initial = false;
+  environment_.timers().cancel(group.join_timer);
+  group.initial = false;
 
   std::vector<std::string> missing;
   for (const auto& [id, member] : group.members()) {
@@ -103,18 +98,17 @@ void ClassicGroups::complete_join(Entry& entry) {
   }
   group.next_generation(now_ms());
   if (group.is(GroupState::kEmpty)) {
-    log_completion(entry);
+    log_completion(group);
     records_.clear();
     add_group_metadata(records_, group);
     writer_.write(records_, coordinator::Replay::kNo, nullptr);
     records_.clear();
     return;
   }
-  answer_joins(entry);
+  answer_joins(group);
 }
 
-void ClassicGroups::answer_joins(Entry& entry) {
-  ClassicGroup& group = entry.group;
+void ClassicGroups::answer_joins(Entry& group) {
   auto members = group.join_members();
   for (const auto& [id, member] : group.members()) {
     JoinGroupResponse response;
@@ -129,13 +123,12 @@ void ClassicGroups::answer_joins(Entry& entry) {
     member->is_new = false;
     group.set_owes_sync(*member, true);
   }
-  entry.sync_generation = group.generation();
-  start_timer(entry.sync_timer, group.rebalance_timeout_ms());
+  group.sync_generation = group.generation();
+  start_timer(group.sync_timer, group.rebalance_timeout_ms());
 }
 
-void ClassicGroups::sync_due(Entry& entry) {
-  ClassicGroup& group = entry.group;
-  if (entry.sync_generation != group.generation()) return;
+void ClassicGroups::sync_due(Entry& group) {
+  if (group.sync_generation != group.generation()) return;
   bool after_join = group.is(GroupState::kCompletingRebalance) || group.is(GroupState::kStable);
   if (!after_join || group.owing_sync() == 0) return;
   std::vector<std::string> missing;
@@ -143,13 +136,13 @@ void ClassicGroups::sync_due(Entry& entry) {
     if (member->owes_sync) missing.push_back(id);
   }
   for (const std::string& id : missing) remove_timed_out(group, id, "sync_timeout");
-  prepare_rebalance(entry, {.reason = "sync_timeout"});
+  prepare_rebalance(group, {.reason = "sync_timeout"});
 }
 
 void ClassicGroups::session_expired(std::string group_id, std::string member_id) {
   Entry* found = entry(group_id);
   if (found == nullptr) return;
-  ClassicGroup& group = found->group;
+  ClassicGroup& group = *found;
   if (group.is_pending(member_id)) {
     group.remove(member_id);
     if (group.is(GroupState::kPreparingRebalance) && group.all_joined()) {
@@ -165,12 +158,11 @@ void ClassicGroups::session_expired(std::string group_id, std::string member_id)
   member_gone(*found, {.reason = "session_timeout", .member_id = member_id});
 }
 
-void ClassicGroups::member_gone(Entry& entry, const RebalanceCause& cause) {
-  const ClassicGroup& group = entry.group;
+void ClassicGroups::member_gone(Entry& group, const RebalanceCause& cause) {
   if (group.is(GroupState::kStable) || group.is(GroupState::kCompletingRebalance)) {
-    prepare_or_complete(entry, cause);
+    prepare_or_complete(group, cause);
   } else if (group.is(GroupState::kPreparingRebalance) && group.all_joined()) {
-    complete_join(entry);
+    complete_join(group);
   }
 }
 

@@ -13,11 +13,11 @@ using proto::SyncGroupResponse;
 // itself from the write until done().
 class ClassicGroups::AssignmentWrite final : public coordinator::Continuation {
  public:
-  AssignmentWrite(ClassicGroups& its_groups, const Entry& entry)
+  AssignmentWrite(ClassicGroups& its_groups, const Entry& group)
       : groups(its_groups),
-        group_id(entry.group.id()),
-        incarnation(entry.incarnation),
-        generation(entry.group.generation()) {}
+        group_id(group.id()),
+        incarnation(group.incarnation),
+        generation(group.generation()) {}
   void done(ErrorCode error) override {
     groups.assignment_stored(*this, error);
     delete this;
@@ -61,11 +61,11 @@ ErrorCode ClassicGroups::check_sync(const ClassicGroup& group,
 
 void ClassicGroups::sync(const SyncGroupRequest& request, SyncWaiter& waiter) {
   Entry* found = entry(request.group_id);
-  if (found == nullptr || found->group.is(GroupState::kEmpty)) {
+  if (found == nullptr || found->is(GroupState::kEmpty)) {
     waiter.reject(ErrorCode::kUnknownMemberId);
     return;
   }
-  ClassicGroup& group = found->group;
+  ClassicGroup& group = *found;
   ErrorCode error = check_sync(group, request);
   if (error != ErrorCode::kNone) {
     waiter.reject(error);
@@ -91,9 +91,8 @@ void ClassicGroups::sync(const SyncGroupRequest& request, SyncWaiter& waiter) {
   }
 }
 
-void ClassicGroups::sync_completing(Entry& entry, const SyncGroupRequest& request,
+void ClassicGroups::sync_completing(Entry& group, const SyncGroupRequest& request,
                                     SyncWaiter& waiter) {
-  ClassicGroup& group = entry.group;
   ClassicMember& member = *group.member(request.member_id);
   if (member.awaiting_sync()) {
     // The client gave up on its earlier request and sent this one.
@@ -102,12 +101,12 @@ void ClassicGroups::sync_completing(Entry& entry, const SyncGroupRequest& reques
     group.answer_sync(member, superseded);
   }
   member.sync_waiter = &waiter;
-  sync_received(entry, member);
+  sync_received(group, member);
   // An assignment that is being stored stands: the log must not hold another one than the members get.
-  if (!group.is_leader(member.id()) || entry.assigned_generation == group.generation()) return;
+  if (!group.is_leader(member.id()) || group.assigned_generation == group.generation()) return;
 
-  entry.assigned_generation = group.generation();
-  auto write = std::make_unique<AssignmentWrite>(*this, entry);
+  group.assigned_generation = group.generation();
+  auto write = std::make_unique<AssignmentWrite>(*this, group);
   write->assignments.reserve(group.members().size());
   for (const auto& assignment : request.assignments) {
     if (group.member(assignment.member_id) == nullptr) continue;
@@ -123,7 +122,7 @@ void ClassicGroups::sync_completing(Entry& entry, const SyncGroupRequest& reques
 void ClassicGroups::assignment_stored(AssignmentWrite& write, ErrorCode error) {
   Entry* found = entry(write.group_id, write.incarnation);
   if (found == nullptr) return;
-  ClassicGroup& group = found->group;
+  ClassicGroup& group = *found;
   // A member that joined or left meanwhile began another rebalance.
   if (!group.is(GroupState::kCompletingRebalance) || group.generation() != write.generation) return;
   if (error != ErrorCode::kNone) {
@@ -153,15 +152,12 @@ void ClassicGroups::propagate_assignment(ClassicGroup& group, ErrorCode error) {
   }
 }
 
-void ClassicGroups::sync_received(Entry& entry, ClassicMember& member) {
-  entry.group.set_owes_sync(member, false);
-  if (entry.group.owing_sync() == 0) environment_.timers().cancel(entry.sync_timer);
+void ClassicGroups::sync_received(Entry& group, ClassicMember& member) {
+  group.set_owes_sync(member, false);
+  if (group.owing_sync() == 0) environment_.timers().cancel(group.sync_timer);
 }
 
-ErrorCode ClassicGroups::heartbeat(const proto::HeartbeatRequest& request) {
-  Entry* found = entry(request.group_id);
-  if (found == nullptr) return ErrorCode::kUnknownMemberId;
-  ClassicGroup& group = found->group;
+ErrorCode ClassicGroups::heartbeat(ClassicGroup& group, const proto::HeartbeatRequest& request) {
   ErrorCode error = group.validate(request.member_id, request.group_instance_id);
   if (error != ErrorCode::kNone) return error;
   if (request.generation_id != group.generation()) return ErrorCode::kIllegalGeneration;
@@ -185,7 +181,7 @@ ErrorCode ClassicGroups::leave(std::string_view group_id,
     answers[i].error_code = proto::wire(error);
   }
   if (first_left == nullptr) return ErrorCode::kNone;
-  const ClassicGroup& group = found->group;
+  const ClassicGroup& group = *found;
   if (group.is(GroupState::kStable) || group.is(GroupState::kCompletingRebalance)) {
     prepare_or_complete(*found, leave_cause(*first_left));
   } else {
@@ -194,9 +190,8 @@ ErrorCode ClassicGroups::leave(std::string_view group_id,
   return ErrorCode::kNone;
 }
 
-ErrorCode ClassicGroups::leave_one(Entry& entry,
+ErrorCode ClassicGroups::leave_one(Entry& group,
                                    const proto::LeaveGroupRequest::MemberIdentity& member) {
-  ClassicGroup& group = entry.group;
   if (member.member_id.empty()) {
     // An administrator removes a static member by its instance id.
     ClassicMember* named =

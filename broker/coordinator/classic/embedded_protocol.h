@@ -16,8 +16,6 @@
 
 namespace pelton::broker::group {
 
-inline constexpr std::string_view kConsumerProtocolType = "consumer";
-
 // Adds the topics of one member's metadata. Returns false if the metadata does not start with a subscription.
 bool add_subscribed_topics(Bytes metadata, std::set<std::string, std::less<>>& topics);
 

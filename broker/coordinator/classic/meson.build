@@ -4,6 +4,7 @@ sources = files(
   'classic_join.cc',
   'classic_member.cc',
   'classic_rebalance.cc',
+  'classic_replay.cc',
   'classic_sync.cc',
   'embedded_protocol.cc',
   'group_records.cc',

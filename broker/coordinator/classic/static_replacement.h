@@ -16,13 +16,13 @@ class ClassicGroups::StaticReplacementWrite final : public coordinator::Continua
   static constexpr int16_t kSkipAssignmentFrom = 9;
 
   // Before `old` is replaced.
-  StaticReplacementWrite(ClassicGroups& its_groups, const Entry& entry, const ClassicMember& old,
+  StaticReplacementWrite(ClassicGroups& its_groups, const Entry& group, const ClassicMember& old,
                          int16_t its_version)
       : groups(its_groups),
-        group_id(entry.group.id()),
-        incarnation(entry.incarnation),
+        group_id(group.id()),
+        incarnation(group.incarnation),
         version(its_version),
-        old_leader(entry.group.leader().value_or("")),
+        old_leader(group.leader().value_or("")),
         old_member_id(old.id()),
         old_rebalance_timeout_ms(old.rebalance_timeout_ms),
         old_session_timeout_ms(old.session_timeout_ms),

@@ -15,35 +15,17 @@ bool is_enabled(const CatalogSnapshot& catalog) {
 }
 
 ConsumerGroups::ConsumerGroups(Host& host, coordinator::Environment& environment, coordinator::RecordWriter& writer,
-                               MemoryGauge& memory)
-    : host_(host), environment_(environment), writer_(writer), memory_(memory) {}
-
-Group* ConsumerGroups::find(std::string_view group_id) const {
-  auto found = groups_.find(group_id);
-  return found == groups_.end() ? nullptr : found->second.get();
-}
-
-void ConsumerGroups::erase(std::string_view group_id) {
-  auto found = groups_.find(group_id);
-  if (found == groups_.end()) return;
-  Group& group = *found->second;
-  for (const auto& [topic, count] : group.subscribed_topics()) subscription_changed(group, topic, false);
-  groups_.erase(found);
-}
+                               MemoryGauge& memory, group::GroupMap& groups)
+    : host_(host), environment_(environment), writer_(writer), memory_(memory), groups_(groups) {}
 
 void ConsumerGroups::loaded() {
-  for (const auto& [group_id, group] : groups_) {
+  for (const Group* group : all()) {
     for (const auto& [id, member] : group->members()) {
       restart_session(*member);
       if (member->current.state == MemberState::kUnrevokedPartitions && member->current.epoch != kStaticLeaveEpoch)
         start_timeout(*member, Timeout::kRebalance, member->metadata.rebalance_timeout_ms);
     }
   }
-}
-
-void ConsumerGroups::unloaded() {
-  groups_by_topic_.clear();
-  groups_.clear();
 }
 
 void ConsumerGroups::topics_changed(const TopicChanges& changes) {
@@ -90,7 +72,7 @@ void ConsumerGroups::timed_out(Member& member, Timeout timeout) {
                                   : timeout == Timeout::kClassicSync ? "sync_timeout"
                                                                      : "rebalance_timeout";
   const RebalanceCause cause{reason, member.id, member.metadata.client_id, member.metadata.client_host};
-  log_member_timed_out(member.group.id(), cause);
+  group::log_member_timed_out(member.group.id(), cause);
   remove_members(member.group, std::array{&member}, cause);
 }
 

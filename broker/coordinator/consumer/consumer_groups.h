@@ -20,12 +20,16 @@
 #include "broker/coordinator/consumer/records.h"
 #include "broker/coordinator/consumer/regex_resolution.h"
 #include "broker/coordinator/group_type/group_events.h"
+#include "broker/coordinator/group_type/group_map.h"
+#include "broker/coordinator/group_type/group_protocol.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "broker/core/metadata/snapshot.h"
 #include "proto/messages/consumer_group_heartbeat.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker::consumer_group {
+
+using group::RebalanceCause;
 
 struct Status {
   bool ok() const { return error == proto::ErrorCode::kNone; }
@@ -39,7 +43,6 @@ class Host {
  public:
   // It provides the topics, the group configs and the broker's configuration, and it is never null.
   virtual const std::shared_ptr<const CatalogSnapshot>& catalog() const = 0;
-  virtual bool has_classic_group(std::string_view group_id) const = 0;
   // Called when a member joins a group id that a classic group has. On success the classic group is gone: it was
   // deleted because it was empty, or its records were replaced by those of a consumer group.
   virtual Status upgrade(std::string_view group_id) = 0;
@@ -78,16 +81,14 @@ void count_topics(TopicDelta& delta, const std::vector<std::string>& topics, int
 
 class TargetComputation;
 
-class ConsumerGroups final : private GroupListener {
+class ConsumerGroups final : public group::GroupProtocol, private GroupListener {
  public:
-  using Groups = std::map<std::string, std::unique_ptr<Group>, std::less<>>;
-
   // All arguments outlive it.
   ConsumerGroups(Host& host, coordinator::Environment& environment, coordinator::RecordWriter& writer,
-                 MemoryGauge& memory);
+                 MemoryGauge& memory, group::GroupMap& groups);
 
-  Group* find(std::string_view group_id) const;
-  const Groups& all() const { return groups_; }
+  Group* find(std::string_view group_id) const { return group::group_cast<Group>(groups_.find(group_id)); }
+  auto all() const { return groups_.all<Group>(); }
 
   // Returns the error for a group id that find() does not know.
   Status group_not_found(std::string_view group_id) const;
@@ -119,17 +120,12 @@ class ConsumerGroups final : private GroupListener {
   // Returns the hash of these topics in the current catalog.
   int64_t metadata_hash(const NameCounts& topics) const;
 
-  // --- Events of the coordinator ---
-
-  // `type` is the first int16 of the key. Returns false if the record cannot be read. A record that is not a tombstone
-  // creates its group.
-  bool replay(const coordinator::ReplayedRecord& record, int16_t type);
-  // Forgets a group without writing records, when the replay of a classic group takes its id.
-  void erase(std::string_view group_id);
-  void loaded();
-  void unloaded();
-  // Call it after each new catalog, once Host::catalog() returns that catalog.
-  void topics_changed(const TopicChanges& changes);
+  // --- group::GroupProtocol ---
+  bool owns_record(int16_t type) const override;
+  bool replay(const coordinator::ReplayedRecord& record, int16_t type) override;
+  void loaded() override;
+  void unloaded(proto::ErrorCode) override { groups_by_topic_.clear(); }
+  void topics_changed(const TopicChanges& changes) override;
 
  private:
   using Request = proto::ConsumerGroupHeartbeatRequest;
@@ -181,7 +177,7 @@ class ConsumerGroups final : private GroupListener {
   coordinator::Environment& environment_;
   coordinator::RecordWriter& writer_;
   MemoryGauge& memory_;
-  Groups groups_;
+  group::GroupMap& groups_;
   TextMap<std::unordered_set<Group*>> groups_by_topic_;
   uint64_t last_incarnation_ = 0;
   uint64_t topics_version_ = 1;  // It counts the catalogs that changed a topic.

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "broker/coordinator/consumer/records.h"
+
 namespace pelton::broker::consumer_group {
 namespace {
 
@@ -66,8 +68,8 @@ ErrorCode CommitCheck::check_partition(Uuid topic_id, int32_t partition) const {
 }
 
 Group::Group(std::string id, GroupListener& listener, MemoryGauge& memory)
-    : id_(std::move(id)), listener_(listener), memory_(memory), charge_(memory) {
-  charge_.set(sizeof(Group) + 2 * id_.size() + kNodeBytes);
+    : group::Group(kType, std::move(id)), listener_(listener), memory_(memory), charge_(memory) {
+  charge_.set(sizeof(Group) + 2 * this->id().size() + kNodeBytes);
 }
 
 GroupState Group::state() const {
@@ -130,8 +132,8 @@ std::optional<std::string> Group::preferred_assignor_after(const std::optional<s
   return std::optional<std::string>(most_frequent(counts));
 }
 
-CommitCheck Group::check_commit(std::string_view member_id, std::optional<std::string_view> instance_id, int32_t epoch,
-                                bool transactional, int16_t version) const {
+CommitCheck Group::check_commit(const group::Committer& committer) const {
+  const auto& [member_id, instance_id, epoch, version, transactional] = committer;
   // Administrators and consumers with a manual assignment may commit to an empty group.
   if (epoch < 0 && members_.empty()) return {};
   // TxnOffsetCommit before version 3 cannot name a member.
@@ -145,11 +147,42 @@ CommitCheck Group::check_commit(std::string_view member_id, std::optional<std::s
   return {.stale_member = member, .epoch = epoch};
 }
 
-ErrorCode Group::check_fetch(std::optional<std::string_view> member_id, int32_t epoch) const {
+ErrorCode Group::validate_offset_commit(const group::Committer& committer) const {
+  return check_commit(committer).error;
+}
+
+ErrorCode Group::validate_partition_commit(const group::Committer& committer, Uuid topic_id, int32_t partition) const {
+  return check_commit(committer).check_partition(topic_id, partition);
+}
+
+ErrorCode Group::validate_offset_fetch(std::optional<std::string_view> member_id, int32_t epoch) const {
   if (!member_id && epoch < 0) return ErrorCode::kNone;
   const Member* member = member_id ? find(*member_id) : nullptr;
   if (member == nullptr) return ErrorCode::kUnknownMemberId;
   return epoch == member->current.epoch ? ErrorCode::kNone : stale_epoch_error(*member);
+}
+
+std::optional<std::string_view> Group::next_member_id(std::optional<std::string_view> after) const {
+  auto found = after ? members_.upper_bound(*after) : members_.begin();
+  if (found == members_.end()) return std::nullopt;
+  return found->first;
+}
+
+group::MemberView Group::view_member(std::string_view member_id) const {
+  const Member& member = *find(member_id);
+  std::vector<group::MemberView::Topic> assignment;
+  assignment.reserve(member.current.assigned.size());
+  for (const OwnedTopic& topic : member.current.assigned) assignment.push_back({topic.topic_id, topic.partitions});
+  return {.instance_id = member.metadata.instance_id,
+          .client_id = member.metadata.client_id,
+          .client_host = member.metadata.client_host,
+          .assignment = std::move(assignment)};
+}
+
+void Group::add_tombstones(RecordBuffer& records) const { add_group_tombstones(records, *this); }
+
+void Group::before_erase() {
+  for (const auto& [topic, count] : topics_) listener_.subscription_changed(*this, topic, false);
 }
 
 void Group::set_epoch(int32_t epoch, int64_t metadata_hash) {

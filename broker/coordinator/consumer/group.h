@@ -1,6 +1,6 @@
 // The state of one consumer group (KIP-848), with the indexes that keep a heartbeat independent of the group's size.
 //
-// ConsumerGroups owns it. The setters are called only by the replay of records. They accept records in any order,
+// The GroupMap owns it. The setters are called only by the replay of records. They accept records in any order,
 // because compaction removes some of them.
 #pragma once
 
@@ -15,6 +15,7 @@
 
 #include "broker/coordinator/assignor/assignor.h"
 #include "broker/coordinator/consumer/member.h"
+#include "broker/coordinator/group_type/group.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "proto/messages/error_code.h"
 
@@ -59,11 +60,12 @@ class GroupListener : public TimeoutListener {
   ~GroupListener() = default;
 };
 
-class Group {
+class Group final : public group::Group {
  public:
   using Members = std::map<std::string_view, std::unique_ptr<Member>>;
   using Regexes = std::map<std::string, ResolvedRegex, std::less<>>;
 
+  static constexpr group::GroupType kType = group::GroupType::kConsumer;
   static constexpr int32_t kInitialEpoch = 1;
   // The approximate memory of one partition in the target, in a member's assignment and in the index of owners.
   static constexpr size_t kPartitionBytes = 12 + kNodeBytes;
@@ -71,17 +73,14 @@ class Group {
   static constexpr size_t kTopicBytes = 4 * kNodeBytes;
 
   Group(std::string id, GroupListener& listener, MemoryGauge& memory);
-  Group(const Group&) = delete;
-  Group& operator=(const Group&) = delete;
 
-  const std::string& id() const { return id_; }
   int32_t epoch() const { return epoch_; }
   int64_t metadata_hash() const { return metadata_hash_; }
   int32_t target_epoch() const { return target_epoch_; }
   int64_t target_timestamp_ms() const { return target_timestamp_ms_; }
   GroupState state() const;
 
-  bool empty() const { return members_.empty(); }
+  bool empty() const override { return members_.empty(); }
   const Members& members() const { return members_; }  // These are sorted by id.
   Member* find(std::string_view member_id) const;
   Member* find_static(std::string_view instance_id) const;
@@ -95,7 +94,7 @@ class Group {
 
   // It includes the topics that regular expressions resolve to.
   const NameCounts& subscribed_topics() const { return topics_; }
-  bool is_subscribed(std::string_view topic) const { return topics_.contains(topic); }
+  bool subscribed_to(std::string_view topic) const override { return topics_.contains(topic); }
   bool is_subscribed(const MemberMetadata& member, std::string_view topic) const;
   // Returns the number of members that have this subscription.
   size_t subscriber_count(const SharedSubscription& subscription) const;
@@ -110,10 +109,22 @@ class Group {
   size_t classic_member_count() const { return classic_members_; }
   const NameCounts& classic_protocols() const { return classic_protocols_; }
 
-  // `version` is that of OffsetCommit, and it is ignored for a transactional commit.
-  CommitCheck check_commit(std::string_view member_id, std::optional<std::string_view> instance_id, int32_t epoch,
-                           bool transactional, int16_t version) const;
-  proto::ErrorCode check_fetch(std::optional<std::string_view> member_id, int32_t epoch) const;
+  CommitCheck check_commit(const group::Committer& committer) const;
+
+  // --- group::Group ---
+  group::GroupStatus status() const override { return {kType, name_of(state())}; }
+  std::string_view listed_protocol_type() const override { return group::kConsumerProtocolType; }
+  size_t member_count() const override { return members_.size(); }
+  std::optional<std::string_view> next_member_id(std::optional<std::string_view> after) const override;
+  group::MemberView view_member(std::string_view member_id) const override;
+  proto::ErrorCode validate_offset_commit(const group::Committer& committer) const override;
+  proto::ErrorCode validate_partition_commit(const group::Committer& committer, Uuid topic_id,
+                                             int32_t partition) const override;
+  proto::ErrorCode validate_offset_fetch(std::optional<std::string_view> member_id, int32_t epoch) const override;
+  proto::ErrorCode validate_offset_delete() const override { return proto::ErrorCode::kNone; }
+  std::optional<group::OffsetRetention> offset_retention() const override { return group::OffsetRetention{}; }
+  void add_tombstones(coordinator::RecordBuffer& records) const override;
+  void before_erase() override;
 
   // --- Replay ---
   void set_epoch(int32_t epoch, int64_t metadata_hash);
@@ -166,7 +177,6 @@ class Group {
   void update_charge(Member& member);
   void add_bytes(size_t added, size_t removed) { charge_.set(charge_.bytes() + added - removed); }
 
-  const std::string id_;
   GroupListener& listener_;
   MemoryGauge& memory_;
   MemoryCharge charge_;

@@ -147,9 +147,11 @@ Status ConsumerGroups::keep_alive(const Request& request, const Client& client, 
 
 Status ConsumerGroups::join(const Request& request, std::string_view member_id, const Client& client,
                             bool& subscription_changed) {
-  Group* group = find(request.group_id);
+  group::Group* existing = groups_.find(request.group_id);
+  Group* group = group::group_cast<Group>(existing);
   if (Status status = check_regex(group, request); !status.ok()) return status;
-  bool was_classic = group == nullptr && host_.has_classic_group(request.group_id);
+  bool was_classic = existing != nullptr && existing->type() == group::GroupType::kClassic;
+  if (existing != nullptr && group == nullptr && !was_classic) return group_not_found(request.group_id);
   if (was_classic) {
     if (Status status = host_.upgrade(request.group_id); !status.ok()) return status;
     group = find(request.group_id);
@@ -229,7 +231,7 @@ Status ConsumerGroups::leave(const Request& request) {
 }
 
 Status ConsumerGroups::group_not_found(std::string_view group_id) const {
-  std::string_view problem = host_.has_classic_group(group_id) ? "is not a consumer group" : "not found";
+  std::string_view problem = groups_.find(group_id) != nullptr ? "is not a consumer group" : "not found";
   return {ErrorCode::kGroupIdNotFound, fmt::format("Group {:.256} {}.", group_id, problem)};
 }
 

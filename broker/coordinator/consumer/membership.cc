@@ -186,14 +186,14 @@ void ConsumerGroups::refresh_hash(Group& group) {
 
 void ConsumerGroups::note_rebalance(Group& group, int32_t epoch, const RebalanceCause& cause) {
   if (!group.transient.rebalance_began_ns) group.transient.rebalance_began_ns = environment_.now_ns();
-  log_rebalance_started({group.id(), "consumer", epoch}, cause);
+  group::log_rebalance_started({group.id(), "consumer", epoch}, cause);
 }
 
 void ConsumerGroups::note_progress(Group& group) {
   std::optional<uint64_t>& began_ns = group.transient.rebalance_began_ns;
   if (!began_ns || (group.state() != GroupState::kStable && !group.empty())) return;
-  log_rebalance_completed({group.id(), "consumer", group.epoch(), group.members().size()},
-                          assignor::name_of(assignor_of(group)), environment_.now_ns() - *began_ns);
+  group::log_rebalance_completed({group.id(), "consumer", group.epoch(), group.members().size()},
+                                 assignor::name_of(assignor_of(group)), environment_.now_ns() - *began_ns);
   began_ns.reset();
 }
 
@@ -233,7 +233,7 @@ int64_t ConsumerGroups::hash_after(const Group& group, const TopicDelta& delta) 
 size_t ConsumerGroups::bytes_of_new_topics(const Group& group, const TopicDelta& delta) const {
   size_t bytes = 0;
   for (const auto& [name, change] : delta) {
-    if (change <= 0 || group.is_subscribed(name)) continue;
+    if (change <= 0 || group.subscribed_to(name)) continue;
     bytes += Group::kTopicBytes + 2 * name.size();
     if (const TopicInfo* topic = catalog().find(name)) bytes += topic->partitions.size() * Group::kPartitionBytes;
   }

@@ -24,12 +24,6 @@ std::vector<StoredPartitions> stored_partitions(const OwnedTopics& topics) {
 
 }  // namespace
 
-bool is_consumer_group_record(int16_t type) {
-  return (type >= proto::ConsumerGroupMetadataKey::kRecordType &&
-          type <= proto::ConsumerGroupCurrentMemberAssignmentKey::kRecordType) ||
-         type == proto::ConsumerGroupRegularExpressionKey::kRecordType;
-}
-
 void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t metadata_hash) {
   out.add(proto::ConsumerGroupMetadataKey{group_id}, proto::ConsumerGroupMetadataValue{epoch, metadata_hash}, 0);
 }

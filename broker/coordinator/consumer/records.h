@@ -11,9 +11,6 @@ namespace pelton::broker::consumer_group {
 
 using coordinator::RecordBuffer;
 
-// Returns true for the key types that ConsumerGroups::replay() handles.
-bool is_consumer_group_record(int16_t type);
-
 void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t metadata_hash);
 void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms);
 void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,

@@ -7,6 +7,7 @@
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "proto/messages/consumer_group_records.h"
 #include "proto/wire/wire.h"
+#include "reactor/base/check.h"
 
 namespace pelton::broker::consumer_group {
 namespace {
@@ -158,11 +159,17 @@ bool ConsumerGroups::replay_as(const coordinator::ReplayedRecord& record) {
   if (record.value) {
     apply_record(find_or_add(decoded.key.group_id), decoded.key, &decoded.value);
   } else if (Key::kRecordType == proto::ConsumerGroupMetadataKey::kRecordType) {
-    erase(decoded.key.group_id);
+    if (find(decoded.key.group_id) != nullptr) groups_.erase(decoded.key.group_id);
   } else if (Group* group = find(decoded.key.group_id)) {
     apply_record(*group, decoded.key, nullptr);
   }
   return true;
+}
+
+bool ConsumerGroups::owns_record(int16_t type) const {
+  return (type >= proto::ConsumerGroupMetadataKey::kRecordType &&
+          type <= proto::ConsumerGroupCurrentMemberAssignmentKey::kRecordType) ||
+         type == proto::ConsumerGroupRegularExpressionKey::kRecordType;
 }
 
 bool ConsumerGroups::replay(const coordinator::ReplayedRecord& record, int16_t type) {
@@ -189,10 +196,14 @@ bool ConsumerGroups::replay(const coordinator::ReplayedRecord& record, int16_t t
 
 Group& ConsumerGroups::find_or_add(std::string_view group_id) {
   if (Group* found = find(group_id)) return *found;
+  groups_.erase(group_id);  // A group of another type may have the id.
   GroupListener& listener = *this;
   auto group = std::make_unique<Group>(std::string(group_id), listener, memory_);
   group->transient.incarnation = ++last_incarnation_;
-  return *groups_.emplace(group_id, std::move(group)).first->second;
+  Group& created = *group;
+  const bool added = groups_.add(std::move(group));
+  CHECK(added);
+  return created;
 }
 
 }  // namespace pelton::broker::consumer_group

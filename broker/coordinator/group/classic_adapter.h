@@ -13,8 +13,8 @@
 
 #include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group/group.h"
 #include "broker/coordinator/group/group_migration.h"
+#include "broker/coordinator/group_type/group.h"
 
 namespace pelton::broker::group {
 

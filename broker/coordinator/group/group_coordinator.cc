@@ -12,21 +12,20 @@ GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Envir
       writer_(writer),
       memory_(memory),
       directory_(directory),
-      groups_(config, environment, writer, memory, *this),
+      groups_(config, environment, writer, memory, *this, all_groups_),
       offsets_(memory),
       migration_(config, environment, writer, memory, directory, groups_, consumer_groups_),
-      consumer_groups_(migration_, environment, writer, memory),
+      consumer_groups_(migration_, environment, writer, memory, all_groups_),
       adapter_(environment, writer, consumer_groups_, migration_, group_changes_) {}
 
 void GroupCoordinator::topics_changed(const TopicChanges& changes) {
-  consumer_groups_.topics_changed(changes);
+  for (GroupProtocol* protocol : protocols_) protocol->topics_changed(changes);
   auto has_offsets = [this](const TopicInfo* topic) { return offsets_.has_topic(topic->name); };
   if (std::ranges::any_of(changes.removed, has_offsets)) topics_deleted();
 }
 
 void GroupCoordinator::loaded() {
-  groups_.loaded();
-  consumer_groups_.loaded();
+  for (GroupProtocol* protocol : protocols_) protocol->loaded();
   start_expiry_timer();
   // Topics may have been deleted before their groups' offsets were. In a cluster, the expiry check finds them.
   if (!config_.catalog_may_lag) topics_deleted();
@@ -35,8 +34,8 @@ void GroupCoordinator::loaded() {
 void GroupCoordinator::unloaded(proto::ErrorCode error) {
   environment_.timers().cancel(expiry_timer_);
   environment_.timers().cancel(sweep_timer_);
-  groups_.unloaded(error);
-  consumer_groups_.unloaded();
+  for (GroupProtocol* protocol : protocols_) protocol->unloaded(error);
+  all_groups_.clear();
   verifier_.unloaded(error);
 }
 

@@ -6,6 +6,7 @@
 // Owner: the coordinator partition, on its shard.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -19,13 +20,15 @@
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/group/classic_adapter.h"
 #include "broker/coordinator/group/committed_offsets.h"
-#include "broker/coordinator/group/group.h"
 #include "broker/coordinator/group/group_migration.h"
 #include "broker/coordinator/group/offset_records.h"
 #include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/group/offset_verifier.h"
 #include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/group_type/group.h"
 #include "broker/coordinator/group_type/group_config.h"
+#include "broker/coordinator/group_type/group_map.h"
+#include "broker/coordinator/group_type/group_protocol.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "broker/coordinator/runtime/state_machine.h"
 
@@ -69,13 +72,15 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
 
   ClassicGroups& groups() { return groups_; }
   consumer_group::ConsumerGroups& consumer_groups() { return consumer_groups_; }
-  std::optional<Group> find_group(std::string_view group_id) const;
+  const Group* find_group(std::string_view group_id) const { return all_groups_.find(group_id); }
+  // Returns the group with the smallest id above `after`, or the first group.
+  const Group* next_group(std::optional<std::string_view> after) const { return all_groups_.next(after); }
   // Visits up to `limit` groups whose ids come after `after`, in the order of their ids. visit() must not add or remove
   // groups. Returns the id after which to continue, or no value at the end.
   template <class Visit>
   std::optional<std::string> visit_after(std::optional<std::string_view> after, size_t limit, Visit&& visit) const {
     for (; limit > 0; --limit) {
-      std::optional<Group> group = next_group(after);
+      const Group* group = next_group(after);
       if (!group) return std::nullopt;
       visit(*group);
       after = group->id();
@@ -108,7 +113,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // Writes the marker, which commits or discards the pending offsets of its producer.
   void complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then);
 
-  // --- The classic protocol, for groups of either kind ---
+  // --- The classic protocol, for classic groups and consumer groups ---
   void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
   void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
   proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
@@ -149,12 +154,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // --- GroupOwner ---
   void group_unused(const ClassicGroup& group) override;
 
-  std::optional<Group> next_group(std::optional<std::string_view> after) const;
-
   // group_replay.cc
   bool replay_offset(const coordinator::ReplayedRecord& record, int16_t type);
-  bool replay_group(const coordinator::ReplayedRecord& record);
-  bool replay_consumer_group(const coordinator::ReplayedRecord& record, int16_t type);
   void note_foreign_record(const coordinator::ReplayedRecord& record);
 
   // group_reads.cc
@@ -182,12 +183,14 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   coordinator::RecordWriter& writer_;
   MemoryGauge& memory_;
   const TopicDirectory& directory_;
+  GroupMap all_groups_;
   ClassicGroups groups_;
   OffsetStore offsets_;
   CommittedOffsets committed_offsets_{offsets_};
   GroupChanges group_changes_;
   GroupMigration migration_;
   consumer_group::ConsumerGroups consumer_groups_;
+  const std::array<GroupProtocol*, 2> protocols_{&groups_, &consumer_groups_};
   ClassicAdapter adapter_;
   OffsetVerifier verifier_{writer_};
   RecordBuffer records_;

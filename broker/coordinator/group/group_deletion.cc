@@ -17,7 +17,7 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
 }  // namespace
 
 ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
-  std::optional<Group> group = find_group(group_id);
+  const Group* group = find_group(group_id);
   if (!group) return ErrorCode::kGroupIdNotFound;
   if (!group->empty()) return ErrorCode::kNonEmptyGroup;
   if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;
@@ -37,7 +37,7 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
 
 ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,
                                            std::span<const OffsetDeletePartition> partitions) {
-  std::optional<Group> group = find_group(group_id);
+  const Group* group = find_group(group_id);
   if (!group) return ErrorCode::kGroupIdNotFound;
   if (ErrorCode error = group->validate_offset_delete(); error != ErrorCode::kNone) return error;
   if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;

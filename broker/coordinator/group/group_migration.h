@@ -39,7 +39,6 @@ class GroupMigration final : public consumer_group::Host {
 
   // --- consumer_group::Host ---
   const std::shared_ptr<const CatalogSnapshot>& catalog() const override { return directory_.catalog(); }
-  bool has_classic_group(std::string_view group_id) const override { return classic_groups_.find(group_id) != nullptr; }
   consumer_group::Status upgrade(std::string_view group_id) override;
   bool downgrade(consumer_group::Group& group, std::span<consumer_group::Member* const> leaving) override;
 

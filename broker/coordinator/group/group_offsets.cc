@@ -33,7 +33,7 @@ bool metadata_too_large(const OffsetCommitPartition& partition, const GroupConfi
 }  // namespace
 
 ErrorCode GroupCoordinator::check_commit(const OffsetCommit& commit) const {
-  std::optional<Group> group = find_group(commit.group_id);
+  const Group* group = find_group(commit.group_id);
   if (!group) {
     if (commit.generation < 0) return ErrorCode::kNone;  // Replaying the commit creates a simple group.
     bool client_knows = commit.producer || commit.version >= kGroupNotFoundFrom;
@@ -44,7 +44,7 @@ ErrorCode GroupCoordinator::check_commit(const OffsetCommit& commit) const {
   for (const OffsetCommitPartition& partition : commit.partitions) {
     if (error != ErrorCode::kNone) break;
     if (metadata_too_large(partition, config_)) continue;
-    error = group->validate_offset_commit(committer, partition.topic_id, partition.partition);
+    error = group->validate_partition_commit(committer, partition.topic_id, partition.partition);
   }
   return error;
 }

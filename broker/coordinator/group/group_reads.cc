@@ -10,7 +10,8 @@ namespace pelton::broker::group {
 
 void GroupCoordinator::before_group_change(std::string_view group_id, int64_t position) {
   std::optional<GroupSummary> before;
-  if (auto group = find_group(group_id)) before = GroupSummary{group->status(), std::string(group->protocol_type())};
+  if (auto group = find_group(group_id))
+    before = GroupSummary{group->status(), std::string(group->listed_protocol_type())};
   group_changes_.add(std::string(group_id), position, std::move(before));
 }
 
@@ -34,8 +35,8 @@ void GroupCoordinator::committed(int64_t end) {
 bool GroupCoordinator::type_is_committed(std::string_view group_id) const {
   const std::optional<GroupSummary>* before = group_changes_.committed_value(group_id);
   if (before == nullptr) return true;
-  const std::optional<Group> group = find_group(group_id);
-  return group && *before ? group->status().type == (*before)->status.type : !group && !*before;
+  const Group* group = find_group(group_id);
+  return group && *before ? group->type() == (*before)->status.type : !group && !*before;
 }
 
 void GroupCoordinator::confirm_description(std::string_view group_id, coordinator::Continuation& then) {
@@ -46,9 +47,9 @@ void GroupCoordinator::confirm_description(std::string_view group_id, coordinato
 
 std::optional<GroupCoordinator::ListEntry> GroupCoordinator::next_list_entry(
     std::optional<std::string_view> after) const {
-  const std::optional<Group> group = next_group(after);
+  const Group* group = next_group(after);
   std::optional<ListEntry> current;
-  if (group) current = ListEntry{group->id(), group->status(), group->protocol_type()};
+  if (group) current = ListEntry{group->id(), group->status(), group->listed_protocol_type()};
   const auto& changes = group_changes_.changes();
   const auto changed = after ? changes.upper_bound(*after) : changes.begin();
   if (changed == changes.end() || (current && current->id < changed->first)) return current;

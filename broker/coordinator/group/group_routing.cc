@@ -1,23 +1,7 @@
-// Finds groups of either kind, and sends each request of the classic protocol to the kind of group that it names.
+// Routes the requests of the classic protocol. Consumer groups accept them too, and other group types do not.
 #include "broker/coordinator/group/group_coordinator.h"
 
 namespace pelton::broker::group {
-
-std::optional<Group> GroupCoordinator::find_group(std::string_view group_id) const {
-  if (const ClassicGroup* classic = groups_.find(group_id)) return Group(*classic);
-  if (const consumer_group::Group* consumer = consumer_groups_.find(group_id)) return Group(*consumer);
-  return std::nullopt;
-}
-
-std::optional<Group> GroupCoordinator::next_group(std::optional<std::string_view> after) const {
-  const ClassicGroup* classic = groups_.next(after);
-  const auto& consumers = consumer_groups_.all();
-  auto consumer = after ? consumers.upper_bound(*after) : consumers.begin();
-  if (consumer != consumers.end() && (classic == nullptr || consumer->first < classic->id()))
-    return Group(*consumer->second);
-  if (classic != nullptr) return Group(*classic);
-  return std::nullopt;
-}
 
 void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter) {
   // Only a classic group that exists can be joined without a record.
@@ -32,13 +16,13 @@ void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRe
   // An empty consumer group gives way to a classic group under every migration policy.
   if (!request.member_id.empty()) return waiter.reject(proto::ErrorCode::kUnknownMemberId, request.member_id);
   RecordBuffer tombstones;
-  Group(*group).add_tombstones(tombstones);
+  group->add_tombstones(tombstones);
   if (!writer_.write_each(tombstones)) return waiter.reject(proto::ErrorCode::kUnknownServerError);
   const std::string group_id(request.group_id);  // The response ends the life of the request.
   groups_.join(context, request, waiter);
   // If the join was rejected, the offsets still need a group through which they are listed, deleted and expired.
   bool has_offsets = offsets_.find(group_id) != nullptr || offsets_.has_pending(group_id);
-  if (!has_offsets || groups_.find(group_id) != nullptr) return;
+  if (!has_offsets || find_group(group_id) != nullptr) return;
   RecordBuffer created;
   add_new_group(created, groups_.put(group_id));
   writer_.write(created, coordinator::Replay::kNo, nullptr);
@@ -50,8 +34,10 @@ void GroupCoordinator::sync(const proto::SyncGroupRequest& request, SyncWaiter& 
 }
 
 proto::ErrorCode GroupCoordinator::heartbeat(const proto::HeartbeatRequest& request) {
-  consumer_group::Group* group = consumer_groups_.find(request.group_id);
-  return group != nullptr ? adapter_.heartbeat(*group, request) : groups_.heartbeat(request);
+  Group* group = all_groups_.find(request.group_id);
+  if (auto* classic = group_cast<ClassicGroup>(group)) return groups_.heartbeat(*classic, request);
+  if (auto* consumer = group_cast<consumer_group::Group>(group)) return adapter_.heartbeat(*consumer, request);
+  return proto::ErrorCode::kUnknownMemberId;
 }
 
 proto::ErrorCode GroupCoordinator::leave(std::string_view group_id,

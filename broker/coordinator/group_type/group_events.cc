@@ -4,7 +4,7 @@
 
 #include "reactor/base/event_log.h"
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::group {
 namespace {
 
 constinit EventKind rebalance_started_event{"rebalance_started", "Started a rebalance"};
@@ -23,13 +23,13 @@ std::vector<EventField> fields_of(const RebalanceCause& cause) {
 
 }  // namespace
 
-void log_rebalance_started(const GroupSummary& group, const RebalanceCause& cause) {
+void log_rebalance_started(const RebalancingGroup& group, const RebalanceCause& cause) {
   if (!rebalance_started_event.admit()) return;
   rebalance_started_event.log({{"group", group.id}, {"type", group.type}, {"generation", group.generation}},
                               fields_of(cause));
 }
 
-void log_rebalance_completed(const GroupSummary& group, std::string_view assignor, uint64_t duration_ns) {
+void log_rebalance_completed(const RebalancingGroup& group, std::string_view assignor, uint64_t duration_ns) {
   if (!rebalance_completed_event.admit()) return;
   rebalance_completed_event.log({{"group", group.id},
                                  {"type", group.type},
@@ -44,4 +44,4 @@ void log_member_timed_out(std::string_view group_id, const RebalanceCause& cause
   if (member_timed_out_event.admit()) member_timed_out_event.log({{"group", group_id}}, fields_of(cause));
 }
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::group

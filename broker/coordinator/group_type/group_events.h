@@ -1,11 +1,11 @@
-// The events that classic groups and consumer groups have in common. docs/logging.md lists the reasons.
+// The events that all group types have in common. docs/logging.md lists the reasons.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::group {
 
 // Every field but the reason may be empty.
 struct RebalanceCause {
@@ -16,17 +16,17 @@ struct RebalanceCause {
   std::string_view client_reason;
 };
 
-struct GroupSummary {
+struct RebalancingGroup {
   std::string_view id;
   std::string_view type;   // It is "classic" or "consumer".
   int32_t generation = 0;  // A consumer group's generation is its group epoch.
   size_t members = 0;
 };
 
-void log_rebalance_started(const GroupSummary& group, const RebalanceCause& cause);
+void log_rebalance_started(const RebalancingGroup& group, const RebalanceCause& cause);
 // The group is now stable, or empty if it has no members.
-void log_rebalance_completed(const GroupSummary& group, std::string_view assignor, uint64_t duration_ns);
+void log_rebalance_completed(const RebalancingGroup& group, std::string_view assignor, uint64_t duration_ns);
 // The coordinator removes a member because one of its timeouts has expired.
 void log_member_timed_out(std::string_view group_id, const RebalanceCause& cause);
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::group

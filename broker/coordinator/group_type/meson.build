@@ -1,3 +1,4 @@
 sources = files(
+  'group.cc',
   'group_events.cc',
 )

@@ -28,12 +28,12 @@ class OneGroupQuery : public Query {
     if (here.config.cluster.enabled && leader >= 0 && leader != here.config.node_id) elsewhere_ = leader;
     group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id_.name()).coordinator;
     unavailable_ = coordinator == nullptr;
-    const std::optional<group::Group> found = unavailable_ ? std::nullopt : coordinator->find_group(id_.name());
+    const group::Group* found = unavailable_ ? nullptr : coordinator->find_group(id_.name());
     status_.reset();
     if (!found) return true;
     status_ = found->status();
     members_ = found->member_count();
-    return visit_group(*coordinator, slice);
+    return visit_group(*coordinator, *found, slice);
   }
 
   bool next_round() final {
@@ -43,7 +43,7 @@ class OneGroupQuery : public Query {
   }
 
  protected:
-  virtual bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) = 0;
+  virtual bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, Slice& slice) = 0;
   virtual bool visit_partitions(BrokerShard&, Slice&) { return true; }
 
   JsonResponse respond(Json::array_t items, const std::optional<std::string>& next) const {
@@ -115,12 +115,11 @@ class MembersQuery final : public OneGroupQuery {
   static constexpr size_t kMaxDecodedBytes = 64 * 1024;
 
   struct Row {
-    template <class Metadata>
-    Row(std::string_view member_id, const Metadata& metadata)
+    Row(std::string_view member_id, const group::MemberView& member)
         : id(shortened(member_id)),
-          instance_id(metadata.instance_id ? std::optional(shortened(*metadata.instance_id)) : std::nullopt),
-          client_id(shortened(metadata.client_id)),
-          client_host(shortened(metadata.client_host)) {}
+          instance_id(member.instance_id ? std::optional(shortened(*member.instance_id)) : std::nullopt),
+          client_id(shortened(member.client_id)),
+          client_host(shortened(member.client_host)) {}
 
     template <class Topics>
     void assign(const Topics& topics) {
@@ -140,42 +139,37 @@ class MembersQuery final : public OneGroupQuery {
     std::vector<std::pair<Uuid, int32_t>> assignment;
   };
 
-  bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) override {
-    if (const consumer_group::Group* found = coordinator.consumer_groups().find(id_.name())) {
-      return list(found->members(), slice, [&](const consumer_group::Member& member) {
-        rows_.emplace_back(member.id, member.metadata).assign(member.current.assigned);
-        slice.spend(member.current.assigned.size() / 16);
-      });
-    }
-    const group::ClassicGroup& found = *coordinator.groups().find(id_.name());
-    return list(found.members(), slice, [&](const group::ClassicMember& member) {
-      Row& row = rows_.emplace_back(member.id(), member);
-      if (!found.uses_consumer_protocol() || member.assignment.size() > kMaxDecodedBytes) return;
-      slice.spend(member.assignment.size() / 16);
-      if (const auto decoded = group::read_assignment(member.assignment, *catalog_)) row.assign(decoded->partitions);
-    });
-  }
-
-  template <class Members, class Add>
-  bool list(const Members& members, Slice& slice, const Add& add) {
-    const auto next_id = [&](std::string_view after) -> std::optional<std::string_view> {
-      const auto found = members.upper_bound(after);
-      if (found == members.end()) return std::nullopt;
-      slice.spend_on_text(found->first.size());
-      return found->first;
+  bool visit_group(const group::GroupCoordinator&, const group::Group& found, Slice& slice) override {
+    const auto next_id = [&](std::optional<std::string_view> after) {
+      const std::optional<std::string_view> id = found.next_member_id(after);
+      if (id) slice.spend_on_text(id->size());
+      return id;
     };
     while (searching_ && slice.has_room()) searching_ = !after_->search_step(next_id);
     if (searching_) return false;
-    for (auto each = after_ ? members.upper_bound(after_->name()) : members.begin(); each != members.end(); ++each) {
+    std::optional<std::string_view> after;
+    if (after_) after = after_->name();
+    for (auto id = found.next_member_id(after); id; id = found.next_member_id(id)) {
       has_more_ = rows_.size() == limit_;
       if (has_more_) break;
       if (!slice.has_room()) return false;
       slice.spend(4);
-      slice.spend_on_text(each->first.size());
-      add(*each->second);
-      after_.emplace(std::string(each->first));
+      slice.spend_on_text(id->size());
+      add_row(*id, found.view_member(*id), slice);
+      after_.emplace(std::string(*id));
     }
     return true;
+  }
+
+  void add_row(std::string_view id, const group::MemberView& member, Slice& slice) {
+    Row& row = rows_.emplace_back(id, member);
+    if (member.assignment) {
+      slice.spend(member.assignment->size() / 16);
+      row.assign(*member.assignment);
+    } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= kMaxDecodedBytes) {
+      slice.spend(bytes->size() / 16);
+      if (const auto decoded = group::read_assignment(*bytes, *catalog_)) row.assign(decoded->partitions);
+    }
   }
 
   std::optional<NameKey> after_;
@@ -210,8 +204,8 @@ class OffsetsQuery final : public OneGroupQuery {
   }
 
  private:
-  bool visit_group(group::GroupCoordinator& coordinator, Slice& slice) override {
-    return offsets_.copy(coordinator.offsets().find(id_.name()), *catalog_, 0, limit_ + 1, position_, slice);
+  bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, Slice& slice) override {
+    return offsets_.copy(coordinator.offsets().find(found.id()), *catalog_, 0, limit_ + 1, position_, slice);
   }
   bool visit_partitions(BrokerShard& here, Slice& slice) override { return offsets_.read_high_watermarks(here, slice); }
 

@@ -6,17 +6,10 @@
 
 namespace pelton::broker::status {
 
-std::optional<group::Group> next_group(const group::GroupCoordinator& coordinator,
-                                       std::optional<std::string_view> after) {
-  std::optional<group::Group> found;
-  coordinator.visit_after(after, 1, [&](const group::Group& each) { found = each; });
-  return found;
-}
-
 bool search_group(BrokerShard& here, Slice& slice, CoordinatorWalk& walk, NameKey& key) {
   return walk.advance(here, slice, [&](const group::GroupCoordinator& coordinator) {
     return key.search_step([&](std::string_view after) -> std::optional<std::string_view> {
-      const std::optional<group::Group> found = next_group(coordinator, after);
+      const group::Group* found = coordinator.next_group(after);
       if (!found) return std::nullopt;
       slice.spend_on_text(found->id().size());
       return found->id();

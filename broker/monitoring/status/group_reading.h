@@ -45,10 +45,6 @@ class CoordinatorWalk {
   int32_t index_ = 0;
 };
 
-// Returns the first group whose id is above `after`.
-std::optional<group::Group> next_group(const group::GroupCoordinator& coordinator,
-                                       std::optional<std::string_view> after);
-
 // Searches the shard's groups for the full name of an abbreviated key. Returns true when it is done with the shard.
 bool search_group(BrokerShard& here, Slice& slice, CoordinatorWalk& walk, NameKey& key);
 

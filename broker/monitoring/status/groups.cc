@@ -82,13 +82,13 @@ class GroupsQuery final : public Query {
   // Examines one group. `smallest_` keeps one group more than the page, which shows whether another page follows.
   bool select(const BrokerShard& here, const group::GroupCoordinator& coordinator, Slice& slice) {
     if (!walk_.after && cursor_) walk_.after = cursor_->name();
-    const std::optional<group::Group> found = next_group(coordinator, walk_.after);
+    const group::Group* found = coordinator.next_group(walk_.after);
     slice.spend_on_text(found ? 4 * found->id().size() : 0);
     if (!found || (smallest_.size() > limit_ && found->id() > smallest_.rbegin()->first)) return true;
     walk_.after = found->id();
     if (!filter_.matches(found->id())) return false;
     slice.spend(4);
-    Row row{found->status(), shortened(found->protocol_type()), found->member_count(), 0, here.shard.id()};
+    Row row{found->status(), shortened(found->listed_protocol_type()), found->member_count(), 0, here.shard.id()};
     if (const group::TopicOffsets* topics = coordinator.offsets().find(found->id())) {
       for (auto topic = topics->begin(); topic != topics->end() && row.offsets < kMaxPartitionsPerPage; ++topic) {
         row.offsets += topic->second.size();

@@ -16,6 +16,7 @@
 #include "broker/core/metadata/replay.h"
 #include "proto/messages/metadata_records.h"
 #include "tests/unit/broker/coordinator/fakes.h"
+#include "tests/unit/broker/group/fake_group.h"
 
 namespace pelton::broker::consumer_group {
 
@@ -51,14 +52,21 @@ class ConsumerGroupTest : public testing::Test,
 
   struct Machine final : coordinator::StateMachine {
     Machine(ConsumerGroupTest& test, coordinator::RecordWriter& writer)
-        : groups(test, test.environment, writer, *test.memory) {}
+        : groups(test, test.environment, writer, *test.memory, map) {
+      EXPECT_TRUE(map.add(std::make_unique<group::FakeGroup>(group::GroupType::kClassic, "classic")));
+      EXPECT_TRUE(map.add(std::make_unique<group::FakeGroup>(group::FakeGroup::kThirdType, "third")));
+    }
     bool replay(const coordinator::ReplayedRecord& record) override {
       return groups.replay(record, load_be<int16_t>(record.key.data()));
     }
     void replay_transaction_end(int64_t, bool) override {}
     void loaded() override { groups.loaded(); }
-    void unloaded(ErrorCode) override { groups.unloaded(); }
+    void unloaded(ErrorCode error) override {
+      groups.unloaded(error);
+      map.clear();
+    }
 
+    group::GroupMap map;
     ConsumerGroups groups;
   };
 
@@ -175,7 +183,6 @@ class ConsumerGroupTest : public testing::Test,
     return std::make_unique<Machine>(*this, writer);
   }
   const std::shared_ptr<const CatalogSnapshot>& catalog() const override { return snapshot; }
-  bool has_classic_group(std::string_view group_id) const override { return group_id == "classic"; }
   Status upgrade(std::string_view) override { return {ErrorCode::kGroupIdNotFound, "upgrades are disabled"}; }
   bool downgrade(Group&, std::span<Member* const>) override { return false; }
 

@@ -90,6 +90,9 @@ TEST_F(HeartbeatTest, ReportsUnknownGroupsAndMembers) {
   EXPECT_EQ(send({.member = "a", .epoch = 1}).status.error, ErrorCode::kGroupIdNotFound);
   EXPECT_EQ(send({.member = "a", .epoch = kLeaveEpoch}).status.error, ErrorCode::kGroupIdNotFound);
   EXPECT_EQ(send({.member = "a", .topics = Names{"t"}, .group = "classic"}).status.message, "upgrades are disabled");
+  const Status third = send({.member = "a", .topics = Names{"t"}, .group = "third"}).status;
+  EXPECT_EQ(third.error, ErrorCode::kGroupIdNotFound);
+  EXPECT_TRUE(third.message.contains("is not a consumer group")) << third.message;
   EXPECT_TRUE(groups().all().empty());
   join("a");
   EXPECT_EQ(send({.member = "b", .epoch = 2}).status.error, ErrorCode::kUnknownMemberId);
@@ -183,7 +186,8 @@ TEST_F(HeartbeatTest, AnOlderEpochMayCommitOnlyPartitionsThatItAlreadyOwned) {
   grow_topic("t", 5);
   acknowledge("a");
   auto check = [&](std::string_view id, int32_t epoch, int32_t partition, int16_t version = 9) {
-    return group().check_commit(id, std::nullopt, epoch, false, version).check_partition(topic, partition);
+    return group().validate_partition_commit({.member_id = id, .generation = epoch, .version = version}, topic,
+                                             partition);
   };
   EXPECT_EQ(check("a", 3, 4), ErrorCode::kNone);
   EXPECT_EQ(check("a", 2, 0), ErrorCode::kNone);
@@ -192,10 +196,10 @@ TEST_F(HeartbeatTest, AnOlderEpochMayCommitOnlyPartitionsThatItAlreadyOwned) {
   EXPECT_EQ(check("a", 4, 0), ErrorCode::kStaleMemberEpoch);
   EXPECT_EQ(check("a", 3, 0, 8), ErrorCode::kUnsupportedVersion);
   EXPECT_EQ(check("", -1, 0), ErrorCode::kUnknownMemberId);
-  EXPECT_EQ(group().check_commit("", std::nullopt, -1, true, 0).error, ErrorCode::kNone);
-  EXPECT_EQ(group().check_fetch("a", 2), ErrorCode::kStaleMemberEpoch);
-  EXPECT_EQ(group().check_fetch("b", 3), ErrorCode::kUnknownMemberId);
-  EXPECT_EQ(group().check_fetch(std::nullopt, -1), ErrorCode::kNone);
+  EXPECT_EQ(group().validate_offset_commit({.transactional = true}), ErrorCode::kNone);
+  EXPECT_EQ(group().validate_offset_fetch("a", 2), ErrorCode::kStaleMemberEpoch);
+  EXPECT_EQ(group().validate_offset_fetch("b", 3), ErrorCode::kUnknownMemberId);
+  EXPECT_EQ(group().validate_offset_fetch(std::nullopt, -1), ErrorCode::kNone);
   send({.member = "a", .epoch = kLeaveEpoch});
   EXPECT_EQ(check("", -1, 0), ErrorCode::kNone);
 }

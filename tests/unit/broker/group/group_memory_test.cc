@@ -80,7 +80,7 @@ TEST_F(MemoryTest, ReliefTakesGroupsThatNobodyUses) {
   coordinator->relieve();
   pass_ms(3);
   commit();
-  EXPECT_EQ(groups().size(), 2u);
+  EXPECT_EQ(std::ranges::distance(groups().all()), 2);
   EXPECT_NE(groups().find("kept"), nullptr);
   EXPECT_EQ(heartbeat(a, 1), ErrorCode::kNone);
 }

@@ -1,5 +1,6 @@
 // Upgrades, downgrades, classic members of consumer groups, and consumer groups in deletions and sweeps.
 #include "broker/coordinator/classic/embedded_protocol.h"
+#include "tests/unit/broker/group/fake_group.h"
 #include "tests/unit/broker/group/migration_fixture.h"
 
 namespace pelton::broker::group::group_migration_test {
@@ -360,6 +361,26 @@ TEST_F(MixedGroupTest, GroupsOfBothKindsAreVisitedInTheOrderOfTheirIds) {
     after = coordinator->visit_after(after, 2, [&](const Group& group) { visited += group.id(); });
   } while (after);
   EXPECT_EQ(visited, "aghz");
+}
+
+TEST_F(MixedGroupTest, OnlyAReplayedValueTakesTheIdOfAnotherType) {
+  GroupMap map;
+  ClassicGroups classic(config, environment, *runtime, memory, *coordinator, map);
+  ASSERT_TRUE(map.add(std::make_unique<FakeGroup>(FakeGroup::kThirdType, "g")));
+  EXPECT_FALSE(map.add(std::make_unique<FakeGroup>(GroupType::kConsumer, "g")));
+  proto::JoinGroupRequest::JoinGroupRequestProtocol protocol{.name = "range"};
+  Joined rejected;
+  classic.join({}, {.group_id = "g", .protocol_type = "consumer", .protocols = {&protocol, 1}}, rejected);
+  EXPECT_EQ(rejected.error, ErrorCode::kInconsistentGroupProtocol);
+
+  RecordBuffer records;
+  add_new_group(records, ClassicGroup(classic, memory, "g", GroupState::kEmpty, 0));
+  const auto type = load_be<int16_t>(records.key(0).data());
+  ASSERT_TRUE(classic.replay({.key = records.key(0)}, type));
+  ASSERT_NE(map.find("g"), nullptr);
+  EXPECT_EQ(map.find("g")->type(), FakeGroup::kThirdType);
+  ASSERT_TRUE(classic.replay({.key = records.key(0), .value = records.value(0)}, type));
+  EXPECT_NE(classic.find("g"), nullptr);
 }
 
 }  // namespace

@@ -95,7 +95,7 @@ class MigrationTest : public GroupTest {
 
   // Returns, for example, "consumer Stable 2" for a stable consumer group with two members.
   std::string status(std::string_view group_id = "g") {
-    std::optional<Group> group = coordinator->find_group(group_id);
+    const Group* group = coordinator->find_group(group_id);
     if (!group) return "none";
     return std::string(to_string(group->status().type)) + " " + std::string(group->status().state) + " " +
            std::to_string(group->member_count());

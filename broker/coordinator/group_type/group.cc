@@ -1,0 +1,15 @@
+#include "broker/coordinator/group_type/group.h"
+
+namespace pelton::broker::group {
+
+std::string_view to_string(GroupType type) {
+  switch (type) {
+    case GroupType::kClassic:
+      return "classic";
+    case GroupType::kConsumer:
+      return "consumer";
+  }
+  return "unknown";
+}
+
+}  // namespace pelton::broker::group
