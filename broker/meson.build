@@ -5,7 +5,7 @@ broker_folders = {
   'replica' : ['partition', 'isr', 'follower', 'directories', 'maintenance'],
   'control' : ['publication', 'forward', 'controller', 'local', 'cluster', 'remote'],
   'data' : ['produce', 'fetch'],
-  'coordinator' : ['runtime', 'transaction', 'assignor', 'consumer', 'group'],
+  'coordinator' : ['runtime', 'transaction', 'assignor', 'group_type', 'classic', 'consumer', 'group'],
   'api' : ['services', 'data', 'group', 'transaction', 'admin', 'dispatch'],
   'monitoring' : ['metrics', 'status'],
   'server' : ['startup', 'service', 'main'],

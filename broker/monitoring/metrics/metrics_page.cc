@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/coordinator/group/group.h"
+#include "broker/coordinator/group/group_statuses.h"
 #include "broker/monitoring/metrics/cluster_metrics.h"
 #include "broker/monitoring/metrics/metric_text.h"
 #include "broker/monitoring/metrics/process_stats.h"
