@@ -1,14 +1,23 @@
 storage_uses = [reactor_dep, batch_dep, messages_dep]
-storage_libs = []
-foreach folder : ['file', 'format', 'segment', 'producer', 'compaction', 'journal', 'log', 'dir']
-  # A folder's sources are one compilation unit. A large folder lists further ones in `units`.
-  units = {}
-  subdir(folder)
-  compiled = []
-  foreach name, members : units + {folder : sources}
-    output = 'storage_' + name + '.cc'
-    compiled += folder_units ? custom_target(input : members, output : output, kwargs : unit_of) : members
+# The folders of each list are one compilation unit. A large folder adds further ones to `units`.
+units = {}
+foreach folders : [['file', 'format'], ['segment', 'producer'], ['compaction', 'journal'], ['log'], ['dir']]
+  members = []
+  foreach folder : folders
+    subdir(folder)
+    members += sources
   endforeach
-  storage_libs += static_library('storage_' + folder, compiled, dependencies : storage_uses)
+  units += {folders[0] : members}
 endforeach
-storage_dep = declare_dependency(link_with : storage_libs, dependencies : storage_uses)
+compiled = []
+foreach name, members : units
+  compiled += folder_units ? custom_target(input : members, output : name + '_unit.cc', kwargs : unit_of) : members
+endforeach
+storage_lib = static_library(
+  'storage',
+  compiled,
+  cpp_args : pch_args,
+  cpp_pch : folder_units ? 'dir/precompiled.h' : [],
+  dependencies : storage_uses,
+)
+storage_dep = declare_dependency(link_with : storage_lib, dependencies : storage_uses)

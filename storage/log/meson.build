@@ -15,7 +15,7 @@ sources = files(
   'shard_storage.cc',
   'sync_queue.cc',
 )
-units = {
+units += {
   'log_recovery' : files(
     'loaded_log.cc',
     'log_cut.cc',
