@@ -72,8 +72,8 @@ int64_t topic_hash(const TopicInfo& topic, const RackOf& rack_of) {
 int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_view> topics) {
   const BrokerConfig& config = *catalog.broker_config();
   RackOf rack_of = [&](int32_t id) -> std::optional<std::string_view> {
-    if (!config.cluster.enabled && !config.rack.empty()) return config.rack;
-    const BrokerInfo* broker = config.cluster.enabled ? catalog.find_broker(id) : nullptr;
+    if (!config.cluster.has_other_brokers() && !config.rack.empty()) return config.rack;
+    const BrokerInfo* broker = config.cluster.has_other_brokers() ? catalog.find_broker(id) : nullptr;
     if (broker == nullptr) return std::nullopt;
     return broker->rack;
   };

@@ -28,7 +28,7 @@ struct GroupConfig {
             .offset_metadata_max_bytes = broker.offset_metadata_max_bytes,
             .offsets_retention_ms = broker.offsets_retention_minutes * 60'000,
             .offsets_retention_check_interval_ms = broker.offsets_retention_check_interval_ms,
-            .catalog_may_lag = broker.cluster.enabled};
+            .catalog_may_lag = broker.cluster.catalog_may_lag()};
   }
 };
 

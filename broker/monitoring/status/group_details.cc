@@ -25,7 +25,7 @@ class OneGroupQuery : public Query {
     const std::optional<coordinator::Place> place = group::coordinator_place(*catalog_, id_.name());
     if (id_.abbreviated() || !place || place->shard != here.shard.id()) return true;
     const int32_t leader = catalog_->find(place->topic_id)->partition(place->partition)->leader;
-    if (here.config.cluster.enabled && leader >= 0 && leader != here.config.node_id) elsewhere_ = leader;
+    if (here.config.cluster.has_other_brokers() && leader >= 0 && leader != here.config.node_id) elsewhere_ = leader;
     group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id_.name()).coordinator;
     unavailable_ = coordinator == nullptr;
     const group::Group* found = unavailable_ ? nullptr : coordinator->find_group(id_.name());
