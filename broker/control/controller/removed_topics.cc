@@ -91,7 +91,7 @@ class RemovedTopics::Removal {
 void RemovedTopics::Removal::visit(Shard& shard) {
   auto& there = shard.context<BrokerShard>();
   if (visited_ == shard.count()) return rewrite_checkpoints();
-  there.partitions->after_departures(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
+  there.partitions->remover().after_departures(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) await_renames(there);
   });
 }

@@ -137,7 +137,7 @@ ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const 
   }
   // Heartbeats take care of an offline directory.
   if (home == nullptr || home->offline() || !follows(info)) return {};
-  if (!here_.partitions->has_lost_records(partition)) return withdraw(info.directory, info);
+  if (!here_.partitions->loaders().has_lost_records(partition)) return withdraw(info.directory, info);
   return refill(partition, info, storage::LogRemoval::Files::kKeepAsStray,
                 "is missing or damaged. Any remaining files are kept in a -stray directory, which you can delete when "
                 "it is in sync");
@@ -163,7 +163,7 @@ bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
   // If the new copy has a gap, the old files may be the last that hold those offsets.
   if (rejoined && partition.config().compact_policy && !partition.log().gap_from(0)) {
     for (storage::LogDir* directory : here_.log_dirs.online()) {
-      here_.partitions->removal().delete_refilled(*directory, partition.id(), partition.topic_id());
+      here_.partitions->remover().removal().delete_refilled(*directory, partition.id(), partition.topic_id());
     }
   }
   condition.verified = true;

@@ -235,7 +235,7 @@ void LogMover::on_copied(ReplicaKey key, Status outcome) {
   // it is, because a startup could take it for the current one in the target.
   const bool assigned = info != nullptr && info->directory == (unverified ? kIncompleteDirectoryId : target);
   if (unverified && !assigned) return abandon(*current_, {EBUSY});
-  if (!assigned || here_.partitions->removal().holds(id) || !running.freeze()) return wait(kMovePollNs);
+  if (!assigned || here_.partitions->remover().removal().holds(id) || !running.freeze()) return wait(kMovePollNs);
   stage_ = Stage::kDraining;
   drain_deadline_ns_ = now_ns + kMaxDrainNs;
   switch_when_drained();
@@ -263,7 +263,7 @@ void LogMover::on_switched(Partition& partition, Status outcome) {
   partitions.directory_choice().count(partition.log().home(), 1);
   // The next startup decides where a failed log is, so it keeps its checkpoint entries in both directories.
   if (!partition.log().failed())
-    partitions.removal().forget(outcome ? source : target, partition.id(), partition.topic_id());
+    partitions.remover().removal().forget(outcome ? source : target, partition.id(), partition.topic_id());
   if (outcome) {
     log_info("Moved {} from {} to {}", partition.id().directory_name(), source.path(), target.path());
     end(*current_);
@@ -271,7 +271,7 @@ void LogMover::on_switched(Partition& partition, Status outcome) {
     abandon(*current_, outcome.error());
   }
   storage::LogDir* next = std::exchange(next_target_, nullptr);
-  if (partition.retired()) return partitions.dispose_departed();
+  if (partition.retired()) return partitions.remover().dispose_departed();
   if (next != nullptr) move(partition, *next);
 }
 

@@ -233,8 +233,8 @@ void LogOpener::install(Entry& entry, storage::LogLoad& load, uint64_t took_ns) 
     storage::LogLoad::take_offline(partition.log(), partition.id());
     ++failed_;
     if (!log)
-      here_.partitions->reloader_for(partition).add_unloaded(partition, std::move(log.error()), load.fingerprint(),
-                                                             took_ns);
+      here_.partitions->loaders().reloader_for(partition).add_unloaded(partition, std::move(log.error()),
+                                                                       load.fingerprint(), took_ns);
   }
   announce_(partition);
   resume_waiters(entry);

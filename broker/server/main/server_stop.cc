@@ -120,7 +120,7 @@ bool ServerStop::OneShard::busy() const {
   if (phase >= Phase::kDetach && !std::ranges::all_of(here.cluster_services(), &ClusterService::idle)) return true;
   if (phase == Phase::kDetach) return false;
   if (phase == Phase::kSync) return !here.storage.syncs->idle() || here.partitions->loading();
-  if (phase == Phase::kDrain && here.partitions->unrecovered() > 0) return true;
+  if (phase == Phase::kDrain && here.partitions->opener().unrecovered() > 0) return true;
   return !here.services->connections.is_drained() || metrics_busy();
 }
 

@@ -94,7 +94,7 @@ Result<void, std::string> load_partitions(const std::vector<std::unique_ptr<Brok
   if (auto settled = settle_log_dirs(first); !settled) return settled;
   if (unclean > 0) {
     size_t later = 0;
-    for (const auto& here : shards) later += here->partitions->unrecovered();
+    for (const auto& here : shards) later += here->partitions->opener().unrecovered();
     log_info("Unclean shutdown: recovered {} partitions in {} ms; {} more are recovered in the background",
              unclean - std::min(later, unclean), (first.shard.io().now_ns() - began_ns) / 1'000'000, later);
   }
