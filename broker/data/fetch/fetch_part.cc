@@ -2,18 +2,14 @@
 
 #include <algorithm>
 
-#include "broker/core/common/leader_epoch.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/data/fetch/partition_read.h"
 #include "broker/data/fetch/replica_reads.h"
 #include "broker/data/fetch/shard_watches.h"
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
-#include "broker/replica/partition/replica.h"
-#include "storage/segment/read_windows.h"
 
 namespace pelton::broker {
-
-using proto::ErrorCode;
 
 FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
     : fetch_(fetch),
@@ -152,51 +148,6 @@ void FetchPart::read_more() {
   on_read();
 }
 
-ErrorCode FetchPart::check_role(const FetchSlot& slot, const Partition* partition) const {
-  if (partition == nullptr) {
-    bool elsewhere = here_->config.cluster.has_other_brokers() && here_->catalog->find(slot.topic_id) != nullptr;
-    return elsewhere ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kUnknownTopicOrPartition;
-  }
-  if (partition->retired()) return ErrorCode::kNotLeaderOrFollower;
-  ErrorCode error = check_leader_epoch(slot.current_leader_epoch, partition->leader_epoch());
-  if (error != ErrorCode::kNone || partition->replica() == nullptr) return error;
-  return check_reader(*here_, *partition, slot, fetch_.limits_);
-}
-
-bool FetchPart::check_divergence(FetchSlot& slot, const storage::Log& log) {
-  if (slot.last_fetched_epoch < 0) return true;
-  storage::EpochEnd end = log.end_of_epoch(slot.last_fetched_epoch);
-  if (end.leader_epoch < 0 || slot.fetch_offset < log.log_start_offset()) {
-    slot.error = ErrorCode::kOffsetOutOfRange;
-  } else if (end.leader_epoch < slot.last_fetched_epoch || end.end_offset < slot.fetch_offset) {
-    slot.diverging = end;
-  }
-  return !slot.is_urgent();
-}
-
-bool FetchPart::apply_cluster_rules(FetchSlot& slot, Partition& partition) {
-  const DelayedFetch::Limits& limits = fetch_.limits_;
-  if (limits.follower < 0) {
-    slot.preferred_replica = preferred_read_replica(*here_, partition, slot, fetch_);
-    return slot.preferred_replica < 0;
-  }
-  if (first_read_) note_follower(owner_.isr, partition, slot, limits);
-  slot.has_news = has_news_for_follower(partition, slot);
-  slot.throttle = throttle_for(owner_.isr, partition, limits.follower);
-  return true;
-}
-
-// Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
-bool FetchPart::may_become_idle(const Partition& partition) const {
-  if (fetch_.limits_.follower < 0 || partition.replica() == nullptr) return true;
-  return partition.replica()->isr_state()->is_settled(fetch_.limits_.follower);
-}
-
-void FetchPart::refuse(FetchSlot& slot, ErrorCode error) {
-  slot.error = error;
-  slot.high_watermark = slot.last_stable_offset = slot.log_start_offset = -1;
-}
-
 // The slots are read in order, but their logs can be opened in parallel.
 void FetchPart::request_opens(const FetchSlot* slot) {
   for (; slot != nullptr; slot = slot->next) {
@@ -207,102 +158,21 @@ void FetchPart::request_opens(const FetchSlot* slot) {
 }
 
 bool FetchPart::read_slot(FetchSlot& slot) {
-  slot.slice = {};
-  slot.aborted.clear();
-  slot.caught_up = slot.has_news = false;
-  slot.diverging = {};
-  slot.preferred_replica = -1;
   owner_.sessions.count_visit();
-  refuse(slot, ErrorCode::kNone);  // it may have been read before a wait
-  Partition* partition = here_->partitions->find(slot.topic_id, slot.index);
-  slot.error = check_role(slot, partition);
-  if (slot.error != ErrorCode::kNone) return true;
-  storage::Log& log = partition->log();
-  if (log.unopened()) {
+  PartitionRead attempt(*here_, owner_, fetch_.limits_, slot);
+  Partition* partition = attempt.find();
+  if (partition == nullptr) return true;
+  if (partition->log().unopened()) {
     here_->partitions->opener().when_open(slot.topic_id, slot.index, [this] { read_more(); });
     if (!std::exchange(opens_requested_, true)) request_opens(slot.next);
     return false;
   }
-  if (log.failed()) {
-    slot.error = ErrorCode::kKafkaStorageError;
-    return true;
-  }
-  bool reads = check_divergence(slot, log);
-  if (slot.error != ErrorCode::kNone) return true;
-  if (reads && partition->replica() != nullptr) reads = apply_cluster_rules(slot, *partition);
-  // Both are taken before the read: the answer never tells less than what it carries.
-  const storage::LogPosition& limit = read_limit(*partition, fetch_.limits_.reads_to);
-  slot.high_watermark = partition->high_watermark().offset;
-  slot.last_stable_offset = partition->last_stable().offset;
-  slot.log_start_offset = log.log_start_offset();
-  if (!reads) return true;
-  // An offset beyond the written end stays active, because it is out of range if the pending write is rolled back.
-  if (standing_ != nullptr && slot.fetch_offset >= limit.offset && slot.fetch_offset <= log.written_end().offset &&
-      may_become_idle(*partition)) {
+  if (!attempt.prepare(fetch_.request(), first_read_)) return true;
+  if (standing_ != nullptr && attempt.is_idle()) {
     slot.caught_up = true;
     standing_->arm(here_->shard.loop(), owner_.sessions, slot, *partition, fetch_.limits_.reads_to);
   }
-  // Most partitions of a large session have nothing new.
-  if (const storage::LogPosition& end = log.written_end(); slot.fetch_offset == end.offset) {
-    slot.start = end;
-    return true;
-  }
-  bool finished = storage::run_lookup(
-      here_->storage, cold_, this, [](void* self) { static_cast<FetchPart*>(self)->read_more(); },
-      [&] { read_records(slot, log, limit); });
-  if (finished && slot.slice.length > 0 && fetch_.limits_.follower < 0) count_records(slot, *partition, limit);
-  return finished;
-}
-
-void FetchPart::count_records(FetchSlot& slot, Partition& partition, const storage::LogPosition& limit) const {
-  // The first test avoids a walk over the segments for a consumer that lags.
-  bool complete = (limit.segment_base == slot.start.segment_base || limit.position == 0) &&
-                  partition.log().bytes_between(slot.start, limit) <= slot.slice.length;
-  slot.records = complete ? static_cast<uint64_t>(limit.offset - slot.fetch_offset) : 0;
-  partition.note_read(
-      {.reader = fetch_.limits_.reader, .start = slot.start, .bytes = slot.slice.length, .partial = !complete});
-}
-
-void FetchPart::read_records(FetchSlot& slot, storage::Log& log, const storage::LogPosition& limit) {
-  // More than the whole answer holds is not read here, whatever the other parts find.
-  uint64_t left = static_cast<uint64_t>(std::max(fetch_.limits_.max_bytes, 0));
-  if (slot.throttle == FetchSlot::Throttle::kLimited)
-    left = std::min(left, static_cast<uint64_t>(here_->config.cluster.leader_throttled_rate));
-  bool paused = slot.throttle == FetchSlot::Throttle::kPaused;
-  left -= paused ? left : std::min(left, bytes_);
-  uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot.max_bytes, 0)));
-  // What is read keeps its file open until the client has it. When many are, an answer has less than was asked for: at
-  // least one partition's records, so that a client that reads gets on.
-  bool first = bytes_ == 0 && !paused;
-  bool needed = first && !fetch_.limits_.behind_others;
-  bool follower = fetch_.limits_.follower >= 0;
-  auto slice = follower ? log.read_for_follower(slot.fetch_offset, static_cast<uint32_t>(most), first, needed)
-                        : log.read(slot.fetch_offset, static_cast<uint32_t>(most), limit, first, needed);
-  if (!slice) return refuse(slot, slice.error());
-  if (follower && ends_inside_batch(slot, *slice)) {
-    slot.diverging = {slot.last_fetched_epoch, slice->first_batch_offset};
-    *slice = {};
-  }
-  slot.slice = std::move(*slice);
-  // Only of an answer that leaves at once: it would pin its windows behind others, and a large one has to take turns.
-  bool leaves_at_once = !fetch_.limits_.behind_others && bytes_ + slot.slice.length <= kSmallRange;
-  if (leaves_at_once && !slot.slice.copy && owner_.send_options.path == SendPath::kAuto)
-    here_->storage.windows->copy(slot.slice);
-  slot.start = start_of(slot, log);
-  if (fetch_.limits_.reads_to != ReadsTo::kLastStable || slot.slice.length == 0) return;
-  auto aborted = log.aborted_transactions(slot.fetch_offset, slot.slice);
-  if (!aborted) {
-    slot.slice = {};
-    return refuse(slot, aborted.error());
-  }
-  slot.aborted = std::move(*aborted);
-}
-
-// Looked up with the read, which may ask the disk: when the wait begins nothing may.
-storage::LogPosition FetchPart::start_of(const FetchSlot& slot, storage::Log& log) {
-  const storage::FileSlice& slice = slot.slice;
-  if (slice.length > 0) return {slot.fetch_offset, slice.segment_base, slice.position};
-  return log.position_of(slot.fetch_offset).value_or(log.written_end());
+  return attempt.read(bytes_, cold_, this, [](void* self) { static_cast<FetchPart*>(self)->read_more(); });
 }
 
 FetchWait FetchPart::wait_of(const FetchSlot& slot) const {

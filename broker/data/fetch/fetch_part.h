@@ -53,16 +53,7 @@ class FetchPart {
   void read_more();
   void on_read();
   bool read_slot(FetchSlot& slot);  // false: the disk was asked
-  void read_records(FetchSlot& slot, storage::Log& log, const storage::LogPosition& limit);
-  void count_records(FetchSlot& slot, Partition& partition, const storage::LogPosition& limit) const;
-  static storage::LogPosition start_of(const FetchSlot& slot, storage::Log& log);
-  static void refuse(FetchSlot& slot, proto::ErrorCode error);
   void request_opens(const FetchSlot* slot);
-  proto::ErrorCode check_role(const FetchSlot& slot, const Partition* partition) const;
-  // Both return false if the slot gets no records.
-  static bool check_divergence(FetchSlot& slot, const storage::Log& log);
-  bool apply_cluster_rules(FetchSlot& slot, Partition& partition);
-  bool may_become_idle(const Partition& partition) const;
   void start_watching();
   void watch(FetchSlot& slot, Partition& partition);
   void end_watching();

@@ -3,6 +3,7 @@ sources = files(
   'fetch_part.cc',
   'fetch_session.cc',
   'fetch_wait.cc',
+  'partition_read.cc',
   'replica_reads.cc',
   'session_watches.cc',
   'shard_watches.cc',

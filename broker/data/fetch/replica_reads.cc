@@ -52,12 +52,11 @@ bool has_news_for_follower(Partition& partition, const FetchSlot& slot) {
 }
 
 int32_t preferred_read_replica(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
-                               const DelayedFetch& fetch) {
-  const std::string_view rack = fetch.limits().rack;
+                               std::string_view rack, const Request& request) {
   auto in_rack = [&](int32_t id) {
     const BrokerInfo* broker = here.catalog->find_broker(id);
     return broker != nullptr && !broker->fenced && broker->rack == rack &&
-           broker->listener(fetch.request().connection().listener) != nullptr;
+           broker->listener(request.connection().listener) != nullptr;
   };
   if (rack.empty() || !partition.is_leader() || in_rack(here.config.node_id)) return -1;
   const IsrState& state = *partition.replica()->isr_state();

@@ -27,6 +27,6 @@ bool has_news_for_follower(Partition& partition, const FetchSlot& slot);
 
 // Returns the follower that a consumer should read from instead, or -1 (KIP-392).
 int32_t preferred_read_replica(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
-                               const DelayedFetch& fetch);
+                               std::string_view rack, const Request& request);
 
 }  // namespace pelton::broker

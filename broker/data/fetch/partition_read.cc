@@ -1,0 +1,153 @@
+#include "broker/data/fetch/partition_read.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/common/leader_epoch.h"
+#include "broker/data/fetch/replica_reads.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "storage/segment/read_windows.h"
+
+namespace pelton::broker {
+
+using proto::ErrorCode;
+
+PartitionRead::PartitionRead(BrokerShard& here, const FetchShard& owner, const DelayedFetch::Limits& limits,
+                             FetchSlot& slot)
+    : here_(here), owner_(owner), limits_(limits), slot_(slot) {
+  slot.slice = {};
+  slot.aborted.clear();
+  slot.caught_up = slot.has_news = false;
+  slot.diverging = {};
+  slot.preferred_replica = -1;
+}
+
+Partition* PartitionRead::find() {
+  partition_ = here_.partitions->find(slot_.topic_id, slot_.index);
+  set_error(check_role());
+  return slot_.error == ErrorCode::kNone ? partition_ : nullptr;
+}
+
+bool PartitionRead::prepare(const Request& request, bool first_read) {
+  if (log().failed()) {
+    slot_.error = ErrorCode::kKafkaStorageError;
+    return false;
+  }
+  bool reads = check_divergence();
+  if (slot_.error != ErrorCode::kNone) return false;
+  if (reads && partition_->replica() != nullptr) reads = apply_cluster_rules(request, first_read);
+  // The limit and the offsets are taken together, so a response has no record above its high watermark.
+  limit_ = &read_limit(*partition_, limits_.reads_to);
+  slot_.high_watermark = partition_->high_watermark().offset;
+  slot_.last_stable_offset = partition_->last_stable().offset;
+  slot_.log_start_offset = log().log_start_offset();
+  return reads;
+}
+
+bool PartitionRead::is_idle() const {
+  // An offset beyond the written end is out of range if the pending write is rolled back.
+  if (slot_.fetch_offset < limit_->offset || slot_.fetch_offset > log().written_end().offset) return false;
+  if (limits_.follower < 0 || partition_->replica() == nullptr) return true;
+  // Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
+  return partition_->replica()->isr_state()->is_settled(limits_.follower);
+}
+
+bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter,
+                         void (*resume)(void*)) {
+  // Most partitions of a large session have nothing new.
+  if (const storage::LogPosition& end = log().written_end(); slot_.fetch_offset == end.offset) {
+    slot_.start = end;
+    return true;
+  }
+  const bool finished = storage::run_lookup(here_.storage, cold, waiter, resume, [&] { read_records(bytes_before); });
+  if (finished && slot_.slice.length > 0 && limits_.follower < 0) count_records();
+  return finished;
+}
+
+void PartitionRead::set_error(ErrorCode error) {
+  slot_.error = error;
+  slot_.high_watermark = slot_.last_stable_offset = slot_.log_start_offset = -1;
+}
+
+ErrorCode PartitionRead::check_role() const {
+  if (partition_ == nullptr) {
+    bool elsewhere = here_.config.cluster.has_other_brokers() && here_.catalog->find(slot_.topic_id) != nullptr;
+    return elsewhere ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kUnknownTopicOrPartition;
+  }
+  if (partition_->retired()) return ErrorCode::kNotLeaderOrFollower;
+  ErrorCode error = check_leader_epoch(slot_.current_leader_epoch, partition_->leader_epoch());
+  if (error != ErrorCode::kNone || partition_->replica() == nullptr) return error;
+  return check_reader(here_, *partition_, slot_, limits_);
+}
+
+bool PartitionRead::check_divergence() {
+  if (slot_.last_fetched_epoch < 0) return true;
+  storage::EpochEnd end = log().end_of_epoch(slot_.last_fetched_epoch);
+  if (end.leader_epoch < 0 || slot_.fetch_offset < log().log_start_offset()) {
+    slot_.error = ErrorCode::kOffsetOutOfRange;
+  } else if (end.leader_epoch < slot_.last_fetched_epoch || end.end_offset < slot_.fetch_offset) {
+    slot_.diverging = end;
+  }
+  return !slot_.is_urgent();
+}
+
+bool PartitionRead::apply_cluster_rules(const Request& request, bool first_read) {
+  if (limits_.follower < 0) {
+    slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_.rack, request);
+    return slot_.preferred_replica < 0;
+  }
+  if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
+  slot_.has_news = has_news_for_follower(*partition_, slot_);
+  slot_.throttle = throttle_for(owner_.isr, *partition_, limits_.follower);
+  return true;
+}
+
+void PartitionRead::count_records() {
+  // The first test avoids a walk over the segments for a consumer that lags.
+  bool complete = (limit_->segment_base == slot_.start.segment_base || limit_->position == 0) &&
+                  log().bytes_between(slot_.start, *limit_) <= slot_.slice.length;
+  slot_.records = complete ? static_cast<uint64_t>(limit_->offset - slot_.fetch_offset) : 0;
+  partition_->note_read(
+      {.reader = limits_.reader, .start = slot_.start, .bytes = slot_.slice.length, .partial = !complete});
+}
+
+void PartitionRead::read_records(uint64_t bytes_before) {
+  // The response cannot hold more than this, whatever other shards find.
+  uint64_t left = static_cast<uint64_t>(std::max(limits_.max_bytes, 0));
+  if (slot_.throttle == FetchSlot::Throttle::kLimited)
+    left = std::min(left, static_cast<uint64_t>(here_.config.cluster.leader_throttled_rate));
+  bool paused = slot_.throttle == FetchSlot::Throttle::kPaused;
+  left -= paused ? left : std::min(left, bytes_before);
+  uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot_.max_bytes, 0)));
+  // A slice keeps its file open. While many files are open, only the first partition gets records, so that the client
+  // still makes progress.
+  bool first = bytes_before == 0 && !paused;
+  bool needed = first && !limits_.behind_others;
+  bool follower = limits_.follower >= 0;
+  auto slice = follower ? log().read_for_follower(slot_.fetch_offset, static_cast<uint32_t>(most), first, needed)
+                        : log().read(slot_.fetch_offset, static_cast<uint32_t>(most), *limit_, first, needed);
+  if (!slice) return set_error(slice.error());
+  if (follower && ends_inside_batch(slot_, *slice)) {
+    slot_.diverging = {slot_.last_fetched_epoch, slice->first_batch_offset};
+    *slice = {};
+  }
+  slot_.slice = std::move(*slice);
+  // A response that waits behind others would pin its read windows, and a large one is sent in several steps.
+  bool leaves_at_once = !limits_.behind_others && bytes_before + slot_.slice.length <= kSmallRange;
+  if (leaves_at_once && !slot_.slice.copy && owner_.send_options.path == SendPath::kAuto)
+    here_.storage.windows->copy(slot_.slice);
+  // A wait needs this position, and must not read the disk for it.
+  slot_.start = slot_.slice.length > 0
+                    ? storage::LogPosition{slot_.fetch_offset, slot_.slice.segment_base, slot_.slice.position}
+                    : log().position_of(slot_.fetch_offset).value_or(log().written_end());
+  if (limits_.reads_to != ReadsTo::kLastStable || slot_.slice.length == 0) return;
+  auto aborted = log().aborted_transactions(slot_.fetch_offset, slot_.slice);
+  if (!aborted) {
+    slot_.slice = {};
+    return set_error(aborted.error());
+  }
+  slot_.aborted = std::move(*aborted);
+}
+
+}  // namespace pelton::broker

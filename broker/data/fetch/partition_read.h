@@ -1,0 +1,49 @@
+// PartitionRead is one attempt to read one partition for a fetch. It checks the reader, and fills the slot with
+// offsets, a slice and aborted transactions. It knows nothing of sessions or of waiting for records.
+//
+// It lives on the stack of the shard that owns the partition. After any wait, the caller starts over with a new one.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "broker/data/fetch/delayed_fetch.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker {
+
+class PartitionRead {
+ public:
+  // Clears the results of an earlier attempt from the slot.
+  PartitionRead(BrokerShard& here, const FetchShard& owner, const DelayedFetch::Limits& limits, FetchSlot& slot);
+
+  // Returns null, and sets the slot's error, unless this broker serves the partition to the reader.
+  Partition* find();
+  // Sets the slot's offsets, and returns whether it may get records. The log must have been opened. Only a request's
+  // first read shows a follower's progress.
+  bool prepare(const Request& request, bool first_read);
+  // After prepare(), this returns whether nothing is to be done for the reader until the partition changes.
+  [[nodiscard]] bool is_idle() const;
+  // Looks up the records that fit into a response that has `bytes_before` already. Returns false if that needs the
+  // disk, and then calls resume(waiter) later.
+  bool read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*));
+
+ private:
+  [[nodiscard]] proto::ErrorCode check_role() const;
+  // Both return false if the slot gets no records.
+  bool check_divergence();
+  bool apply_cluster_rules(const Request& request, bool first_read);
+  void read_records(uint64_t bytes_before);
+  void count_records();
+  void set_error(proto::ErrorCode error);
+  [[nodiscard]] storage::Log& log() const { return partition_->log(); }
+
+  BrokerShard& here_;
+  const FetchShard& owner_;
+  const DelayedFetch::Limits& limits_;
+  FetchSlot& slot_;
+  Partition* partition_ = nullptr;
+  const storage::LogPosition* limit_ = nullptr;
+};
+
+}  // namespace pelton::broker
