@@ -1,34 +1,63 @@
-broker_folders = {
-  'core' : ['common', 'config', 'acl', 'metadata', 'shard', 'request'],
-  'security' : ['tls', 'auth', 'sasl', 'oauth', 'quota'],
-  'network' : ['peer', 'net', 'listener'],
-  'replica' : ['partition', 'isr', 'follower', 'directories', 'maintenance'],
-  'control' : ['publication', 'forward', 'controller', 'local', 'cluster', 'remote'],
-  'data' : ['produce', 'fetch'],
-  'coordinator' : ['runtime', 'transaction', 'assignor', 'group_type', 'classic', 'consumer', 'group'],
-  'api' : ['services', 'data', 'group', 'transaction', 'admin', 'dispatch'],
-  'monitoring' : ['metrics', 'status'],
-  'server' : ['startup', 'service', 'main'],
+# The folders of each list are compiled as one unit, which should take less than a minute. The include order of the
+# folders is defined in tools/check_includes.
+broker_units = {
+  'broker' : [
+    ['core/common', 'core/acl', 'core/metadata'],
+    ['core/shard', 'core/request', 'security/auth', 'security/quota', 'security/sasl', 'network/peer'],
+    ['network/net'],
+    ['replica/partition', 'replica/isr'],
+    ['replica/follower', 'replica/directories', 'replica/maintenance'],
+    ['control/publication', 'control/forward', 'control/controller'],
+    ['data/produce', 'data/fetch'],
+    ['coordinator/runtime', 'coordinator/transaction', 'coordinator/assignor'],
+    ['coordinator/group_type', 'coordinator/classic', 'coordinator/group'],
+    ['coordinator/consumer'],
+    ['api/services', 'api/data', 'api/dispatch'],
+    ['api/group', 'api/transaction'],
+    ['network/listener', 'control/cluster'],
+    ['monitoring/metrics', 'server/main'],
+  ],
+  'broker_cold' : [
+    ['core/config'],
+    ['security/tls', 'security/oauth'],
+    ['control/local', 'control/remote'],
+    ['api/admin'],
+    ['monitoring/status'],
+    ['server/startup', 'server/service'],
+  ],
 }
-broker_sources = []
-foreach area, folders : broker_folders
-  foreach folder : folders
-    subdir(area / folder)
-    name = area + '_' + folder + '.cc'
-    broker_sources += folder_units ? custom_target(input : sources, output : name, kwargs : unit_of) : sources
+broker_sources = {}
+foreach kind, units : broker_units
+  name = cold.length() > 0 ? kind : 'broker'
+  compiled = broker_sources.get(name, [])
+  foreach folders : units
+    members = []
+    foreach folder : folders
+      subdir(folder)
+      members += sources
+    endforeach
+    output = folders[0].underscorify() + '.cc'
+    compiled += folder_units ? custom_target(input : members, output : output, kwargs : unit_of) : members
   endforeach
+  broker_sources += {name : compiled}
 endforeach
-# libcurl is loaded with dlopen, so only its headers are a dependency.
-curl_headers = dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true)
-# The folders form one library, so that they share a precompiled header.
-broker_lib = static_library(
-  'broker',
-  broker_sources,
-  dependencies : [storage_dep, client_net_dep, dependency('re2'), dependency('nlohmann_json'), curl_headers],
-  # ccache has to see the headers inside the precompiled one, or it returns stale objects after one of them changes.
-  cpp_args : compiler.get_supported_arguments('-fpch-deps'),
-  cpp_pch : folder_units ? 'server/main/precompiled.h' : [],
-)
+# libcurl is loaded with dlopen and xxHash is inlined, so only their headers are dependencies.
+broker_uses = [storage_dep, client_net_dep, dependency('re2'), dependency('nlohmann_json')]
+foreach library : [dependency('libcurl', version : '>=7.87'), dependency('libxxhash')]
+  broker_uses += library.partial_dependency(compile_args : true, includes : true)
+endforeach
+# The units of a library share a precompiled header.
+broker_lib = []
+foreach name, compiled : broker_sources
+  broker_lib += static_library(
+    name,
+    compiled,
+    dependencies : broker_uses,
+    cpp_args : pch_args,
+    cpp_pch : folder_units ? 'server/main/precompiled.h' : [],
+    override_options : name == 'broker' ? [] : cold,
+  )
+endforeach
 broker_dep = declare_dependency(link_with : broker_lib, dependencies : [storage_dep, client_net_dep])
 
 # mimalloc takes the place of malloc by being linked first; sanitizers bring their own.
@@ -71,7 +100,7 @@ broker_program = executable(
   'server/main/main.cc',
   cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
   link_args : broker_link_args,
-  link_with : [command_line_lib, version_lib],
-  dependencies : broker_allocator + [broker_dep],
+  # The linker keeps the first copy of a template, so the unoptimized library comes last.
+  dependencies : broker_allocator + [broker_dep, declare_dependency(link_with : [command_line_lib, version_lib])],
   install : true,
 )

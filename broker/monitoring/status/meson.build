@@ -22,7 +22,7 @@ sources = files(
 )
 
 # The page is compiled apart from the folder's unit, so that a change to it rebuilds little.
-broker_sources += custom_target(
+compiled += custom_target(
   input : files(
     'page/api.js',
     'page/chart.js',
