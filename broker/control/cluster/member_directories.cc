@@ -41,7 +41,7 @@ Result<int64_t, std::string> inspect_local_metadata(FileSystem& files, const Bro
       0) {
     return std::unexpected(fmt::format(
         "{} belongs to a single node or a controller, but this process has process.roles=broker; no file was changed. "
-        "Remove that setting, or move {} to the controllers as docs/cluster-migration.md describes",
+        "Remove that setting, or move {} to the controllers as docs/migration.md describes",
         directory, path));
   }
   if (!read) {

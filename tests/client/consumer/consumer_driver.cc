@@ -1,5 +1,5 @@
-// Runs the consumer and the admin client for tests/e2e/cases/client_consumer.py. It reads one command per line and
-// prints one JSON value for each. A failed call prints {"error": NAME, "message": TEXT}.
+// Runs the consumer and the admin client for tests/e2e/cases/library/client_consumer.py. It reads one command per line
+// and prints one JSON value for each. A failed call prints {"error": NAME, "message": TEXT}.
 //
 // Partitions are written as TOPIC:NUMBER, and properties and offsets as NAME=VALUE.
 #include <atomic>

@@ -1,4 +1,5 @@
-// The modes of producer_driver, and their shared helpers. tests/e2e/cases/client_producer.py checks their output.
+// The modes of producer_driver, and their shared helpers. tests/e2e/cases/library/client_producer.py checks their
+// output.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-"""Pelton and Apache Kafka brokers in one cluster under load, as in docs/cluster-migration.md."""
+"""Pelton and Apache Kafka brokers in one cluster under load, as in docs/migration.md."""
 
 import os
 

@@ -95,7 +95,7 @@ def _commit(connection, value, offset):
 
 @case(long=True, brokers=PELTON)
 def a_single_node_becomes_a_cluster(context):
-    """This follows docs/cluster-migration.md. Starting the directory in the wrong role is refused before and after."""
+    """This follows docs/migration.md. Starting the directory in the wrong role is refused before and after."""
     single = context.own()
     with Connection(single.port) as connection:
         for key_type in (0, 1):

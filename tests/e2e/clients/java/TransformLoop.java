@@ -1,4 +1,4 @@
-// The consume-transform-produce loop that cases/exactly_once.py describes, with the Java client.
+// The consume-transform-produce loop that cases/coordinator/exactly_once.py describes, with the Java client.
 //   TransformLoop BOOTSTRAP PROTOCOL NAME
 
 import java.io.BufferedReader;

@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// Loop holds the arguments of the consume-transform-produce loop that cases/exactly_once.py describes.
+// Loop holds the arguments of the consume-transform-produce loop that cases/coordinator/exactly_once.py describes.
 type Loop struct {
 	Bootstrap, Protocol, Name string
 }
