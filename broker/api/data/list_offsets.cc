@@ -88,7 +88,7 @@ bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
   });
   bool largest = slot.timestamp == kMaxTimestamp;
   bool consumer = slot.replica_id == kConsumer;
-  if (consumer && partition.replica() != nullptr && !partition.replica()->position_known()) slot.end_uncertain = true;
+  if (consumer && partition.is_replicated() && !partition.replica()->position_known()) slot.end_uncertain = true;
   const storage::LogPosition& upper = consumer ? partition.high_watermark() : partition.log().written_end();
   if (!slot.lookup->start(largest ? TimestampLookup::kLargest : slot.timestamp, upper)) return false;
   take_found(slot);
@@ -104,7 +104,7 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
   slot.end = (slot.read_committed ? partition->last_stable() : partition->high_watermark()).offset;
   if (slot.replica_id != kConsumer) {
     slot.end = log.written_end().offset;
-  } else if (partition->replica() != nullptr) {
+  } else if (partition->is_replicated()) {
     // The previous leader may have reported any offset up to the start of this epoch (KIP-207).
     slot.end_uncertain = partition->high_watermark().offset < partition->replica()->isr_state()->epoch_start();
   }

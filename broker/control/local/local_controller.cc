@@ -111,7 +111,7 @@ void LocalController::submit(Request& request) {
     case kUpdateFeatures:
       return update_features_api::handle(here_, *planner_, request);
     default:
-      CHECK(false, "the dispatch table submits an API that the controller does not serve");
+      return request.close_connection("the controller does not serve this API");
   }
 }
 

@@ -251,7 +251,7 @@ void submit(Forwarder& forwarder, Request& request) {
     case kUnregisterController:
       return relay<proto::UnregisterControllerRequest, proto::UnregisterControllerResponse>(forwarder, request);
     default:
-      CHECK(false, "the dispatch table submits an API that the controller does not serve");
+      return request.close_connection("the controller does not serve this API");
   }
 }
 

@@ -24,7 +24,7 @@ struct ClusterConfig {
   [[nodiscard]] bool has_other_brokers() const { return enabled; }
   // The metadata may change without waiting for this broker, so its catalog can be late and can skip states.
   [[nodiscard]] bool catalog_may_lag() const { return enabled; }
-  // A lost or damaged log can be fetched again from another replica.
+  // A lost or damaged log waits for its leader, which refills it if the partition has another replica.
   [[nodiscard]] bool can_refill_logs() const { return enabled; }
   // This process keeps the metadata log in one of its directories. To change metadata, call ControllerClient.
   [[nodiscard]] bool owns_metadata_log() const { return !enabled; }

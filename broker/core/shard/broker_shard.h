@@ -31,9 +31,9 @@ namespace pelton::broker {
 
 // Subsystems of higher layers. ServerShard owns them, and only code in their layer or above can call them.
 struct Services;         // api/services/services.h
-class AuditLog;          // auth/audit_log.h
-class Authorizer;        // auth/authorizer.h
-class PartitionSet;      // partition/partition_set.h
+class AuditLog;          // security/auth/audit_log.h
+class Authorizer;        // security/auth/authorizer.h
+class PartitionSet;      // replica/partition/partition_set.h
 
 struct ShardCounters {
   uint64_t requests = 0;

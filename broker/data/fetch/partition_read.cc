@@ -36,7 +36,7 @@ bool PartitionRead::prepare(const Request& request, bool first_read) {
   }
   bool reads = check_divergence();
   if (slot_.error != ErrorCode::kNone) return false;
-  if (reads && partition_->replica() != nullptr) reads = apply_cluster_rules(request, first_read);
+  if (reads && partition_->is_replicated()) reads = apply_cluster_rules(request, first_read);
   // The limit and the offsets are taken together, so a response has no record above its high watermark.
   limit_ = &read_limit(*partition_, limits_.reads_to);
   slot_.high_watermark = partition_->high_watermark().offset;
@@ -48,7 +48,7 @@ bool PartitionRead::prepare(const Request& request, bool first_read) {
 bool PartitionRead::is_idle() const {
   // An offset beyond the written end is out of range if the pending write is rolled back.
   if (slot_.fetch_offset < limit_->offset || slot_.fetch_offset > log().written_end().offset) return false;
-  if (limits_.follower < 0 || partition_->replica() == nullptr) return true;
+  if (limits_.follower < 0 || !partition_->is_replicated()) return true;
   // Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
   return partition_->replica()->isr_state()->is_settled(limits_.follower);
 }
@@ -77,7 +77,7 @@ ErrorCode PartitionRead::check_role() const {
   }
   if (partition_->retired()) return ErrorCode::kNotLeaderOrFollower;
   ErrorCode error = check_leader_epoch(slot_.current_leader_epoch, partition_->leader_epoch());
-  if (error != ErrorCode::kNone || partition_->replica() == nullptr) return error;
+  if (error != ErrorCode::kNone || !partition_->is_replicated()) return error;
   return check_reader(here_, *partition_, slot_, limits_);
 }
 

@@ -32,7 +32,7 @@ void ReplicaLag::add(const ReplicaLag& other) {
 void LeaderSummary::add(Partition& partition, uint64_t now_ns) {
   if (!partition.is_leader()) return;
   ++partitions;
-  const IsrState* isr = partition.replica() != nullptr ? partition.replica()->isr_state() : nullptr;
+  const IsrState* isr = partition.is_replicated() ? partition.replica()->isr_state() : nullptr;
   if (isr == nullptr) return;
   under_replicated += isr->under_replicated() ? 1 : 0;
   under_min_isr += isr->under_min_isr() ? 1 : 0;
@@ -51,7 +51,7 @@ void LeaderSummary::add(Partition& partition, uint64_t now_ns) {
 bool ImpairedReplicas::add(Partition& partition) {
   constexpr size_t kMissingSegments = 4;
   constexpr size_t kUnverified = 5;
-  if (partition.replica() == nullptr) return false;
+  if (!partition.is_replicated()) return false;
   const ReplicaCondition& condition = partition.replica()->condition();
   if (condition.impairment) ++counts[static_cast<size_t>(*condition.impairment)];
   if (partition.log().gap_from(0)) ++counts[kMissingSegments];

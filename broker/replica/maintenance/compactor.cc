@@ -26,7 +26,7 @@ constexpr uint64_t kDiskOverdueNs = 5'000'000'000;
 constinit EventKind compaction_event{"compaction_completed", "Compacted a partition"};
 
 bool must_keep_deletions(Partition& partition) {
-  return partition.replica() != nullptr && partition.replica()->keeps_deletions();
+  return partition.is_replicated() && partition.replica()->keeps_deletions();
 }
 
 }  // namespace

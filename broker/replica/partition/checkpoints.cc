@@ -6,7 +6,7 @@ namespace pelton::broker {
 
 storage::PartitionCheckpoint checkpoint_of(Partition& partition) {
   const storage::Log& log = partition.log();
-  const bool has_time = partition.replica() != nullptr && partition.config().compact_policy;
+  const bool has_time = partition.is_replicated() && partition.config().compact_policy;
   return {partition.id(), log.recovery_point(), log.log_start_offset(),
           partition.high_watermark().offset, partition.topic_id(), log.home(), log.clean_end(),
           has_time ? partition.replica()->condition().caught_up_ms : 0};

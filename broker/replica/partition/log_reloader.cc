@@ -207,7 +207,7 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, storage
   // A replica keeps trying at a low rate, because its partition needs the redundancy.
   if (error.cause.code == EIO) {
     const uint64_t pause_ns = std::max(kMinPauseAfterDiskErrorNs, took_ns * kRepeatAfterShortage);
-    entry.retry_at_ns = partition.replica() != nullptr ? here_.shard.io().now_ns() + pause_ns : UINT64_MAX;
+    entry.retry_at_ns = partition.is_replicated() ? here_.shard.io().now_ns() + pause_ns : UINT64_MAX;
   }
   if (error.text == entry.reason) return;
   log_error("{} is offline: {}{}", partition.id().directory_name(), error.text,

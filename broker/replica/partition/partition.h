@@ -85,7 +85,8 @@ class Partition final : public storage::LogObserver {
   int32_t leader_id() const { return leader_id_; }
   // Returns whether this broker leads with fewer in-sync replicas than min.insync.replicas.
   bool under_min_isr() const;
-  // Returns null on a single node.
+  // Returns whether a cluster's controllers elect this partition's leader. Only then does it have a replica().
+  bool is_replicated() const { return replica_ != nullptr; }
   Replica* replica() const { return replica_.get(); }
   storage::Log& log() { return *log_; }
   const storage::LogConfig& config() const { return config_; }

@@ -100,7 +100,7 @@ void PartitionSet::on_log_failed(Partition& partition, SysError error) {
   // A removed file is not a failed write or sync, so the remaining files can be trusted.
   if (error.code == ENOENT) return loaders_.reloader_for(partition).add(partition);
   // Other replicas serve meanwhile, and a probe decides when this one takes part again.
-  if (partition.replica() != nullptr) loaders_.reloader_for(partition).add_failed(partition);
+  if (partition.is_replicated()) loaders_.reloader_for(partition).add_failed(partition);
   report_impairment(partition, Impairment::kFailed);
 }
 
@@ -219,7 +219,7 @@ bool PartitionSet::discard(Partition& partition, storage::LogRemoval::Files file
 }
 
 void PartitionSet::report_impairment(Partition& partition, Impairment cause) {
-  if (partition.replica() == nullptr) return;
+  if (!partition.is_replicated()) return;
   for (ReplicaListener* listener : listeners_) listener->on_impaired(partition, cause);
 }
 

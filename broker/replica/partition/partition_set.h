@@ -61,9 +61,6 @@ class PartitionSet final : private PartitionOwner {
   // Returns true between open() and take_over().
   bool is_changing() const { return next_ != nullptr; }
 
-  void insert(std::unique_ptr<Partition> partition);
-  // Reports a log that has been opened or created, or that has turned out to be offline.
-  void announce(Partition& partition);
   // Sets the files of a follower aside and destroys the partition. An empty one takes its place soon afterwards.
   // Returns false if the call has to be repeated later.
   bool discard(Partition& partition, storage::LogRemoval::Files files);
@@ -121,6 +118,8 @@ class PartitionSet final : private PartitionOwner {
   std::vector<std::string> close_all();
 
  private:
+  friend class PartitionCreator;  // It calls insert() and announce().
+
   using Key = ReplicaKey;
   struct KeyHash {
     size_t operator()(const Key& key) const noexcept {
@@ -128,6 +127,9 @@ class PartitionSet final : private PartitionOwner {
     }
   };
 
+  void insert(std::unique_ptr<Partition> partition);
+  // Reports a log that has been opened or created, or that has turned out to be offline.
+  void announce(Partition& partition);
   void on_log_failed(Partition& partition, SysError error) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);

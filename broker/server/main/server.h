@@ -106,9 +106,10 @@ class Server {
   std::unique_ptr<DiskThreads> disk_threads_;
   std::unique_ptr<DiskThreads> reserve_threads_;  // It is null with a single directory.
   std::unique_ptr<storage::LogStarts> log_starts_;
-  std::unique_ptr<CatalogWriter> catalog_writer_;  // Only a single node creates it and the next two.
+  // Only a single node creates these three. The writer's queued changes refer to the first two.
   std::unique_ptr<ChangePlanner> planner_;
   std::unique_ptr<ProducerIdAllocator> producer_ids_;
+  std::unique_ptr<CatalogWriter> catalog_writer_;
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
   std::optional<CatalogShardServices> catalog_shard_;

@@ -49,6 +49,9 @@ class ServerShard final : public BrokerShard {
   void start(ClusterService& service);
 
   std::vector<ClusterService*> cluster_services_;
+  // These two hold only references, and stay valid while the subsystems are destroyed.
+  std::unique_ptr<FetchShard> fetch_;
+  std::unique_ptr<Services> services_;
   // Each subsystem may use those declared before it, so they are destroyed from the bottom up.
   std::unique_ptr<AuditLog> audit_;
   std::unique_ptr<Authorizer> authorizer_;
@@ -67,8 +70,6 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<transaction::TransactionShard> transactions_;
   std::unique_ptr<TransactionRecovery> recovery_;
   std::unique_ptr<ConnectionSet> connections_;
-  std::unique_ptr<FetchShard> fetch_;
-  std::unique_ptr<Services> services_;
 };
 
 }  // namespace pelton::broker
