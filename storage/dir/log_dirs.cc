@@ -1,7 +1,6 @@
 #include "storage/dir/log_dirs.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>

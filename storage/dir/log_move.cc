@@ -1,6 +1,5 @@
 #include "storage/dir/log_move.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"

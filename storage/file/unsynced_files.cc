@@ -5,7 +5,6 @@
 namespace pelton::storage {
 namespace {
 
-std::string directory_part(const std::string& path) { return path.substr(0, path.rfind('/')); }
 std::string name_part(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
 // Only the name of a segment, or of a file that waits for deletion, has to be synced.

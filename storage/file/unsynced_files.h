@@ -44,6 +44,8 @@ class UnsyncedFiles {
   std::unordered_map<std::string, int32_t> failures_;
 };
 
+inline std::string directory_part(const std::string& path) { return path.substr(0, path.rfind('/')); }
+
 // Returns whether an error of FileSystem::sync_directory comes from the fsync, and not from opening the directory.
 inline bool is_fsync_error(SysError error) {
   return error.code != EMFILE && error.code != ENFILE && error.code != ENOENT && error.code != EACCES;

@@ -6,7 +6,6 @@
 #include <array>
 #include <cerrno>
 #include <iterator>
-#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -20,8 +19,6 @@
 
 namespace pelton::storage {
 namespace {
-
-std::string parent_of_journal(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 bool belongs_to_topic(FileSystem& files, const std::string& partition, Uuid topic_id) {
   const Result<std::string> text = read_file(files, partition + "/" + kPartitionMetadata, kMaxSmallFileBytes);
@@ -56,7 +53,7 @@ Status write_journal_control(FileSystem& files, const std::string& path, const J
 
 Status drop_journal(FileSystem& files, const std::string& path, bool keep_aside) {
   const Status gone = keep_aside ? files.rename(path, path + kUnreplayedSuffix) : files.unlink(path);
-  return gone ? files.sync_directory(parent_of_journal(path)) : gone;
+  return gone ? files.sync_directory(directory_part(path)) : gone;
 }
 
 void log_unreplayed_offsets(const std::string& path, const std::vector<JournalEntry>& entries) {

@@ -25,7 +25,6 @@
 
 namespace pelton::storage {
 
-class SyncQueue;
 struct DirectorySync;
 struct StorageCounters;
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "reactor/base/log.h"
+#include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 
 namespace pelton::storage {
@@ -12,8 +13,6 @@ namespace {
 
 constexpr uint64_t kRenamePauseNs = 10'000'000'000;
 constexpr int kRenames = 24 * 360;  // a day of them
-
-std::string parent_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 std::string_view topic_of(std::string_view partition_path) {
   const std::string_view name = partition_path.substr(partition_path.rfind('/') + 1);
@@ -47,18 +46,18 @@ LogDeletion::~LogDeletion() {
 
 void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in) {
   if (paths.empty()) return;
-  UnlinkQueue& queue = queue_of(parent_of(parent_of(paths.front())));
+  UnlinkQueue& queue = queue_of(directory_part(directory_part(paths.front())));
   queue.add_files(std::move(paths), delay_ms, renamed_in);
 }
 
 void LogDeletion::delete_directory(std::string path, int64_t delay_ms) {
-  UnlinkQueue& queue = queue_of(parent_of(path));
+  UnlinkQueue& queue = queue_of(directory_part(path));
   queue.add_directory(std::move(path), delay_ms);
 }
 
 void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
   std::map<std::string, std::vector<std::string>> by_parent;
-  for (std::string& path : directories) by_parent[parent_of(path)].push_back(std::move(path));
+  for (std::string& path : directories) by_parent[directory_part(path)].push_back(std::move(path));
   for (auto& [parent, paths] : by_parent) queue_of(parent).add_leftovers(std::move(paths));
 }
 

@@ -20,7 +20,6 @@
 #include <vector>
 
 #include "reactor/base/uuid.h"
-#include "reactor/core/io.h"
 #include "reactor/core/loop.h"
 #include "storage/file/directory_work.h"
 #include "storage/log/sync_queue.h"

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <memory>
-#include <vector>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "reactor/base/log.h"
-#include "storage/format/transaction_index.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"

@@ -8,7 +8,6 @@
 
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
-#include "storage/format/checkpoint.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_events.h"
 #include "storage/log/log_parts.h"

@@ -8,7 +8,6 @@
 #include "storage/log/sync_queue.h"
 #include "storage/segment/descriptor_cache.h"
 #include "storage/segment/read_windows.h"
-#include "storage/segment/segment.h"
 
 namespace pelton::storage {
 

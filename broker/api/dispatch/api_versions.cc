@@ -3,7 +3,6 @@
 #include "proto/messages/api_versions.h"
 
 #include <algorithm>
-#include <array>
 #include <vector>
 
 #include "broker/api/dispatch/dispatch.h"

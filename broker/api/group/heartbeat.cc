@@ -17,20 +17,14 @@ using proto::ErrorCode;
 using proto::HeartbeatRequest;
 using proto::HeartbeatResponse;
 
-void respond(Request& request, ErrorCode error) {
-  HeartbeatResponse response;
-  response.error_code = proto::wire(error);
-  request.respond(response);
-}
-
 void beat(BrokerShard& here, Request& request) {
   auto& asked = *static_cast<HeartbeatRequest*>(request.state);
   auto found = here.services->groups.find_loaded(asked.group_id);
   // While the group loads no session can run out: the member may go on.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress)
-    return respond(request, ErrorCode::kNone);
-  if (found.error != ErrorCode::kNone) return respond(request, found.error);
-  respond(request, found.coordinator->heartbeat(asked));
+    return request.respond_error<HeartbeatResponse>(ErrorCode::kNone);
+  if (found.error != ErrorCode::kNone) return request.respond_error<HeartbeatResponse>(found.error);
+  request.respond_error<HeartbeatResponse>(found.coordinator->heartbeat(asked));
 }
 
 }  // namespace
@@ -39,11 +33,11 @@ void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<HeartbeatRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kRead, ResourceType::kGroup, asked->group_id))
-    return respond(request, ErrorCode::kGroupAuthorizationFailed);
-  if (asked->group_id.empty()) return respond(request, ErrorCode::kInvalidGroupId);
+    return request.respond_error<HeartbeatResponse>(ErrorCode::kGroupAuthorizationFailed);
+  if (asked->group_id.empty()) return request.respond_error<HeartbeatResponse>(ErrorCode::kInvalidGroupId);
   request.state = asked;
   if (!group::go_to_coordinator(here, request, asked->group_id, &beat))
-    respond(request, ErrorCode::kNotCoordinator);
+    request.respond_error<HeartbeatResponse>(ErrorCode::kNotCoordinator);
 }
 
 }  // namespace pelton::broker::heartbeat_api

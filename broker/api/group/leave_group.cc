@@ -20,18 +20,12 @@ using proto::LeaveGroupResponse;
 
 constexpr int16_t kSeveralMembersFrom = 3;
 
-void respond_error(Request& request, ErrorCode error) {
-  LeaveGroupResponse response;
-  response.error_code = proto::wire(error);
-  request.respond(response);
-}
-
 struct Leaving final : coordinator::Continuation {
   Leaving(Request& its_request, const LeaveGroupRequest& its_asked)
       : request(its_request), asked(its_asked) {}
 
   void done(ErrorCode error) override {
-    if (error != ErrorCode::kNone) return respond_error(request, error);
+    if (error != ErrorCode::kNone) return request.respond_error<LeaveGroupResponse>(error);
     LeaveGroupResponse response;
     response.members = answers;
     // The old answer has room for the one member's error only.
@@ -47,11 +41,11 @@ struct Leaving final : coordinator::Continuation {
 void leave(BrokerShard& here, Request& request) {
   auto& leaving = *static_cast<Leaving*>(request.state);
   auto found = here.services->groups.find(leaving.asked.group_id);
-  if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
+  if (found.error != ErrorCode::kNone) return request.respond_error<LeaveGroupResponse>(found.error);
   leaving.answers =
       request.arena().array<LeaveGroupResponse::MemberResponse>(leaving.asked.members.size());
   ErrorCode error = found.coordinator->leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
-  if (error != ErrorCode::kNone) return respond_error(request, error);
+  if (error != ErrorCode::kNone) return request.respond_error<LeaveGroupResponse>(error);
   found.writer->after_commit(found.coordinator->last_group_change(leaving.asked.group_id), leaving);
 }
 
@@ -66,13 +60,13 @@ void handle(BrokerShard& here, Request& request) {
   }
   if (!answer_has_room(request.arena(),
                        asked->members.size() * sizeof(LeaveGroupResponse::MemberResponse)))
-    return respond_error(request, ErrorCode::kInvalidRequest);
+    return request.respond_error<LeaveGroupResponse>(ErrorCode::kInvalidRequest);
   if (!authorize(request, Operation::kRead, ResourceType::kGroup, asked->group_id))
-    return respond_error(request, ErrorCode::kGroupAuthorizationFailed);
-  if (asked->group_id.empty()) return respond_error(request, ErrorCode::kInvalidGroupId);
+    return request.respond_error<LeaveGroupResponse>(ErrorCode::kGroupAuthorizationFailed);
+  if (asked->group_id.empty()) return request.respond_error<LeaveGroupResponse>(ErrorCode::kInvalidGroupId);
   request.state = &request.make_state<Leaving>(request, *asked);
   if (!group::go_to_coordinator(here, request, asked->group_id, &leave))
-    respond_error(request, ErrorCode::kNotCoordinator);
+    request.respond_error<LeaveGroupResponse>(ErrorCode::kNotCoordinator);
 }
 
 }  // namespace pelton::broker::leave_group_api

@@ -13,6 +13,7 @@
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_statuses.h"
 #include "broker/coordinator/runtime/java_string.h"
+#include "broker/core/common/ascii.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
@@ -28,11 +29,6 @@ using ListEntry = group::GroupCoordinator::ListEntry;
 
 constexpr size_t kGroupsPerTurn = 2'000;
 
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  return std::ranges::equal(a, b, {}, lower, lower);
-}
-
 // Removes control characters and spaces from both ends, like String.trim() in Java.
 std::string_view trimmed(std::string_view text) {
   while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
@@ -42,8 +38,8 @@ std::string_view trimmed(std::string_view text) {
 
 // An empty filter lets everything through.
 bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
-  auto is_type = [&](std::string_view name) { return equal_ignoring_case(name, to_string(status.type)); };
-  auto is_state = [&](std::string_view name) { return equal_ignoring_case(trimmed(name), status.state); };
+  auto is_type = [&](std::string_view name) { return equals_ignoring_case(name, to_string(status.type)); };
+  auto is_state = [&](std::string_view name) { return equals_ignoring_case(trimmed(name), status.state); };
   return (asked.types_filter.empty() || std::ranges::any_of(asked.types_filter, is_type)) &&
          (asked.states_filter.empty() || std::ranges::any_of(asked.states_filter, is_state));
 }

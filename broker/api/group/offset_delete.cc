@@ -22,18 +22,12 @@ using ResponseTopic = OffsetDeleteResponse::OffsetDeleteResponseTopic;
 using ResponsePartition = OffsetDeleteResponse::OffsetDeleteResponsePartition;
 
 // An error of the whole leaves nothing else to say.
-void respond_error(Request& request, ErrorCode error) {
-  OffsetDeleteResponse response;
-  response.error_code = proto::wire(error);
-  request.respond(response);
-}
-
 struct Deleting final : coordinator::Continuation {
   Deleting(Request& its_request, const OffsetDeleteRequest& its_asked)
       : request(its_request), asked(its_asked) {}
 
   void done(ErrorCode error) override {
-    if (error != ErrorCode::kNone) return respond_error(request, error);
+    if (error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(error);
     OffsetDeleteResponse response;
     response.topics = answers;
     request.respond(response);
@@ -48,9 +42,9 @@ struct Deleting final : coordinator::Continuation {
 void delete_offsets(BrokerShard& here, Request& request) {
   auto& deleting = *static_cast<Deleting*>(request.state);
   auto found = here.services->groups.find(deleting.asked.group_id);
-  if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
+  if (found.error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(found.error);
   ErrorCode error = found.coordinator->delete_offsets(deleting.asked.group_id, deleting.accepted);
-  if (error != ErrorCode::kNone) return respond_error(request, error);
+  if (error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(error);
   found.writer->after_pending(deleting);
 }
 
@@ -98,18 +92,19 @@ void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetDeleteRequest>();
   if (asked == nullptr) return;
   if (!authorize(request, Operation::kDelete, ResourceType::kGroup, asked->group_id))
-    return respond_error(request, ErrorCode::kGroupAuthorizationFailed);
-  if (asked->group_id.empty()) return respond_error(request, ErrorCode::kInvalidGroupId);
+    return request.respond_error<OffsetDeleteResponse>(ErrorCode::kGroupAuthorizationFailed);
+  if (asked->group_id.empty()) return request.respond_error<OffsetDeleteResponse>(ErrorCode::kInvalidGroupId);
   size_t count = 0;
   for (const RequestTopic& topic : asked->topics) count += topic.partitions.size();
   size_t bytes = asked->topics.size() * sizeof(ResponseTopic) +
                  count * (sizeof(ResponsePartition) + sizeof(group::OffsetDeletePartition));
-  if (!answer_has_room(request.arena(), bytes)) return respond_error(request, ErrorCode::kInvalidRequest);
+  if (!answer_has_room(request.arena(), bytes))
+    return request.respond_error<OffsetDeleteResponse>(ErrorCode::kInvalidRequest);
   auto& deleting = request.make_state<Deleting>(request, *asked);
   request.state = &deleting;
   sort_out(here, deleting, count);
   if (!group::go_to_coordinator(here, request, asked->group_id, &delete_offsets))
-    respond_error(request, ErrorCode::kNotCoordinator);
+    request.respond_error<OffsetDeleteResponse>(ErrorCode::kNotCoordinator);
 }
 
 }  // namespace pelton::broker::offset_delete_api

@@ -28,18 +28,12 @@ struct Syncing final : group::SyncWaiter {
   const SyncGroupRequest& asked;
 };
 
-void respond_error(Request& request, ErrorCode error) {
-  SyncGroupResponse response;
-  response.error_code = proto::wire(error);
-  request.respond(response);
-}
-
 void sync(BrokerShard& here, Request& request) {
   auto& syncing = *static_cast<Syncing*>(request.state);
   auto found = here.services->groups.find(syncing.asked.group_id);
   // Java consumers end when they hear here that it loads; told to rejoin they hear it from JoinGroup, and wait.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress) found.error = ErrorCode::kRebalanceInProgress;
-  if (found.error != ErrorCode::kNone) return respond_error(request, found.error);
+  if (found.error != ErrorCode::kNone) return request.respond_error<SyncGroupResponse>(found.error);
   found.coordinator->sync(syncing.asked, syncing);
 }
 
@@ -50,13 +44,13 @@ void handle(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   bool names_protocol = asked->protocol_type && asked->protocol_name;
   if (request.version() >= kProtocolNamedFrom && !names_protocol)
-    return respond_error(request, ErrorCode::kInconsistentGroupProtocol);
+    return request.respond_error<SyncGroupResponse>(ErrorCode::kInconsistentGroupProtocol);
   if (!authorize(request, Operation::kRead, ResourceType::kGroup, asked->group_id))
-    return respond_error(request, ErrorCode::kGroupAuthorizationFailed);
-  if (asked->group_id.empty()) return respond_error(request, ErrorCode::kInvalidGroupId);
+    return request.respond_error<SyncGroupResponse>(ErrorCode::kGroupAuthorizationFailed);
+  if (asked->group_id.empty()) return request.respond_error<SyncGroupResponse>(ErrorCode::kInvalidGroupId);
   request.state = &request.make_state<Syncing>(request, *asked);
   if (!group::go_to_coordinator(here, request, asked->group_id, &sync))
-    respond_error(request, ErrorCode::kNotCoordinator);
+    request.respond_error<SyncGroupResponse>(ErrorCode::kNotCoordinator);
 }
 
 }  // namespace pelton::broker::sync_group_api

@@ -25,9 +25,7 @@ constexpr int16_t kProducerFencedFrom = 2;
 
 void respond(Request& request, ErrorCode error) {
   if (request.version() < kProducerFencedFrom) error = transaction::without_producer_fenced(error);
-  proto::AddOffsetsToTxnResponse response;
-  response.error_code = proto::wire(error);
-  request.respond(response);
+  request.respond_error<proto::AddOffsetsToTxnResponse>(error);
 }
 
 // If the topic does not exist yet, the client's FindCoordinator request creates it with the configured size.

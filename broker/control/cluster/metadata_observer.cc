@@ -175,8 +175,7 @@ void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
   // A leader that has resigned still names itself.
   if (!leader || (*leader == address_ && !newer)) return try_next_controller(rejection);
   connect_to(std::move(*leader));
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(retry_, loop.now_ns() + ns_of_ms(newer ? 1 : kObserverBackoffMs));
+  here_.start_timer(retry_, ns_of_ms(newer ? 1 : kObserverBackoffMs));
 }
 
 // Only the leader serves a fetch, so its address is announced after that has succeeded.
@@ -248,9 +247,8 @@ void MetadataObserver::try_next_controller(const std::string& problem) {
   };
   PeerAddress candidate = next();
   connect_to(candidate == address_ ? next() : candidate);
-  Loop& loop = here_.shard.loop();
   int64_t backoff_ms = std::min(++failures_ * kObserverBackoffMs, kMaxObserverBackoffMs);
-  loop.timers().start(retry_, loop.now_ns() + ns_of_ms(backoff_ms));
+  here_.start_timer(retry_, ns_of_ms(backoff_ms));
 }
 
 void MetadataObserver::report_invalid(const std::string& problem) {

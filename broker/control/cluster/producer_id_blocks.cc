@@ -1,7 +1,6 @@
 #include "broker/control/cluster/producer_id_blocks.h"
 
 #include <limits>
-#include <utility>
 
 #include "broker/core/shard/broker_shard.h"
 #include "proto/messages/allocate_producer_ids.h"

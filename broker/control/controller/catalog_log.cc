@@ -134,8 +134,7 @@ bool CatalogLog::repair() {
 
 void CatalogLog::watch() {
   watches_left_ = kWatches;
-  Loop& loop = here_.shard.loop();
-  if (!stopped_ && !watch_reading_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
+  if (!stopped_ && !watch_reading_) here_.start_timer(watch_, kWatchNs);
 }
 
 void CatalogLog::on_watch() {
@@ -148,8 +147,7 @@ void CatalogLog::on_watch() {
   if (watch_reading_) return;
   if (!in_round_() && (suspicious || needs_repair_)) check();
   replaced_log_.reset();
-  Loop& loop = here_.shard.loop();
-  if (--watches_left_ > 0 && !failed_) loop.timers().start(watch_, loop.now_ns() + kWatchNs);
+  if (--watches_left_ > 0 && !failed_) here_.start_timer(watch_, kWatchNs);
 }
 
 void CatalogLog::stop() {

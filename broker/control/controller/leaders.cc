@@ -4,7 +4,6 @@
 #include <string>
 #include <unordered_map>
 
-#include "broker/control/controller/internal_topics.h"
 #include "broker/control/controller/topic_changes.h"
 #include "proto/messages/metadata_records.h"
 

@@ -4,10 +4,8 @@
 
 #include <memory>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "broker/core/metadata/metadata_record.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"

@@ -1,6 +1,5 @@
 #include "broker/control/controller/metadata_snapshots.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "reactor/base/log.h"

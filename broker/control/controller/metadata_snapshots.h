@@ -20,7 +20,6 @@
 #include "broker/core/metadata/snapshot_file.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition.h"
-#include "reactor/core/completion.h"
 #include "reactor/core/io.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/file/directory_work.h"

@@ -1,7 +1,5 @@
 #include "broker/control/controller/registration.h"
 
-#include <algorithm>
-
 #include "broker/core/config/features.h"
 #include "proto/messages/metadata_records.h"
 

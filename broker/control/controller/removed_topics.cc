@@ -35,9 +35,8 @@ class RemovedTopics::Removal {
   void start() {
     here_.shard.send(0, visit_);
     if (!here_.log_dirs.several()) return;
-    Loop& loop = here_.shard.loop();
     const bool short_of_space = std::ranges::any_of(directories_, &storage::LogDir::short_of_space);
-    loop.timers().start(overdue_, loop.now_ns() + disk_wait_limit_ns(short_of_space));
+    here_.start_timer(overdue_, disk_wait_limit_ns(short_of_space));
   }
   bool holds(std::string_view topic) const { return topics_.contains(topic); }
   bool ended() const { return topics_.empty(); }

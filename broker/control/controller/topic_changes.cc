@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "broker/control/controller/internal_topics.h"
 #include "broker/control/controller/metadata_log.h"
 #include "broker/control/controller/writer.h"
 #include "broker/core/config/config_size.h"

@@ -254,8 +254,7 @@ void CatalogWriter::give_up_round() {
     }
     log_error("Cannot reload the metadata log: {}{}", replayed.error().text,
               replayed.error().is_transient ? "; retrying in 1 s" : "");
-    Loop& loop = here_.shard.loop();
-    if (replayed.error().is_transient) return loop.timers().start(read_again_, loop.now_ns() + kReadAgainNs);
+    if (replayed.error().is_transient) return here_.start_timer(read_again_, kReadAgainNs);
   }
   if (!stopped_) here_.disk_failures.metadata_log_failed();
   log_.fail();

@@ -29,7 +29,6 @@
 #include "broker/control/controller/catalog_log.h"
 #include "broker/control/controller/removed_topics.h"
 #include "broker/control/publication/publication.h"
-#include "broker/core/config/broker_config.h"
 #include "broker/core/metadata/metadata_record.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/snapshot.h"

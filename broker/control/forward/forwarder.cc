@@ -51,8 +51,8 @@ void Forwarder::forward(ForwardedCall call) {
   int32_t timeout_ms = here_.config.cluster.controller_timeout_ms;
   if (call.timeout_ms > 0) timeout_ms = std::min(timeout_ms, std::max(call.timeout_ms, kMinTimeoutMs));
   Job& job = jobs_.emplace_back(*this, std::move(call));
-  start_timer(job.deadline, timeout_ms);
-  if (job.call.client_has_gone) start_timer(job.client_check, kClientCheckMs);
+  here_.start_timer(job.deadline, ns_of_ms(timeout_ms));
+  if (job.call.client_has_gone) here_.start_timer(job.client_check, ns_of_ms(kClientCheckMs));
   start_next();
 }
 
@@ -60,11 +60,6 @@ void Forwarder::stop() {
   stopped_ = true;
   spare_peer_.reset();
   while (!jobs_.empty()) finish(jobs_.front(), kShuttingDown);
-}
-
-void Forwarder::start_timer(Timer& timer, int64_t delay_ms) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer, loop.now_ns() + ns_of_ms(delay_ms));
 }
 
 void Forwarder::Job::expire() {
@@ -75,7 +70,7 @@ void Forwarder::Job::expire() {
 // A request in flight is awaited anyway, because the audit log needs its result.
 void Forwarder::Job::check_client() {
   if (!in_flight && call.client_has_gone()) return expire();
-  owner.start_timer(client_check, kClientCheckMs);
+  owner.here_.start_timer(client_check, ns_of_ms(kClientCheckMs));
 }
 
 void Forwarder::start_next() {
@@ -85,7 +80,7 @@ void Forwarder::start_next() {
   if (!job.peer) {
     job.peer = std::make_unique<Peer>(peers_, Peer::kActiveController, here_.config.cluster.controller_timeout_ms);
   }
-  start_timer(head_start_, kHeadStartMs);
+  here_.start_timer(head_start_, ns_of_ms(kHeadStartMs));
   job.send();
 }
 
@@ -132,7 +127,7 @@ void Forwarder::on_envelope(Job& job, const PeerResult<proto::EnvelopeResponse>&
 void Forwarder::retry(Job& job, bool response_lost) {
   if (here_.stopping) return stop();
   if (response_lost && ++job.lost_responses == kMaxLostResponses) return job.expire();
-  start_timer(job.backoff, kRetryBackoffMs);
+  here_.start_timer(job.backoff, ns_of_ms(kRetryBackoffMs));
 }
 
 void Forwarder::finish(Job& job, ForwardOutcome outcome) {

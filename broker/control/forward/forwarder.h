@@ -89,7 +89,6 @@ class Forwarder final : public ClusterService {
   };
 
   void start_next();
-  void start_timer(Timer& timer, int64_t delay_ms);
   void on_envelope(Job& job, const PeerResult<proto::EnvelopeResponse>& result);
   void retry(Job& job, bool response_lost);
   void finish(Job& job, ForwardOutcome outcome);

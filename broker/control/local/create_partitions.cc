@@ -2,7 +2,6 @@
 
 #include "proto/messages/create_partitions.h"
 
-#include <memory>
 #include <optional>
 #include <vector>
 

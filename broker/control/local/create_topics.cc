@@ -3,7 +3,6 @@
 #include "proto/messages/create_topics.h"
 
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>

@@ -6,7 +6,6 @@
 #include "proto/messages/delete_acls.h"
 
 #include <algorithm>
-#include <memory>
 #include <unordered_set>
 #include <utility>
 #include <vector>

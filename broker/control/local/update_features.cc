@@ -3,7 +3,6 @@
 #include "proto/messages/update_features.h"
 
 #include <functional>
-#include <memory>
 #include <string>
 
 #include "broker/control/controller/feature_change.h"

@@ -5,7 +5,6 @@
 #include <numeric>
 #include <string_view>
 #include <tuple>
-#include <utility>
 
 #include "broker/coordinator/assignor/ownership.h"
 

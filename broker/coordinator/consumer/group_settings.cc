@@ -1,7 +1,6 @@
 #include "broker/coordinator/consumer/group_settings.h"
 
 #include <optional>
-#include <string>
 
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/group_keys.h"

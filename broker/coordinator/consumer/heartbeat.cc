@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 #include <expected>
-#include <utility>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/consumer/group_settings.h"

@@ -1,6 +1,5 @@
 // Replaying the records of __consumer_offsets.
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "broker/coordinator/group/group_coordinator.h"

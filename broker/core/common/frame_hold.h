@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "reactor/base/bytes.h"
 #include "reactor/core/buffer_pool.h"
 #include "reactor/core/io.h"
 

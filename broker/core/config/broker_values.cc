@@ -1,7 +1,6 @@
 #include "broker/core/config/broker_values.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include <fmt/format.h>

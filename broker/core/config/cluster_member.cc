@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <string>
 #include <vector>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
 #include "broker/core/config/listeners.h"
@@ -86,8 +86,7 @@ class ClusterMember {
     auto protocols = parse_protocol_map(has_map ? valid_text(kProtocolMapKey)
                                                 : find_broker_key(kProtocolMapKey)->default_value.value_or(""));
     if (names.empty() || !protocols) return;
-    std::string& name = config_.cluster.controller_listener = names.front();
-    std::ranges::transform(name, name.begin(), [](unsigned char c) { return std::toupper(c); });
+    const std::string& name = config_.cluster.controller_listener = ascii_uppercase(names.front());
     // As in Apache Kafka, a broker with a secured listener never falls back to plaintext towards its controllers.
     bool secured = std::ranges::any_of(config_.listeners, [](const auto& each) { return each.tls || each.sasl; });
     if (!has_map && !secured) protocols->try_emplace(name, "PLAINTEXT");

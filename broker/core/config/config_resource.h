@@ -5,8 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "broker/core/config/config_layers.h"
-
 namespace pelton::broker {
 
 // Kafka's codes, as requests and ConfigRecord carry them.

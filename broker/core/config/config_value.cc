@@ -11,18 +11,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_fault.h"
 
 namespace pelton::broker {
 namespace {
 
 using Outcome = Result<void, std::string>;
-
-bool equals_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, [](unsigned char x, unsigned char y) {
-    return std::tolower(x) == std::tolower(y);
-  });
-}
 
 std::string plain(double number) {
   return std::floor(number) == number ? fmt::format("{:.0f}", number) : fmt::format("{}", number);

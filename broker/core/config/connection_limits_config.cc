@@ -4,7 +4,6 @@
 #include <array>
 #include <cctype>
 #include <charconv>
-#include <utility>
 
 #include <arpa/inet.h>
 #include <fmt/format.h>

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/listeners.h"
 
@@ -13,11 +14,6 @@ namespace {
 
 constexpr std::string_view kNames = "pelton.direct.listeners";
 constexpr std::string_view kFirstId = "pelton.direct.first.broker.id";
-
-bool same_name(const std::string& a, const std::string& b) {
-  auto upper = [](unsigned char c) { return c >= 'a' && c <= 'z' ? c - 'a' + 'A' : static_cast<int>(c); };
-  return std::ranges::equal(a, b, {}, upper, upper);
-}
 
 std::string last_port_fault(const ListenerConfig& listener, uint16_t first, int shards) {
   if (first + shards - 1 <= std::numeric_limits<uint16_t>::max()) return {};
@@ -54,7 +50,8 @@ std::string fault_of(const BrokerConfig& config, const ListenerConfig& listener)
 Result<void, std::string> mark_direct_listeners(const std::string& names, int32_t first_broker_id,
                                                 std::vector<ListenerConfig>& of_clients) {
   for (const std::string& name : split_list(names)) {
-    auto found = std::ranges::find_if(of_clients, [&](const auto& each) { return same_name(each.name, name); });
+    auto found =
+        std::ranges::find_if(of_clients, [&](const auto& each) { return equals_ignoring_case(each.name, name); });
     if (found == of_clients.end())
       return std::unexpected(fmt::format("{}: {} is not a client listener", kNames, name));
     found->first_broker_id = first_broker_id;

@@ -9,7 +9,6 @@
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
-#include "broker/core/config/properties.h"
 
 namespace pelton::broker {
 namespace {

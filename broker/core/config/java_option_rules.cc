@@ -4,13 +4,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <initializer_list>
 #include <map>
 #include <string>
 #include <string_view>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/java_properties.h"
 #include "broker/core/config/revocation_settings.h"
@@ -26,7 +26,7 @@ bool is_among(std::string_view name, std::initializer_list<std::string_view> nam
 bool is_supported_option(const JavaOption& option) {
   if (option.kind == JavaOption::Kind::kSecurityProperty) return option.name == java::kCheckOnlyLeaf;
   if (option.name == java::kCheckRevocation || option.name == java::kEnableCrlDownloads)
-    return java::equals_word(option.value, "true") || java::equals_word(option.value, "false");
+    return equals_ignoring_case(option.value, "true") || equals_ignoring_case(option.value, "false");
   // The format of a store is detected from its contents, whatever trustStoreType says.
   return is_among(option.name,
                   {java::kTrustStore, java::kTrustStorePassword, "javax.net.ssl.trustStoreType", java::kJaasFile,
@@ -37,8 +37,7 @@ bool is_supported_option(const JavaOption& option) {
 
 bool concerns_security(const JavaOption& option) {
   if (option.kind != JavaOption::Kind::kSystemProperty) return true;
-  std::string name = option.name;
-  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  std::string name = ascii_lowercase(option.name);
   constexpr std::string_view kWords[] = {"secur",        "ssl",
                                          "tls",          "jsse",
                                          "sasl",         "auth",
@@ -96,7 +95,7 @@ class JavaOptionRules {
   [[nodiscard]] std::string refusal_of_security_property(const JavaOption& option) const {
     if (!uses_tls_ && !uses_sasl_) return {};
     if (option.name == "include") return "copy the included properties into this file";
-    if (uses_tls_ && option.name == "ocsp.enable" && java::equals_word(option.value, "true") &&
+    if (uses_tls_ && option.name == "ocsp.enable" && equals_ignoring_case(option.value, "true") &&
         java::flag(config_.layers.java, java::kCheckRevocation))
       return fmt::format("use revocation lists, with -D{}=true or {}", java::kEnableCrlDownloads, kCrlLocationKey);
     if (uses_sasl_ && option.name.starts_with("login.config.url.")) return fmt::format("use -D{}", java::kJaasFile);

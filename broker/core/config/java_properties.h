@@ -1,11 +1,10 @@
 // The Java properties that Pelton supports. Their values are in ConfigLayers::java.
 #pragma once
 
-#include <algorithm>
-#include <cctype>
 #include <string>
 #include <string_view>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_layers.h"
 
 namespace pelton::broker::java {
@@ -27,13 +26,9 @@ inline std::string property(const ConfigTexts& properties, std::string_view name
   return found == properties.end() ? "" : found->second;
 }
 
-inline bool equals_word(std::string_view value, std::string_view lower_case_word) {
-  return std::ranges::equal(value, lower_case_word, {}, [](unsigned char c) { return std::tolower(c); });
-}
-
 // As in Java, every value but "true" means false.
 inline bool flag(const ConfigTexts& properties, std::string_view name) {
-  return equals_word(property(properties, name), "true");
+  return equals_ignoring_case(property(properties, name), "true");
 }
 
 }  // namespace pelton::broker::java

@@ -1,11 +1,11 @@
 #include "broker/core/config/keys.h"
 
 #include <algorithm>
-#include <cctype>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/key_tables.h"
 #include "reactor/base/nearest_name.h"
 
@@ -53,9 +53,7 @@ bool is_mechanism_key(std::string_view key) {
 }
 
 std::string listener_key(std::string_view listener, std::string_view key) {
-  std::string name = fmt::format("listener.name.{}.{}", listener, key);
-  std::ranges::transform(name, name.begin(), [](unsigned char c) { return std::tolower(c); });
-  return name;
+  return ascii_lowercase(fmt::format("listener.name.{}.{}", listener, key));
 }
 
 bool is_listener_security_key(std::string_view name) {

@@ -1,7 +1,7 @@
 // Broker keys: listeners, connections and requests.
-#include <cctype>
 #include <utility>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/key_tables.h"
 
 namespace pelton::broker {
@@ -14,8 +14,7 @@ void address_limits(BrokerConfig& config, const ConfigValue& value) {
 }
 template <auto Member>
 void upper_text(BrokerConfig& config, const ConfigValue& value) {
-  config.*Member = value.text;
-  for (char& c : config.*Member) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  config.*Member = ascii_uppercase(value.text);
 }
 
 constexpr BrokerKey kNetworkTable[] = {

@@ -1,7 +1,7 @@
 // Broker keys: consumer, share and streams groups.
-#include <cctype>
 #include <utility>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/group_keys.h"
 #include "broker/core/config/key_tables.h"
 
@@ -20,8 +20,7 @@ void consumer_assignors(BrokerConfig& config, const ConfigValue& value) {
 }
 
 void migration_policy(BrokerConfig& config, const ConfigValue& value) {
-  std::string policy = value.text;
-  for (char& c : policy) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  std::string policy = ascii_lowercase(value.text);
   config.consumer_groups.upgrade = policy == "bidirectional" || policy == "upgrade";
   config.consumer_groups.downgrade = policy == "bidirectional" || policy == "downgrade";
 }

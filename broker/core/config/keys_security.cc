@@ -1,7 +1,6 @@
 // Broker keys: TLS and access control. What ssl.* says is read for each listener by broker/core/config/ssl_texts.h.
-#include <algorithm>
-#include <cctype>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/key_tables.h"
 
 namespace pelton::broker {
@@ -18,8 +17,7 @@ void authorizer_class(BrokerConfig& config, const ConfigValue& value) { config.a
 
 // As in Apache Kafka, every value but "true" means false.
 void allow_everyone_if_no_acl(BrokerConfig& config, const ConfigValue& value) {
-  auto lower = [](unsigned char c) { return std::tolower(c); };
-  config.allow_everyone_if_no_acl = std::ranges::equal(value.text, std::string_view("true"), {}, lower);
+  config.allow_everyone_if_no_acl = equals_ignoring_case(value.text, "true");
 }
 
 constexpr BrokerKey kSecurityTable[] = {

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/cluster_member.h"
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/config_value.h"
@@ -16,12 +17,6 @@
 
 namespace pelton::broker {
 namespace {
-
-std::string upper(std::string_view text) {
-  std::string result(text);
-  for (char& c : result) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return result;
-}
 
 bool is_address(const std::string& host) {
   unsigned char address[sizeof(in6_addr)];
@@ -41,7 +36,7 @@ Result<Endpoint, std::string> parse_endpoint(const std::string& text) {
     return fail(fmt::format("\"{}\" is not NAME://host:port", text));
   }
   Endpoint endpoint;
-  endpoint.name = upper(std::string_view(text).substr(0, scheme));
+  endpoint.name = ascii_uppercase(std::string_view(text).substr(0, scheme));
   std::string_view host = std::string_view(text).substr(scheme + 3, colon - scheme - 3);
   std::string_view port = std::string_view(text).substr(colon + 1);
   bool bracketed = host.starts_with('[') && host.ends_with(']');
@@ -185,12 +180,12 @@ Result<std::map<std::string, std::string>, std::string> parse_protocol_map(std::
     if (colon == std::string::npos || colon == 0) {
       return fail(fmt::format("listener.security.protocol.map: \"{}\" is not NAME:PROTOCOL", part));
     }
-    std::string protocol = upper(trimmed(std::string_view(part).substr(colon + 1)));
+    std::string protocol = ascii_uppercase(trimmed(std::string_view(part).substr(colon + 1)));
     if (protocol != "PLAINTEXT" && protocol != "SSL" && protocol != "SASL_PLAINTEXT" &&
         protocol != "SASL_SSL") {
       return fail(fmt::format("listener.security.protocol.map: {}: no such protocol", protocol));
     }
-    protocols[upper(trimmed(std::string_view(part).substr(0, colon)))] = protocol;
+    protocols[ascii_uppercase(trimmed(std::string_view(part).substr(0, colon)))] = protocol;
   }
   return protocols;
 }
@@ -214,7 +209,9 @@ Result<Listeners, std::string> make_listeners(const ConfigTexts& files, const Co
     return fail(sound.error());
   }
   std::vector<std::string> controllers;
-  for (const std::string& name : split_list(text("controller.listener.names"))) controllers.push_back(upper(name));
+  for (const std::string& name : split_list(text("controller.listener.names"))) {
+    controllers.push_back(ascii_uppercase(name));
+  }
 
   Listeners listeners;
   for (const Endpoint& endpoint : *endpoints) {

@@ -1,7 +1,6 @@
 #include "broker/core/config/load_config.h"
 
 #include <algorithm>
-#include <cctype>
 #include <map>
 #include <set>
 #include <utility>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/broker_values.h"
 #include "broker/core/config/cluster_member.h"
 #include "broker/core/config/config_value.h"
@@ -126,8 +126,7 @@ class Loader {
       return fail(setting, fmt::format("revocation lists apply to all listeners; set {}", kCrlLocationKey));
     std::string text = setting.value;
     // Apache Kafka reads a listener's own ssl.client.auth in any case.
-    if (key->name == "ssl.client.auth" && key->name != setting.key)
-      for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (key->name == "ssl.client.auth" && key->name != setting.key) text = ascii_lowercase(text);
     auto value = parse_value(key->rule, text);
     // Apache Kafka does not read the replication rates from a file, so a working file may hold any value.
     if (!value && key->internal && (key->name.ends_with(".throttled.rate") || key->name.ends_with(".per.second"))) {

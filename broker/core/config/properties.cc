@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_value.h"
 #include "reactor/base/java_properties.h"
 
@@ -48,7 +48,7 @@ std::string key_of_variable(std::string_view name) {
     size_t run = name.find_first_not_of('_', i);
     run = (run == std::string_view::npos ? name.size() : run) - i;
     if (run == 0) {
-      key.push_back(static_cast<char>(std::tolower(static_cast<unsigned char>(name[i++]))));
+      key.push_back(to_lower(name[i++]));
     } else {
       run = std::min<size_t>(run, 3);
       key.push_back(run == 1 ? '.' : run == 2 ? '_' : '-');

@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cstddef>
 #include <optional>
 #include <utility>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/file_text.h"
 #include "broker/core/config/keys.h"
 #include "broker/core/config/misplaced_secret.h"
@@ -179,7 +179,7 @@ std::string standard_spelling(std::string_view name) {
       key.erase(at, invisible.size());
     }
   }
-  for (char& letter : key) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  key = ascii_lowercase(key);
   if (key.contains('.')) return key;
   std::ranges::replace(key, '-', '_');
   constexpr std::string_view kCfgPrefix = "kafka_cfg_";

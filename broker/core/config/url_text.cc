@@ -3,25 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cstdint>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_key.h"
 
 namespace pelton::broker {
-namespace {
-
-std::string url_part_in_lower_case(std::string_view part) {
-  std::string lower(part);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return lower;
-}
-
-}  // namespace
 
 std::string url_scheme(std::string_view url) {
-  return url.contains(':') ? url_part_in_lower_case(url.substr(0, url.find(':'))) : "";
+  return url.contains(':') ? ascii_lowercase(url.substr(0, url.find(':'))) : "";
 }
 
 std::string url_host(std::string_view url) {
@@ -30,7 +21,7 @@ std::string url_host(std::string_view url) {
   url.remove_prefix(2);
   url = url.substr(0, url.find_first_of("/?#"));
   url.remove_prefix(url.rfind('@') + 1);
-  return url_part_in_lower_case(url.substr(0, url.starts_with('[') ? url.find(']') + 1 : url.find(':')));
+  return ascii_lowercase(url.substr(0, url.starts_with('[') ? url.find(']') + 1 : url.find(':')));
 }
 
 Result<std::string, std::string> path_of_file_url(std::string_view url) {

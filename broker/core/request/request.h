@@ -10,7 +10,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <string>
 #include <string_view>
 #include <memory>
 #include <new>
@@ -144,6 +143,12 @@ class Request : public InFlight {
   template <class T>
   void respond(const T& response) {
     respond_as(response, version_);
+  }
+  template <class T>
+  void respond_error(proto::ErrorCode error) {
+    T response;
+    response.error_code = proto::wire(error);
+    respond(response);
   }
   // An answer in another version than asked (ApiVersions answers an unknown version in version 0).
   template <class T>

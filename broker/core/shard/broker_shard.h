@@ -94,6 +94,10 @@ struct BrokerShard {
   virtual ~BrokerShard();
 
   const BrokerShard& peer(ShardId id) const { return *peers_[id]; }
+  // Starts the timer on this shard's event loop, or moves it if it is running.
+  void start_timer(Timer& timer, uint64_t delay_ns) const {
+    shard.loop().timers().start(timer, shard.loop().now_ns() + delay_ns);
+  }
   // Shows handlers of this shard what `newest` says, its configuration of the broker too.
   void use_catalog(std::shared_ptr<const CatalogSnapshot> newest);
   // Calls MetadataListener::on_catalog_applied on every listener.

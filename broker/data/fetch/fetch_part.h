@@ -4,7 +4,6 @@
 // the collect message.
 #pragma once
 
-#include <algorithm>
 #include <memory>
 
 #include "broker/data/fetch/delayed_fetch.h"

@@ -24,8 +24,7 @@ DiskSampler::~DiskSampler() {
 void DiskSampler::measure(Done done) {
   CHECK(!done_, "a measurement is already in progress");
   done_ = std::move(done);
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timeout_, loop.now_ns() + kDiskTimeoutNs);
+  here_.start_timer(timeout_, kDiskTimeoutNs);
   if (job_ != nullptr) return;
   job_ = std::make_shared<Job>(this);
   for (const auto& place : here_.log_dirs.places()) job_->disks.push_back({place.path, place.online(), {}});

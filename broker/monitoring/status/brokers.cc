@@ -1,5 +1,4 @@
 // The route /api/brokers. It is empty on a single node.
-#include <algorithm>
 #include <utility>
 
 #include "broker/monitoring/status/json.h"

@@ -1,6 +1,5 @@
 // The route /api/groups. Its rounds restore an abbreviated cursor, merge the coordinators' groups into one sorted page,
 // copy the offsets of those groups, and read the high watermarks.
-#include <algorithm>
 #include <iterator>
 #include <map>
 #include <utility>

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/connection_limits_config.h"
-#include "broker/monitoring/status/ascii.h"
 
 namespace pelton::broker::status {
 namespace {
@@ -21,7 +21,7 @@ std::string host_name(std::string_view text) {
   const size_t colon = text.find_last_not_of("0123456789");
   if (colon != std::string_view::npos && text[colon] == ':') text = text.substr(0, colon);
   if (text.ends_with('.')) text.remove_suffix(1);
-  return ascii_lowercase(std::string(text));
+  return ascii_lowercase(text);
 }
 
 }  // namespace

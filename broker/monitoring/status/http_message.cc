@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/core/common/ascii.h"
+
 namespace pelton::broker {
 namespace {
 
@@ -31,11 +33,10 @@ std::optional<std::string_view> take_line(std::string_view& text) {
   return line;
 }
 
-// Returns the trimmed value if the line is a field with this name, which must be in lowercase.
+// Returns the trimmed value if the line is a field with this name.
 std::optional<std::string_view> field_value(std::string_view line, std::string_view name) {
   const size_t colon = line.find(':');
-  const auto lowercase = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
-  if (colon == std::string_view::npos || !std::ranges::equal(line.substr(0, colon), name, {}, lowercase)) {
+  if (colon == std::string_view::npos || !equals_ignoring_case(line.substr(0, colon), name)) {
     return std::nullopt;
   }
   std::string_view value = line.substr(colon + 1);

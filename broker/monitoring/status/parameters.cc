@@ -6,7 +6,7 @@
 #include <charconv>
 #include <utility>
 
-#include "broker/monitoring/status/ascii.h"
+#include "broker/core/common/ascii.h"
 
 namespace pelton::broker::status {
 namespace {
@@ -117,7 +117,7 @@ Filter::Filter(Parameters& parameters) : needle_(ascii_lowercase(parameters.text
 // memmem takes linear time whatever the texts are, which std::string::find does not.
 bool Filter::matches(std::string_view text) const {
   if (empty()) return true;
-  const std::string haystack = ascii_lowercase(std::string(text));
+  const std::string haystack = ascii_lowercase(text);
   return memmem(haystack.data(), haystack.size(), needle_.data(), needle_.size()) != nullptr;
 }
 

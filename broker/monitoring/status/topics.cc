@@ -1,5 +1,4 @@
 // The route /api/topics.
-#include <algorithm>
 #include <utility>
 
 #include "broker/monitoring/status/json.h"

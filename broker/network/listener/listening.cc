@@ -157,8 +157,7 @@ void Listening::go_on() {
     if (!each.tls) send_errand();
     return;
   }
-  Loop& loop = here_.shard.loop();
-  if (!put_off_.empty()) loop.timers().start(timer_, loop.now_ns() + kRetryNs);
+  if (!put_off_.empty()) here_.start_timer(timer_, kRetryNs);
 }
 
 void Listening::load_tls(HelperContext&) { loaded_ = load_listener_tls(*texts_, StoreFiles::read(*texts_)); }

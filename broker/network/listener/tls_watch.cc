@@ -111,8 +111,7 @@ void TlsWatch::fill(TlsContexts& contexts) const {
 void TlsWatch::start_timer() {
   looks_.clear();
   if (watched_.empty()) return;
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer_, loop.now_ns() + kPeriodNs);
+  here_.start_timer(timer_, kPeriodNs);
 }
 
 void TlsWatch::look() {

@@ -52,7 +52,7 @@ Authenticator::Authenticator(Connection& connection, BrokerShard& here, Connecti
       deadline_(Timer::bind<&Authenticator::on_deadline>(this)),
       failure_delay_(Timer::bind<&Authenticator::on_failure_delay>(this)) {
   if (has_logged_in() || here.config.sasl_timeout_ms <= 0) return;
-  here.shard.loop().timers().start(deadline_, here.shard.loop().now_ns() + ns_of_ms(here.config.sasl_timeout_ms));
+  here.start_timer(deadline_, ns_of_ms(here.config.sasl_timeout_ms));
 }
 
 // ---------------------------------------------------------------- requests

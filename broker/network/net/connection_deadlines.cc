@@ -66,7 +66,7 @@ void ConnectionDeadlines::start_receive_timer() {
   if (ms <= 0) return;
   received_at_timer_start_ = reader_.bytes_received();
   reader_.forget_wait();
-  here_.shard.loop().timers().start(receive_timer_, here_.shard.loop().now_ns() + ns_of_ms(ms));
+  here_.start_timer(receive_timer_, ns_of_ms(ms));
 }
 
 void ConnectionDeadlines::on_receive_timer() {

@@ -311,8 +311,7 @@ void ConnectionLimits::stop() {
 // ---------------------------------------------------------------- closing what is too much
 
 void ConnectionLimits::schedule_relief(uint64_t delay_ns) {
-  Loop& loop = here_.shard.loop();
-  if (!stopped_ && !relief_.active()) loop.timers().start(relief_, loop.now_ns() + delay_ns);
+  if (!stopped_ && !relief_.active()) here_.start_timer(relief_, delay_ns);
 }
 
 // Closes one stalled connection for each client that waits for a place on the next full listener.

@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "proto/messages/frame.h"
-#include "reactor/base/check.h"
 
 namespace pelton::broker {
 namespace {

@@ -33,8 +33,7 @@ class PostponedProduce {
   }
 
   void wait(uint64_t wait_ns) {
-    Loop& loop = here_.shard.loop();
-    loop.timers().start(timer_, loop.now_ns() + std::min(wait_ns, quota::ConnectionQuota::kRefreshIntervalNs));
+    here_.start_timer(timer_, std::min(wait_ns, quota::ConnectionQuota::kRefreshIntervalNs));
   }
 
  private:

@@ -69,7 +69,7 @@ class PeerSecurity::Watch {
     Message message = Message::bind<&Update::arrive>(this);
   };
 
-  void wait() { here_.shard.loop().timers().start(timer_, here_.shard.loop().now_ns() + ns_of_ms(1'000)); }
+  void wait() { here_.start_timer(timer_, ns_of_ms(1'000)); }
 
   void submit() {
     if (here_.stopping) return;

@@ -75,8 +75,7 @@ void PeerShard::follow_targets() {
 }
 
 void PeerShard::collect_soon() {
-  Loop& loop = here_.shard.loop();
-  if (!collect_.active()) loop.timers().start(collect_, loop.now_ns() + ns_of_ms(kCollectMs));
+  if (!collect_.active()) here_.start_timer(collect_, ns_of_ms(kCollectMs));
 }
 
 void PeerShard::collect() {

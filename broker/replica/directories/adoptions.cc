@@ -32,7 +32,7 @@ bool Adoptions::watch(const ReplicaKey& key) {
 
 void Adoptions::schedule() {
   if (polling_ || timer_.active() || watched_.empty()) return;
-  here_.shard.loop().timers().start(timer_, here_.shard.loop().now_ns() + kAdoptionPollNs);
+  here_.start_timer(timer_, kAdoptionPollNs);
 }
 
 void Adoptions::poll() {

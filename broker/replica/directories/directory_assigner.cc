@@ -1,6 +1,5 @@
 #include "broker/replica/directories/directory_assigner.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -91,9 +90,8 @@ void DirectoryAssigner::check_some() {
     assignments.push_back({*directory, key});
     to_repeat_.insert(key);
   }
-  Loop& loop = here_.shard.loop();
   const bool repeats = !to_repeat_.empty() || !to_watch_.empty();
-  if (repeats && !repeat_.active()) loop.timers().start(repeat_, loop.now_ns() + kRepeatCheckNs);
+  if (repeats && !repeat_.active()) here_.start_timer(repeat_, kRepeatCheckNs);
   if (!assignments.empty()) {
     sending_ = true;
     controller_.assign_directories(std::move(assignments), [this] {

@@ -5,7 +5,6 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_assigner.h"
-#include "broker/replica/directories/directory_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
@@ -156,7 +155,7 @@ std::optional<ReplicaKey> LogMover::choose_next() {
 // A route waits twice as long after each yield. Moves on slow disks would otherwise interrupt each other forever.
 void LogMover::check_progress() {
   if (!current_) return;
-  here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
+  here_.start_timer(check_, kProgressCheckNs);
   if (stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
   const bool throttled = here_.config.cluster.log_move_rate != ClusterConfig::kUnthrottled &&
                          clock_.delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;
@@ -172,13 +171,11 @@ void LogMover::check_progress() {
 void LogMover::begin_turn(ReplicaKey key) {
   current_ = key;
   here_.partitions->file_users().moving.insert(key);
-  here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns() + kProgressCheckNs);
+  here_.start_timer(check_, kProgressCheckNs);
 }
 
 Partition& LogMover::current_partition() { return *here_.partitions->find(current_->topic_id, current_->index); }
-void LogMover::wait(uint64_t delay_ns) {
-  here_.shard.loop().timers().start(step_, here_.shard.loop().now_ns() + delay_ns);
-}
+void LogMover::wait(uint64_t delay_ns) { here_.start_timer(step_, delay_ns); }
 
 void LogMover::step() {
   if (moves_.empty() || stopped_) return;

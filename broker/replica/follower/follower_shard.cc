@@ -106,8 +106,7 @@ void FollowerShard::on_replica_removed(Partition& partition) {
 }
 
 void FollowerShard::collect_soon() {
-  Loop& loop = here_.shard.loop();
-  if (!collect_.active()) loop.timers().start(collect_, loop.now_ns() + ns_of_ms(kCollectFetchersMs));
+  if (!collect_.active()) here_.start_timer(collect_, ns_of_ms(kCollectFetchersMs));
 }
 
 void FollowerShard::collect() {

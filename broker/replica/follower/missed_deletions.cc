@@ -1,7 +1,6 @@
 #include "broker/replica/follower/missed_deletions.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "broker/replica/partition/replica.h"
 #include "storage/format/placeholders.h"

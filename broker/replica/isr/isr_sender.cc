@@ -108,7 +108,7 @@ void IsrSender::on_response(const PeerResult<AlterPartitionResponse>& result) {
   calling_ = false;
   backoff_ns_ = failed ? std::clamp(2 * backoff_ns_, kMinBackoffNs, kMaxBackoffNs) : 0;
   if (!failed) return send();
-  here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns() + backoff_ns_);
+  here_.start_timer(retry_, backoff_ns_);
 }
 
 bool IsrSender::settle(const Key& key, const Sent& sent, const AlterPartitionResponse::PartitionData& row) {

@@ -60,10 +60,7 @@ void IsrShard::stop() {
   here_.partitions->for_each([](Partition& partition) { partition.replica()->stop(); });
 }
 
-void IsrShard::check_after(uint64_t delay_ns) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer_, loop.now_ns() + delay_ns);
-}
+void IsrShard::check_after(uint64_t delay_ns) { here_.start_timer(timer_, delay_ns); }
 
 void IsrShard::check_some() {
   if (walk_.finished()) walk_.start(here_);

@@ -83,8 +83,7 @@ void Background::start() {
 }
 
 void Background::start_retention_timer(int64_t delay_ms) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(retention_, loop.now_ns() + ns_of_ms(delay_ms));
+  here_.start_timer(retention_, ns_of_ms(delay_ms));
 }
 
 void Background::on_retention() {
@@ -108,10 +107,9 @@ void Background::continue_retention_later(Uuid topic_id, int32_t index) {
   constexpr uint64_t kPauseNs = 2'000'000;
   constexpr uint64_t kPausePerLogNs = 20'000;
   unfinished_.emplace(topic_id, index);
-  Loop& loop = here_.shard.loop();
   // The pause restarts with the last queued log, when the number of unfinished logs is known.
   if (continue_retention_.active() && !(to_retain_.empty() && retention_walk_.finished())) return;
-  loop.timers().start(continue_retention_, loop.now_ns() + kPauseNs + kPausePerLogNs * unfinished_.size());
+  here_.start_timer(continue_retention_, kPauseNs + kPausePerLogNs * unfinished_.size());
 }
 
 void Background::continue_retention() {
@@ -241,8 +239,7 @@ void Background::Disk::on_saved(Shard&) {
 }
 
 void Background::start_checkpoint_timer(int64_t delay_ms) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(checkpoint_, loop.now_ns() + ns_of_ms(delay_ms));
+  here_.start_timer(checkpoint_, ns_of_ms(delay_ms));
 }
 
 }  // namespace pelton::broker

@@ -61,8 +61,7 @@ void Compactor::start() {
 }
 
 void Compactor::wait(uint64_t ns) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(due_, loop.now_ns() + std::max<uint64_t>(ns, 1'000'000));
+  here_.start_timer(due_, std::max<uint64_t>(ns, 1'000'000));
 }
 
 void Compactor::on_due() {
@@ -97,8 +96,7 @@ void Compactor::end_turn() {
 }
 
 void Compactor::watch_disk() {
-  Loop& loop = here_.shard.loop();
-  if (here_.log_dirs.several()) loop.timers().start(disk_overdue_, loop.now_ns() + kDiskOverdueNs);
+  if (here_.log_dirs.several()) here_.start_timer(disk_overdue_, kDiskOverdueNs);
 }
 
 void Compactor::on_disk_overdue() { process_turn_.release(); }

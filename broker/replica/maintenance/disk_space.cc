@@ -153,8 +153,7 @@ void DiskSpace::Disk::on_worked(Shard& /*shard*/) {
 }
 
 void DiskSpace::limit_wait() {
-  Loop& loop = here_.shard.loop();
-  if (disks_.size() > 1) loop.timers().start(overdue_, loop.now_ns() + disk_wait_limit_ns(any_short()));
+  if (disks_.size() > 1) here_.start_timer(overdue_, disk_wait_limit_ns(any_short()));
 }
 
 void DiskSpace::on_overdue() {
@@ -249,10 +248,7 @@ void DiskSpace::visit(Shard& shard) {
   }
 }
 
-void DiskSpace::schedule_refill(uint64_t delay_ns) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(refill_timer_, loop.now_ns() + delay_ns);
-}
+void DiskSpace::schedule_refill(uint64_t delay_ns) { here_.start_timer(refill_timer_, delay_ns); }
 
 bool DiskSpace::any_short() const {
   return std::ranges::any_of(disks_, [](const Disk& disk) { return disk.directory->short_of_space(); });

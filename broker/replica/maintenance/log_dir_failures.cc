@@ -64,7 +64,7 @@ void LogDirFailures::tell_catalog() {
     return stop_broker();
   }
   if (controllers_[kCatalogShard].report_failed_directories()) return;
-  here.shard.loop().timers().start(again_, here.shard.loop().now_ns() + kResubmitNs);
+  here.start_timer(again_, kResubmitNs);
 }
 
 void LogDirFailures::metadata_log_failed() {

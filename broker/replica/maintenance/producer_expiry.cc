@@ -12,8 +12,7 @@ ProducerExpiry::ProducerExpiry(BrokerShard& here)
       continue_check_(Message::bind<&ProducerExpiry::continue_check>(this)) {}
 
 void ProducerExpiry::start() {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer_, loop.now_ns() + ns_of_ms(here_.config.producer_id_expiration_check_interval_ms));
+  here_.start_timer(timer_, ns_of_ms(here_.config.producer_id_expiration_check_interval_ms));
 }
 
 void ProducerExpiry::begin_check() {

@@ -70,8 +70,7 @@ void PartitionCreator::open_some(Shard&) {
     if (!added) note_failure(topic->id, info->index, std::move(added.error()));
   }
   if (!opening_->creating.empty()) {
-    Loop& loop = here_.shard.loop();
-    if (here_.log_dirs.several()) loop.timers().start(creation_overdue_, loop.now_ns() + disk_wait_limit_ns(false));
+    if (here_.log_dirs.several()) here_.start_timer(creation_overdue_, disk_wait_limit_ns(false));
     return;  // on_files_created() continues.
   }
   if (end < missing.size()) return here_.shard.send(here_.shard.id(), open_more_);
@@ -121,9 +120,8 @@ void PartitionCreator::on_creation_overdue() {
 }
 
 void PartitionCreator::start_retry(uint64_t delay_ns) {
-  Loop& loop = here_.shard.loop();
   retry_delay_ns_ = std::min(delay_ns, kLastRetryNs);
-  loop.timers().start(retry_, loop.now_ns() + retry_delay_ns_);
+  here_.start_timer(retry_, retry_delay_ns_);
 }
 
 // This does not run between open() and resume(), because open() tries every missing partition itself.

@@ -42,8 +42,7 @@ void PartitionRemover::dispose_departed() {
   if (disposed > 0) {
     for (auto& [topics, done] : std::exchange(departure_waiters_, {})) after_departures(topics, std::move(done));
   }
-  Loop& loop = here_.shard.loop();
-  if (!departed_.empty()) loop.timers().start(dispose_departed_, loop.now_ns() + kDepartedPollNs);
+  if (!departed_.empty()) here_.start_timer(dispose_departed_, kDepartedPollNs);
 }
 
 void PartitionRemover::after_departures(const storage::LogDeletion::TopicNames& topics, std::function<void()> done) {

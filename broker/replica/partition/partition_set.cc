@@ -1,6 +1,5 @@
 #include "broker/replica/partition/partition_set.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "broker/core/metadata/well_known.h"

@@ -17,10 +17,7 @@ constexpr size_t kMaxReportedFiles = 4096;
 
 }  // namespace
 
-void ReadWatch::start() {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer_, loop.now_ns() + kReadCheckNs);
-}
+void ReadWatch::start() { here_.start_timer(timer_, kReadCheckNs); }
 
 void ReadWatch::check() {
   if (here_.stopping) return;

@@ -8,7 +8,6 @@
 #include <span>
 #include <vector>
 
-#include "reactor/core/io.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
 

@@ -27,8 +27,7 @@ void StallWatch::add(Entry& entry, Partition& partition) {
   entry.end = finished_end(partition);
   entry.advanced_at = checks_;
   entries_.push_back(entry);
-  Loop& loop = here_.shard.loop();
-  if (!timer_.active()) loop.timers().start(timer_, loop.now_ns() + kStallCheckNs);
+  if (!timer_.active()) here_.start_timer(timer_, kStallCheckNs);
 }
 
 void StallWatch::check() {
@@ -52,8 +51,7 @@ void StallWatch::check() {
       here_.partitions->report_impairment(*entry.partition, Impairment::kStalled);
     }
   }
-  Loop& loop = here_.shard.loop();
-  if (!entries_.empty()) loop.timers().start(timer_, loop.now_ns() + kStallCheckNs);
+  if (!entries_.empty()) here_.start_timer(timer_, kStallCheckNs);
 }
 
 }  // namespace pelton::broker

@@ -2,10 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <cctype>
 #include <utility>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/java_properties.h"
 #include "reactor/tls/store_file.h"
 
@@ -26,9 +25,7 @@ JaasFile::JaasFile(ConfigTexts java_properties) : properties_(std::move(java_pro
 Result<std::optional<JaasSource>, std::string> JaasFile::find(std::string_view listener) const {
   if (!sections_)
     return std::unexpected(fmt::format("cannot use the JAAS file {} (KAFKA_OPTS): {}", path_, sections_.error()));
-  std::string own(listener);
-  std::ranges::transform(own, own.begin(), [](unsigned char c) { return std::tolower(c); });
-  auto section = sections_->find(own + ".KafkaServer");
+  auto section = sections_->find(ascii_lowercase(listener) + ".KafkaServer");
   if (section == sections_->end()) section = sections_->find("KafkaServer");
   if (section == sections_->end()) return std::nullopt;
   JaasSource source{fmt::format("section {} of {}", section->first, path_), section->second};

@@ -1,12 +1,12 @@
 #include "broker/security/tls/cipher_suites.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <openssl/ssl.h>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
 #include "reactor/tls/cipher_names.h"
@@ -55,7 +55,7 @@ Result<void, TlsFault> read_protocols(const SslTexts& texts, TlsVersions& versio
   // Java accepts the name of an SSLContext in any case.
   std::string newest(trimmed(texts.value(kProtocol)));
   for (char& c : newest)
-    c = c == 'v' || c == 'V' ? 'v' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    c = c == 'v' || c == 'V' ? 'v' : to_upper(c);
   bool is_obsolete = newest == "SSL" || is_obsolete_protocol(newest);
   if (is_obsolete) warn_of_obsolete(texts, kProtocol, {newest}, versions);
   if (!is_obsolete && newest != "TLS" && newest != "TLSv1.2" && newest != "TLSv1.3")

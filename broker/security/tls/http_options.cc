@@ -4,11 +4,11 @@
 #include <openssl/pem.h>
 
 #include <algorithm>
-#include <cctype>
 #include <memory>
 #include <ranges>
 #include <utility>
 
+#include "broker/core/common/ascii.h"
 #include "broker/core/config/java_properties.h"
 #include "broker/core/config/url_text.h"
 #include "client/config/tls_config.h"
@@ -42,7 +42,7 @@ bool bypasses_proxy(std::string_view host, const ConfigTexts& properties) {
   auto given = properties.find("http.nonProxyHosts");
   if (given != properties.end() && given->second.empty()) return false;
   std::string patterns = java::property(properties, "http.nonProxyHosts") + "|localhost|127.*|[::1]|0.0.0.0|[::0]";
-  for (char& c : patterns) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  patterns = ascii_lowercase(patterns);
   return std::ranges::any_of(std::views::split(patterns, '|'), [&](auto pattern) {
     return matches_host(std::string_view(pattern.begin(), pattern.end()), host);
   });

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
+#include "broker/core/common/ascii.h"
+
 namespace pelton::broker {
 namespace {
 
@@ -22,8 +24,6 @@ std::string_view without_blanks(std::string_view text) {
 }
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
-char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-char to_upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; }
 
 // Java's replacement text: $n is a group, with as many digits as still name one; \ takes what follows as it is.
 // A $n beyond the groups stands for itself.

@@ -70,10 +70,7 @@ void TransactionRecovery::collect(Partition& partition) {
   if (pending_ == 0 && !unresolved_.empty()) schedule(0);
 }
 
-void TransactionRecovery::schedule(uint64_t delay_ns) {
-  Loop& loop = here_.shard.loop();
-  loop.timers().start(timer_, loop.now_ns() + delay_ns);
-}
+void TransactionRecovery::schedule(uint64_t delay_ns) { here_.start_timer(timer_, delay_ns); }
 
 void TransactionRecovery::begin_round() {
   if (here_.stopping) return;

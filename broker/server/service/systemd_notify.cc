@@ -1,6 +1,5 @@
 #include "broker/server/service/systemd_notify.h"
 
-#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>

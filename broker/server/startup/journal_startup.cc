@@ -1,7 +1,6 @@
 #include "broker/server/startup/journal_startup.h"
 
 #include <cerrno>
-#include <optional>
 #include <utility>
 
 #include "broker/control/controller/registration.h"
