@@ -1,7 +1,7 @@
 benchmark_dep = dependency('benchmark', required : false)
 
 # Figures of the machine part: build/release/bench/micro/micro_bench
-if benchmark_dep.found()
+if benchmark_dep.found() and not sanitized
   sources = files(
     'echo_bench.cc',
     'idle_bench.cc',

@@ -22,8 +22,8 @@ _GENERATED = "build/check/generated"
 _FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", "-Iclient/include", f"-I{_GENERATED}"]
 _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
-_MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker|client|proto|reactor|storage)(/|$)")
-_SMALL_FOLDER_FILES = 8
+_MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage)(/|$)")
+_SMALL_FOLDER_FILES = 20
 
 
 def check(root: Path, files: list[str]) -> str:
