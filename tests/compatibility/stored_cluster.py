@@ -44,9 +44,9 @@ def check_archive(archive, work_dir):
         first.start()
         cluster.await_leader(ELIGIBLE_TOPIC, first.id)
         expect_equal(cluster.read(ELIGIBLE_TOPIC), ELIGIBLE_VALUES, "records up to the stored high watermark")
+        stored_bytes = sum(path.stat().st_size for path in first.data_dir.glob("*/*.log"))
         cluster.delete_topic(ELIGIBLE_TOPIC)
 
-        stored_bytes = sum(path.stat().st_size for path in first.data_dir.glob("*/*.log"))
         second.start(listener.settings)
         await_all_led_by(cluster, second)
         cluster.await_in_sync()
