@@ -6,6 +6,7 @@
 #include "broker/core/metadata/changed_partitions.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker {
 namespace {
@@ -13,6 +14,8 @@ namespace {
 // This also keeps a request below the controller's limit of 2,250 assignments.
 constexpr size_t kMaxChecksPerIteration = 500;
 constexpr uint64_t kRepeatCheckNs = 1'000'000'000;
+// If no log opens during this many repeats, a disk may hang, and the logs of the others stop waiting for it.
+constexpr int kMaxRepeatsWithoutOpening = 30;
 
 }  // namespace
 
@@ -53,7 +56,11 @@ void DirectoryAssigner::stop() {
   if (has_elections()) guard_->stop();
 }
 
-void DirectoryAssigner::on_log_opened(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
+void DirectoryAssigner::on_log_opened(Partition& partition) {
+  repeats_without_opening_ = 0;
+  mark({partition.topic_id(), partition.id().partition});
+}
+
 void DirectoryAssigner::on_log_offline(Partition& partition) { mark({partition.topic_id(), partition.id().partition}); }
 
 void DirectoryAssigner::on_condition_changed(Partition& partition) {
@@ -72,6 +79,12 @@ void DirectoryAssigner::schedule() {
 }
 
 void DirectoryAssigner::repeat() {
+  if (!unopened_.empty() && here_.log_dirs.several() && ++repeats_without_opening_ >= kMaxRepeatsWithoutOpening) {
+    log_warn("Shard {} continues without {} logs that are slow to open. They lead nothing until then; check their disk",
+             here_.shard.id(), unopened_.size());
+    waits_for_logs_ = false;
+    to_check_.merge(unopened_);
+  }
   to_check_.merge(to_repeat_);
   to_check_.merge(to_watch_);
   schedule();
@@ -90,7 +103,7 @@ void DirectoryAssigner::check_some() {
     assignments.push_back({*directory, key});
     to_repeat_.insert(key);
   }
-  const bool repeats = !to_repeat_.empty() || !to_watch_.empty();
+  const bool repeats = !to_repeat_.empty() || !to_watch_.empty() || !unopened_.empty();
   if (repeats && !repeat_.active()) here_.start_timer(repeat_, kRepeatCheckNs);
   if (!assignments.empty()) {
     sending_ = true;
@@ -126,13 +139,14 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
 
 std::optional<Uuid> DirectoryAssigner::check_in_cluster(const ReplicaKey& key, Partition* partition,
                                                         const PartitionInfo& info) {
-  if (partition != nullptr && partition->log().unopened()) {
+  if (partition != nullptr && partition->log().unopened() && waits_for_logs_) {
     unopened_.insert(key);
     return std::nullopt;
   }
   const bool moving = anticipated_ && anticipated_->replica == key;
+  const std::optional<Uuid> move_target = moving ? std::optional(anticipated_->directory) : std::nullopt;
   const ElectionGuard::Verdict verdict =
-      partition != nullptr ? guard_->judge(*partition, info, moving) : guard_->judge_uncreated(key, info);
+      partition != nullptr ? guard_->judge(*partition, info, move_target) : guard_->judge_uncreated(key, info);
   if (verdict.check_again) to_watch_.insert(key);
   if (!verdict.electable) return verdict.assign;
   const Uuid wanted = own_directory(key, *partition);

@@ -54,6 +54,8 @@ class DirectoryAssigner final : private ReplicaListener {
   std::set<ReplicaKey> to_watch_;  // These are checked every second too, but they do not delay readiness.
   std::set<ReplicaKey> to_elect_;  // These have become electable, and their partition may have no leader.
   std::optional<DirectoryAssignment> anticipated_;
+  int repeats_without_opening_ = 0;
+  bool waits_for_logs_ = true;
   bool sending_ = false;
   bool stopped_ = false;
   std::atomic<bool> ready_{false};

@@ -93,7 +93,8 @@ ElectionGuard::Verdict ElectionGuard::withdraw(Uuid id, const PartitionInfo& inf
   return {.assign = in_effect ? std::nullopt : std::optional(id)};
 }
 
-ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const PartitionInfo& info, bool moving) {
+ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const PartitionInfo& info,
+                                            std::optional<Uuid> move_target) {
   using Files = storage::LogRemoval::Files;
   if (partition.log().failed()) return judge_offline(partition, info);
   ReplicaCondition& condition = partition.replica()->condition();
@@ -114,14 +115,13 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
                   "sync");
   }
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
-  // A move is a way off a bad disk, and needs the assignment to its target.
-  if (moving) return {.electable = true};
-  const bool for_gaps = partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
+  // The repair of a gap must not write to a log that is switching directories.
+  const bool for_gaps = !move_target && partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
   if (!for_gaps && !(condition.impairment && has_successor(info))) {
     // A successor can become active without a change of this partition.
     return {.electable = true, .check_again = condition.impairment.has_value()};
   }
-  Verdict verdict = withdraw(withdrawn_id(partition.log().home()->directory_id()), info);
+  Verdict verdict = withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
   verdict.check_again = for_gaps;
   return verdict;
 }

@@ -26,9 +26,9 @@ class ElectionGuard {
 
   explicit ElectionGuard(BrokerShard& here);
 
-  // The log must have been opened. `moving` specifies that it is about to switch directories. The call may destroy the
-  // partition, in order to refill it.
-  Verdict judge(Partition& partition, const PartitionInfo& info, bool moving);
+  // An unopened log counts as offline. `move_target` is set if it is about to switch directories. The call may destroy
+  // the partition, in order to refill it.
+  Verdict judge(Partition& partition, const PartitionInfo& info, std::optional<Uuid> move_target);
   // Judges an assigned replica whose log has not been created.
   Verdict judge_uncreated(const ReplicaKey& key, const PartitionInfo& info);
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }

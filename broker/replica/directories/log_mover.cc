@@ -20,6 +20,8 @@ constexpr uint64_t kMaxThrottleWaitNs = 250'000'000;  // The rate may change mea
 constexpr uint64_t kDrainPollNs = 1'000'000;
 constexpr uint64_t kMaxDrainNs = 10'000'000'000;
 constexpr uint64_t kProgressCheckNs = 1'000'000'000;
+// A move pauses the compaction of its log, so it must not wait for a disk without a limit.
+constexpr uint64_t kMaxPassNs = 300'000'000'000;
 constexpr int kChecksUntilYield = 3;
 constexpr int kMaxCountedYields = 8;
 
@@ -108,6 +110,7 @@ void LogMover::stop() {
 void LogMover::end(ReplicaKey key) {
   if (current_ == key) end_turn();
   here_.partitions->file_users().moving.erase(key);
+  pass_deadlines_ns_.erase(key);
   moves_.erase(key);
 }
 
@@ -154,9 +157,13 @@ std::optional<ReplicaKey> LogMover::choose_next() {
 
 // A route waits twice as long after each yield. Moves on slow disks would otherwise interrupt each other forever.
 void LogMover::check_progress() {
-  if (!current_) return;
+  for (auto next = pass_deadlines_ns_.begin(); next != pass_deadlines_ns_.end();) {
+    const auto [key, deadline_ns] = *next++;
+    if (here_.shard.loop().now_ns() >= deadline_ns) abandon(key, {ETIMEDOUT});
+  }
+  if (moves_.empty()) return;
   here_.start_timer(check_, kProgressCheckNs);
-  if (stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
+  if (!current_ || stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
   const bool throttled = here_.config.cluster.log_move_rate != ClusterConfig::kUnthrottled &&
                          clock_.delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;
   if (throttled || ++checks_without_progress_ < kChecksUntilYield) return;
@@ -202,6 +209,7 @@ void LogMover::copy() {
     return current_partition().log().request_sync();
   }
   stage_ = Stage::kCopying;
+  pass_deadlines_ns_[*current_] = here_.shard.loop().now_ns() + kMaxPassNs;
   running.copy(std::clamp<int64_t>(rate / kThrottledPassesPerSecond, 1, kMaxPassBytes),
                [this, key = *current_](Status outcome) { on_copied(key, outcome); });
 }
@@ -209,6 +217,7 @@ void LogMover::copy() {
 void LogMover::on_copied(ReplicaKey key, Status outcome) {
   storage::LogMove& running = *moves_.at(key);
   route_of(running).pass = nullptr;
+  pass_deadlines_ns_.erase(key);
   if (current_ == key) stage_ = Stage::kWaiting;
   if (!outcome) return abandon(key, outcome.error());
   const uint64_t now_ns = here_.shard.loop().now_ns();
@@ -229,7 +238,9 @@ void LogMover::on_copied(ReplicaKey key, Status outcome) {
   const bool unverified = current_partition().is_replicated() && !current_partition().replica()->condition().verified;
   // The metadata names neither directory for a log that is being refilled. Any other unverified copy has to stay where
   // it is, because a startup could take it for the current one in the target.
-  const bool assigned = info != nullptr && info->directory == (unverified ? kIncompleteDirectoryId : target);
+  const bool assigned =
+      info != nullptr && (unverified ? info->directory == kIncompleteDirectoryId
+                                     : info->directory == target || info->directory == withdrawn_id(target));
   if (unverified && !assigned) return abandon(*current_, {EBUSY});
   if (!assigned || here_.partitions->remover().removal().holds(id) || !running.freeze()) return wait(kMovePollNs);
   stage_ = Stage::kDraining;

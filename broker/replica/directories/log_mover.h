@@ -67,6 +67,7 @@ class LogMover final : private ReplicaListener {
   std::map<ReplicaKey, std::unique_ptr<storage::LogMove>> moves_;
   std::multimap<ReplicaKey, storage::FutureLog> interrupted_;  // These wait until their source is open.
   std::map<std::pair<const storage::LogDir*, const storage::LogDir*>, Route> routes_;
+  std::map<ReplicaKey, uint64_t> pass_deadlines_ns_;  // Each route has at most one pass in flight.
   std::optional<ReplicaKey> current_;
   int checks_without_progress_ = 0;
   Stage stage_ = Stage::kWaiting;

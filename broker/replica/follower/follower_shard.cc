@@ -14,12 +14,14 @@ namespace {
 constexpr int64_t kCollectFetchersMs = 10;
 
 // A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
-FollowedPartition::Mode follower_mode(Partition& partition, Uuid directory, bool in_isr) {
+FollowedPartition::Mode follower_mode(const storage::LogDirs& directories, Partition& partition, Uuid directory,
+                                      bool in_isr) {
   using enum FollowedPartition::Mode;
   if (!partition.replica()->condition().verified) return directory == kIncompleteDirectoryId ? kFetching : kWaiting;
   const storage::LogDir* home = partition.log().home();
-  if (home == nullptr || directory != withdrawn_id(home->directory_id())) return kFetching;
-  return in_isr ? kWaiting : kWithdrawn;
+  if (home != nullptr && directory == withdrawn_id(home->directory_id())) return in_isr ? kWaiting : kWithdrawn;
+  // A replica that is switching directories withdraws under the id of its target.
+  return find_online_directory(directories, withdrawn_id(directory)) != nullptr ? kWaiting : kFetching;
 }
 
 }  // namespace
@@ -83,7 +85,7 @@ void FollowerShard::assign(Partition& partition) {
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
                               .throttled = topic->replication.follower_throttled.contains(info->index),
                               .in_isr = in_isr,
-                              .mode = follower_mode(partition, info->directory, in_isr)});
+                              .mode = follower_mode(here_.log_dirs, partition, info->directory, in_isr)});
 }
 
 void FollowerShard::on_log_opened(Partition& partition) {

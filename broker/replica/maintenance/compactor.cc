@@ -138,12 +138,15 @@ void Compactor::submit() {
   began_ns_ = here_.shard.loop().now_ns();
   bytes_before_ = round_->bytes_moved();
   watch_disk();
-  if (!helpers_.submit(here_.shard, job_, {.client = here_.shard.id()})) wait(kLongestPauseNs);
+  if (!helpers_.submit(here_.shard, job_, {.client = here_.shard.id()})) return wait(kLongestPauseNs);
+  in_step_ = here_.partitions->find(partition_.first, partition_.second);
+  here_.partitions->file_users().in_compaction_step.insert(in_step_);
 }
 
 void Compactor::work(HelperContext&) { step_ = round_->run(); }
 
 void Compactor::worked(Shard&) {
+  here_.partitions->file_users().in_compaction_step.erase(std::exchange(in_step_, nullptr));
   if (here_.stopping) return;
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
   if (partition != nullptr && round_->directory_sync_failed()) {

@@ -106,6 +106,7 @@ class Compactor final : private ReplicaListener {
   std::pair<Uuid, int32_t> partition_;                // of the round
   uint32_t log_generation_ = 0;                       // It identifies the log that the round was planned for.
   uint32_t truncations_ = 0;
+  const Partition* in_step_ = nullptr;
   bool keeps_deletions_ = false;
   bool replica_removed_ = false;  // Another log may have taken its place under the same topic id.
   std::unique_ptr<storage::Compaction> round_;

@@ -71,6 +71,7 @@ bool LogReloader::is_damaged(const Partition& partition) const {
 }
 
 void LogReloader::add(Partition& partition) {
+  disk_failed_.erase({partition.topic_id(), partition.id().partition});
   watched_[{partition.topic_id(), partition.id().partition}] = false;
   enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition});
   start_timer(0);
@@ -78,11 +79,13 @@ void LogReloader::add(Partition& partition) {
 
 void LogReloader::add_failed(Partition& partition) {
   watched_[{partition.topic_id(), partition.id().partition}] = false;
-  enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition, .disk_failed = true});
+  disk_failed_.insert({partition.topic_id(), partition.id().partition});
+  enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition});
   start_timer(0);
 }
 
 void LogReloader::forget(const Partition& partition) {
+  disk_failed_.erase({partition.topic_id(), partition.id().partition});
   watched_.erase({partition.topic_id(), partition.id().partition});
 }
 
@@ -135,15 +138,16 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     return;
   }
   const storage::Log& old = partition_->log();
-  if (current_.disk_failed && old.sync_has_failed()) {
+  const bool disk_failed = disk_failed_.contains({current_.topic_id, current_.index});
+  if (disk_failed && old.sync_has_failed()) {
     finish(/*again=*/false);
     return;
   }
   const bool changed = current_.seen.sources != current_.tried_sources;
   if (changed) current_.delay_ns = 0;
   // Recovery writes files, and must not use up a reserve that was released for something else.
-  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_) ||
-                       (current_.disk_failed && old.syncing());
+  const bool blocked =
+      old.home()->short_of_space() || here_.storage.files->work().busy(directory_) || (disk_failed && old.syncing());
   if (!stable_ || blocked || (!changed && here_.shard.io().now_ns() < current_.retry_at_ns)) {
     finish(/*again=*/true);
     return;

@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "broker/core/common/notices.h"
@@ -66,7 +67,6 @@ class LogReloader {
     uint64_t retry_at_ns = 0;  // From this time on, a load is tried even if no file has changed.
     uint64_t delay_ns = 0;
     std::string reason;  // The reason that was logged last.
-    bool disk_failed = false;
   };
 
   void enqueue(Entry entry);
@@ -86,6 +86,8 @@ class LogReloader {
   RepeatedNotice online_;
   std::multimap<uint64_t, Entry> queue_;  // By due time. An entry is dropped unless its partition is watched.
   std::map<ReplicaKey, bool> watched_;    // The value is the result of is_damaged().
+  // A write or sync of these logs has failed. An Entry cannot record that, because it may outlive its log.
+  std::set<ReplicaKey> disk_failed_;
   bool busy_ = false;
   bool stopped_ = false;
 

@@ -1,6 +1,6 @@
 // PartitionRemover removes the files of partitions that have left a shard, and knows which names they still hold.
 //
-// A partition whose log a worker is loading or switching has "departed": it keeps its files until the worker has ended.
+// A partition whose log a worker is still using has "departed": it keeps its files until the worker has ended.
 // The object belongs to one shard's PartitionSet.
 #pragma once
 

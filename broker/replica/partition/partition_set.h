@@ -79,6 +79,7 @@ class PartitionSet final : private PartitionOwner {
   struct FileUsers {
     std::multiset<ReplicaKey> compacting;  // There is at most one for each log directory.
     std::set<ReplicaKey> moving;
+    std::set<const Partition*> in_compaction_step;  // A worker is using the paths of these logs.
     const Partition* switching = nullptr;
   };
   FileUsers& file_users() { return file_users_; }

@@ -8,7 +8,7 @@ import signal
 import threading
 import time
 
-from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.e2e.cases.disk.replica_moves import await_home, move, request_move
 from tests.support import page_cache
@@ -381,17 +381,56 @@ def switch_that_hangs(context):
         _delete_while_held(broker, second, release)
 
 
-@case(long=True, brokers=("pelton",))
-def leaders_change_while_a_removed_replica_hangs(context):
-    """A replica leaves during its switch. It is assigned again, but gets its new log only afterwards."""
-    cluster = own_cluster(context, 2, start=False, session_ms=60_000)
+def _member_with_two_folders(context, session_ms=60_000):
+    """Returns a cluster, its broker 1 and that broker's second directory, which holds "bad". Broker 2 leads."""
+    cluster = own_cluster(context, 2, start=False, session_ms=session_ms)
     node, second = cluster.brokers[1], context.folder("second")
     node.overrides["log.dirs"] = f"{node.data_dir},{second}"
     cluster.start()
-    for topic in ("bad", "good"):
+    for topic, home in (("bad", second), ("good", node.data_dir)):
         cluster.create_topic(topic, [[2, 1]], {"min.insync.replicas": 1})
         cluster.produce(topic, [b"first"])
-    move(node, "bad", second)
+        move(node, topic, home)
+    return cluster, node, second
+
+
+@case(long=True, brokers=("pelton",))
+def leader_hands_over_during_its_switch(context):
+    """The log is frozen while its switch hangs. The replica returns in the target directory."""
+    cluster, node, second = _member_with_two_folders(context)
+    cluster.move_leader("bad", 1)
+    with node.connect() as stuck, _held_switch(context, node, second, node.data_dir) as disk:
+        topics = [{"Name": "bad", "PartitionData": [{"Index": 0, "Records": _BULK}]}]
+        stuck.send("Produce", 12, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": topics})
+        cluster.await_leader("bad", 2)
+        cluster.produce("bad", [b"second"])
+        disk.order()
+        cluster.await_isr("bad", [1, 2])
+    await_home(node, "bad", node.data_dir)
+    cluster.move_leader("bad", 1)
+    expect_equal(cluster.read("bad"), [b"first", b"second"], "the records of the replica that has returned")
+
+
+@case(long=True, brokers=("pelton",))
+def member_joins_beside_a_load_that_hangs(context):
+    """Only the replica whose log does not open stays out of its ISR."""
+    cluster, node, second = _member_with_two_folders(context, session_ms=9000)
+    node.stop()
+    (second / ".kafka_cleanshutdown").unlink()  # Logs that need recovery are opened in the background.
+    with _held_file(second / "bad-0" / f"{0:020}.log") as await_open:
+        node.launch()
+        await_open()
+        await_log(node, "slow to open", seconds=90)
+        cluster.await_isr("good", [1, 2], seen_by=[2])
+    cluster.await_isr("bad", [1, 2])
+    cluster.move_leader("bad", 1)
+    expect_equal(cluster.read("bad"), [b"first"], "the records of the late replica")
+
+
+@case(long=True, brokers=("pelton",))
+def leaders_change_while_a_removed_replica_hangs(context):
+    """A replica leaves during its switch. It is assigned again, but gets its new log only afterwards."""
+    cluster, node, second = _member_with_two_folders(context)
     with _held_switch(context, node, second, node.data_dir) as disk:
         cluster.reassign("bad", [2])
         cluster.await_replicas("bad", [2])
