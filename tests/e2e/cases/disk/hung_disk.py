@@ -420,7 +420,7 @@ def member_joins_beside_a_load_that_hangs(context):
     with _held_file(second / "bad-0" / f"{0:020}.log") as await_open:
         node.launch()
         await_open()
-        await_log(node, "slow to open", seconds=90)
+        await_log(node, "slow to open")
         cluster.await_isr("good", [1, 2], seen_by=[2])
     cluster.await_isr("bad", [1, 2])
     cluster.move_leader("bad", 1)
