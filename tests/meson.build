@@ -4,6 +4,8 @@ python = import('python').find_installation('python3')
 # Test code is large and runs once, so optimizing it costs more time than it saves.
 unoptimized = ['optimization=0']
 
+# Of the sanitizers' build, the default run needs only these programs. The suite more_seeds runs only with --all.
+selected_tests = []
 subdir('support')
 subdir('unit')
 subdir('client')
@@ -12,3 +14,4 @@ subdir('sim')
 if get_option('fuzz')
   subdir('fuzz')
 endif
+alias_target('selected_tests', selected_tests, sim_test, cluster_sim_test)

@@ -130,5 +130,5 @@ test(
     override_options : unoptimized,
     implicit_include_directories : false,
   ),
-  suite : 'unit',
+  suite : sanitized ? 'more_seeds' : 'unit',
 )

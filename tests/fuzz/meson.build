@@ -11,5 +11,5 @@ fuzzers = {
   'fuzz_client' : client_dep,
 }
 foreach name, uses : fuzzers
-  executable(name, files(name + '.cc'), dependencies : uses, link_args : '-fsanitize=fuzzer')
+  selected_tests += executable(name, files(name + '.cc'), dependencies : uses, link_args : '-fsanitize=fuzzer')
 endforeach

@@ -35,8 +35,11 @@ unit_objects = static_library(
 
 foreach program : unit_programs
   name = program['name'] + '_test'
+  # The simulations and the smoke cases cover the other modules under the sanitizers, so their programs are for --all.
+  selected = not sanitized or program['folder'] in ['reactor', 'proto']
   objects = unit_objects.extract_objects(unit_sources[name])
   tests = executable(name, objects : objects, dependencies : [unit_main_dep, program['uses']])
+  selected_tests += selected ? [tests] : []
   foreach file : program['files']
     test(
       program['folder'] / file.replace('_test.cc', ''),
@@ -44,7 +47,7 @@ foreach program : unit_programs
       args : '--file=' + file,
       workdir : meson.project_source_root(),
       timeout : 120,
-      suite : 'unit',
+      suite : selected ? 'unit' : 'more_seeds',
     )
   endforeach
 endforeach

@@ -69,7 +69,7 @@ foreach name : [
   'needless_refills',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
-  test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : 'sim', timeout : 300)
+  test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
 endforeach
 
 if sanitized
