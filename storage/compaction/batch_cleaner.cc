@@ -153,7 +153,7 @@ bool BatchCleaner::is_newest_of_producer(const proto::BatchView& batch) const {
 
 Result<bool> BatchCleaner::leave_header(const proto::BatchView& batch, bool last, std::vector<uint8_t>& out) const {
   bool of_producer = is_newest_of_producer(batch);
-  if (!of_producer && !last) return true;
+  if (!of_producer && !last && !plan_.begins_epoch(batch.base_offset())) return true;
   if (batch.count() == 0 && (of_producer || !batch.has_producer_id())) return leave(batch, out);
   proto::ThinnedBatch thinned(batch, std::nullopt);
   if (!of_producer) thinned.forget_producer();

@@ -2,6 +2,7 @@
 // itself runs elsewhere.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -39,6 +40,7 @@ struct CompactionPlan {
     }
     return candidates;
   }
+  bool begins_epoch(int64_t base_offset) const { return std::ranges::binary_search(epoch_starts, base_offset); }
 
   FileSystem* files = nullptr;
   std::shared_ptr<const std::string> directory;
@@ -59,6 +61,8 @@ struct CompactionPlan {
   std::vector<Source> later_segments;  // They hold the markers of transactions that end after `end`.
   bool merge_only = false;             // The log is not dirty enough to be cleaned.
   std::shared_ptr<SegmentSwap> unfinished_swap;  // If it is set, the round only finishes this swap.
+  // The headers of the batches at these offsets stay, because recovery and followers take the epochs from the batches.
+  std::vector<int64_t> epoch_starts;
   int64_t log_start_offset = 0;
   int64_t retention_ms = -1;  // It is -1 unless retention deletes the log's segments by time.
   uint32_t segment_bytes = 0;

@@ -121,7 +121,9 @@ Status SegmentMerge::copy_next() {
   if (!is_intact(batch)) {
     return report_.stop_at({UnreadableData::Kind::kCorruptBatch, reader_->path(), batch.base_offset()});
   }
-  if (batch.count() > 0 || batch.has_producer_id()) return output_->append(batch);
+  if (batch.count() > 0 || batch.has_producer_id() || plan_.begins_epoch(batch.base_offset())) {
+    return output_->append(batch);
+  }
   // The group's last batch always stays, because its offset tells a startup which segments a .swap file replaces.
   auto later = std::span(segments_).subspan(at_ + 1, groups_.back().end - at_ - 1);
   bool ends_group =

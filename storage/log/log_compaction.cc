@@ -60,6 +60,9 @@ CompactionPlan LogCompaction::empty_plan(const Log::Parts& log) const {
   plan.index_interval_bytes = log.config.index_interval_bytes;
   plan.segment_bytes = static_cast<uint32_t>(log.config.segment_bytes);
   plan.segment_index_bytes = static_cast<uint32_t>(log.config.segment_index_bytes);
+  for (const LeaderEpochEntry& entry : log.epochs.history().entries()) {
+    if (log.config.replicated && entry.epoch > 0) plan.epoch_starts.push_back(entry.start_offset);
+  }
   plan.unfinished_swap = unfinished_swap_;
   plan.merge_only = true;
   return plan;

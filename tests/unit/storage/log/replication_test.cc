@@ -126,6 +126,21 @@ TEST_F(Replication, BatchesThatOnlyClientsMayNotSendAreKept) {
   EXPECT_FALSE(h_.log->first_unstable(end));
 }
 
+TEST_F(Replication, EpochsBeginAtTheSameOffsetsWhenTheyAreRebuiltAfterCompaction) {
+  h_.config.compact_policy = true;
+  h_.restart();
+  for (const int32_t epoch : {1, 1, 2, 2, 2, 2, 2}) {
+    replicate(h_.log->next_offset(), epoch, batch_with({.last_offset_delta = 1, .count = 2}, "key"));
+  }
+  h_.settle();
+  h_.config.segment_bytes = 5000;
+  h_.restart();
+  ASSERT_EQ(test::compact(h_, h_.io.wall_ms()), 12);
+  restart_with_epochs("");
+  EXPECT_EQ(h_.log->end_of_epoch(0).end_offset, 0);
+  EXPECT_EQ(h_.log->end_of_epoch(1).end_offset, 4);
+}
+
 TEST_F(Replication, AnOldMessageFormatIsNotReportedAsDamage) {
   std::vector<uint8_t> message = test::make_batch({});
   message[proto::kBatchMagicEnd - 1] = 1;
