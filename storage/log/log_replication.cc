@@ -33,6 +33,8 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
     if (log.tail().size() > 0) log.start_roll();
     log.journal.direct_until = batch.next_offset();  // A repair replaces the segment, so no journal entry may name it.
   }
+  // This replica may have led without a record. The epoch before that one then continues, and keeps its start.
+  if (batch.partition_leader_epoch() < log.epochs.history().latest()) log.epochs.drop_empty_from(log.next_offset);
   if (gap > 0) {
     log.epochs.note_gap(log.next_offset);
     // A journal entry has consecutive offsets that continue the segment.

@@ -290,6 +290,15 @@ TEST_F(Replication, AHoleInACompactedLogIsCutSoThatItIsFetchedAgain) {
   expect_end_after_crash(1);
 }
 
+TEST_F(Replication, AnEpochKeepsItsStartWhenItContinuesAfterOneWithoutRecords) {
+  replicate(0, /*epoch=*/0);
+  fill(3);
+  h_.log->begin_leader_epoch(2);
+  fill(4);
+  EXPECT_EQ(h_.log->end_of_epoch(0).end_offset, 1);
+  EXPECT_EQ(follow(), (Spans{{0, 0, 0}, {1, 1, 1}, {2, 2, 1}, {3, 3, 1}}));
+}
+
 TEST_F(Replication, AnEpochWithoutRecordsIsNotReportedAndIsDroppedAtOnce) {
   fill(2);
   h_.log->begin_leader_epoch(3);
