@@ -95,8 +95,12 @@ class Context:
     def own(self, overrides=None, kind=None):
         """A broker of this case alone, started; it ends with the case."""
         broker = self.own_unstarted(kind)
-        # Most test batches have timestamp 0, so the default retention would delete them 30 s into a slow case.
-        return broker.start({"log.retention.hours": -1} | self.overrides | (overrides or {}))
+        settings = self.overrides | (overrides or {})
+        # Most test batches have timestamp 0, so the default retention would delete them 30 s into a slow case. A case
+        # about retention sets the interval.
+        if "log.retention.check.interval.ms" not in settings:
+            settings.setdefault("log.retention.hours", -1)
+        return broker.start(settings)
 
     def measured(self, overrides=None):
         """The same with a listener for metrics."""
