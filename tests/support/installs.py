@@ -1,6 +1,7 @@
 """Clients of the ecosystems other than Java's: installed from lock files, built, cached."""
 
 import functools
+import os
 import shutil
 import sys
 
@@ -40,20 +41,31 @@ def _files(folder, *patterns):
     return sorted(path for pattern in patterns for path in folder.glob(pattern))
 
 
+def _go_build(output, packages):
+    go, environment, folder = toolchains.go(), toolchains.go_environment(), _CLIENTS / "go"
+    cache.fetch([go, "mod", "download"], folder, 300, env=environment)
+    # The clients move little data, so optimization and debug information cost more than they save.
+    processes.run([go, "build", "-mod=readonly", "-buildvcs=false", "-gcflags=all=-N -l -dwarf=false",
+                   "-ldflags=-s -w", "-o", output, packages], timeout=900,
+                  cwd=folder, env=environment | {"CGO_ENABLED": "0", "GOGC": "400"})
+
+
 @functools.cache
 def go_binaries():
     """The folder with the programs of clients/go/cmd."""
-    folder = _CLIENTS / "go"
+    sources = _files(_CLIENTS / "go", "go.*", "**/*.go")
+    return cache.entry("go-clients", sources, lambda entry: _go_build(f"{entry}/", "./cmd/..."))
 
-    def build(entry):
-        go, environment = toolchains.go(), toolchains.go_environment()
-        cache.fetch([go, "mod", "download"], folder, 300, env=environment)
-        # The clients move little data, so optimization and debug information cost more than they save.
-        processes.run([go, "build", "-mod=readonly", "-buildvcs=false", "-gcflags=all=-N -l -dwarf=false",
-                       "-ldflags=-s -w", "-o", f"{entry}/", "./cmd/..."], timeout=900,
-                      cwd=folder, env=environment | {"CGO_ENABLED": "0", "GOGC": "400"})
 
-    return cache.entry("go-clients", _files(folder, "go.*", "**/*.go"), build)
+def check_go(source):
+    """Compiles a program with the module and the flags of the Go clients, so that Go reuses their libraries."""
+    cache.entry("go-check", [source, *_files(_CLIENTS / "go", "go.*")], lambda _: _go_build(os.devnull, source))
+
+
+def _cargo(*arguments):
+    cargo, folder = cache.program("cargo", "cargo-web"), _CLIENTS / "rust"
+    cache.fetch([cargo, "fetch", "--locked", "--quiet"], folder, 300)
+    processes.run([cargo, *arguments, "--locked", "--quiet"], timeout=3600, cwd=folder)
 
 
 @functools.cache
@@ -62,15 +74,28 @@ def rust_binaries():
     folder = _CLIENTS / "rust"
 
     def build(entry):
-        target, cargo = entry / "target", cache.program("cargo", "cargo-web")
-        cache.fetch([cargo, "fetch", "--locked", "--quiet"], folder, 300)
-        processes.run([cargo, "build", "--release", "--locked", "--quiet", "--target-dir", target],
-                      timeout=3600, cwd=folder)
+        target = entry / "target"
+        _cargo("build", "--release", "--target-dir", target)
         for source in (folder / "src" / "bin").glob("*.rs"):
             shutil.copy(target / "release" / source.stem, entry)
         shutil.rmtree(target)
 
     return cache.entry("rust-clients", _files(folder, "Cargo.*", "src/**/*.rs"), build)
+
+
+def check_rust():
+    """Type-checks the programs of clients/rust without building the C libraries that they link."""
+
+    def build(entry):
+        version = processes.run([cache.program("cargo", "cargo-web"), "-vV"], timeout=60).stdout
+        host = version.partition("host: ")[2].split()[0]
+        # Cargo skips a build script if the configuration has a table for the native library of that script.
+        libraries = ("rdkafka", "lz4", "z", "zstd")
+        overrides = [f"--config=target.{host}.{library}.rustc-link-lib=[]" for library in libraries]
+        _cargo("check", *overrides, "--target-dir", entry / "target")
+        shutil.rmtree(entry / "target")
+
+    cache.entry("rust-check", _files(_CLIENTS / "rust", "Cargo.*", "src/**/*.rs"), build)
 
 
 @functools.cache

@@ -8,6 +8,9 @@ from tests.support import cache, kafka_tools, processes
 
 SOURCES = processes.ROOT / "tests" / "e2e" / "clients" / "java"
 FLAGS = [*kafka_tools.FAST_START, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+# Each of these programs has a source file, a pom and the version of its framework.
+FLINK = ("FlinkCopy.java", "flink_pom.xml", "5.0.0-2.2")
+SPRING = ("SpringClient.java", "spring_pom.xml", "4.1.2")
 
 
 @functools.cache

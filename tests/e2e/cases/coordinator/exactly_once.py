@@ -29,7 +29,6 @@ _LOOPS = {
     "franz": lambda: [installs.go_binaries() / "franz"],
     "sarama": lambda: [installs.go_binaries() / "sarama"],
 }
-_FLINK = ("FlinkCopy.java", "flink_pom.xml", "5.0.0-2.2")
 _PARTITIONS = (0, 1)
 _LIMIT_SECONDS = 120
 
@@ -176,7 +175,8 @@ def flink(context):
     def start(mode):
         checkpoints = sorted(job.folder.glob("*/chk-*/_metadata"), key=lambda path: path.stat().st_mtime_ns)
         restored = [path.parent for path in checkpoints[-1:]]
-        job.start(java_clients.command(*_FLINK, broker.bootstrap, job.name, job.folder, mode, *restored, heap="1g"))
+        arguments = (broker.bootstrap, job.name, job.folder, mode, *restored)
+        job.start(java_clients.command(*java_clients.FLINK, *arguments, heap="1g"))
 
     def wait_for_output():
         job.wait(lambda: sum(map(len, job.committed())) >= sum(map(len, job.written)), "commit all its input")
