@@ -63,11 +63,17 @@ def expect_round_trip(*arguments, port=9092):
     expect_equal(kcat("-C", "-t", "trip", "-e", *arguments, port=port), "there and back\n", "the consumed records")
 
 
+def expect_header_only_notices(folder):
+    for package in ("libboost1.81-dev", "libcli11-dev", "libxxhash-dev", "nlohmann-json3-dev"):
+        expect((folder / package / "copyright").is_file(), f"{folder} lacks the notice of {package}")
+
+
 def image_is_small_and_declares_its_interface(context):
     image = context.image
     expect(image.unpacked_bytes <= 60_000_000, f"the image has {image.unpacked_bytes} bytes")
     expect_equal(image.config["User"], "1000:1000", "the user")
     expect_equal(list(image.config["Volumes"]), [DATA], "the volumes")
+    expect_header_only_notices(image.root / "usr/share/doc")
     authorities = ssl.create_default_context(cafile=image.root / "etc/ssl/certs/ca-certificates.crt").get_ca_certs()
     expect(len(authorities) > 100, f"the image trusts only {len(authorities)} certificate authorities")
 
@@ -304,6 +310,7 @@ def tarball_runs_in_a_root_with_only_glibc(context):
     for folder in ("/dev", "/proc", "/etc/ssl/certs", home):
         (root / folder.lstrip("/")).mkdir(parents=True)
     processes.run(["tar", "-xf", archive, "-C", f"{root}{home}", "--strip-components=1"], timeout=120)
+    expect_header_only_notices(root / home.lstrip("/") / "licenses")
     command = [f"{home}/bin/pelton", f"{home}/config/server.properties"]
     runtime = Namespaces(context.folder, root, {"Env": [], "Volumes": [], "Cmd": command})
 

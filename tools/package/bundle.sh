@@ -1,6 +1,9 @@
 # shellcheck shell=bash disable=SC2034  # The scripts that source this file use its variables.
 # Functions with which tools/image and tools/tarball collect the programs and the Debian files that they need.
 
+# shellcheck source=tools/package/notices.sh
+source tools/package/notices.sh
+
 system_libraries=/usr/lib/$(uname -m)-linux-gnu
 # The broker loads these libraries with dlopen(3), so ldd does not list them: libcurl downloads OAuth key sets, and
 # OpenSSL's legacy provider reads old PKCS12 keystores.
@@ -35,13 +38,12 @@ packages_of() {
   dpkg-query --search "${paths[@]/#/*}" | sed -E '/diversion/d; s/[:,].*//' | sort -u
 }
 
-# install_licenses FOLDER PACKAGE...: copies Pelton's license and those of the packages.
+# install_licenses FOLDER PACKAGE...: copies Pelton's license and those of the packages and of compiled-in code.
 install_licenses() {
   local folder=$1 package
   shift
   install -D -m 644 LICENSE "$folder/pelton/copyright"
-  # xxHash is compiled into the broker, so ldd does not list it.
-  for package in "$@" libxxhash-dev; do
+  for package in "$@" "${compiled_into_programs[@]}"; do
     install -D -m 644 "/usr/share/doc/$package/copyright" "$folder/$package/copyright"
   done
   cp -r /usr/share/common-licenses "$folder/"
