@@ -6,6 +6,8 @@
 #include <new>
 #include <utility>
 
+#include "reactor/net/send_queue.h"
+
 namespace pelton::client::detail {
 
 void GrowingBuffer::reserve(size_t capacity) {
@@ -19,6 +21,34 @@ void GrowingBuffer::reserve(size_t capacity) {
 void GrowingBuffer::release() {
   std::free(std::exchange(data_, nullptr));
   capacity_ = 0;
+}
+
+MutableBytes SendBuffer::extend(size_t bytes) {
+  if (size_ + bytes > encoded_.capacity()) encoded_.reserve(std::max(size_ + bytes, 2 * encoded_.capacity()));
+  return {encoded_.data() + std::exchange(size_, size_ + bytes), bytes};
+}
+
+void SendBuffer::push_to(SendQueue& queue) const {
+  size_t pushed = 0;
+  auto push_encoded = [&](size_t end) {
+    if (end > pushed) queue.push(Bytes(encoded_.data() + pushed, end - pushed));
+    pushed = end;
+  };
+  for (const Insertion& insertion : insertions_) {
+    push_encoded(insertion.position);
+    queue.push(insertion.external.bytes);
+  }
+  push_encoded(size_);
+}
+
+void SendBuffer::clear() {
+  size_ = 0;
+  insertions_.clear();
+}
+
+void SendBuffer::reset() {
+  clear();
+  encoded_.release();
 }
 
 Bytes ReceiveBuffer::unread() const { return current_ ? Bytes(current_->data() + begin_, end_ - begin_) : Bytes(); }

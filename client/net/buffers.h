@@ -8,6 +8,10 @@
 
 #include "reactor/base/bytes.h"
 
+namespace pelton {
+class SendQueue;
+}
+
 namespace pelton::client::detail {
 
 // Uninitialized memory that grows with realloc(), which moves large blocks without copying them.
@@ -27,6 +31,36 @@ class GrowingBuffer {
  private:
   uint8_t* data_ = nullptr;
   size_t capacity_ = 0;
+};
+
+struct SharedBytes {
+  Bytes bytes;
+  std::shared_ptr<const void> owner;
+};
+
+// Collects the requests of one write: encoded bytes, and between them external bytes, which are not copied.
+class SendBuffer {
+ public:
+  [[nodiscard]] size_t size() const { return size_; }
+  // Returns room for more encoded bytes, which is valid until the next call.
+  MutableBytes extend(size_t bytes);
+  // `position` counts only encoded bytes, and must not be lower than in the previous call.
+  void insert(size_t position, const SharedBytes& external) { insertions_.push_back({position, external}); }
+  // The buffer must not change until the queue has finished with it.
+  void push_to(SendQueue& queue) const;
+  void clear();
+  // Drops the contents and the memory.
+  void reset();
+
+ private:
+  struct Insertion {
+    size_t position;
+    SharedBytes external;
+  };
+
+  GrowingBuffer encoded_;
+  size_t size_ = 0;
+  std::vector<Insertion> insertions_;
 };
 
 // Collects the bytes of response frames. A frame is contiguous, and a large one is received directly into its place.

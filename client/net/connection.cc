@@ -170,10 +170,9 @@ struct Connection::State {
     CHECK(is_open(), "a request needs an open connection");
     size_t header_bytes = proto::request_header_size(static_cast<int16_t>(key), version, config.client_id);
     size_t frame_bytes = proto::kFrameSizeBytes + header_bytes + body_bytes;
-    GrowingBuffer& buffer = outgoing[filling];
-    if (filled + frame_bytes > buffer.capacity()) buffer.reserve(std::max(filled + frame_bytes, 2 * buffer.capacity()));
-    MutableBytes frame(buffer.data() + filled, frame_bytes);
-    filled += frame_bytes;
+    size_t external_bytes = 0;
+    for (const SharedBytes& external : options.external) external_bytes += external.bytes.size();
+    MutableBytes frame = outgoing[filling].extend(frame_bytes - external_bytes);
 
     auto correlation_id = static_cast<int32_t>(next_correlation_id++ & INT32_MAX);
     proto::WireWriter out(frame);
@@ -189,18 +188,18 @@ struct Connection::State {
     counters.outgoing_bytes += frame_bytes;
     check_deadlines_at(last_deadline_ns);
     loop.at_turn_end(flusher);
-    return frame.last(body_bytes);
+    return frame.last(body_bytes - external_bytes);
   }
 
   // Runs at the end of a loop iteration, so that all requests of the iteration share one write.
   void flush() {
     if (is_open()) complete_written();
     if (!is_open() || writing) return;
-    if (filled == 0) return notify_if_can_send();
+    if (outgoing[filling].size() == 0) return notify_if_can_send();
     writing = true;
     unwritten_in_write = unwritten.size();
     SendQueue& sender = stream->sender();
-    sender.push(Bytes(outgoing[filling].data(), std::exchange(filled, 0)));
+    outgoing[filling].push_to(sender);
     filling ^= 1;
     sender.end_reply(written);
     sender.flush();
@@ -215,6 +214,7 @@ struct Connection::State {
 
   void on_written(SendEnd end) {
     writing = false;
+    outgoing[filling ^ 1].clear();
     if (end != SendEnd::kSent) unwritten_in_write = 0;
     if (phase == Phase::kClosing) return settle_soon();
     if (end == SendEnd::kSent) return loop.at_turn_end(flusher);
@@ -403,8 +403,7 @@ struct Connection::State {
       ++counters.connections_closed;
     }
     incoming.reset();
-    for (GrowingBuffer& buffer : outgoing) buffer.release();
-    filled = 0;
+    for (SendBuffer& buffer : outgoing) buffer.reset();
     phase = Phase::kDown;
     dial_when_due();
   }
@@ -444,9 +443,8 @@ struct Connection::State {
   std::unique_ptr<ByteStream> stream;
 
   // New requests are encoded into one buffer while the other is being written.
-  std::array<GrowingBuffer, 2> outgoing;
+  std::array<SendBuffer, 2> outgoing;
   size_t filling = 0;
-  size_t filled = 0;
   bool writing = false;
   uint32_t next_correlation_id = 0;
   RequestQueue awaiting;   // These requests expect a response.
@@ -517,6 +515,13 @@ Expected<int16_t> Connection::negotiate(proto::ApiKey key, int16_t min, int16_t 
 MutableBytes Connection::enqueue(proto::ApiKey key, int16_t version, size_t body_bytes, ResponseHandler handler,
                                  const RequestOptions& options) {
   return state_->enqueue(key, version, body_bytes, std::move(handler), options);
+}
+
+void Connection::insert_external(const proto::WireWriter& body, std::span<const SharedBytes> external) {
+  CHECK(body.holes().size() == external.size(), "all external records of a request have contents");
+  SendBuffer& buffer = state_->outgoing[state_->filling];
+  const size_t body_start = buffer.size() - body.written();
+  for (const auto& hole : body.holes()) buffer.insert(body_start + hole.at, external[hole.token]);
 }
 
 std::shared_ptr<const void> Response::retain() {

@@ -9,9 +9,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "client/config/client_config.h"
+#include "client/net/buffers.h"
 #include "client/net/response.h"
 #include "pelton/error.h"
 #include "proto/messages/api.h"
@@ -26,6 +28,9 @@ using ResponseHandler = std::move_only_function<void(Response& response)>;
 struct RequestOptions {
   bool expects_response = true;  // If it is false, the handler runs when the request has been written.
   int64_t extra_timeout_ms = 0;  // It is added to request.timeout.ms, for requests that the broker may hold.
+  // The contents of the request's Records::external(), indexed by token. The connection shares them until the write
+  // ends.
+  std::span<const SharedBytes> external{};
 };
 
 struct NetworkCounters {
@@ -122,6 +127,7 @@ class Connection {
   void send(const Request& request, int16_t version, ResponseHandler handler, const RequestOptions& options = {}) {
     proto::WireWriter out(enqueue(Request::kApiKey, version, request.size(version), std::move(handler), options));
     request.encode(out, version);
+    insert_external(out, options.external);
   }
 
  private:
@@ -129,6 +135,7 @@ class Connection {
   // Returns the place for the request's body.
   MutableBytes enqueue(proto::ApiKey key, int16_t version, size_t body_bytes, ResponseHandler handler,
                        const RequestOptions& options);
+  void insert_external(const proto::WireWriter& body, std::span<const SharedBytes> external);
 
   friend class Response;
   struct State;

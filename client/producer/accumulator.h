@@ -101,18 +101,21 @@ inline bool Accumulator::append_quickly(Topic& topic, int32_t index, const Sized
                                         DeliveryCallback& callback) {
   const bool sticky = index == kStickyPartition;
   Partition* partition = sticky ? topic.sticky.load(std::memory_order_acquire) : &topic.partition(index);
-  if (partition == nullptr) return false;
+  if (partition == nullptr) [[unlikely]]
+    return false;
   std::lock_guard lock(partition->mutex);
-  if (partition->queue.empty()) return false;
+  if (partition->queue.empty()) [[unlikely]]
+    return false;
   Batch& batch = partition->queue.back();
   // This bound is larger than the record, so the exact rules are needed only near the limits.
   const size_t bound = sized.batch_bytes();
   const size_t bytes_before = estimated_bytes(topic, batch.size());
-  if (batch.full || batch.size() + bound > batch.capacity() || bytes_before + 2 * bound >= config_.batch_bytes) {
+  if (batch.full || batch.size() + bound > batch.capacity() || bytes_before + 2 * bound >= config_.batch_bytes)
+      [[unlikely]] {
     return false;
   }
   if (sticky && (topic.sticky.load(std::memory_order_relaxed) != partition ||
-                 partition->sticky_bytes + 2 * bound >= 2 * config_.batch_bytes)) {
+                 partition->sticky_bytes + 2 * bound >= 2 * config_.batch_bytes)) [[unlikely]] {
     return false;
   }
   batch.append(sized, timestamp, std::move(callback));

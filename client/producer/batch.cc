@@ -25,12 +25,14 @@ ProducerRecord producer_record_of(const proto::RecordView& view) {
 
 }  // namespace
 
-Batch::Batch(size_t capacity) : bytes_(std::make_unique_for_overwrite<uint8_t[]>(capacity)), capacity_(capacity) {}
+Batch::Batch(size_t capacity) : bytes_(std::make_shared_for_overwrite<uint8_t[]>(capacity)), capacity_(capacity) {}
 
 void Batch::clear() {
   receipts_.clear();
   // The callbacks of very small records take many times the memory of the records, and are not charged for.
-  if (receipts_.capacity() * sizeof(Receipt) > 8 * capacity_) receipts_ = std::vector<Receipt>();
+  if (receipts_.allocated_bytes() > 8 * capacity_) receipts_ = Receipts();
+  // A batch can expire while a connection is still writing it.
+  if (bytes_.use_count() > 1) reusable = false;
   size_ = proto::kBatchHeaderSize;
   max_timestamp_ = proto::kNoTimestamp;
   largest_record_ = 0;
@@ -42,11 +44,18 @@ void Batch::clear() {
 void Batch::start(int64_t base_timestamp) {
   base_timestamp_ = base_timestamp;
   // One allocation suffices if the other records are like the first, even if this use of the batch ends early.
-  if (receipts_.capacity() == 0) receipts_.reserve(capacity_ / std::max(records().size(), sizeof(Receipt)) + 1);
+  if (receipts_.allocated_bytes() > 0) return;
+  receipts_.reserve(capacity_ / std::max(records().size(), sizeof(DeliveryCallback)) + 1);
+}
+
+uint8_t* Batch::put_headers(uint8_t* to, const std::vector<Header>& headers) {
+  to = put_number(to, headers.size());
+  for (const Header& header : headers) to = put_field(put_field(to, header.key), header.value);
+  return to;
 }
 
 void Batch::grow(size_t capacity) {
-  auto larger = std::make_unique_for_overwrite<uint8_t[]>(capacity);
+  auto larger = std::make_shared_for_overwrite<uint8_t[]>(capacity);
   std::ranges::copy(records(), larger.get() + proto::kBatchHeaderSize);
   bytes_ = std::move(larger);
   capacity_ = capacity;
@@ -104,7 +113,8 @@ std::vector<std::unique_ptr<Batch>> Batch::split() {
     plain = decompressed;
   }
   proto::RecordIterator iterator(plain, count());
-  for (size_t index = 0; index < receipts_.size(); ++index) {
+  size_t index = 0;
+  receipts_.drain([&](DeliveryCallback& callback, int64_t timestamp) {
     if (index == 0 || index == receipts_.size() / 2) {
       parts.push_back(std::make_unique<Batch>(proto::kBatchHeaderSize + plain.size() / 2));
       parts.back()->created_ns = created_ns;
@@ -115,12 +125,11 @@ std::vector<std::unique_ptr<Batch>> Batch::split() {
     ProducerRecord record = producer_record_of(view);
     SizedRecord sized(record);
     Batch& part = *parts.back();
-    Receipt& receipt = receipts_[index];
-    size_t needed = part.size() + part.record_bytes(sized, receipt.timestamp);
+    size_t needed = part.size() + part.record_bytes(sized, timestamp);
     if (needed > part.capacity()) part.grow(needed + needed / 4);
-    part.append(sized, receipt.timestamp, std::move(receipt.callback));
-  }
-  receipts_.clear();
+    part.append(sized, timestamp, std::move(callback));
+    ++index;
+  });
   return parts;
 }
 

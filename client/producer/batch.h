@@ -8,10 +8,13 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "client/producer/outstanding.h"
+#include "client/producer/prefetch.h"
+#include "client/producer/receipts.h"
 #include "pelton/producer.h"
 #include "proto/compression/compression.h"
 #include "proto/records/batch.h"
@@ -29,12 +32,34 @@ struct ProducerIdentity {
   friend bool operator==(const ProducerIdentity&, const ProducerIdentity&) = default;
 };
 
+// These give the results of proto::varint_size() and proto::put_varint(). Nearly all numbers in a record are positive
+// and take one or two bytes, and a predictable branch is several times cheaper than the general computation.
+inline size_t number_bytes(uint64_t number) {
+  if (number < 64) return 1;
+  if (number < 8192) [[likely]]
+    return 2;
+  return proto::varint_size(static_cast<int64_t>(number));
+}
+
+inline uint8_t* put_number(uint8_t* to, uint64_t number) {
+  if (number < 64) {
+    to[0] = static_cast<uint8_t>(2 * number);
+    return to + 1;
+  }
+  if (number >= 8192) [[unlikely]]
+    return proto::put_varint(to, static_cast<int64_t>(number));
+  to[0] = static_cast<uint8_t>(2 * number | 0x80);
+  to[1] = static_cast<uint8_t>(number >> 6);
+  return to + 2;
+}
+
 // A record with the encoded size of its key, value and headers.
 struct SizedRecord {
   explicit SizedRecord(const ProducerRecord& source)
-      : record(source),
-        payload_bytes(field_bytes(source.key) + field_bytes(source.value) +
-                      proto::varint_size(static_cast<int64_t>(source.headers.size()))) {
+      : record(source), payload_bytes(field_bytes(source.key) + field_bytes(source.value) + 1) {
+    if (source.headers.empty()) [[likely]]
+      return;
+    payload_bytes += number_bytes(source.headers.size()) - 1;
     for (const Header& header : source.headers) payload_bytes += field_bytes(header.key) + field_bytes(header.value);
   }
 
@@ -47,7 +72,7 @@ struct SizedRecord {
  private:
   static constexpr size_t kMaxRecordOverhead = 21;
   static size_t field_bytes(const NullableBytes& field) {
-    return field ? proto::varint_size(static_cast<int64_t>(field->size())) + field->size() : 1;
+    return field ? number_bytes(field->size()) + field->size() : 1;
   }
 };
 
@@ -81,12 +106,6 @@ struct BatchProgress {
 
 class Batch : public ListHook<Batch>, public Outstanding::Entry {
  public:
-  struct Receipt {
-    Receipt(DeliveryCallback&& function, int64_t time) : callback(std::move(function)), timestamp(time) {}
-    DeliveryCallback callback;
-    int64_t timestamp;
-  };
-
   explicit Batch(size_t capacity);
   // Empties the batch, but keeps its memory.
   void clear();
@@ -96,29 +115,33 @@ class Batch : public ListHook<Batch>, public Outstanding::Entry {
   [[nodiscard]] size_t size() const { return size_; }
   [[nodiscard]] int32_t count() const { return static_cast<int32_t>(receipts_.size()); }
   [[nodiscard]] size_t largest_record() const { return largest_record_; }
-  std::vector<Receipt>& receipts() { return receipts_; }
+  Receipts& receipts() { return receipts_; }
+  // Keeps the result of seal() valid, even if the batch ends. Only the loop thread may hold the pointer.
+  [[nodiscard]] std::shared_ptr<const void> share_bytes() const { return bytes_; }
 
   // Returns the bytes that append() would add.
   [[nodiscard]] size_t record_bytes(const SizedRecord& sized, int64_t timestamp) const {
     size_t body = body_bytes(sized, timestamp);
-    return proto::varint_size(static_cast<int64_t>(body)) + body;
+    return number_bytes(body) + body;
   }
   // The capacity must suffice, and the batch must not have been compressed.
   void append(const SizedRecord& sized, int64_t timestamp, DeliveryCallback&& callback) {
-    uint8_t* to = proto::put_varint(bytes_.get() + size_, static_cast<int64_t>(body_bytes(sized, timestamp)));
+    const ProducerRecord& record = sized.record;
+    const uint64_t delta = timestamp_delta(timestamp);
+    const size_t index = receipts_.size();
+    uint8_t* to = put_number(bytes_.get() + size_, body_bytes(sized, timestamp));
     *to++ = 0;  // Records have no attributes.
-    to = proto::put_varint(to, timestamp_delta(timestamp));
-    to = proto::put_varint(to, count());
-    to = put_field(put_field(to, sized.record.key), sized.record.value);
-    to = proto::put_varint(to, static_cast<int64_t>(sized.record.headers.size()));
-    for (const Header& header : sized.record.headers) to = put_field(put_field(to, header.key), header.value);
+    to = put_number(put_number(to, delta), index);
+    to = put_field(put_field(to, record.key), record.value);
+    to = record.headers.empty() ? put_number(to, 0) : put_headers(to, record.headers);
     size_ = static_cast<size_t>(to - bytes_.get());
-    if (receipts_.empty()) start(timestamp);
+    if (index == 0) [[unlikely]]
+      start(timestamp);
     max_timestamp_ = std::max(max_timestamp_, timestamp);
     largest_record_ = std::max(largest_record_, sized.batch_bytes());
-    receipts_.emplace_back(std::move(callback), timestamp);
-    prefetch(to);
-    prefetch(&receipts_.back());
+    receipts_.add(std::move(callback), timestamp);
+    prefetch_ahead(to, 1024);
+    prefetch_ahead(to, 1024 + 64);
   }
 
   // Replaces the records with their compressed form. It does nothing without a codec, or when called again.
@@ -137,37 +160,27 @@ class Batch : public ListHook<Batch>, public Outstanding::Entry {
   BatchProgress progress;
 
  private:
-  void start(int64_t base_timestamp);
-  // The sender's core has last read this memory. Without a prefetch, the next atomic operation waits for the
-  // writes that missed the cache. Prefetching an address beyond the allocation is harmless.
-  static void prefetch(const void* position) {
-    for (uintptr_t ahead : {512, 576}) {
-      uintptr_t address = reinterpret_cast<uintptr_t>(position) + ahead;
-#ifdef __x86_64__
-      asm volatile("prefetchw (%0)" : : "r"(address));  // Without -mprfchw, the builtin prefetches only for reading.
-#else
-      __builtin_prefetch(reinterpret_cast<const void*>(address), 1);
-#endif
-    }
-  }
-  [[nodiscard]] int64_t timestamp_delta(int64_t timestamp) const {
-    return receipts_.empty() ? 0 : timestamp - base_timestamp_;
+  [[gnu::noinline]] void start(int64_t base_timestamp);
+  [[gnu::noinline]] static uint8_t* put_headers(uint8_t* to, const std::vector<Header>& headers);
+  [[nodiscard]] uint64_t timestamp_delta(int64_t timestamp) const {
+    return receipts_.size() == 0 ? 0 : static_cast<uint64_t>(timestamp - base_timestamp_);
   }
   [[nodiscard]] size_t body_bytes(const SizedRecord& sized, int64_t timestamp) const {
-    return 1 + proto::varint_size(timestamp_delta(timestamp)) + proto::varint_size(count()) + sized.payload_bytes;
+    return 1 + number_bytes(timestamp_delta(timestamp)) + number_bytes(receipts_.size()) + sized.payload_bytes;
   }
   static uint8_t* put_field(uint8_t* to, const NullableBytes& field) {
     if (!field) return proto::put_varint(to, -1);
-    to = proto::put_varint(to, static_cast<int64_t>(field->size()));
-    if (!field->empty()) std::memcpy(to, field->data(), field->size());
-    return to + field->size();
+    const std::string_view bytes = *field;
+    to = put_number(to, bytes.size());
+    if (!bytes.empty()) std::memcpy(to, bytes.data(), bytes.size());
+    return to + bytes.size();
   }
   [[nodiscard]] Bytes records() const { return Bytes(bytes_.get(), size_).subspan(proto::kBatchHeaderSize); }
 
-  std::unique_ptr<uint8_t[]> bytes_;
+  std::shared_ptr<uint8_t[]> bytes_;
   size_t capacity_;
   size_t size_ = proto::kBatchHeaderSize;
-  std::vector<Receipt> receipts_;
+  Receipts receipts_;
   int64_t base_timestamp_ = proto::kNoTimestamp;
   int64_t max_timestamp_ = proto::kNoTimestamp;
   size_t largest_record_ = 0;

@@ -29,16 +29,20 @@ ProducerRecord copy_record(const SizedRecord& sized, std::string& bytes) {
 
 }  // namespace
 
-Intake::Intake(const SharedParts& parts, Partitioner partitioner)
-    : parts_(parts), partitioner_(std::move(partitioner)) {}
+Intake::Intake(const SharedParts& parts, Partitioner partitioner, RecordClock clock)
+    : parts_(parts), partitioner_(std::move(partitioner)), clock_(clock) {}
 
 [[gnu::flatten]] bool Intake::accept_quickly(const ProducerRecord& record, DeliveryCallback& callback) {
-  if ((partitioner_ && !record.partition) || parts_.accumulator.outstanding().closed()) return false;
-  const int64_t timestamp = record.timestamp ? *record.timestamp : parts_.loop.wall_ms();
-  Topic* topic = parts_.topics.find(record.topic);
-  if (topic == nullptr || timestamp < 0) return false;
+  if ((partitioner_ && !record.partition) || parts_.accumulator.outstanding().closed()) [[unlikely]]
+    return false;
+  const int64_t timestamp = record.timestamp ? *record.timestamp : clock_.now_ms();
+  Topic* topic = recent_topic_.load(std::memory_order_acquire);
+  if (topic == nullptr || !same_name(topic->name, record.topic)) topic = parts_.topics.find(record.topic);
+  if (topic == nullptr || timestamp < 0) [[unlikely]]
+    return false;
   const int32_t count = topic->open_partitions.load(std::memory_order_acquire);
-  if (int32_t asked = record.partition.value_or(0); asked < 0 || asked >= count) return false;
+  if (int32_t asked = record.partition.value_or(0); asked < 0 || asked >= count) [[unlikely]]
+    return false;
   // A record that fits an open batch is within the size limits.
   return parts_.accumulator.append_quickly(*topic, built_in_partition(record, count), SizedRecord(record), timestamp,
                                            callback);
@@ -53,6 +57,7 @@ Error Intake::accept(const ProducerRecord& record, DeliveryCallback& callback, W
     if (!added) return added.error();
     topic = *added;
   }
+  if (recent_topic_.load(std::memory_order_relaxed) != topic) recent_topic_.store(topic, std::memory_order_release);
   int32_t count = topic->open_partitions.load(std::memory_order_acquire);
   if (count <= record.partition.value_or(0)) {
     if (!budget.may_wait()) return park(*topic, sized, callback);
@@ -68,7 +73,7 @@ Error Intake::accept(const ProducerRecord& record, DeliveryCallback& callback, W
   } else {
     partition = built_in_partition(record, count);
   }
-  int64_t timestamp = record.timestamp ? *record.timestamp : parts_.loop.wall_ms();
+  int64_t timestamp = record.timestamp ? *record.timestamp : clock_.now_ms();
   return parts_.accumulator.append(*topic, {sized, partition, timestamp, callback, budget});
 }
 
@@ -143,7 +148,7 @@ Error Intake::park(Topic& topic, const SizedRecord& sized, DeliveryCallback& cal
   ParkedRecord& parked = node.front();
   parked.record = copy_record(sized, parked.bytes);
   parked.record.topic = topic.name;
-  if (!parked.record.timestamp) parked.record.timestamp = parts_.loop.wall_ms();
+  if (!parked.record.timestamp) parked.record.timestamp = clock_.now_ms();
   parked.charged_bytes = bytes;
   {
     std::lock_guard topic_lock(topic.mutex);

@@ -17,6 +17,7 @@
 #include "client/producer/accumulator.h"
 #include "client/producer/producer_config.h"
 #include "client/producer/producer_metrics.h"
+#include "client/producer/record_clock.h"
 #include "client/producer/reporter.h"
 #include "client/producer/topic_directory.h"
 #include "client/producer/wait_budget.h"
@@ -38,7 +39,7 @@ struct SharedParts {
 
 class Intake {
  public:
-  Intake(const SharedParts& parts, Partitioner partitioner);
+  Intake(const SharedParts& parts, Partitioner partitioner, RecordClock clock);
 
   // Any thread may call the following methods.
   // Handles the common case with the least work. If it returns false, nothing has changed and accept() must be called.
@@ -78,6 +79,9 @@ class Intake {
 
   const SharedParts parts_;
   const Partitioner partitioner_;
+  const RecordClock clock_;
+  // accept() sets this about once per batch. A record for the same topic needs no lookup.
+  std::atomic<Topic*> recent_topic_{nullptr};
   std::mutex parked_mutex_;               // It is taken after a topic's lock.
   std::map<size_t, ParkedTopic> parked_;  // The key is Topic::order. Only the loop thread removes anything.
   std::atomic<size_t> parked_count_{0};

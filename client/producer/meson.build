@@ -11,6 +11,7 @@ sources = files(
   'producer_config.cc',
   'producer_core.cc',
   'producer_metrics.cc',
+  'record_clock.cc',
   'reporter.cc',
   'send_window.cc',
   'sender.cc',

@@ -13,7 +13,7 @@ using TransactionOperation = detail::produce::TransactionState::Operation;
 namespace {
 
 // The interceptors and the LogSink do not run, because another thread may have been inside them during the fork.
-[[gnu::cold]] Error reject_inherited(const ProducerRecord& record, DeliveryCallback& callback) {
+[[gnu::cold, gnu::noinline]] Error reject_inherited(const ProducerRecord& record, DeliveryCallback& callback) {
   static const detail::ClientConfig without_log;
   Error error = detail::inherited_error();
   detail::produce::Reporter(without_log, {}, [](const Error&) {}).report_failure(record, callback, error);
@@ -50,7 +50,7 @@ Producer::~Producer() {
   if (core_) core_->abandon();
 }
 
-Error Producer::send(const ProducerRecord& record, DeliveryCallback callback) {
+[[gnu::flatten]] Error Producer::send(const ProducerRecord& record, DeliveryCallback callback) {
   if (!core_->claim()) return reject_inherited(record, callback);
   return core_->send(record, std::move(callback));
 }

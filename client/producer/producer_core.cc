@@ -30,7 +30,8 @@ Error no_transactional_id() {
 }  // namespace
 
 struct ProducerCore::Parts final : ClusterListener {
-  Parts(produce::ProducerConfig settings, std::unique_ptr<Runtime> owned_runtime, ProducerOptions options)
+  Parts(produce::ProducerConfig settings, std::unique_ptr<Runtime> owned_runtime, ProducerOptions options,
+        produce::RecordClock clock)
       : config(std::move(settings)),
         runtime(std::move(owned_runtime)),
         loop(runtime->loop()),
@@ -40,7 +41,7 @@ struct ProducerCore::Parts final : ClusterListener {
         accumulator(config, loop.io(), [this] { signal.raise(); }),
         reporter(config.client, std::move(options.interceptors), [this](const Error& error) { on_failure(error); }),
         metrics(config, loop.io().now_ns()),
-        intake(shared(), std::move(options.partitioner)),
+        intake(shared(), std::move(options.partitioner), clock),
         transactions(config.transactional_id.empty()
                          ? nullptr
                          : std::make_unique<produce::TransactionDriver>(shared(), cluster,
@@ -149,8 +150,8 @@ Expected<std::shared_ptr<ProducerCore>> ProducerCore::create(const Properties& p
   Expected<std::unique_ptr<Runtime>> runtime =
       io != nullptr ? std::make_unique<Runtime>(*io) : Runtime::create(config->client, options.sender_thread);
   if (!runtime) return runtime.error();
-  std::shared_ptr<ProducerCore> core(
-      new ProducerCore(std::make_unique<Parts>(*std::move(config), *std::move(runtime), std::move(options))));
+  std::shared_ptr<ProducerCore> core(new ProducerCore(
+      std::make_unique<Parts>(*std::move(config), *std::move(runtime), std::move(options), produce::RecordClock(io))));
   // The thread keeps the producer alive, so that the application may drop it inside a callback.
   Task on_exit;
   if (core->has_thread()) on_exit = [self = core]() mutable { self.reset(); };
@@ -175,7 +176,8 @@ Error ProducerCore::send(const ProducerRecord& record, DeliveryCallback&& callba
 }
 
 inline Error ProducerCore::accept(const ProducerRecord& record, DeliveryCallback& callback) {
-  if (!parts_->reporter.has_interceptors() && parts_->intake.accept_quickly(record, callback)) return {};
+  if (!parts_->reporter.has_interceptors() && parts_->intake.accept_quickly(record, callback)) [[likely]]
+    return {};
   return send_slowly(record, callback);
 }
 

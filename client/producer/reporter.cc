@@ -58,13 +58,12 @@ void Reporter::report_failure(const ProducerRecord& record, DeliveryCallback& ca
   if (outcome.error) on_failure_(outcome.error);
   RecordMetadata metadata{.topic = topic, .partition = partition, .offset = outcome.base_offset};
   metadata.possibly_written = outcome.possibly_written();
-  for (Batch::Receipt& receipt : batch.receipts()) {
-    if (!outcome.error) metadata.timestamp = outcome.log_append_time >= 0 ? outcome.log_append_time : receipt.timestamp;
-    run(receipt.callback, metadata, outcome.error);
-    if (outcome.base_offset >= 0) metadata.offset = proto::wrapping_add(metadata.offset, 1);
-  }
   // The callbacks' captures are destroyed before a flush can return.
-  batch.receipts().clear();
+  batch.receipts().drain([&](DeliveryCallback& callback, int64_t timestamp) {
+    if (!outcome.error) metadata.timestamp = outcome.log_append_time >= 0 ? outcome.log_append_time : timestamp;
+    run(callback, metadata, outcome.error);
+    if (outcome.base_offset >= 0) metadata.offset = proto::wrapping_add(metadata.offset, 1);
+  });
 }
 
 }  // namespace pelton::client::detail::produce

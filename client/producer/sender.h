@@ -77,7 +77,7 @@ class Sender {
     Route* route = nullptr;
     uint64_t id = 0;
     Uuid topic_id;
-    Bytes bytes;  // It is valid only until the request has been encoded.
+    Batch* batch = nullptr;  // It is valid only until the request has been encoded.
     bool ended = false;
   };
   struct Request {
@@ -106,6 +106,7 @@ class Sender {
   void drain();
   bool send_request(BrokerQueue& broker, Connection& connection);
   void fill_request(BrokerQueue& broker, Request& request);
+  proto::Records seal(const Attempt& attempt);
   void encode_request(Request& request, Connection& connection, int16_t version);
   void on_response(Request& request, Response& response);
   void apply_response(Request& request, const proto::ProduceResponse& message, int16_t version);
@@ -138,6 +139,7 @@ class Sender {
   std::vector<Route*> drained_;
   std::vector<proto::ProduceRequest::TopicProduceData> topic_data_;
   std::vector<proto::ProduceRequest::PartitionProduceData> partition_data_;
+  std::vector<SharedBytes> external_;
 };
 
 }  // namespace pelton::client::detail::produce

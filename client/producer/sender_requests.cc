@@ -17,6 +17,10 @@ constexpr int16_t kLastVersionWithExplicitAdds = 11;
 // These bound the bytes of a request that are not batches, apart from the client id and the topic names.
 constexpr size_t kRequestOverhead = 32;
 constexpr size_t kPartitionOverhead = 34;
+// A smaller batch is copied into its request, because one sendmsg() takes only a few pieces.
+constexpr size_t kMinExternalBytes = 12 * 1024;
+// WireWriter would allocate memory for more.
+constexpr size_t kMaxExternalBatches = 16;
 
 // Returns whether a broker reports the error only before it appends a batch.
 bool refutes_write(proto::ErrorCode code) {
@@ -109,8 +113,7 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
     batch->progress.leader = route.leader;
     batch->progress.leader_epoch = route.leader_epoch;
     uint64_t attempt_id = route.window.begin_attempt(*batch);
-    request.attempts.push_back(
-        {&route, attempt_id, topic.id, batch->seal(route.window.identity(), transactions_ != nullptr)});
+    request.attempts.push_back({&route, attempt_id, topic.id, batch});
     bytes += batch->size();
     records += batch->count();
     record(Sensor::kBatchSize, static_cast<double>(batch->size()));
@@ -120,6 +123,13 @@ void Sender::fill_request(BrokerQueue& broker, Request& request) {
   }
   record(Sensor::kRecordSend, records);
   record(Sensor::kRecordsPerRequest, records);
+}
+
+proto::Records Sender::seal(const Attempt& attempt) {
+  const Bytes bytes = attempt.batch->seal(attempt.route->window.identity(), transactions_ != nullptr);
+  if (bytes.size() < kMinExternalBytes || external_.size() == kMaxExternalBatches) return proto::Records::of(bytes);
+  external_.push_back({bytes, attempt.batch->share_bytes()});
+  return proto::Records::external(static_cast<uint32_t>(bytes.size()), static_cast<uint32_t>(external_.size() - 1));
 }
 
 void Sender::encode_request(Request& request, Connection& connection, int16_t version) {
@@ -136,7 +146,7 @@ void Sender::encode_request(Request& request, Connection& connection, int16_t ve
       request.topic_starts.push_back(i);
       topic_data_.push_back({.name = partition.topic.name, .topic_id = attempts[i].topic_id});
     }
-    partition_data_[i] = {partition.index, proto::Records::of(attempts[i].bytes)};
+    partition_data_[i] = {partition.index, seal(attempts[i])};
     size_t start = request.topic_starts.back();
     topic_data_.back().partition_data = std::span(partition_data_).subspan(start, i + 1 - start);
   }
@@ -146,7 +156,8 @@ void Sender::encode_request(Request& request, Connection& connection, int16_t ve
                                 .topic_data = topic_data_};
   if (transactions_ != nullptr) message.transactional_id = config_.transactional_id;
   connection.send(message, version, [this, &request](Response& response) { on_response(request, response); },
-                  {.expects_response = config_.acks != 0});
+                  {.expects_response = config_.acks != 0, .external = external_});
+  external_.clear();
 }
 
 void Sender::on_response(Request& request, Response& response) {

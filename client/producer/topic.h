@@ -139,11 +139,23 @@ inline size_t hash_name(std::string_view name) {
   return static_cast<size_t>((hash * kMultiplier) >> 32);
 }
 
+// For names of the usual lengths, a call of memcmp() costs more than the comparison.
+inline bool same_name(std::string_view a, std::string_view b) {
+  constexpr size_t kWord = sizeof(uint64_t);
+  if (a.size() != b.size()) return false;
+  if (a.size() < kWord) return a == b;
+  auto same_word = [&](size_t at) { return std::memcmp(a.data() + at, b.data() + at, kWord) == 0; };
+  for (size_t at = 0; at < a.size() - kWord; at += kWord) {
+    if (!same_word(at)) return false;
+  }
+  return same_word(a.size() - kWord);
+}
+
 inline Topic* TopicTable::find(std::string_view name) const {
   const Slots& slots = *slots_.load(std::memory_order_acquire);
   for (size_t at = hash_name(name);; ++at) {
     Topic* topic = slots[at & (slots.size() - 1)].load(std::memory_order_acquire);
-    if (topic == nullptr || topic->name == name) return topic;
+    if (topic == nullptr || same_name(topic->name, name)) return topic;
   }
 }
 

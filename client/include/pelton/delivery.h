@@ -25,6 +25,10 @@ struct RecordMetadata {
   std::shared_ptr<const void> topic_owner{};  // In a future's result, it owns the bytes of `topic`.
 };
 
+namespace detail::produce {
+class Receipts;
+}
+
 // Holds any callable that takes (const RecordMetadata&, const Error&). It can be moved but not copied. A callable of up
 // to kInlineBytes is stored without an allocation. A null pointer or an empty std::function gives an empty callback.
 class DeliveryCallback {
@@ -62,6 +66,8 @@ class DeliveryCallback {
   void operator()(const RecordMetadata& metadata, const Error& error) { call_(&storage_, metadata, error); }
 
  private:
+  friend class detail::produce::Receipts;
+
   struct Storage {
     alignas(void*) unsigned char bytes[kInlineBytes];
   };

@@ -86,6 +86,14 @@ TEST(TopicTable, KeepsTopicsAndPartitionsInPlaceWhileItGrows) {
   EXPECT_EQ(table.find("absent"), nullptr);
 }
 
+TEST(TopicTable, ComparesEveryByteOfAName) {
+  for (std::string name = "n"; name.size() < 40; name += 'n') {
+    EXPECT_TRUE(same_name(name, std::string(name)));
+    EXPECT_FALSE(same_name(name, name + 'n'));
+    for (size_t at = 0; at < name.size(); ++at) EXPECT_FALSE(same_name(name, std::string(name).replace(at, 1, "x")));
+  }
+}
+
 struct Fixture {
   explicit Fixture(size_t batch_bytes, int32_t partitions = 1)
       : config{.batch_bytes = batch_bytes}, accumulator(config, runtime->loop().io(), [this] { ++wakes; }) {
@@ -206,6 +214,17 @@ TEST(BatchPool, RefusesAfterTheBudgetAndAllowsOneOverdraft) {
   pool.release(overdrawn);
   pool.release(batch);
   EXPECT_EQ(*pool.acquire(100, none), batch);
+  pool.release(batch);
+}
+
+TEST(BatchPool, DoesNotReuseBytesThatAreStillBeingWritten) {
+  BatchPool pool(100, 100, [] {});
+  WaitBudget none;
+  Batch* batch = *pool.acquire(100, none);
+  const std::shared_ptr<const void> in_write = batch->share_bytes();
+  pool.release(batch);
+  batch = *pool.acquire(100, none);
+  EXPECT_NE(batch->share_bytes(), in_write);
   pool.release(batch);
 }
 

@@ -1,7 +1,15 @@
 unit_programs += {
   'name' : 'producer',
   'folder' : 'client/producer',
-  'files' : ['accumulator_test.cc', 'config_test.cc', 'lifecycle_test.cc', 'retry_test.cc', 'transaction_test.cc'],
+  'files' : [
+    'accumulator_test.cc',
+    'batch_test.cc',
+    'config_test.cc',
+    'lifecycle_test.cc',
+    'record_clock_test.cc',
+    'retry_test.cc',
+    'transaction_test.cc',
+  ],
   'uses' : producer_dep,
 }
 

@@ -46,6 +46,25 @@ struct Pipeline {
   Producer producer;
 };
 
+TEST(Retry, BatchesThatAreSentWithoutACopyCanBeSentAgain) {
+  Pipeline p;
+  p.broker.inject({{}, {Fault::kStoreAndDisconnect}, {}, {Fault::kReject, Code::kNotEnoughReplicas}});
+  p.deliver(numbered(12, 900'000));
+  p.expect_exactly_once(numbered(12, 900'000));
+}
+
+TEST(Retry, ARequestMixesCopiedAndSharedBatches) {
+  constexpr int32_t kPartitions = 40;
+  LogBroker broker(kPartitions);
+  Producer producer = broker.producer({{"linger.ms", "60000"}}, {.sender_thread = false});
+  broker.inject({{Fault::kStoreAndDisconnect}});
+  auto values = [](int32_t partition) { return numbered(1, partition % 3 == 1 ? 10 : 15'000, partition); };
+  for (int32_t i = 0; i < kPartitions; ++i) producer.send({.topic = "t", .value = values(i)[0], .partition = i}, {});
+  poll_until_flushed(producer);
+  EXPECT_EQ(std::ssize(broker.requests().front()), kPartitions);
+  for (int32_t i = 0; i < kPartitions; ++i) EXPECT_EQ(broker.log(i).values, values(i));
+}
+
 TEST(Retry, RetriableFaultsCauseNoLossDuplicateOrReordering) {
   for (Fault fault :
        {Fault{Fault::kReject, Code::kNotEnoughReplicas}, Fault{Fault::kReject, Code::kNotLeaderOrFollower},
