@@ -3,16 +3,22 @@
 //
 // usage: reply_cost --way plain|kernel|mapped|read --reply bytes ...
 //        reply_cost --port n --pid n --request hex ...
+//        reply_cost --port n --pid n --produce file ...
+//        reply_cost --decryption none|openssl|kernel|kernel-no-pad --produce file ...
 //        ... [--count n] [--protocol 1.2|1.3] [--cipher name] [--certificate pem]
-// `request` is a whole frame, sent again and again; --protocol makes it TLS.
+// `request` is a whole frame, sent again and again; --protocol makes it TLS. --produce names a file with the frame.
 #include <fmt/core.h>
+#include <sched.h>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <fstream>
+#include <iterator>
 #include <string>
 #include <vector>
 
+#include "bench/guest/produce_server.h"
 #include "bench/guest/raw_server.h"
 #include "bench/load/client/options.h"
 #include "reactor/base/bytes.h"
@@ -31,6 +37,18 @@ std::vector<uint8_t> from_hex(const std::string& text) {
     if (std::from_chars(digits, digits + 2, bytes[i], 16).ptr != digits + 2) fail("--request is no hex");
   }
   return bytes;
+}
+
+std::vector<uint8_t> read_frame(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) fail(path);
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+// The guest has one core, so every server then finds a whole request in its socket, and counts are repeatable.
+void run_before_the_server() {
+  sched_param priority{.sched_priority = 1};
+  if (::sched_setscheduler(0, SCHED_FIFO, &priority) != 0) fail("sched_setscheduler");
 }
 
 // The size of each reply.
@@ -62,6 +80,8 @@ int main(int argc, char** argv) {
   auto port = static_cast<uint16_t>(options.number("--port", 0));
   int64_t pid = options.number("--pid", 0);
   std::vector<uint8_t> request = from_hex(options.text("--request", ""));
+  std::string produce = options.text("--produce", "");
+  std::string decryption = options.text("--decryption", "");
   int64_t count = options.number("--count", 100);
   TlsChoice choice;
   choice.protocol = options.text("--protocol", "");
@@ -75,9 +95,19 @@ int main(int argc, char** argv) {
     pid = server.pid;
     request.resize(kRawRequest);
   }
+  if (!decryption.empty()) {
+    RawServer server = start_produce_server(decryption_named(decryption), choice.certificate, produce + ".log");
+    port = server.port;
+    pid = server.pid;
+  }
+  if (!produce.empty()) {
+    request = read_frame(produce);
+    run_before_the_server();
+  }
   TlsEnd end = TlsEnd::connect(connect_loopback(port), choice);
   exchange(end, request, kWarmReplies);
   int64_t before = process_cpu_ns(pid);
   uint32_t size = exchange(end, request, count);
+  if (!produce.empty()) size = static_cast<uint32_t>(request.size());
   fmt::print("{{\"cpu_ns\": {}, \"bytes\": {}}}\n", process_cpu_ns(pid) - before, int64_t{size} * count);
 }
