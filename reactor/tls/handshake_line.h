@@ -1,7 +1,7 @@
-// HandshakeLine: the steps of one shard's TLS handshakes take turns. A step is 0.1 to 0.3 ms of computing, so a crowd
-// of new clients gets a bounded share of each turn, after everything else that the turn does. A step that signs with a
-// slow key (RSA: a millisecond) is for the helper threads, which have a few of each shard's at a time. What they do not
-// take is computed here, and so is one of each turn while many wait: helpers are few, whatever the number of cores.
+// HandshakeLine: schedules the steps of one shard's TLS handshakes. A slow step is one that may use public-key
+// cryptography. It runs on the worker pool, which takes two steps per shard at a time. The pool is small, so the shard
+// computes one slow step per event loop iteration while many wait. Other steps, and those that the pool refuses, run on
+// the shard at the end of an iteration, within a budget.
 //
 // Owner shard: one line for each shard. Lifetime: outlives its steps; use_helpers() before the loop runs.
 #pragma once

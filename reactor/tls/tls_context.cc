@@ -64,15 +64,10 @@ Result<void, std::string> add_identity(SSL_CTX* context, X509* certificate, EVP_
 }
 
 Result<void, std::string> set_identity(SSL_CTX* context, const TlsSettings& settings) {
-  X509* slowest = settings.certificate.get();
-  if (auto done = add_identity(context, slowest, settings.key.get(), settings.chain); !done) return done;
-  for (const TlsIdentity& each : settings.alternatives) {
+  if (auto done = add_identity(context, settings.certificate.get(), settings.key.get(), settings.chain); !done)
+    return done;
+  for (const TlsIdentity& each : settings.alternatives)
     if (auto done = add_identity(context, each.certificate.get(), each.key.get(), each.chain); !done) return done;
-    if (EVP_PKEY_get_size(each.key.get()) > EVP_PKEY_get_size(X509_get0_pubkey(slowest)))
-      slowest = each.certificate.get();
-  }
-  // Until the ClientHello selects a key, TlsSession::signs_slowly() sees the current one and must assume the worst.
-  SSL_CTX_select_current_cert(context, slowest);
   return {};
 }
 

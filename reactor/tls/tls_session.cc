@@ -104,6 +104,21 @@ void TlsSession::finish_handshake() {
   // From now on nothing but output() goes to the socket.
   if (!offloaded_ && BIO_method_type(SSL_get_wbio(ssl_.get())) == BIO_TYPE_SOCKET)
     SSL_set0_wbio(ssl_.get(), make_memory_bio());
+  erase_key_shares();
+}
+
+// OpenSSL keeps both keys of the key exchange until SSL_free(), although only a renegotiation, which is disabled, would
+// exchange keys again. Setting the type of a key frees its contents.
+void TlsSession::erase_key_shares() {
+  EVP_PKEY* own = nullptr;
+  EVP_PKEY* peer = nullptr;
+  SSL_get_tmp_key(ssl_.get(), &own);
+  SSL_get_peer_tmp_key(ssl_.get(), &peer);
+  for (EVP_PKEY* key : {own, peer}) {
+    if (key != nullptr) EVP_PKEY_set_type(key, EVP_PKEY_EC);
+    EVP_PKEY_free(key);
+  }
+  ERR_clear_error();
 }
 
 TlsSession::Step TlsSession::check_revocation() {
@@ -123,15 +138,6 @@ void TlsSession::note_revocation() {
   long result = SSL_get_verify_result(ssl_.get());
   if (result == X509_V_ERR_CERT_REVOKED) failure_ = "the certificate is revoked";
   if (result == X509_V_ERR_UNABLE_TO_GET_CRL) failure_ = "the revocation status of the certificate is unknown";
-}
-
-bool TlsSession::signs_slowly() const {
-  // In TLS 1.3 nothing is left to sign when the client's part is waited for, which is this state's name in OpenSSL.
-  if (SSL_version(ssl_.get()) == TLS1_3_VERSION && SSL_get_state(ssl_.get()) == TLS_ST_EARLY_DATA) return false;
-  const EVP_PKEY* key = SSL_get_privatekey(ssl_.get());
-  constexpr int kP256Bits = 256;
-  int kind = EVP_PKEY_get_base_id(key);
-  return kind != EVP_PKEY_ED25519 && (kind != EVP_PKEY_EC || EVP_PKEY_get_bits(key) != kP256Bits);
 }
 
 void TlsSession::note_failure() {
@@ -259,7 +265,7 @@ void TlsSession::count_records(size_t plain_bytes) {
 void TlsSession::output_sent(size_t bytes) {
   output_sent_ += bytes;
   if (has_output()) return;
-  output_ = {};  // an idle connection keeps no memory
+  output_ = std::vector<uint8_t>();  // Assigning {} would keep the capacity for the life of the connection.
   output_sent_ = 0;
 }
 

@@ -66,8 +66,6 @@ class TlsSession {
 
   // A step of it; any thread may compute it while nobody else uses the session.
   Step handshake();
-  // The next step may hold a shard up: it signs, with a key that is neither P-256 nor Ed25519.
-  bool signs_slowly() const;
   // Why it failed, in OpenSSL's words; empty when the peer just went away.
   std::string_view failure() const { return failure_; }
   int failure_reason() const { return failure_reason_; }  // as ERR_GET_REASON gives it; 0: none
@@ -128,6 +126,7 @@ class TlsSession {
   void look_at_hello(Bytes received);
   void count_records(size_t plain_bytes);
   void finish_handshake();
+  void erase_key_shares();
   Step check_revocation();
   void note_revocation();
   void note_end(int error);

@@ -82,7 +82,7 @@ void TlsStream::client_handshake(Completion& done) {
 }
 
 void TlsStream::wait_for_step() {
-  if (line_ != nullptr) return line_->wait(*this, session_->signs_slowly());
+  if (line_ != nullptr) return line_->wait(*this, /*slow=*/true);
   compute();
   then();
 }
@@ -112,7 +112,7 @@ void TlsStream::on_writable(int32_t result) {
   wait_for_step();
 }
 
-// Nothing is left to sign, so the step does not need a worker thread.
+// Nothing is left to compute, so the step does not need a worker thread.
 void TlsStream::repeat_step() {
   if (line_ != nullptr) return line_->wait(*this, /*slow=*/false);
   wait_for_step();

@@ -10,7 +10,6 @@
 
 #include "broker/core/config/config_layers.h"
 #include "broker/security/tls/listener_tls.h"
-#include "reactor/tls/tls_session.h"
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"
 
@@ -198,7 +197,6 @@ TEST_F(StoreEntries, EachClientGetsAKeyTypeThatItSupports) {
       EXPECT_EQ(presented(tls, "ed25519", version), pem_of(ed.certificate));
       EXPECT_EQ(presented(tls, "rsa_pss_pss_sha256", version), pem_of(pss.certificate));
     }
-    EXPECT_TRUE(TlsSession(tls.context, -1, false).signs_slowly());
   }
 }
 

@@ -1,8 +1,6 @@
 #include "reactor/tls/tls_session.h"
 
-#include <algorithm>
 #include <memory>
-#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -12,46 +10,50 @@
 namespace pelton::tls_session_test {
 namespace {
 
-
-
-struct SlowKeyTest : testing::Test {
-  // The client's first message.
-  std::vector<uint8_t> hello(int version) {
-    context.reset(SSL_CTX_new(TLS_client_method()));
-    SSL_CTX_set_max_proto_version(context.get(), version);
-    client.reset(SSL_new(context.get()));
-    SSL_set_bio(client.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
-    SSL_set_connect_state(client.get());
-    SSL_do_handshake(client.get());
-    std::vector<uint8_t> bytes(4096);
-    int size = BIO_read(SSL_get_wbio(client.get()), bytes.data(), static_cast<int>(bytes.size()));
-    bytes.resize(static_cast<size_t>(std::max(size, 0)));
-    return bytes;
+struct SessionPair {
+  explicit SessionPair(int version) {
+    test::Identity broker = test::make_identity("broker");
+    TlsSettings settings;
+    settings.max_version = version;
+    settings.trusted.push_back(test::copy(broker.certificate));
+    client = std::make_unique<TlsSession>(*TlsContext::make_client(settings), -1, false);
+    server = std::make_unique<TlsSession>(*TlsContext::make(test::settings_of(broker)), -1, false);
+    client->handshake();
+    EXPECT_EQ(step(*client, *server), TlsSession::Step::kReceive);
+    step(*server, *client);
+    EXPECT_EQ(step(*client, *server), TlsSession::Step::kDone);
+    EXPECT_EQ(step(*server, *client), TlsSession::Step::kDone);
+  }
+  static TlsSession::Step step(TlsSession& from, TlsSession& to) {
+    to.feed(from.output().bytes());
+    TlsSession::Step result = to.handshake();
+    to.feed({});
+    from.output_sent(from.output().bytes().size());
+    return result;
   }
 
-  // Whether a step may be slow: the first, and the one after it.
-  std::pair<bool, bool> slow_steps(EvpKey key, int version) {
-    test::Identity broker = test::make_identity("broker", std::move(key));
-    TlsSession session(*TlsContext::make(test::settings_of(broker)), -1, false);
-    std::vector<uint8_t> first = hello(version);
-    session.feed(first);
-    bool slow = session.signs_slowly();
-    EXPECT_EQ(session.handshake(), TlsSession::Step::kReceive);
-    return {slow, session.signs_slowly()};
-  }
-
-  std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> context;
-  std::unique_ptr<SSL, FreeWith<SSL_free>> client;
+  std::unique_ptr<TlsSession> client;
+  std::unique_ptr<TlsSession> server;
 };
 
-TEST_F(SlowKeyTest, OnlyTheStepThatSignsIsSlow) {
-  EXPECT_EQ(slow_steps(test::make_rsa_key(), TLS1_3_VERSION), std::pair(true, false));
-  EXPECT_EQ(slow_steps(test::make_ec_key(), TLS1_3_VERSION), std::pair(false, false));
+TEST(TlsSession, KeepsNoBufferOnceItsOutputHasBeenSent) {
+  for (int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
+    SessionPair pair(version);
+    EXPECT_EQ(pair.server->output().bytes().data(), nullptr);
+    pair.server->keep(std::vector<uint8_t>(80'000));
+    pair.server->output_sent(80'000);
+    EXPECT_EQ(pair.server->output().bytes().data(), nullptr);
+  }
 }
 
-// With TLS 1.2 the key may be needed again, to decrypt what the client sends.
-TEST_F(SlowKeyTest, BothAreWithTls12) {
-  EXPECT_EQ(slow_steps(test::make_rsa_key(), TLS1_2_VERSION), std::pair(true, true));
+TEST(TlsSession, ErasesTheKeySharesAfterTheHandshake) {
+  SessionPair pair(TLS1_3_VERSION);
+  for (int command : {SSL_CTRL_GET_TMP_KEY, SSL_CTRL_GET_PEER_TMP_KEY}) {
+    EVP_PKEY* found = nullptr;
+    ASSERT_EQ(SSL_ctrl(pair.server->ssl(), command, 0, &found), 1);
+    EvpKey key(found);
+    EXPECT_EQ(EVP_PKEY_get0_provider(key.get()), nullptr);
+  }
 }
 
 }  // namespace
