@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -52,6 +53,23 @@ struct FileSystemSpace {
   bool write_through = false;  // Even a buffered write may wait for a server, as it does on FUSE.
 };
 
+// Syncs a whole file system at once (docs/design/storage.md#shared-syncs). Any thread may call it, but only one at a
+// time may be in run(). All methods except min_paths() block.
+class FileSystemSync {
+ public:
+  virtual ~FileSystemSync() = default;
+
+  // Fewer paths than this are synced faster one by one.
+  virtual size_t min_paths() const = 0;
+  // Returns whether run() should replace that many syncs now. It also waits for all unrelated dirty data.
+  virtual bool worthwhile(size_t paths) = 0;
+  // Returns whether the path exists on this file system.
+  virtual bool covers(const SyncPath& path) = 0;
+  // Makes the covered paths and their names durable. It fails if the writeback of any file has failed since the last
+  // call or the object's creation, and leaves that error in place for the file's own sync.
+  virtual Status run() = 0;
+};
+
 class FileSystem {
  public:
   virtual ~FileSystem() = default;
@@ -80,6 +98,8 @@ class FileSystem {
   // Calls sync_path for each path, in any order and possibly in parallel, and fails if any call fails. It blocks, so it
   // is meant for startup and shutdown.
   virtual Status sync_paths(std::span<const SyncPath> paths);
+  // Returns the sync of the file system that holds this regular file, or null if its success would prove nothing.
+  virtual std::unique_ptr<FileSystemSync> open_file_system_sync(const std::string& /*file*/) { return nullptr; }
   virtual bool exists(const std::string& path) = 0;
   virtual Result<std::vector<DirectoryEntry>> list(const std::string& path) = 0;
   // Modification time in ms since the epoch.

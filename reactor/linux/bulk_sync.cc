@@ -1,10 +1,16 @@
 #include "reactor/linux/bulk_sync.h"
 
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <cstring>
+#include <fstream>
 #include <set>
 #include <system_error>
 #include <thread>
@@ -34,7 +40,84 @@ void write_back_file_systems(FileSystem& files, std::span<const SyncPath> paths)
   }
 }
 
+// Returns the bytes of the whole machine that are dirty or under writeback.
+uint64_t unwritten_bytes() {
+  std::ifstream counters("/proc/vmstat");
+  std::string name;
+  uint64_t pages = 0;
+  int found = 0;
+  for (uint64_t value = 0; counters >> name >> value;) {
+    if (name != "nr_dirty" && name != "nr_writeback") continue;
+    pages += value;
+    if (++found == 2) return pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  }
+  // ProcSubset=pid hides the counters. With this guess, only about 2,000 paths or more share a sync.
+  return uint64_t{256} << 20;
+}
+
+// syncfs reports writeback errors since Linux 5.8, and those of the journal commit since 5.17.
+bool syncfs_reports_errors() {
+  utsname kernel{};
+  return ::uname(&kernel) == 0 && ::strverscmp(kernel.release, "5.17") >= 0;
+}
+
+// The descriptor stays open, because syncfs reports to each descriptor the errors since it was opened.
+class Syncfs final : public FileSystemSync {
+ public:
+  Syncfs(FileFd file, dev_t device) : file_(file), device_(device) {}
+  ~Syncfs() override { ::close(file_); }
+  Syncfs(const Syncfs&) = delete;
+  Syncfs& operator=(const Syncfs&) = delete;
+
+  size_t min_paths() const override { return kMinPaths; }
+
+  bool worthwhile(size_t paths) override {
+    const uint64_t limit = kDirtyBytes + (paths * kDirtyBytesPerPath);
+    if (unwritten_bytes() > limit) return false;
+    // Only a file's own sync reports that its writeback has found no free block.
+    struct statvfs info{};
+    return ::fstatvfs(file_, &info) == 0 && info.f_bavail * info.f_frsize >= kMinFreeBytes;
+  }
+
+  bool covers(const SyncPath& path) override {
+    struct stat info{};
+    return ::stat(path.path.c_str(), &info) == 0 && info.st_dev == device_;
+  }
+
+  Status run() override {
+    if (::syncfs(file_) != 0) return last_sys_error();
+    // ext4 without a journal writes its last metadata after its cache flush, so it needs another flush.
+    if (::syncfs(file_) != 0) return last_sys_error();
+    // This flushes the cache if XFS had nothing to commit. Unlike syncfs, it always fails after a forced shutdown.
+    if (::fdatasync(file_) != 0) return last_sys_error();
+    // syncfs does nothing on a file system that an error has made read-only.
+    struct statvfs info{};
+    if (::fstatvfs(file_, &info) != 0) return last_sys_error();
+    return (info.f_flag & ST_RDONLY) == 0 ? Status() : sys_error(EROFS);
+  }
+
+ private:
+  static constexpr size_t kMinPaths = 32;
+  static constexpr uint64_t kDirtyBytes = uint64_t{16} << 20;
+  // A disk writes roughly this much in the time that one more sync would take.
+  static constexpr uint64_t kDirtyBytesPerPath = uint64_t{128} << 10;
+  static constexpr uint64_t kMinFreeBytes = uint64_t{64} << 20;
+
+  FileFd file_;
+  dev_t device_;
+};
+
 }  // namespace
+
+std::unique_ptr<FileSystemSync> open_syncfs(FileSystem& files, const std::string& file) {
+  struct statfs kind{};
+  if (!syncfs_reports_errors() || ::statfs(file.c_str(), &kind) != 0) return nullptr;
+  if (kind.f_type != EXT4_SUPER_MAGIC && kind.f_type != XFS_SUPER_MAGIC) return nullptr;
+  struct stat info{};
+  if (::stat(file.c_str(), &info) != 0) return nullptr;
+  const Result<FileFd> opened = files.open(file, OpenMode::kRead);
+  return opened ? std::make_unique<Syncfs>(*opened, info.st_dev) : nullptr;
+}
 
 Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {
   if (paths.size() >= kMinPathsForSyncfs) write_back_file_systems(files, paths);

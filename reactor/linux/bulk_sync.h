@@ -1,18 +1,19 @@
-// Syncs a long list of files and directories at startup or shutdown.
-//
-// Only the fdatasync or fsync of each path counts. syncfs proves nothing about one file: it does not reach a FUSE
-// server, it hides writeback errors on overlayfs, and Linux 6.1 returns 0 from it on a file system that has been shut
-// down. It is called first for a long list only because it writes everything in one journal commit, which leaves
-// little work for the calls that follow.
+// The two ways to sync a long list of files and directories (docs/design/storage.md#shared-syncs).
 #pragma once
 
+#include <memory>
 #include <span>
+#include <string>
 
 #include "reactor/core/file_system.h"
 
 namespace pelton::posix {
 
-// Implements FileSystem::sync_paths. Several threads use `files` at once.
+// Implements FileSystem::sync_paths. Several threads use `files` at once. Only the fdatasync or fsync of each path
+// counts. For a long list, a syncfs first writes everything in one journal commit, and its result is ignored.
 Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths);
+
+// Implements FileSystem::open_file_system_sync for ext4 and XFS.
+std::unique_ptr<FileSystemSync> open_syncfs(FileSystem& files, const std::string& file);
 
 }  // namespace pelton::posix

@@ -190,6 +190,10 @@ Status PosixFiles::sync_directory(const std::string& path) {
 
 Status PosixFiles::sync_paths(std::span<const SyncPath> paths) { return posix::sync_in_parallel(*this, paths); }
 
+std::unique_ptr<FileSystemSync> PosixFiles::open_file_system_sync(const std::string& file) {
+  return posix::open_syncfs(*this, file);
+}
+
 bool PosixFiles::exists(const std::string& path) {
   struct stat info;
   return ::stat(path.c_str(), &info) == 0;

@@ -28,6 +28,7 @@ class PosixFiles final : public FileSystem {
   Status remove_directory(const std::string& path) override;
   Status sync_directory(const std::string& path) override;
   Status sync_paths(std::span<const SyncPath> paths) override;
+  std::unique_ptr<FileSystemSync> open_file_system_sync(const std::string& file) override;
   bool exists(const std::string& path) override;
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override;
   Result<int64_t> modified_ms(const std::string& path) override;

@@ -77,6 +77,8 @@ Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOp
   if (auto opened = state->open(); !opened) {
     return std::unexpected(LogDirFault{std::move(opened.error()), /*of_disk=*/!state->refused});
   }
+  state->shared_sync = std::make_shared<SharedSync>(state->options.path,
+                                                    io.files().open_file_system_sync(state->path(kMetaPropertiesFile)));
   return std::unique_ptr<LogDir>(new LogDir(std::move(state)));
 }
 
@@ -103,7 +105,7 @@ void LogDir::sync_later(std::vector<SyncPath> paths) {
 std::vector<SyncPath> LogDir::checkpoint_paths() const { return checkpoint_paths_in(path()); }
 
 // Syncs the pending paths, the checkpoints, the durable marks and the log directory itself.
-Status LogDir::sync_pending() {
+Status LogDir::sync_pending(bool shared) {
   Result<std::vector<DirectoryEntry>> entries = state_->files.list(path());
   if (!entries) return std::unexpected(entries.error());
   sync_later(checkpoint_paths());
@@ -113,6 +115,7 @@ Status LogDir::sync_pending() {
   for (const DirectoryEntry& entry : *entries) {
     if (!entry.is_directory && entry.name.starts_with(kDurableMarks)) paths.push_back({state_->path(entry.name)});
   }
+  if (shared) state_->shared_sync->sync({&paths, 1});
   return state_->files.sync_paths(paths);
 }
 
@@ -333,7 +336,8 @@ Status LogDir::settle() {
     std::scoped_lock guard(state_->starts_file_mutex, state_->checkpoints_mutex);
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }
-  Status synced = sync_pending();
+  // Only a file's own sync is sure to report a writeback error from before this process started.
+  Status synced = sync_pending(/*shared=*/false);
   if (!synced) state_->note_failed_sync();
   return synced;
 }
@@ -472,7 +476,7 @@ Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {
     if (Status saved = state_->save_log_starts(); !saved) return saved;
   }
   // The marker vouches for the indexes, snapshots and checkpoints of all partitions.
-  if (Status synced = sync_pending(); !synced) return synced;
+  if (Status synced = sync_pending(/*shared=*/true); !synced) return synced;
   // Apache Kafka ignores the list in the marker, and would open an unrecovered log without checking it.
   const char* name = state_->recovery_unfinished ? kLastCleanShutdown : kCleanShutdownMarker;
   return write_file_atomically(state_->files, state_->path(name), text);

@@ -106,7 +106,8 @@ class LogDir final : public LogHome {
   void note_steady_syncs(uint64_t now_ns) override;
   bool has_steady_syncs(uint64_t now_ns) const override;
   LogDir& log_dir() override { return *this; }
-  Status lower_checkpoints(const std::string& name, const CheckpointLimits& limits) override;
+  void lower_checkpoints(const std::string& name, const CheckpointLimits& limits) override;
+  Status sync_checkpoints() override;
   // Partition directories found (not -delete, -stray, -future).
   const std::vector<FoundPartition>& partitions() const;
   // Paths of the -delete directories found, for LogDeletion::delete_leftovers(); once.
@@ -193,7 +194,7 @@ class LogDir final : public LogHome {
   friend class LogRemoval;
   struct State;
   explicit LogDir(std::unique_ptr<State> state);
-  Status sync_pending();
+  Status sync_pending(bool shared);
 
   std::unique_ptr<State> state_;
   std::mutex pending_mutex_;  // Shards load and close their logs at the same time.

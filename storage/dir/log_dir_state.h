@@ -81,6 +81,7 @@ struct LogDir::State {
   FileSystem& files;
   LogDirOptions options;
   MetaProperties properties;
+  std::shared_ptr<SharedSync> shared_sync;
   FileFd lock = -1;
   FileFd directory_lock = -1;
   std::vector<std::string> extended;  // directories in which open() made one

@@ -66,13 +66,11 @@ DurableMarks::SlotWrite DurableMarks::slot_write(Slot slot) const {
   return {path_, slot * kSlotBytes, {at, at + kSlotBytes}};
 }
 
-// A failed sync is reported as EIO, so that no caller takes it for a shortage and repeats it.
 Status DurableMarks::SlotWrite::perform(FileSystem& files) const {
   const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kReadWrite);
   if (!file) return file.error().code == ENOENT ? Status() : std::unexpected(file.error());
   const iovec piece{const_cast<uint8_t*>(bytes.data()), bytes.size()};
-  if (const Status wrote = files.pwritev(file->fd(), &piece, 1, position); !wrote) return wrote;
-  return files.sync(file->fd()) ? Status() : sys_error(EIO);
+  return files.pwritev(file->fd(), &piece, 1, position);
 }
 
 void DurableMarks::note_changed(uint32_t block) {

@@ -40,7 +40,7 @@ class DurableMarks {
  public:
   using Slot = uint32_t;
 
-  // Writes and syncs one slot on a worker thread, for a mark that has to be durably lowered. The slot must keep its
+  // Writes one slot on a worker thread, for a mark that has to be lowered and then synced. The slot must keep its
   // value meanwhile, and a background write that began before set() must have ended.
   struct SlotWrite {
     Status perform(FileSystem& files) const;
@@ -73,6 +73,7 @@ class DurableMarks {
   bool writing() const { return io_ != nullptr; }
   // Counts the background writes that have begun.
   uint64_t background_writes() const { return background_writes_; }
+  const std::string& path() const { return path_; }
   SlotWrite slot_write(Slot slot) const;
 
   static Result<std::vector<DurableMark>> read(FileSystem& files, const std::string& path);

@@ -64,6 +64,7 @@ class AppendQueue {
   AppendWorkers& workers() { return workers_; }
   // Returns whether a log has pending state, which it keeps until its jobs have ended and it has been notified.
   bool has_jobs() const { return pending_logs_ > 0 || workers_.busy(); }
+  size_t pending_logs() const { return pending_logs_; }
 
  private:
   void write_all();

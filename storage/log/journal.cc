@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/log/log_parts.h"
+#include "storage/log/sync_batch.h"
 
 namespace pelton::storage {
 namespace {
@@ -222,7 +223,9 @@ void Journal::begin_checkpoint() {
   for (Member& member : members_) {
     const Start newer = std::exchange(member.after_cut, {});
     if (member.before_cut.offset < 0) member.before_cut = newer;
-    if (member.log != nullptr) member.cut_offset = member.log->journal.staged.offset;
+    if (member.log == nullptr) continue;
+    member.cut_offset = member.log->journal.staged.offset;
+    directory_.batch->offer(*member.log);
   }
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();

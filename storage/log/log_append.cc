@@ -276,6 +276,10 @@ Status Log::Parts::close() {
   // This comes first even for a failed log, because the caller releases the bytes of the batches next.
   const Status written = storage.appends->write(*this);
   storage.files->work().finish(*directory);
+  while (truncation && truncation->in_flight()) {
+    directory_sync->cuts->finish_round();
+    storage.files->work().finish(*directory);
+  }
   storage.appends->abandon(*this);
   // A truncation that waits between its steps leaves the files as a crash would.
   if (truncation && truncation->has_begun()) fail({ECANCELED});
@@ -299,7 +303,7 @@ Status Log::Parts::close() {
     if (Status finished = segment->finish(); !finished) return finished;
   }
   if (Status flushed = epochs.flush(files, *directory); !flushed) return flushed;
-  if (producers.needs_snapshot(next_offset)) {
+  if (producers.needs_snapshot(next_offset) && !producers.reuse_empty_snapshot(*this, next_offset)) {
     if (Status wrote = producers.write_snapshot(*this, next_offset); !wrote) return wrote;
   }
   home->sync_later(storage.syncs->take_unsynced_paths(*this));

@@ -1,7 +1,6 @@
 #include "storage/log/log_cut.h"
 
 #include <algorithm>
-#include <functional>
 #include <memory>
 #include <string_view>
 #include <tuple>
@@ -80,8 +79,6 @@ std::string LogCutter::path(int64_t base_offset, const char* suffix) const {
   return directory_ + "/" + segment_file_name(base_offset, suffix);
 }
 
-Status LogCutter::sync_directory() { return sync_once(files_, {.path = directory_, .is_directory = true}); }
-
 Status LogCutter::plan() {
   const CutWorkspace workspace(io_);
   const ShardStorage& scratch = workspace.storage;
@@ -116,64 +113,105 @@ Status LogCutter::plan() {
   return {};
 }
 
-Status LogCutter::cut(const std::optional<DurableMarks::SlotWrite>& mark) {
+Status LogCutter::begin(const std::optional<DurableMarks::SlotWrite>& mark) {
   // The directory is synced before the first segment changes, which makes the name of the kept file durable too.
   if (const KeepCut keep = std::exchange(keep_, KeepCut::kNothing); keep != KeepCut::kNothing) {
-    keep_truncated(files_, path(limits_.end_offset, kLogSuffix), removed_, keep == KeepCut::kCommitted, io_.wall_ms());
+    copy_ = keep_truncated(files_, path(limits_.end_offset, kLogSuffix), removed_, keep == KeepCut::kCommitted,
+                           io_.wall_ms());
+    if (!copy_.empty()) unsynced_.push_back({.path = copy_});
   }
-  Status done = mark ? mark->perform(files_) : Status();
-  if (done) done = home_.lower_checkpoints(directory_.substr(directory_.rfind('/') + 1), limits_);
-  if (done) done = remove_later_files();
-  if (done) done = shorten_last_segment();
-  if (done) done = start_new_segment();
-  return done ? rebuild() : done;
+  step_ = Step::kRemoveIndexes;
+  home_.lower_checkpoints(directory_.substr(directory_.rfind('/') + 1), limits_);
+  return mark ? mark->perform(files_) : Status();
 }
 
-// Indexes and snapshots go first, because a later segment of the same name would inherit them. The segments go from the
-// newest to the oldest, each with a sync, because a power loss could otherwise leave a hole.
-Status LogCutter::remove_later_files() {
+Status LogCutter::advance() {
+  Status outcome = sync_changes();
+  while (outcome && unsynced_.empty() && step_ != Step::kDone) outcome = take_step();
+  return outcome;
+}
+
+// The truncation goes ahead without the copy of its records.
+Status LogCutter::sync_changes() {
+  for (const SyncPath& each : unsynced_) {
+    const Status synced = sync_once(files_, each);
+    if (synced) continue;
+    if (each.path != copy_) return synced;
+    log_warn("Cannot keep the truncated records of {}: {}", directory_, to_string(synced.error()));
+    std::ignore = files_.unlink(copy_);
+  }
+  unsynced_.clear();
+  return {};
+}
+
+Status LogCutter::take_step() {
+  switch (step_) {
+    case Step::kRemoveIndexes:
+      step_ = Step::kCutSegments;
+      return remove_later_indexes();
+    case Step::kCutSegments:
+      if (!later_segments_.empty()) return remove_newest_segment();
+      step_ = Step::kWriteEpochs;
+      return shorten_last_segment();
+    case Step::kWriteEpochs:
+      step_ = Step::kRebuild;
+      return write_epochs();
+    case Step::kRebuild:
+      step_ = Step::kDone;
+      return rebuild();
+    case Step::kDone:
+      break;
+  }
+  return {};
+}
+
+// Indexes and snapshots go first, because a later segment of the same name would inherit them.
+Status LogCutter::remove_later_indexes() {
   const Result<std::vector<DirectoryEntry>> entries = files_.list(directory_);
   if (!entries) return std::unexpected(entries.error());
-  std::vector<int64_t> segments;
+  later_segments_.clear();
   for (const DirectoryEntry& entry : *entries) {
     const std::string_view name = entry.name;
     const size_t dot = std::min(name.find('.'), name.size());
     const std::optional<int64_t> offset = parse_number<int64_t>(name.substr(0, dot));
     if (!offset || name != segment_file_name(*offset, name.substr(dot))) continue;
     if (kept_end_ && *offset <= kept_end_->segment_base) continue;
-    if (name.substr(dot) == kLogSuffix) segments.push_back(*offset);
+    if (name.substr(dot) == kLogSuffix) later_segments_.push_back(*offset);
     if (!accompanies_segment(name.substr(dot))) continue;
     if (const Status removed = files_.unlink(directory_ + "/" + entry.name); !removed) return removed;
   }
-  std::ranges::sort(segments, std::greater());
-  Status done = sync_directory();
-  for (const int64_t base_offset : segments) {
-    if (done) done = files_.unlink(path(base_offset, kLogSuffix));
-    if (done) done = sync_directory();
-  }
-  return done;
+  std::ranges::sort(later_segments_);
+  unsynced_.push_back({.path = directory_, .is_directory = true});
+  return {};
+}
+
+// Each removal is synced before the next, because a power loss could otherwise leave a hole.
+Status LogCutter::remove_newest_segment() {
+  const std::string segment = path(later_segments_.back(), kLogSuffix);
+  later_segments_.pop_back();
+  unsynced_.push_back({.path = directory_, .is_directory = true});
+  return files_.unlink(segment);
 }
 
 Status LogCutter::shorten_last_segment() {
   if (!kept_end_) return {};
   const Result<OpenFile> file = OpenFile::open(files_, path(kept_end_->segment_base, kLogSuffix), OpenMode::kReadWrite);
   if (!file) return std::unexpected(file.error());
-  if (const Status shortened = files_.truncate(file->fd(), kept_end_->position); !shortened) return shortened;
-  return files_.sync(file->fd()) ? Status() : sys_error(EIO);
+  unsynced_.push_back({.path = path(kept_end_->segment_base, kLogSuffix)});
+  return files_.truncate(file->fd(), kept_end_->position);
 }
 
-Status LogCutter::start_new_segment() {
+Status LogCutter::write_epochs() {
   const std::string epochs = directory_ + "/" + kLeaderEpochCheckpoint;
-  Status done = replace_file_unsynced(files_, epochs, format_leader_epochs(epochs_.entries()));
   // Recovery drops epochs above the end of a log, but it would apply older ones to a log that restarts further on.
-  if (done && !kept_end_) done = sync_once(files_, {.path = epochs});
-  if (done && !kept_end_) done = sync_directory();
-  if (!done) return done;
-  const Result<OpenFile> file = OpenFile::open(files_, path(limits_.end_offset, kLogSuffix), OpenMode::kCreateNew);
-  return file ? Status() : std::unexpected(file.error());
+  if (!kept_end_) unsynced_ = {{.path = epochs}, {.path = directory_, .is_directory = true}};
+  return replace_file_unsynced(files_, epochs, format_leader_epochs(epochs_.entries()));
 }
 
 Status LogCutter::rebuild() {
+  if (const auto file = OpenFile::open(files_, path(limits_.end_offset, kLogSuffix), OpenMode::kCreateNew); !file) {
+    return std::unexpected(file.error());
+  }
   CutWorkspace workspace(io_);
   LoadObserver observer;
   const size_t slash = directory_.rfind('/');
@@ -189,12 +227,11 @@ Status LogCutter::rebuild() {
   }
   UnsyncedFiles& unsynced = workspace.storage.files->unsynced();
   unsynced.add({.path = log.path(kLeaderEpochCheckpoint)});
-  for (const SyncPath& each : unsynced.take(directory_)) {
-    if (const Status synced = sync_once(files_, each); !synced) return synced;
-  }
+  unsynced_ = unsynced.take(directory_);
   log.sync.note_all_synced(log.written_end);
   // The shard looks this position up next, and should find it in the page cache.
   std::ignore = LogReader(log).first_unstable(0);
+  result_ = LoadedLog();
   result_.take_from(log);
   return {};
 }

@@ -26,20 +26,29 @@ class LogCutter {
   // Finishes an interrupted merge and finds the last batch that stays. limits() is valid afterwards.
   Status plan();
   [[nodiscard]] const CheckpointLimits& limits() const { return limits_; }
-  // Lowers the durable mark and the checkpoints, cuts the files, rebuilds the state and syncs everything. Like plan(),
-  // it may be repeated after a transient error.
-  Status cut(const std::optional<DurableMarks::SlotWrite>& mark);
+  // Lowers the durable mark and the checkpoints, which the caller has to sync next. After a transient error of this
+  // call or of advance(), the cut starts here again.
+  Status begin(const std::optional<DurableMarks::SlotWrite>& mark);
+  // Syncs unsynced(), and then makes the next changes that have to be durable before any further one.
+  Status advance();
+  // The caller may remove the paths that it has made durable between two calls.
+  std::vector<SyncPath>& unsynced() { return unsynced_; }
+  [[nodiscard]] bool done() const { return step_ == Step::kDone && unsynced_.empty(); }
 
-  // These two are valid after cut().
+  // These two are valid when done() is true.
   LoadedLog& result() { return result_; }
   std::vector<std::string>& leftovers() { return leftovers_; }
 
  private:
+  enum class Step : uint8_t { kRemoveIndexes, kCutSegments, kWriteEpochs, kRebuild, kDone };
+
   [[nodiscard]] std::string path(int64_t base_offset, const char* suffix) const;
-  Status sync_directory();
-  Status remove_later_files();
+  Status sync_changes();
+  Status take_step();
+  Status remove_later_indexes();
+  Status remove_newest_segment();
   Status shorten_last_segment();
-  Status start_new_segment();
+  Status write_epochs();
   Status rebuild();
 
   Io& io_;
@@ -57,6 +66,10 @@ class LogCutter {
   std::optional<LogPosition> kept_end_;  // It is unset if no batch stays.
   std::vector<SegmentTail> removed_;
   CheckpointLimits limits_;
+  Step step_ = Step::kRemoveIndexes;
+  std::vector<int64_t> later_segments_;  // These base offsets ascend.
+  std::vector<SyncPath> unsynced_;
+  std::string copy_;  // This file keeps the truncated records.
   LoadedLog result_;
   std::vector<std::string> leftovers_;
 };

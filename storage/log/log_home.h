@@ -42,9 +42,11 @@ class LogHome {
   // Returns whether such a log was recorded within the last few seconds.
   virtual bool has_steady_syncs(uint64_t now_ns) const = 0;
 
-  // Durably lowers the checkpoint entries of the partition directory `name` before its log is truncated. The call
-  // blocks and runs on a worker thread. Only an error for which is_transient() holds may be followed by another call.
-  virtual Status lower_checkpoints(const std::string& name, const CheckpointLimits& limits) = 0;
+  // Lowers the checkpoint entries of the partition directory `name` in memory, before its log is truncated.
+  virtual void lower_checkpoints(const std::string& name, const CheckpointLimits& limits) = 0;
+  // Makes all lowered entries durable. The call blocks and runs on a worker thread. Only an error for which
+  // is_transient() holds may be followed by another call.
+  virtual Status sync_checkpoints() = 0;
   // Returns the directory as the layers above know it. A log only passes it on.
   virtual LogDir& log_dir() = 0;
 

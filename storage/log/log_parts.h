@@ -121,7 +121,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
 
   // For SyncQueue.
   DirectorySync* directory_sync = nullptr;
-  FileSync* file_sync = nullptr;  // in flight
+  SyncPlan* file_sync = nullptr;  // in flight
   std::optional<DurableMarks::Slot> mark;
   JournalState journal;
   Timer flush_timer;

@@ -57,6 +57,17 @@ Status ProducerLog::write_snapshot(const Log::Parts& log, int64_t offset) {
   return {};
 }
 
+bool ProducerLog::reuse_empty_snapshot(const Log::Parts& log, int64_t offset) {
+  const std::vector<int64_t> replaced = snapshots_replaced_by(log.segments, offset);
+  if (state_->size() > 0 || replaced.size() != 1) return false;
+  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_, log.config.replicated);
+  const std::string previous = log.path(segment_file_name(replaced.front(), kSnapshotSuffix));
+  if (read_file(log.files, previous, bytes.size()).value_or("") != as_text(bytes)) return false;
+  if (!log.files.rename(previous, log.path(segment_file_name(offset, kSnapshotSuffix)))) return false;
+  note_snapshot(offset, replaced);
+  return true;
+}
+
 std::vector<int64_t> ProducerLog::snapshots_replaced_by(const SegmentList& segments, int64_t offset) const {
   std::vector<int64_t> replaced;
   for (int64_t old : snapshots_) {

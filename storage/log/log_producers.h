@@ -28,6 +28,9 @@ class ProducerLog {
 
   const std::vector<int64_t>& snapshots() const { return snapshots_; }
   bool needs_snapshot(int64_t log_end) const { return last_snapshot_ != log_end && log_end > 0; }
+  // Renames the previous snapshot to `offset` if neither has a producer, and returns whether it did. That costs less
+  // than creating one file and deleting another.
+  bool reuse_empty_snapshot(const Log::Parts& log, int64_t offset);
   // A roll calls these two before and after its worker writes the snapshot.
   std::vector<int64_t> snapshots_replaced_by(const SegmentList& segments, int64_t offset) const;
   void note_snapshot(int64_t offset, const std::vector<int64_t>& replaced);

@@ -75,7 +75,8 @@ void LogTruncation::step() {
     if (marks.writing() && marks.background_writes() == stale_marks_write_) return poll_again();
     mark = marks.slot_write(*log_.mark);
   }
-  run([cutter = cutter_, mark](FileSystem&) { return cutter->cut(mark); });
+  claims_synced_ = false;
+  run([cutter = cutter_, mark](FileSystem&) { return cutter->begin(mark); });
 }
 
 // Starts whatever is missing until the log is completely synced and has no journal entry.
@@ -109,22 +110,50 @@ void LogTruncation::take_files() {
 
 void LogTruncation::run(DirectoryWork::Work work) {
   DirectoryWork& jobs = log_.storage.files->work();
-  jobs.run(*log_.directory, this, std::move(work), [this](Status outcome) { on_worked(outcome); });
+  DirectorySync& within = *log_.directory_sync;
+  if (!within.cuts) within.cuts = std::make_unique<CutBarrier>(log_.storage.loop, jobs, *log_.home, within);
+  within.cuts->expect(*this);
+  jobs.run(*log_.directory, this, std::move(work), [this, &barrier = *within.cuts](Status outcome) {
+    unlink();
+    on_worked(outcome);  // It may destroy this object.
+    barrier.start_if_complete();
+  });
   jobs.prioritize(*log_.directory);
 }
 
-void LogTruncation::on_worked(Status outcome) {
-  if (log_.state.failed()) return fail(log_.state.failure());
-  if (!outcome && !is_transient(outcome.error())) return fail(outcome.error());
-  if (!outcome) {
+// After an error, it fails the log or schedules another attempt.
+bool LogTruncation::may_continue(Status outcome) {
+  if (log_.state.failed()) {
+    fail(log_.state.failure());
+  } else if (outcome) {
+    return true;
+  } else if (is_transient(outcome.error())) {
     log_.suspend(outcome.error());
     log_.storage.loop.timers().start(timer_, log_.storage.loop.now_ns() + kTruncationRetryNs);
-  } else if (phase_ == Phase::kPlan) {
+  } else {
+    fail(outcome.error());
+  }
+  return false;
+}
+
+void LogTruncation::on_worked(Status outcome) {
+  if (!may_continue(outcome)) return;
+  if (phase_ == Phase::kPlan) {
     lower_claims();
     step();
-  } else {
+  } else if (cutter_->done()) {
     finish();
+  } else {
+    log_.directory_sync->cuts->wait(*this, std::exchange(cutter_->unsynced(), {}), !claims_synced_);
   }
+}
+
+// Even a finished cut takes another job, which spreads the calls of finish() over many event loop iterations.
+void LogTruncation::on_round_done(Status claims, std::vector<SyncPath> unsynced) {
+  cutter_->unsynced() = std::move(unsynced);
+  if (!may_continue(claims)) return;
+  claims_synced_ = true;
+  run([cutter = cutter_](FileSystem&) { return cutter->advance(); });
 }
 
 // Periodic checkpoints and the durable marks take their values from the log, so they cannot raise the claims again.

@@ -8,9 +8,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "reactor/core/timer_wheel.h"
 #include "storage/file/directory_work.h"
+#include "storage/log/cut_barrier.h"
 #include "storage/log/log.h"
 
 namespace pelton::storage {
@@ -23,15 +25,17 @@ struct CutRequest {
   KeepCut keep = KeepCut::kNothing;
 };
 
-class LogTruncation {
+class LogTruncation final : CutBarrier::Member {
  public:
   LogTruncation(Log::Parts& log, const CutRequest& request);
-  ~LogTruncation();
+  ~LogTruncation() override;
   LogTruncation(const LogTruncation&) = delete;
   LogTruncation& operator=(const LogTruncation&) = delete;
 
   // Returns whether the files may have changed.
   [[nodiscard]] bool has_begun() const { return phase_ != Phase::kDrain; }
+  // Returns whether it waits for a job or for the barrier, and not for a timer.
+  [[nodiscard]] bool in_flight() const { return is_linked(); }
 
  private:
   enum class Phase : uint8_t { kDrain, kPlan, kCut };
@@ -41,7 +45,9 @@ class LogTruncation {
   bool drained();
   void take_files();
   void run(DirectoryWork::Work work);
+  bool may_continue(Status outcome);
   void on_worked(Status outcome);
+  void on_round_done(Status claims, std::vector<SyncPath> unsynced) override;
   void lower_claims();
   void finish();
   void fail(SysError error);
@@ -49,6 +55,7 @@ class LogTruncation {
   Log::Parts& log_;
   CutRequest request_;
   Phase phase_ = Phase::kDrain;
+  bool claims_synced_ = false;
   uint64_t began_ns_;
   uint64_t stale_marks_write_ = 0;  // This background write of the durable marks may still carry the old mark.
   std::shared_ptr<LogCutter> cutter_;

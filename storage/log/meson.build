@@ -13,10 +13,12 @@ sources = files(
   'log_timestamps.cc',
   'segment_list.cc',
   'shard_storage.cc',
+  'sync_batch.cc',
   'sync_queue.cc',
 )
 units += {
   'log_recovery' : files(
+    'cut_barrier.cc',
     'loaded_log.cc',
     'log_cut.cc',
     'log_events.cc',

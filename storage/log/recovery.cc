@@ -294,7 +294,8 @@ class Loader {
     Status done = parts_.files.sync_directory(*parts_.directory);
     if (const int64_t end = parts_.next_offset; done && end < options_.durable_offset && parts_.home != nullptr) {
       const std::string name = parts_.directory->substr(parts_.directory->rfind('/') + 1);
-      done = parts_.home->lower_checkpoints(name, {end, parts_.log_start_offset, end});
+      parts_.home->lower_checkpoints(name, {end, parts_.log_start_offset, end});
+      done = parts_.home->sync_checkpoints();
     }
     if (!done) return done;
     done = left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix))

@@ -27,12 +27,14 @@ struct StorageCounters {
   uint64_t writes = 0;         // pwritev calls
   uint64_t bytes_written = 0;
   uint64_t syncs = 0;
+  uint64_t file_system_syncs = 0;
   uint64_t journal_writes = 0;
   uint64_t journal_bytes = 0;
   uint64_t deferred_writes = 0;  // Appends that were written off the shard.
   uint64_t log_starts_raised = 0;
   uint64_t cold_lookups = 0;   // reads of the disk that a lookup has waited for
   LatencyHistogram sync_times;           // of segment files
+  LatencyHistogram file_system_sync_times;
 };
 
 struct ShardStorage {

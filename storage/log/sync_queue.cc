@@ -6,7 +6,9 @@
 
 #include "storage/file/drain.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/cut_barrier.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/sync_batch.h"
 
 namespace pelton::storage {
 namespace {
@@ -71,13 +73,16 @@ bool SyncQueue::busy() const {
   bool running = !running_file_syncs_.empty();
   for (const auto& directory : directories_) {
     running |= directory->running || (directory->journal && directory->journal->busy());
+    running |= directory->batch->running();
     running |= directory->marks && directory->marks->writing();
   }
   return running;
 }
 
 bool SyncQueue::idle() const {
-  auto is_idle = [](const auto& each) { return each->wanted.empty() && (!each->journal || each->journal->idle()); };
+  auto is_idle = [](const auto& each) {
+    return each->wanted.empty() && (!each->journal || each->journal->idle()) && (!each->cuts || each->cuts->idle());
+  };
   return postponed_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
 }
 
@@ -89,6 +94,7 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
   if (!fd) return std::unexpected(fd.error());
   directories_.push_back(std::make_unique<DirectorySync>(*this, path));
   directories_.back()->directory = *fd;
+  directories_.back()->batch = std::make_unique<SyncBatch>(*directories_.back());
   if (io_.files().space(path).value_or(FileSystemSpace{}).write_through)
     directories_.back()->congestion.set_write_through();
   return directories_.back().get();
@@ -176,7 +182,8 @@ void SyncQueue::start() {
   for (size_t served = 0; served < directories_.size();) {
     DirectorySync& within = *directories_[served];
     const size_t limit = std::clamp(max_open_files_ / 4 / directories_.size(), kMinRunning, kMaxRunning);
-    if (within.file_syncs < limit && !(within.waiters.empty() && within.wanted.empty())) {
+    const bool has_log = !within.batch->claim_queue() && !within.wanted.empty();
+    if (within.file_syncs < limit && (has_log || !within.waiters.empty())) {
       start_next(within);
       served = 0;
     } else {
@@ -224,17 +231,27 @@ void SyncQueue::release_slot(FileSync& sync) {
   running_file_syncs_.erase(slot);
 }
 
-void SyncQueue::start_log(Log::Parts& log) {
-  bool new_files = has_new_files(log);
+// Updates the goal of a log that leaves the queue, and returns whether it needs a sync.
+bool SyncQueue::is_due(Log::Parts& log) {
   if (lacks_durability(log)) {
     log.sync.raise_goal(log.journal.goal);
     uint64_t bytes = log.segments.bytes_between(later_of(log.sync.end(), log.journal.durable), log.written_end);
     log.journal.writes_bulk = bytes > Journal::kBulkBytes;
   }
   bool goal_reached = std::min(log.sync.goal(), log.written_end.offset) <= log.sync.end().offset;
-  if (!log.state.running() || (goal_reached && !new_files)) return;
+  return log.state.running() && (!goal_reached || has_new_files(log));
+}
+
+void SyncQueue::start_log(Log::Parts& log) {
+  if (!is_due(log)) return;
   FileSync& sync = take_slot(*log.directory_sync);
-  if (new_files) {
+  plan(log, sync, /*due=*/true);
+  step(sync);
+}
+
+// A sync that is not due is dropped if it is withdrawn, so its records still count for flush.messages.
+void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
+  if (has_new_files(log)) {
     unsynced_.add({.path = *log.directory, .is_directory = true});
     sync.paths = take_unsynced_paths(log);
   }
@@ -246,8 +263,12 @@ void SyncQueue::start_log(Log::Parts& log) {
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
   log.file_sync = &sync;
-  log.sync.start(sync.covers, closed_only);
-  step(sync);
+  log.sync.start(sync.covers, closed_only || !due);
+}
+
+void SyncQueue::withdraw(const SyncPlan& sync) {
+  for (const SyncPath& each : sync.paths) unsynced_.add(each);
+  sync.log->sync.finish();
 }
 
 void SyncQueue::start_waiter(SyncWaiter& waiter) {
@@ -351,8 +372,7 @@ void FileSync::on_done(int32_t result) {
 
 void SyncQueue::postpone(FileSync& sync) {
   if (sync.log != nullptr) {
-    for (const SyncPath& each : sync.paths) unsynced_.add(each);
-    sync.log->sync.finish();
+    withdraw(sync);
     postponed_.push_back(*sync.log);
   }
   postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
@@ -384,12 +404,15 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
   if (log == nullptr) return;
   if (result < 0) return finish(*log, result);
   if (!log->sync.directory_durable()) return log->directory_sync->waiting.push_back(*log);
-  if (new_files) note_files_durable(*log, covers);
-  advance(*log, covers);
-  // The marks of journaled batches are written once for the whole checkpoint.
-  bool journaled = log->journal.member >= 0 && covers.offset <= log->journal.staged.offset;
-  if (!journaled) write_marks(*log);
+  if (note_synced(*log, covers, new_files)) write_marks(*log);
   finish(*log, result);
+}
+
+// Returns whether the log's mark has to be written now. Those of journaled batches are written once for a checkpoint.
+bool SyncQueue::note_synced(Log::Parts& log, const LogPosition& covers, bool new_files) {
+  if (new_files) note_files_durable(log, covers);
+  advance(log, covers);
+  return log.journal.member < 0 || covers.offset > log.journal.staged.offset;
 }
 
 // The kernel throttles even this small write while the disk is congested.

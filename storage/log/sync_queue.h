@@ -1,7 +1,7 @@
 // SyncQueue: brings written bytes of one shard's logs to stable storage, off the shard's path.
 //
-// Every file gets its own fdatasync and every directory its own fsync, so nothing depends on the file system that holds
-// them. A log has at most one sync in flight, which covers the writes that had returned when it started. Usually that
+// Every file gets its own fdatasync and every directory its own fsync, unless many logs wait at once (sync_batch.h).
+// A log has at most one sync in flight, which covers the writes that had returned when it started. Usually that
 // is one fdatasync of the active segment. The first sync of a new log, and the first after a roll, go on to the other
 // files that have changed and to the partition directory. A new log finally waits for an fsync of the log directory.
 //
@@ -26,6 +26,7 @@
 #include "reactor/core/loop.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/open_file.h"
+#include "storage/file/shared_sync.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/durable_marks.h"
 #include "storage/log/disk_congestion.h"
@@ -34,6 +35,8 @@
 
 namespace pelton::storage {
 
+class CutBarrier;
+class SyncBatch;
 class SyncQueue;
 struct DirectorySync;
 struct StorageCounters;
@@ -52,8 +55,17 @@ struct SyncWaiter : ListHook<SyncWaiterTag> {
 };
 using SyncWaiters = IntrusiveList<SyncWaiter, SyncWaiterTag>;
 
+// What one sync has to make durable.
+struct SyncPlan {
+  Log::Parts* log = nullptr;  // Null for a waiter, and after the log has been destroyed.
+  LogPosition covers;
+  int64_t next_segment = 0;  // The segments with base offsets from here to last_segment are still to be synced.
+  int64_t last_segment = -1;
+  std::vector<SyncPath> paths;
+};
+
 // The sync of one log or one waiter. It syncs the log's segments and then `paths`, one at a time.
-struct FileSync {
+struct FileSync : SyncPlan {
   explicit FileSync(SyncQueue& queue);
   void on_done(int32_t result);
   int32_t load_inode(FileSystem& files);
@@ -61,12 +73,7 @@ struct FileSync {
 
   SyncQueue& queue;
   DirectorySync* within = nullptr;
-  Log::Parts* log = nullptr;  // Null for a waiter, and after the log has been destroyed.
-  SyncWaiters waiter;         // Holds at most one.
-  LogPosition covers;
-  int64_t next_segment = 0;  // The segments with base offsets from here to last_segment are still to be synced.
-  int64_t last_segment = -1;
-  std::vector<SyncPath> paths;
+  SyncWaiters waiter;  // Holds at most one.
   size_t next_path = 0;
   SegmentPin pin;                // Set while a segment is being synced.
   std::optional<OpenFile> file;  // Set while a path is being synced.
@@ -99,6 +106,10 @@ struct DirectorySync {
   SyncList wanted;      // These logs wait for a FileSync.
   SyncWaiters waiters;  // They go before `wanted`.
   size_t file_syncs = 0;
+
+  std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
+  std::unique_ptr<SyncBatch> batch;
+  std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
 };
 
 class SyncQueue {
@@ -141,6 +152,7 @@ class SyncQueue {
   std::vector<SyncPath> take_unsynced_paths(Log::Parts& log);
 
  private:
+  friend class SyncBatch;
   friend struct FileSync;
   friend struct DirectorySync;
 
@@ -148,6 +160,10 @@ class SyncQueue {
   void release_slot(FileSync& sync);
   void pursue_goal(Log::Parts& log);
   void start_next(DirectorySync& within);
+  static bool is_due(Log::Parts& log);
+  void plan(Log::Parts& log, SyncPlan& sync, bool due);
+  void withdraw(const SyncPlan& sync);
+  static bool note_synced(Log::Parts& log, const LogPosition& covers, bool new_files);
   void start_log(Log::Parts& log);
   void start_waiter(SyncWaiter& waiter);
   void step(FileSync& sync);

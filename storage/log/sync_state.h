@@ -68,10 +68,10 @@ class SyncState {
   // A log has at most one sync in flight, which makes it durable up to covers().
   bool in_flight() const { return in_flight_; }
   const LogPosition& covers() const { return covers_; }
-  void start(const LogPosition& position, bool closed_segments_only) {
+  void start(const LogPosition& position, bool keeps_record_count) {
     in_flight_ = true;
     covers_ = position;
-    if (!closed_segments_only) unsynced_records_ = 0;
+    if (!keeps_record_count) unsynced_records_ = 0;
   }
   // Keeps syncs from starting until finish().
   void block() { in_flight_ = true; }

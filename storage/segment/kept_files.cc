@@ -53,7 +53,6 @@ Result<uint64_t> copy_tails(FileSystem& files, std::span<const SegmentTail> tail
     }
     total += bytes;
   }
-  if (Status synced = files.sync(to->fd()); !synced) return std::unexpected(synced.error());
   return total;
 }
 
@@ -86,8 +85,8 @@ Status keep_tail(FileSystem& files, Segment& segment, uint64_t position) {
   return copied;
 }
 
-void keep_truncated(FileSystem& files, const std::string& stem, std::span<const SegmentTail> removed, bool committed,
-                    int64_t now_ms) {
+std::string keep_truncated(FileSystem& files, const std::string& stem, std::span<const SegmentTail> removed,
+                           bool committed, int64_t now_ms) {
   std::string directory = stem.substr(0, stem.rfind('/'));
   std::string_view mark = committed ? ".committed-" : ".unconfirmed-";
   remove_oldest_truncated(files, directory, mark);
@@ -99,7 +98,9 @@ void keep_truncated(FileSystem& files, const std::string& stem, std::span<const 
   } else if (*total > 0) {
     log_info("Kept {} of {} truncated bytes in {}, which 'pelton-cli log dump' can read",
              std::min(*total, kMaxTruncatedBytes), *total, name);
+    return name;
   }
+  return {};
 }
 
 Status keep_newer(FileSystem& files, const std::string& path) {

@@ -32,10 +32,10 @@ struct SegmentTail {
   uint64_t position = 0;
 };
 // Copies the first 256 MiB of the batches that a truncation removes to one file whose name begins with `stem`, and
-// syncs that file. A partition keeps its 4 newest files with committed batches and 4 others. It logs the outcome,
-// because the truncation has to go ahead in any case.
-void keep_truncated(FileSystem& files, const std::string& stem, std::span<const SegmentTail> removed, bool committed,
-                    int64_t now_ms);
+// returns its path for the caller to sync, or an empty string. A partition keeps its 4 newest files with committed
+// batches and 4 others. It logs the outcome, because the truncation has to go ahead in any case.
+std::string keep_truncated(FileSystem& files, const std::string& stem, std::span<const SegmentTail> removed,
+                           bool committed, int64_t now_ms);
 
 // Renames a file that Pelton is about to rebuild although newer software wrote it, and logs that.
 Status keep_newer(FileSystem& files, const std::string& path);

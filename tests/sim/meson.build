@@ -57,6 +57,7 @@ sim_world_test = executable(
     'journal_crash_test.cc',
     'merge_crash_test.cc',
     'replica_crash_test.cc',
+    'shared_sync_test.cc',
     'truncation_crash_test.cc',
   ),
   dependencies : [unit_main_dep, sim_dep],

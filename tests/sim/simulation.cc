@@ -51,6 +51,7 @@ Simulation::Simulation(const SimulationOptions& options)
       broker_(world_, disk_, network_, sim_config(world_, options.shards, transaction_version_), shape_),
       library_(context_, kLibrary, options.library_is_idempotent) {
   if (trouble_.possible()) model_.groups().writes_may_fail();
+  disk_.vary_sharing(options.seed);
   add_clients();
 }
 

@@ -44,6 +44,7 @@ struct Cut {
 class Replica final : public storage::LogObserver {
  public:
   Replica(uint64_t seed, const Cut& cut) : world_(seed), cut_(cut) {
+    disk_.sharing.min_paths = (seed + (seed / 100)) % 2;
     start();
     for (int64_t offset = 0; offset < kOldEnd; ++offset) {
       if (offset % 3 == 0 && offset <= 9) time_ += 10;

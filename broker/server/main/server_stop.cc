@@ -133,7 +133,8 @@ bool ServerStop::OneShard::metrics_busy() const {
 
 void ServerStop::OneShard::poll() {
   Loop& loop = here.shard.loop();
-  uint64_t operations = here.storage.counters.syncs + here.storage.counters.writes;
+  const storage::StorageCounters& counters = here.storage.counters;
+  uint64_t operations = counters.syncs + counters.file_system_syncs + counters.writes;
   if (std::exchange(file_operations, operations) != operations) ShutdownProgress::of_process().note_step();
   // The controlled shutdown has a time limit of its own, so the service manager should wait for it.
   if (runs_membership() && all.membership().status().state == MemberState::kShuttingDown)

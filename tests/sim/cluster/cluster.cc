@@ -83,6 +83,7 @@ Cluster::Cluster(uint64_t seed, bool verbose)
     : world(seed, verbose && std::getenv("PELTON_SIM_EVENTS") != nullptr), report(world, seed, verbose) {
   auto rotation = static_cast<int>(world.below(3));
   for (int32_t id : kBrokerIds) machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3);
+  for (Machine& each : machines_) each.disk.vary_sharing(seed + static_cast<uint64_t>(each.id));
   for (int32_t id : kBrokerIds) start(id);
   await_healthy();
 }

@@ -478,6 +478,7 @@ bool SimDisk::lies_about(const SimFile& file) const {
 }
 
 void SimDisk::finish_sync(const Sync& sync) {
+  if (sync.told) ++single_syncs_;
   ++operations_;
   if (sync.contents) sync.of->finish_sync(*sync.contents);
   make_durable([&](const Change& change) {
@@ -499,7 +500,9 @@ void SimDisk::fail_sync(const Sync& sync) {
   world_.count(Fault::kSyncError);
   if (sync.contents) sync.of->drop_sync(*sync.contents);
   ++sync.of->errors;
-  (void)tells_error(sync);
+  ++writeback_errors_;
+  sync.of->error_told = false;
+  if (sync.told) (void)tells_error(sync);
 }
 
 Status SimDisk::finish_blocking(const Sync& sync) {
@@ -530,6 +533,7 @@ Status SimDisk::sync_directory(const std::string& path) {
     world_.count(Fault::kSyncError);
     return sys_error(EIO);
   }
+  ++single_syncs_;
   const FilePtr& directory = place->file;
   make_durable(
       [&](const Change& change) { return change.from == directory || change.to == directory; });
@@ -550,6 +554,46 @@ Status SimDisk::sync_paths(std::span<const SyncPath> paths) {
     if (!synced) return synced;
   }
   return {};
+}
+
+class SimDisk::WholeSync final : public FileSystemSync {
+ public:
+  explicit WholeSync(SimDisk& disk) : disk_(disk), known_errors_(disk.writeback_errors_) {}
+
+  size_t min_paths() const override { return disk_.sharing.min_paths; }
+  // Only single syncs can hang or lie.
+  bool worthwhile(size_t /*paths*/) override {
+    return disk_.hang_ns() == 0 && !disk_.faults.sync_lies && !disk_.world_.chance(disk_.sharing.declines);
+  }
+
+  bool covers(const SyncPath& each) override {
+    if (!disk_.sharing.foreign.empty() && each.path.starts_with(disk_.sharing.foreign)) return false;
+    Result<Place> place = disk_.find(each.path);
+    if (!disk_.powered() || !place || place->file == nullptr) return false;
+    covered_.emplace(each.path, place->file);
+    return true;
+  }
+
+  Status run() override {
+    disk_.world_.trace("sync file system", covered_.size());
+    disk_.world_.count(Fault::kSharedSync);
+    for (const auto& [name, each] : std::exchange(covered_, {})) {
+      Sync one{.of = each, .changes_before = disk_.next_change_};
+      if (!each->is_directory()) one.contents = each->begin_sync();
+      const bool fails = one.contents && (name == disk_.sharing.loses || disk_.sync_fails());
+      fails ? disk_.fail_sync(one) : disk_.finish_sync(one);
+    }
+    return std::exchange(known_errors_, disk_.writeback_errors_) == disk_.writeback_errors_ ? Status() : sys_error(EIO);
+  }
+
+ private:
+  SimDisk& disk_;
+  uint64_t known_errors_;
+  std::map<std::string, FilePtr> covered_;
+};
+
+std::unique_ptr<FileSystemSync> SimDisk::open_file_system_sync(const std::string& /*file*/) {
+  return sharing.min_paths > 0 ? std::make_unique<WholeSync>(*this) : nullptr;
 }
 
 // ---------------------------------------------------------------- crash

@@ -59,6 +59,18 @@ class SimDisk : public FileSystem {
   explicit SimDisk(World& world);
 
   Faults faults;
+  // A FileSystemSync makes only the paths durable that covers() has accepted, so it hides no missing sync.
+  struct Sharing {
+    size_t min_paths = 0;  // With 0, the disk has no FileSystemSync.
+    double declines = 0.0;  // This is the chance that there is too much dirty data.
+    std::string foreign;   // Paths with this prefix are on another file system.
+    std::string loses;     // The writeback of this path fails.
+  };
+  Sharing sharing;
+  // Chooses thresholds that the few partitions of a random simulation reach.
+  void vary_sharing(uint64_t seed) { sharing = {.min_paths = seed % 3 * 2, .declines = 0.1}; }
+  // Counts the successful syncs of single files and directories.
+  uint64_t single_syncs() const { return single_syncs_; }
   // Returns whether faults.sync_lies applies. Directories and the metadata log are spared: a broker that has lost them
   // does not start, so no client would get to see the loss.
   bool lies_about(const SimFile& file) const;
@@ -111,6 +123,7 @@ class SimDisk : public FileSystem {
   Status remove_directory(const std::string& path) override;
   Status sync_directory(const std::string& path) override;
   Status sync_paths(std::span<const SyncPath> paths) override;
+  std::unique_ptr<FileSystemSync> open_file_system_sync(const std::string& file) override;
   bool exists(const std::string& path) override;
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override;
   Result<int64_t> modified_ms(const std::string& path) override;
@@ -152,6 +165,8 @@ class SimDisk : public FileSystem {
   bool sync_fails() { return world_.chance(faults.sync_error); }
 
  private:
+  class WholeSync;
+
   // One change of directories that is not on the device yet: an entry goes, an entry comes, or both.
   struct Change {
     uint64_t number;
@@ -223,6 +238,8 @@ class SimDisk : public FileSystem {
   std::optional<uint64_t> space_;
   uint64_t io_errors_ = 0;
   uint64_t refusals_ = 0;
+  uint64_t single_syncs_ = 0;
+  uint64_t writeback_errors_ = 0;
 };
 
 }  // namespace pelton::sim

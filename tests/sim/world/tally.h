@@ -68,6 +68,7 @@ enum class Fault : size_t {
   kStartWithUnopenedLogs,
   kEndWithUnopenedLogs,
   kWritebackPressure,
+  kSharedSync,
   // Only the cluster simulation has the remaining kinds.
   kBrokerCrash,
   kBlackout,
@@ -113,6 +114,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "crashes in a shutdown", "changed shard counts", "starts without a journal", "changes of flush.messages",
     "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps", "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
+    "shared syncs",
     "broker crashes", "power losses of all brokers", "controlled shutdowns", "pauses", "network partitions",
     "lost controller responses", "bad disks", "wiped brokers", "clock jumps", "controller outages",
     "metadata divergences", "fetched snapshots", "ISR shrinks", "rejected ISR changes", "elections from the ELR",

@@ -257,5 +257,21 @@ TEST(SyncCoverage, AnIndexRebuiltAfterACleanShutdownIsSynced) {
   EXPECT_TRUE(disk.take_bulk_synced().contains("data/t-0/00000000000000000000.timeindex"));
 }
 
+TEST(SyncCoverage, AShutdownRenamesTheSnapshotOnlyIfItHasNoProducer) {
+  for (const bool idempotent : {false, true}) {
+    Disk disk;
+    disk.append({});
+    disk.restart();
+    disk.append(idempotent ? test::BatchSpec{.producer_id = 7, .producer_epoch = 0, .sequence = 0} : test::BatchSpec{});
+    disk.restart();
+    const std::string snapshot = disk.partition("00000000000000000002.snapshot");
+    EXPECT_EQ(std::ranges::count(disk.io.fs.written, snapshot), idempotent ? 1 : 0);
+    EXPECT_TRUE(std::filesystem::exists(snapshot));
+    EXPECT_TRUE(disk.io.fs.bulk_synced.contains(snapshot));
+    EXPECT_FALSE(std::filesystem::exists(disk.partition("00000000000000000001.snapshot")));
+    EXPECT_EQ(disk.log->producer_count(), idempotent ? 1U : 0U);
+  }
+}
+
 }  // namespace
 }  // namespace pelton::storage::sync_coverage_test

@@ -1,0 +1,42 @@
+#include "storage/file/shared_sync.h"
+
+#include <algorithm>
+
+#include "reactor/base/log.h"
+
+namespace pelton::storage {
+
+bool SharedSync::sync(std::span<std::vector<SyncPath>> lists, size_t queued) {
+  size_t paths = queued;
+  for (const std::vector<SyncPath>& list : lists) paths += list.size();
+  if (!may_replace(paths) || !file_system_->worthwhile(paths)) return false;
+  // The name of a new partition is an entry of the log directory.
+  if (!file_system_->covers({.path = directory_, .is_directory = true})) return false;
+  std::vector<std::vector<SyncPath>> uncovered(lists.size());
+  for (size_t i = 0; i < lists.size(); ++i) {
+    for (const SyncPath& each : lists[i]) {
+      if (!file_system_->covers(each)) uncovered[i].push_back(each);
+    }
+  }
+  if (!join_or_run()) return false;
+  std::ranges::move(uncovered, lists.begin());
+  return true;
+}
+
+// A sync that another thread has started after this call began covers the caller's writes too.
+bool SharedSync::join_or_run() {
+  const uint64_t started_before = started_;
+  const std::scoped_lock lock(running_);
+  if (failed_ || started_ != started_before) return !failed_;
+  ++started_;
+  if (const Status synced = file_system_->run(); !synced) {
+    failed_ = true;
+    log_warn(
+        "Syncing the file system of {} failed: {}. The error may belong to another program's file, so each file is "
+        "synced by itself until the next restart. Check the disk",
+        directory_, to_string(synced.error()));
+  }
+  return !failed_;
+}
+
+}  // namespace pelton::storage

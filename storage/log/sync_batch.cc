@@ -1,0 +1,124 @@
+#include "storage/log/sync_batch.h"
+
+#include <string>
+#include <utility>
+
+#include "storage/log/log_parts.h"
+
+namespace pelton::storage {
+namespace {
+
+// This bounds the work of one event loop iteration.
+constexpr size_t kMaxLogsInBatch = 2048;
+// A new log has a segment, partition.metadata, the leader epochs and its directory.
+constexpr size_t kPathsOfNewLog = 4;
+// The logs that a batch has returned get their own syncs during this time.
+constexpr uint64_t kBatchPauseNs = 100'000'000;
+constexpr uint64_t kMaxGatherNs = 20'000'000;
+
+}  // namespace
+
+bool SyncBatch::enabled() const {
+  return within_.shared && within_.shared->available() && queue_.loop_.now_ns() >= paused_until_ns_;
+}
+
+void SyncBatch::offer(Log::Parts& log) {
+  if (enabled() && log.sync.end().offset < log.written_end.offset) queue_.want(log, log.sync.goal());
+}
+
+bool SyncBatch::queue_is_long() const {
+  size_t paths = 0;
+  for (Log::Parts& log : within_.wanted) {
+    paths += SyncQueue::has_new_files(log) ? kPathsOfNewLog : 1;
+    if (within_.shared->may_replace(paths)) return true;
+  }
+  return false;
+}
+
+// New logs arrive one by one as their files are created, so they would never form a long queue by themselves. Returns
+// whether they should wait for more. The arrival of any other log ends the wait.
+bool SyncBatch::gather() {
+  const Log::Parts& newest = within_.wanted.back();
+  if (newest.sync.directory_durable() || within_.wanted.front().sync.directory_durable()) return false;
+  if (running()) return true;
+  if (!within_.shared->may_replace(newest.storage.appends->pending_logs() * kPathsOfNewLog) && !gathered_) return false;
+  if (!std::exchange(gathered_, true)) queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMaxGatherNs);
+  return gather_timer_.active() && newest.storage.appends->pending_logs() > 0;
+}
+
+bool SyncBatch::claim_queue() {
+  if (within_.wanted.empty()) gathered_ = false;
+  if (within_.wanted.empty() || !enabled()) return false;
+  if (gather()) return true;
+  if (!queue_is_long()) return false;
+  if (!running()) start();
+  return true;
+}
+
+void SyncBatch::start() {
+  gathered_ = false;
+  while (!within_.wanted.empty() && plans_.size() < kMaxLogsInBatch) {
+    Log::Parts& log = within_.wanted.front();
+    within_.wanted.pop_front();
+    add(log);
+  }
+  if (plans_.empty()) return;
+  queued_ = within_.wanted.size();
+  within_.congestion.track(operation_, queue_.io_.now_ns());
+  queue_.io_.run_task(task_);
+}
+
+void SyncBatch::add(Log::Parts& log) {
+  const bool due = SyncQueue::is_due(log);
+  const bool offered = log.state.running() && log.config.synced() && log.sync.end().offset < log.written_end.offset;
+  if (!due && !offered) return;
+  SyncPlan& plan = plans_.emplace_back();
+  queue_.plan(log, plan, due);
+  std::vector<SyncPath>& paths = unsynced_.emplace_back(plan.paths);
+  for (size_t i = log.segments.index_of(plan.next_segment); i < log.segments.size(); ++i) {
+    if (log.segments[i].base_offset() <= plan.last_segment) paths.push_back({log.segments[i].path(kLogSuffix)});
+  }
+}
+
+int32_t SyncBatch::work(FileSystem& /*files*/) { return within_.shared->sync(unsynced_, queued_) ? 0 : -EAGAIN; }
+
+// After a failed fsync of a directory, only the log's own sync decides whether that failure concerns it.
+void SyncBatch::requeue_unsynced() {
+  const auto has_failed = [this](const std::string& directory) { return queue_.unsynced_.failure_of(directory) < 0; };
+  SyncList returned;
+  size_t index = 0;
+  for (SyncPlan& plan : plans_) {
+    const bool synced = unsynced_[index++].empty();
+    if (plan.log == nullptr || (synced && !has_failed(*plan.log->directory) && !has_failed(within_.path))) continue;
+    queue_.withdraw(plan);
+    plan.log->file_sync = nullptr;
+    returned.push_back(*std::exchange(plan.log, nullptr));
+    paused_until_ns_ = queue_.loop_.now_ns() + kBatchPauseNs;
+  }
+  within_.wanted.splice(within_.wanted.begin(), returned);
+  unsynced_.clear();
+}
+
+void SyncBatch::on_done(int32_t result) {
+  operation_.unlink();
+  if (result == 0) {
+    ++queue_.counters_.file_system_syncs;
+    queue_.counters_.file_system_sync_times.add(queue_.io_.now_ns() - operation_.started_ns);
+  }
+  requeue_unsynced();
+  Log::Parts* marked = nullptr;
+  for (const SyncPlan& plan : plans_) {
+    if (plan.log != nullptr && SyncQueue::note_synced(*plan.log, plan.covers, !plan.paths.empty())) marked = plan.log;
+  }
+  if (marked != nullptr) queue_.write_marks(*marked);
+  // An observer may destroy any log, which clears the pointer in its plan.
+  for (const SyncPlan& plan : plans_) {
+    if (plan.log == nullptr) continue;
+    plan.log->file_sync = nullptr;
+    queue_.finish(*plan.log, 0);
+  }
+  plans_.clear();
+  queue_.start();
+}
+
+}  // namespace pelton::storage
