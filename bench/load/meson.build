@@ -37,12 +37,12 @@ foreach name, sources : load_sources
     ),
   }
 endforeach
-# CLI11 is slow to optimize, and it runs only at startup.
+# CLI11 runs only at startup, but it must be optimized: the linker may choose this object's copies of std::string and
+# std::vector functions for the whole program.
 load_options_lib = static_library(
   'load_options',
   'client/options.cc',
   dependencies : [base_dep, dependency('CLI11')],
-  override_options : ['optimization=0'],
   implicit_include_directories : false,
   build_by_default : false,
 )
@@ -59,11 +59,10 @@ load_names = [
   'load_generator',
   'long_poll',
   'overload',
+  'raw_broker',
   'raw_delivery',
-  'raw_echo',
-  'raw_fetch_ceiling',
   'raw_handshake',
-  'raw_produce_ceiling',
+  'raw_many_logs',
   'session_load',
   'slow_readers',
   'start_probe',

@@ -55,8 +55,8 @@ std::string Generator::json(const LatencyHistogram& late, const LatencyHistogram
   double cores = static_cast<double>(cpu_ns_) / static_cast<double>(wall_ns_);
   int64_t late_ns = late.at_ns(0.99);
   bool limit = cores > kWholeCore || 2 * late_ns > latency.at_ns(0.99);
-  return fmt::format(R"({{"cores": {:.2f}, "late_p99_us": {:.1f}, "limit": {}}})", cores,
-                     static_cast<double>(late_ns) / 1e3, limit);
+  return fmt::format(R"({{"cores": {:.2f}, "late_p50_us": {:.1f}, "late_p99_us": {:.1f}, "limit": {}}})", cores,
+                     static_cast<double>(late.at_ns(0.5)) / 1e3, static_cast<double>(late_ns) / 1e3, limit);
 }
 
 void Generator::print_closed(int64_t requests, int64_t bytes, const LatencyHistogram& latency) const {

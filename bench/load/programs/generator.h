@@ -26,9 +26,9 @@ class Generator {
   void stop_clock();
   double seconds() const { return static_cast<double>(wall_ns_) / 1e9; }
 
-  // {"cores": 0.42, "late_p99_us": 12.3, "limit": false}. `late`: how late requests left that nothing but the generator
-  // held back; `latency`: what was measured. The limit was the generator when it used up its core, or when more than
-  // half of the measured p99 may be its own.
+  // {"cores": 0.42, "late_p50_us": 4.5, "late_p99_us": 12.3, "limit": false}.
+  // `late`: how late requests left that nothing but the generator held back; `latency`: what was measured. The limit
+  // was the generator when it used up its core, or when more than half of the measured p99 may be its own.
   std::string json(const LatencyHistogram& late, const LatencyHistogram& latency) const;
   // Prints the JSON object of a closed loop.
   void print_closed(int64_t requests, int64_t bytes, const LatencyHistogram& latency) const;

@@ -1,24 +1,24 @@
 // The floor of the latency from producer to consumer: a server that latency_probe --raw 1 drives like a broker. For
 // each record it receives the Fetch and the Produce request, appends the batch to a file, and sends the two responses.
-// It knows which socket is next, so it needs no readiness notification. It checks no CRC and keeps no index.
+// It knows which socket is next, so it needs no readiness notification. It checks the batch, but keeps no index.
 //
 // usage: raw_delivery --file path [--journal path] [--poll-us n]
 //   --journal   Makes each batch durable first, with one O_DIRECT|O_DSYNC write into this pre-written file.
 //   --poll-us   Polls a socket for this long before it blocks in recv.
 // Prints {"port": n}, accepts the producer and then the consumer, and exits when one of them disconnects.
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <optional>
 #include <string>
 
 #include "bench/load/client/options.h"
+#include "bench/load/programs/raw_batch_check.h"
 #include "bench/load/programs/raw_frames.h"
+#include "bench/load/programs/raw_journal.h"
 #include "proto/messages/api_versions.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/produce.h"
@@ -28,39 +28,6 @@ namespace pelton::bench {
 namespace {
 
 constexpr size_t kMaxRequestBytes = 64 * 1024;
-constexpr size_t kBlockBytes = 4096;
-constexpr off_t kJournalBytes = 16 << 20;
-
-void write_at(const Fd& file, Bytes bytes, off_t position) {
-  if (::pwrite(file.get(), bytes.data(), bytes.size(), position) != std::ssize(bytes)) fail("pwrite");
-}
-
-Fd create_file(const std::string& path, int flags) {
-  Fd file(::open(path.c_str(), O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC | flags, 0644));
-  if (!file.valid()) fail(path);
-  return file;
-}
-
-// A ring of blocks that are already allocated and written, so that a durable write changes no file system metadata.
-class Journal {
- public:
-  explicit Journal(const std::string& path) : file_(create_file(path, O_DIRECT | O_DSYNC)) {
-    for (off_t at = 0; at < kJournalBytes; at += std::ssize(blocks_)) write_at(file_, blocks_, at);
-  }
-
-  void commit(Bytes batch) {
-    const size_t size = (batch.size() + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
-    if (position_ + static_cast<off_t>(size) > kJournalBytes) position_ = 0;
-    std::ranges::copy(batch, blocks_.begin());
-    write_at(file_, Bytes(blocks_).first(size), position_);
-    position_ += static_cast<off_t>(size);
-  }
-
- private:
-  alignas(kBlockBytes) std::array<uint8_t, kMaxRequestBytes> blocks_{};
-  Fd file_;
-  off_t position_ = 0;
-};
 
 // A connection whose client has at most one request in flight.
 class Peer {
@@ -147,14 +114,19 @@ void acknowledge(Peer& producer, int64_t offset) {
   producer.respond(response);
 }
 
-void serve(Peer& producer, Peer& consumer, const Fd& log, std::optional<Journal>& journal) {
+void serve(Peer& producer, Peer& consumer, const Fd& log, std::optional<RawJournal>& journal) {
+  RawBatchCheck check;
   off_t position = 0;
   for (int64_t offset = 0; consumer.receive() && producer.receive(); ++offset) {
     const MutableBytes batch = producer.batch();
+    check.check(batch);
     store_be<int64_t>(batch.data(), offset);
     write_at(log, batch, position);
     position += std::ssize(batch);
-    if (journal) journal->commit(batch);
+    if (journal) {
+      journal->add(batch);
+      journal->commit();
+    }
     deliver(consumer, batch, offset);
     acknowledge(producer, offset);
   }
@@ -171,7 +143,7 @@ int main(int argc, char** argv) {
   const int64_t poll_ns = options.number("--poll-us", 0) * 1000;
   options.done();
   const Fd log = create_file(log_path, 0);
-  std::optional<Journal> journal;
+  std::optional<RawJournal> journal;
   if (!journal_path.empty()) journal.emplace(journal_path);
 
   uint16_t port = 0;

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "bench/load/client/sockets.h"
@@ -12,11 +13,10 @@
 
 namespace pelton::bench {
 
-// Returns the response's frame without the `external` bytes at its end, which the caller sends itself.
 template <class Response>
-std::vector<uint8_t> frame_of(const Response& response, const proto::RequestHead& to, size_t external = 0) {
+std::vector<uint8_t> frame_of(const Response& response, const proto::RequestHead& to) {
   const size_t size = proto::response_header_size(to.api_key, to.api_version) + response.size(to.api_version);
-  std::vector<uint8_t> frame(proto::kFrameSizeBytes + size - external);
+  std::vector<uint8_t> frame(proto::kFrameSizeBytes + size);
   proto::WireWriter out(frame);
   out.write_i32(static_cast<int32_t>(size));
   proto::write_response_header(out, to.api_key, to.api_version, to.correlation_id);
@@ -31,6 +31,12 @@ Request decoded(const proto::RequestHead& head, proto::Arena& arena) {
   request.decode(in, head.api_version);
   require(in.ok(), "a request cannot be decoded");
   return request;
+}
+
+template <class T>
+T only(std::span<T> list) {
+  require(list.size() == 1, "a request must name exactly one topic or member");
+  return list[0];
 }
 
 }  // namespace pelton::bench

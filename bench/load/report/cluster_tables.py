@@ -18,6 +18,9 @@ _TABLE: Table = (
         ("shutdown", "stall_ms", "Longest producer stall in a controlled shutdown, ms"),
         ("kill", "stall_ms", "Longest producer stall after `kill -9`, ms"),
         ("idle", "cpu_ms_per_s", "Idle CPU of all brokers with 10,000 partitions, ms per s"),
+        ("truncation", "truncated_ms", "A former leader truncates 10,000 replicas, ms"),
+        ("truncation", "in_sync_ms", "The same until all are back in the ISR, ms"),
+        ("truncation", "cpu_us_per_replica", "The former leader's CPU per replica, µs"),
     ],
 )
 
@@ -26,5 +29,5 @@ def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
     if document["settings"]["quick"]:
-        versions += " In this quick run, the idle cluster has 1,000 partitions."
+        versions += " In this quick run, the idle cluster and the truncation have 1,000 partitions."
     return render(document, versions, [_TABLE])

@@ -31,7 +31,7 @@ def _rows(before, after, name, kind, everything):
         if not first or not second or not (everything or apart(first, second)):
             continue
         old, new = (value(file["summary"], name, kind, metric) for file in (before, after))
-        word = "" if old == new else "better" if (new < old) == (about.better == LESS) else "worse"
+        word = "" if old == new or not about.better else "better" if (new < old) == (about.better == LESS) else "worse"
         yield [sections.label(name), NAMES[kind], f"{about.title}, {about.unit}", short(old), short(new),
                f"{new / old:.2f}" if old else "–", word]
 

@@ -24,7 +24,6 @@ HEADLINES = [
 # These metrics explain or repeat others. The HTML report shows them.
 _DETAILS = {
     "fetch_mb_per_s",
-    "mb_per_s_sum",
     "average_ms",
     "ack_p50_us",
     "ack_p99_us",

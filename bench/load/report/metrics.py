@@ -3,6 +3,7 @@
 import collections
 
 Metric = collections.namedtuple("Metric", "title unit better says")
+# `better` is None for a metric that describes the load.
 LESS, MORE = "less", "more"
 
 METRICS = {
@@ -12,7 +13,10 @@ METRICS = {
                        "What arrives each second. "
                        "Client and broker share the cores, so this is often the client's limit."),
     "fetch_mb_per_s": Metric("Throughput after joining", "MB/s", MORE, "The same without joining the group."),
-    "mb_per_s_sum": Metric("Throughput, sum of all producers", "MB/s", MORE, "The producers' rates added up."),
+    "records_per_s": Metric("Record rate", "records/s", MORE, "With JSON records, it includes the client's startup."),
+    "records_per_request": Metric("Records per Produce request", "", None, "A slower server gets larger requests."),
+    "end_to_end_us": Metric("Producer to consumer, mean", "µs", LESS, "It includes the time in the Java clients."),
+    "late_p50_us": Metric("Generator's delay before the send, median", "µs", None, "The latencies include it."),
     "average_ms": Metric("Average latency", "ms", LESS, "As the tool tells it."),
     "saturation_per_s": Metric("Saturation throughput", "batches/s", MORE, "Closed loop."),
     "consumed_per_s": Metric("Delivered throughput", "batches/s", MORE,
@@ -25,15 +29,15 @@ METRICS = {
     "ack_p99_us": Metric("Acknowledged, p99", "µs", LESS, "From sending to the answer."),
     "commit_p50_us": Metric("Acknowledgement, median", "µs", LESS, "The time runs from the send to the response."),
     "cpu_us_per_record": Metric("Broker CPU per record", "CPU µs", LESS,
-                                "It covers the Produce request and the fetch that waits for the record."),
+                                "It covers producing the record, and fetching it if the case has a consumer."),
     "create_p50_us": Metric("CreateTopics, median", "µs", LESS, "Each request creates one topic."),
     "cpu_us_per_topic": Metric("Broker CPU per topic", "CPU µs", LESS, "It covers all threads of the broker."),
     "beside_p99.9_us": Metric("Tail consumer's p99.9", "µs", LESS,
                               "How long records take to the consumer that waits at the end, while the cold one reads."),
-    "beside_dd_p99.9_us": Metric("Tail consumer's p99.9 beside dd", "µs", LESS,
-                                 "The broker has no part in that reading: this much is the machine's."),
     "beside_p99_us": Metric("Tail consumer's p99", "µs", LESS,
                             "How long records take to a consumer that waits at the end, beside the others."),
+    "unrelated_p99_us": Metric("Tail consumer's p99 beside an unrelated process", "µs", LESS,
+                               "Another process serves the same load, so this much is the machine's."),
     "handshakes_per_s": Metric("Handshake rate", "clients/s", MORE,
                                "As many as get through. "
                                "Client and broker share the cores, and the client's end costs more."),
@@ -82,7 +86,7 @@ METRICS = {
 
 def ratio_text(metric, ours, theirs):
     """How many times better or worse ours is: ("3.2× less", True)."""
-    if not ours or not theirs:
+    if not ours or not theirs or METRICS[metric].better is None:
         return None
     less = ours < theirs
     times = theirs / ours if less else ours / theirs

@@ -13,7 +13,7 @@ from bench.load.suite.results import KINDS, NAMES, short, value
 # What the first plot compares: the cases that most readers have.
 HEADLINES = [
     ("produce", "cpu_s_per_gb", "CPU to produce"),
-    ("produce-synced-16", "mb_per_s", "Throughput on the disk, 16 producers"),
+    ("flat-synced-16", "mb_per_s", "Throughput on the disk, 16 producers"),
     ("consume", "cpu_s_per_gb", "CPU to consume"), ("produce-128k-tls", "cpu_s_per_gb", "CPU to produce over TLS"),
     ("consume-tls", "cpu_s_per_gb", "CPU to consume over TLS"), ("fan-out-50", "cpu_s_per_gb", "CPU for 50 consumers"),
     ("latency-same", "consumed_p50_us", "Latency, median"), ("latency-same", "consumed_p99_us", "Latency, p99"),

@@ -24,7 +24,7 @@ def command(client: str) -> Command:
             hint = "install librdkafka-dev, reconfigure the build and " if client == "librdkafka" else ""
             raise FileNotFoundError(f"{program} is missing: {hint}run tools/build release load_programs")
         return [program]
-    return go_program("franz_client") if client == "franz-go" else _java()
+    return go_program("franz_client") if client == "franz-go" else java_program("JavaProducer")
 
 
 def versions() -> dict[str, str]:
@@ -46,12 +46,12 @@ def go_program(name: str) -> Command:
     return [cache.entry("bench-franz-go", sources, build) / name]
 
 
-def _java() -> Command:
-    source = _SOURCES / "JavaProducer.java"
+def java_program(name: str) -> Command:
+    source = _SOURCES / f"{name}.java"
 
     def build(folder: pathlib.Path) -> None:
         processes.run(["javac", "-proc:none", "-cp", kafka_tools.classpath(), "-d", folder, source], timeout=300)
 
-    classes = cache.entry("bench-java-producer", [source], build)
+    classes = cache.entry(f"bench-java-{name}", [source], build)
     flags = [*measure.CLIENT_FLAGS, f"-Xms{measure.CLIENT_HEAP}", "-XX:+AlwaysPreTouch"]
-    return list(kafka_tools.java("JavaProducer", heap=measure.CLIENT_HEAP, flags=flags, extra_classpath=[classes]))
+    return list(kafka_tools.java(name, heap=measure.CLIENT_HEAP, flags=flags, extra_classpath=[classes]))

@@ -5,12 +5,13 @@ import contextlib
 import functools
 import os
 import pathlib
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
 from typing import Any
 
-from bench.load.suite import measure, pair
+from bench.load.suite import measure, pair, truncation
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
 from tests.support import kraft
@@ -29,12 +30,18 @@ _BATCH_RECORDS = 120
 
 
 @contextlib.contextmanager
-def running(kind: str, work_dir: pathlib.Path, quick: bool) -> Iterator[Context]:
-    """Starts and warms up a cluster, which becomes the context's `pair`."""
+def _started(kind: str, work_dir: pathlib.Path) -> Iterator[Any]:
     with contextlib.closing(Cluster(work_dir, [kind] * 3, _SETTINGS, session_ms=9000)) as cluster:
         for node in cluster.brokers.values():
             node.heap, node.jvm_flags = "1g", ["-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
-        context = Context(work_dir, quick, pair=cluster.start())
+        yield cluster.start()
+
+
+@contextlib.contextmanager
+def running(kind: str, work_dir: pathlib.Path, quick: bool) -> Iterator[Context]:
+    """Starts and warms up a cluster, which becomes the context's `pair`."""
+    with _started(kind, work_dir) as cluster:
+        context = Context(work_dir, quick, pair=cluster)
         # Only Apache Kafka has a JIT compiler to warm up.
         for _ in range(4 if kind == "kafka" and not quick else 1):
             _latency(pair.PAGE_CACHE, 4000, context, kind, pause_us=0)
@@ -137,6 +144,13 @@ def _idle(context: Context, _kind: str) -> Sample:
     return {"cpu_ms_per_s": (_cpu_seconds(cluster) - before) * 1e3 / seconds}
 
 
+def _truncation(context: Context, kind: str) -> Sample:
+    with tempfile.TemporaryDirectory(dir=context.work_dir) as folder, _started(kind, pathlib.Path(folder)) as cluster:
+        return truncation.sample(cluster, context.size(10_000, 1000))
+
+
+# This case starts a cluster of its own for each sample.
+TRUNCATION = Case("truncation", KINDS, _truncation, rounds=1)
 # The stalls restart a broker, which loses its warm-up, and the idle partitions stay. These cases therefore come last.
 CASES = [
     Case("produce", KINDS, functools.partial(_produce, pair.PAGE_CACHE, 0.5)),
@@ -146,6 +160,7 @@ CASES = [
     Case("shutdown", KINDS, functools.partial(_stall, False)),
     Case("kill", KINDS, functools.partial(_stall, True)),
     Case("idle", KINDS, _idle),
+    TRUNCATION,
 ]
 
 

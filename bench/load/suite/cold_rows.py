@@ -1,6 +1,5 @@
 """The rows of what is on the disk alone."""
 
-import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -10,7 +9,7 @@ import time
 
 from bench.load.suite import measure, pair
 from bench.load.suite.context import MIB
-from bench.load.suite.read_rows import waiting_consumer
+from bench.load.suite.read_rows import beside_unrelated, waiting_consumer
 from tests.support import kernel_trace, page_cache
 
 
@@ -34,32 +33,29 @@ class ColdCatchUp:
         try:
             own.warm_up(1.0 if kind == "kafka" and not context.quick else 0.1)
             os.sync()  # what that wrote is not to meet the reading that is measured
-            return self._measure(own.access(kind, self.tls), context.quick)
+            return self._measure(own.access(kind, self.tls), context)
         finally:
             own.stop()
 
-    def _measure(self, broker, quick):
+    def _measure(self, broker, context):
         segments = broker.segments("cold")
         size = sum(segment.stat().st_size for segment in segments)
         disk_seconds = read_by_dd(segments)
         # As long as the cold reader will take at the least.
         seconds = max(int(disk_seconds), 2)
-        per_s = 500 if quick else min(self._HOT_RECORDS // seconds, self._HOT_PER_S)
+        per_s = 500 if context.quick else min(self._HOT_RECORDS // seconds, self._HOT_PER_S)
         alone = waiting_consumer(broker, "alone", seconds, per_s)
-        with concurrent.futures.ThreadPoolExecutor(1) as other:
-            # What the machine does to it while anybody reads the disk.
-            control = other.submit(waiting_consumer, broker, "beside-dd", seconds, per_s)
-            time.sleep(1)  # Like the cold reader, dd starts after the consumer's warm-up.
-            read_by_dd(segments)
         read, beside = catch_up(broker, "beside", size, seconds, per_s)
+        control = beside_unrelated(context, broker.name, beside,
+                                   lambda other: catch_up(broker, "tail", size, seconds, per_s, other)[1],
+                                   self._overrides)
         calls = longest_calls(broker, size, seconds, per_s)
         page_cache.drop(segments)
         rate, disk = read["bytes"] / 1e6 / read["seconds"], size / 1e6 / disk_seconds
         return {"mb_per_s": rate, "disk_mb_per_s": disk, "of_disk": rate / disk, "cold_gb": size / 1e9,
                 "cold_seconds": read["seconds"], "beside_records": seconds * per_s, "alone_p99.9_us": alone["p99.9"],
                 "beside_p99.9_us": beside["p99.9"], "beside_of_alone": beside["p99.9"] / alone["p99.9"],
-                "beside_dd_p99.9_us": control.result()["p99.9"],
-                "beside_of_dd": beside["p99.9"] / control.result()["p99.9"], **calls}
+                "beside_p99_us": beside["p99"], **control, **calls}
 
     def _pair(self, context, kind):
         """The broker with its log, which is written once in a run."""
@@ -87,8 +83,8 @@ class SlowDisk(ColdCatchUp):
         self.mb_per_s = mb_per_s
         self._overrides["pelton.page.cache.probe"] = probe
 
-    def _measure(self, broker, quick):
-        segments, seconds = broker.segments("cold"), 2 if quick else self._SECONDS
+    def _measure(self, broker, context):
+        segments, seconds = broker.segments("cold"), 2 if context.quick else self._SECONDS
         size = min(self.mb_per_s * 10**6 * seconds, sum(segment.stat().st_size for segment in segments))
         with read_limit(broker.pid, segments[0], self.mb_per_s * 10**6):
             alone = waiting_consumer(broker, "alone", seconds, self._PER_S)
@@ -132,7 +128,7 @@ def longest_calls(broker, size, seconds, per_s):
     return {"longest_call_ms": longest, "longest_sleep_ms": slept}
 
 
-def catch_up(broker, hot_topic, size, seconds, per_s):
+def catch_up(broker, hot_topic, size, seconds, per_s, tail_broker=None):
     """What the cold reader says, and what the consumer at the end saw meanwhile."""
     page_cache.drop(broker.segments("cold"))
     program = [measure.PROGRAMS / "load_generator", "fetch", *broker.program_options(), "--topic", "cold"]
@@ -140,7 +136,7 @@ def catch_up(broker, hot_topic, size, seconds, per_s):
         # The other's warm-up is a second long.
         ["sh", "-c", 'sleep 1; exec "$@"', "sh", *program, "--requests", size // MIB],
         stdout=subprocess.PIPE, text=True)
-    beside = waiting_consumer(broker, hot_topic, seconds, per_s)
+    beside = waiting_consumer(tail_broker or broker, hot_topic, seconds, per_s)
     return measure.json.loads(cold.communicate(timeout=300)[0]), beside
 
 

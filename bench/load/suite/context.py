@@ -27,16 +27,11 @@ class Context:
     long_poll: dict = None  # what the last broker's sample of that row said
     saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker, transport and round
     warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
-    rate: int = 0  # of the last broker's latency sample
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
 
     def access(self, kind, tls=False):
         return self.pair.access(kind, tls)
-
-    def last_access(self):
-        """For raw programs that serve a broker's files."""
-        return self.pair.access(list(self.pair.brokers)[-1])
 
     def size(self, full, quick):
         """--scale makes nothing smaller than a quick run has it."""
@@ -71,6 +66,6 @@ def cached(context, broker, records=15):
     """A topic in the page cache, of batches of so many records, which all rows share: its name and how many."""
     name = f"cached-{records}"
     if name not in broker.filled:
-        broker.filled[name] = pair.fill(broker, name, context.size(2.0 if records >= 15 else 0.2, 0.3), records)
+        broker.filled[name] = pair.fill(broker, name, context.size(1.3 if records >= 15 else 0.2, 0.3), records)
         context.held.enter_context(page_cache.held(broker.segments(name)))
     return name, broker.filled[name]

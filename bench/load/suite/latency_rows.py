@@ -112,7 +112,7 @@ def _on_separate_cores(server_pid):
 
 class OpenLatency:
     """From producer to consumer at a share of what the broker takes at the most: records of 1 KiB, one in a batch, to
-    four partitions, at times that are set beforehand. `raw`: the same rate to a server that sends everything back."""
+    four partitions, at times that are set beforehand. The raw broker gets Pelton's rate."""
 
     own_brokers = False
     has_raw = True
@@ -124,22 +124,16 @@ class OpenLatency:
 
     def sample(self, context, kind):
         broker = context.access(kind, self.tls)
-        most = self._saturation(context, kind)
+        most = self._saturation(context, context.kinds[-1] if kind == "raw" else kind)
         if self.same_load:
             most = min(self._saturation(context, each) for each in context.kinds)
-        context.rate = max(int(most * self.share), 1)
+        rate = max(int(most * self.share), 1)
         with measure.Window(broker, for_latency=True) as window:
-            result = self._run(context, broker, context.rate, context.size(self.seconds, 2))
-        return {"saturation_per_s": most, "intended_per_s": context.rate, "consumed_per_s": result["consumed_per_s"],
+            result = self._run(context, broker, rate, context.size(self.seconds, 2))
+        return {**({} if kind == "raw" else {"saturation_per_s": most}), "intended_per_s": rate,
+                "consumed_per_s": result["consumed_per_s"], "late_p50_us": result["generator"]["late_p50_us"],
                 **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()},
                 "curve_us": result["curve_us"], **window.facts(), **generator_facts(result)}
-
-    def raw_sample(self, context):
-        """At the last broker's rate."""
-        result = measure.program("raw_echo", "--frames-per-s", context.rate, "--bytes", pair.RECORD + 200, "--seconds",
-                                 context.size(self.seconds, 2))
-        return {"intended_per_s": context.rate, "curve_us": result["curve_us"],
-                **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()}}
 
     def _saturation(self, context, kind):
         """Batches a second that go through when all that fit are in flight; found once in a round."""

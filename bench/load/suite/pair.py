@@ -4,12 +4,14 @@ broker's `access`, which says how to get in by one of them."""
 import time
 
 from bench.load.suite import measure
-from tests.support import brokers, kafka_tools, processes
+from bench.load.suite.raw_broker import RawBroker
+from tests.support import brokers, processes
 from tests.support.certificates import RSA_KEY, Authority, tls_settings
 from tests.support.connection import Connection
 
 PAGE_CACHE = {"flush.messages": 9223372036854775807}
 SYNCED = {"flush.messages": 1}
+DEFAULTS = {}  # Pelton and the raw broker sync, and Apache Kafka does not.
 RECORD = 1024
 # Listeners for TLS beside the usual one, for rows whose `tls` names them: one with an RSA key, and one for which Pelton
 # never leaves encrypting to the kernel.
@@ -81,6 +83,7 @@ class Pair:
         authority = Authority(folder)
         self.ca, self.server = authority.certificate, authority.issue("server")
         self.rsa_server = authority.issue("rsa-server", key=RSA_KEY)
+        self._raw = None
 
     def start(self):
         for kind, broker in self.brokers.items():
@@ -104,10 +107,19 @@ class Pair:
 
     def access(self, kind, tls=False):
         """tls: True, or one of `more`."""
+        if kind == "raw":
+            return self._raw_access(tls)
         broker = self.brokers[kind]
         return Access(broker, self.tls_ports[kind][tls], self.ca) if tls else broker
 
+    def _raw_access(self, tls):
+        if self._raw is None or not self._raw.alive():
+            self._raw = RawBroker(self.work_dir / "raw", self.server.pem)
+        return Access(self._raw, self._raw.tls_ports[tls == USER_SPACE], self.ca) if tls else Access(self._raw)
+
     def stop(self):
+        if self._raw is not None:
+            self._raw.close()
         for broker in self.brokers.values():
             if broker.alive():
                 broker.stop()
@@ -139,11 +151,11 @@ class Pair:
                 produce(self.access("kafka", True), name, records // 5)
                 consume(self.access("kafka", True), name, records // 5)
 
-    def warm_up_synced(self):
-        """Sends synced requests to every shard. Pelton writes its journals in the background after the first one."""
-        for broker in self.brokers.values():
-            with topic(broker, "warm-up-synced", SYNCED, 64) as name:
-                measure.program("commit_probe", *broker.program_options(), "--topic", name, "--ms", 3000)
+
+def warm_up_synced(broker):
+    """Sends synced requests to every shard. Pelton writes its journals in the background after the first one."""
+    with topic(broker, "warm-up-synced", SYNCED, 64) as name:
+        measure.program("commit_probe", *broker.program_options(), "--topic", name, "--ms", 3000)
 
 
 LARGE_BATCHES = ("batch.size=131072", "linger.ms=5")
@@ -204,36 +216,20 @@ def delete_topic(broker, name):
         raise AssertionError(f"delete {name}: {answer}")
 
 
-def _producer_arguments(broker, name, records, properties, payload=("--record-size", RECORD)):
+def _producer_arguments(broker, name, records, properties, payload):
     return ["--bootstrap-server", broker.bootstrap, "--topic", name, "--num-records", records,
             *payload, "--throughput", -1,
             "--command-property", "acks=all", *properties, *broker.client_properties()]
 
 
-def produce(broker, name, records, properties=()):
+def produce(broker, name, records, properties=(), payload=("--record-size", RECORD)):
     """producer-perf-test: (MB/s, average latency in ms)."""
     output = measure.tool("kafka-producer-perf-test",
-                          *_producer_arguments(broker, name, records, properties), timeout=300)
+                          *_producer_arguments(broker, name, records, properties, payload), timeout=300)
     sent, rate, average, _ = measure.producer_lines(output)[-1]
     if sent != records:
         raise AssertionError(f"{sent} of {records} records sent")
     return rate, average
-
-
-def produce_parallel(broker, name, records, producers):
-    """producer-perf-test `producers` times in one JVM: MB/s of all, by the slowest and in sum."""
-    # The loop in which the tool makes random records takes 3.5 s of CPU in one JVM and 21 s in the next.
-    payload = broker.log_file.with_name("payload")
-    payload.write_text("x" * RECORD + "\n")
-    command = kafka_tools.java(
-        measure.JAVA_SOURCES / "ParallelProducerPerf.java", producers,
-        *_producer_arguments(broker, name, records, (), ("--payload-file", payload)),
-        heap="1g", flags=measure.CLIENT_FLAGS)
-    output = measure.processes.run(command, timeout=300).stdout
-    rates = [rate for sent, rate, *_ in measure.producer_lines(output) if sent == records]
-    if len(rates) != producers:
-        raise AssertionError(f"{len(rates)} of {producers} producers finished:\n{output[-2000:]}")
-    return producers * min(rates), sum(rates)
 
 
 def consume(broker, name, records, fetch_size=1 << 20, socket_buffer=2 << 20):

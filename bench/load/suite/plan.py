@@ -9,6 +9,7 @@ _FIRST_ROUND_ONLY = {
     *((row, "kafka") for row in ("start-empty", "start-1000", "idle", "idle-connections", "long-poll-1000")),
     *((row, "kafka") for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "overload")),
     *((row, kind) for row in ("waiting-10000", "rebalance-200-java") for kind in ("kafka", "pelton")),
+    ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),
 }
 

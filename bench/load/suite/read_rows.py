@@ -1,5 +1,6 @@
 """Rows of the read path: many consumers, large sessions, many waits, cold reads."""
 
+import contextlib
 import json
 import subprocess
 
@@ -100,14 +101,26 @@ class SlowConsumers:
             beside = waiting_consumer(broker, f"{self.name}-{context.round}-beside", seconds)
             more = {"threads_more": measure.own_threads(broker.pid) - threads,
                     "rss_mib_more": (broker.rss_bytes() + heap.live_bytes(broker) - memory) / MIB}
+            control = beside_unrelated(context, kind, beside, lambda other: waiting_consumer(other, "tail", seconds))
             told = readers.communicate(timeout=60)[0]
         finally:
             readers.kill()  # else they stay connected under the next samples
             readers.wait()
         if readers.returncode != 0 or json.loads(told)["read_bytes"] < each * 1024 * seconds / 2:
             raise AssertionError(f"the slow consumers were not served: {told}")
-        return {**more, "alone_p99_us": alone["p99"], "beside_p99_us": beside["p99"],
+        return {**more, **control, "alone_p99_us": alone["p99"], "beside_p99_us": beside["p99"],
                 "beside_of_alone": beside["p99"] / alone["p99"]}
+
+
+def beside_unrelated(context, kind, beside, tail_beside_load, overrides=None):
+    """Compares `beside` with tail_beside_load(broker) on a second, idle Pelton broker. The load stays on the first one,
+    which is then an unrelated process: it competes for the cores and the disk, but shares no event loop."""
+    if kind != "pelton":
+        return {}
+    with contextlib.closing(pair.make(kind, context.fresh_dir("unrelated"))) as other:
+        other.start(overrides)
+        p99 = tail_beside_load(other)["p99"]
+    return {"beside_of_unrelated": beside["p99"] / p99, "unrelated_p99_us": p99}
 
 
 def waiting_consumer(broker, topic, seconds, per_s=500):

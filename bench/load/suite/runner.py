@@ -54,7 +54,8 @@ class Runner:
         try:
             self.context.pair.start()
             self.context.pair.warm_up(self.settings["warm_up_gb"])
-            self.context.pair.warm_up_synced()
+            for broker in self.context.pair.brokers.values():
+                pair.warm_up_synced(broker)
             self.progress.done(*WARM_UP, f"{self.settings['warm_up_gb']:g} GB")
             self._take_rows(self.shared)
             self.samples[goals.AFTER_LOAD] = {
@@ -113,7 +114,8 @@ class Runner:
     def _take(self, row, kind, into):
         self.context.fewer.clear()
         try:
-            sample = row.raw_sample(self.context) if kind == "raw" else row.sample(self.context, kind)
+            own_program = kind == "raw" and hasattr(row, "raw_sample")
+            sample = row.raw_sample(self.context) if own_program else row.sample(self.context, kind)
         except UnsupportedError as reason:
             return self.progress.left_out(row.name, kind, f"skipped: {reason}")
         except Exception as problem:  # a failed sample is a result: the other rows go on

@@ -69,8 +69,9 @@ class TopicAmongMany(_Scaling):
 
 
 class StartWithMany(_Scaling):
-    """Times a startup after a clean shutdown, a write to every partition, and the shutdown with all logs open."""
+    """Times a startup after a clean shutdown, a write to every partition, and the shutdown that makes it durable."""
 
+    has_raw = True
     _TOPIC_PARTITIONS = 1000
 
     def _topics(self, count: int) -> list[str]:
@@ -91,12 +92,17 @@ class StartWithMany(_Scaling):
         broker = self._stopped_broker(context, kind, count)
         if not (broker.data_dir / ".kafka_cleanshutdown").exists():
             raise AssertionError(f"the previous shutdown with {count} partitions was not clean\n{broker.log_tail()}")
+        os.sync()
         with started_by_probe(broker, count) as times:
             began = time.monotonic()
             self._write_to_all(broker, count)
             times["write_to_all_ms"] = (time.monotonic() - began) * 1000
-            os.sync()
         return {"start_us_per_partition": times["start_ms"] * 1000 / count, **times}
+
+    def raw_sample(self, context: Context) -> dict[str, float]:
+        folder = context.work_dir / f"{self.name}-raw"
+        folder.mkdir(exist_ok=True)
+        return dict(measure.program("raw_many_logs", "--dir", folder, "--logs", self._count(context), timeout=600))
 
 
 @contextlib.contextmanager
@@ -104,16 +110,16 @@ def _running(broker: Any) -> Iterator[Any]:
     """Runs the broker, and keeps its background work on the logs out of the block and out of the shutdown."""
     broker.start()
     try:
-        _wait_until_quiet(broker)
+        wait_until_quiet(broker)
         yield broker
-        _wait_until_quiet(broker)
+        wait_until_quiet(broker)
         os.sync()
         broker.stop()
     finally:
         broker.close()
 
 
-def _wait_until_quiet(broker: Any) -> None:
+def wait_until_quiet(broker: Any) -> None:
     deadline = time.monotonic() + _QUIET_LIMIT_S
     while time.monotonic() < deadline:
         used = broker.cpu_seconds()

@@ -4,6 +4,7 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 import dataclasses
 
 from bench.load.suite import goals, pair
+from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
 from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Rebalance, RebalanceOfConsumers,
                                           Start, Topics)
 from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
@@ -14,7 +15,7 @@ from bench.load.suite.overload_rows import Overload, ThrottledWrites
 from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
 from bench.load.suite.scaling_rows import SessionRecord, StartWithMany, TopicAmongMany
 from bench.load.suite.throughput_rows import (DEFAULT_BATCH, LARGE_BATCH, SMALL_BATCH, Consume, FlatOut, FlatOutSynced,
-                                              Produce, ProduceParallel)
+                                              Produce)
 from bench.load.suite.tls_rows import Handshakes
 
 
@@ -31,18 +32,38 @@ class Section:
 
 SECTIONS = [
     Section(
+        "defaults", "Each broker with its defaults",
+        "Kafka's perf tools send records of 1 KiB to a topic without settings. Pelton and the raw program acknowledge "
+        "a record after the sync, and Apache Kafka acknowledges it from the page cache.",
+        [("kafka-producer-perf-test; Pelton syncs, Apache Kafka does not",
+          Produce("defaults-produce", pair.DEFAULTS, 1_000_000)),
+         ("kafka-e2e-latency; Pelton syncs, Apache Kafka does not", EndToEnd("defaults-latency", pair.DEFAULTS))],
+        ["cpu_s_per_gb", "mb_per_s", "end_to_end_us"]),
+    Section(
+        "json", "Compressed records",
+        "One producer sends JSON records of about 200 bytes, which are acknowledged from the page cache. Every server "
+        "verifies the CRC, decompresses the batch and checks its records.",
+        [(f"{codec}, {text}", Compressed(codec, client)) for codec in ("lz4", "zstd", "gzip")
+         for client, text in (("java", "Java producer"), ("rdkafka", "librdkafka"))],
+        ["cpu_us_per_record"]),
+    Section(
+        "keyed", "Keyed records in small batches",
+        "A Java producer sends 20,000 keyed records of 100 bytes per second to 200 partitions, and a group of 4 Java "
+        "consumers reads them.",
+        [("page cache", Keyed("keyed", pair.PAGE_CACHE)), ("synced", Keyed("keyed-synced", pair.SYNCED)),
+         *((f"synced, {shards} shards", KeyedOnShards(shards)) for shards in (2, 32))],
+        ["cpu_us_per_record"]),
+    Section(
         "produce", "Producing",
         "Records have 1 KiB and use acks=all. In the synced cases, both brokers acknowledge after the sync "
         "(flush.messages=1). In the others, both acknowledge from the page cache, which is Apache Kafka's default.",
         [("kafka-producer-perf-test, default batches",
-          Produce("produce", pair.PAGE_CACHE, 1_000_000, raw_bytes=DEFAULT_BATCH)),
+          Produce("produce", pair.PAGE_CACHE, 1_000_000)),
          ("kafka-producer-perf-test, batches of 128 KiB",
-          Produce("produce-128k", pair.PAGE_CACHE, 1_000_000, pair.LARGE_BATCHES, raw_bytes=LARGE_BATCH)),
+          Produce("produce-128k", pair.PAGE_CACHE, 1_000_000, pair.LARGE_BATCHES)),
          ("load generator, batches of 15 KiB", FlatOut("flat-produce", "produce", 15, DEFAULT_BATCH, 60_000)),
          ("load generator, batches of 127 KiB", FlatOut("flat-produce-128k", "produce", 126, LARGE_BATCH, 8_000)),
-         ("synced, one producer", Produce("produce-synced", pair.SYNCED, 150_000, raw_bytes=DEFAULT_BATCH)),
-         ("synced, 16 producers, one partition", ProduceParallel("produce-synced-16", 16, 1, 30_000)),
-         ("synced, 16 producers, 16 partitions", ProduceParallel("produce-synced-16x16", 16, 16, 30_000)),
+         ("synced, one producer", Produce("produce-synced", pair.SYNCED, 150_000)),
          ("synced, load generator, one producer", FlatOutSynced("flat-synced", 1, 1, 8_000)),
          ("synced, load generator, 16 producers, one partition", FlatOutSynced("flat-synced-16", 16, 1, 16_000)),
          ("synced, load generator, 16 producers, 16 partitions",
@@ -60,7 +81,6 @@ SECTIONS = [
         "This is the path of consumers that keep up with their producers or read recent data.",
         [("kafka-consumer-perf-test", Consume("consume", 1 << 20, 2 << 20)),
          ("kafka-consumer-perf-test, small receive buffer", Consume("consume-64k-buffer", 1 << 20, 64 << 10)),
-         ("kafka-consumer-perf-test, responses of 4 MiB", Consume("consume-4m-64k-buffer", 4 << 20, 64 << 10)),
          ("load generator, responses of 1 MiB", FlatOut("flat-fetch-1m", "fetch", 15, MIB, 2_000)),
          ("load generator, responses of 64 KiB", FlatOut("flat-fetch-64k", "fetch", 15, 64 << 10, 20_000)),
          ("load generator, responses of 4 KiB", FlatOut("flat-fetch-4k", "fetch", 4, SMALL_BATCH, 60_000))],
@@ -88,7 +108,6 @@ SECTIONS = [
         "does, and Apache Kafka does not poll.",
         [("same load for both: 50% of the slower broker's maximum",
           OpenLatency("latency-same", 0.5, 10, same_load=True)),
-         ("at 10% of each broker's maximum", OpenLatency("latency-10", 0.1, 10)),
          ("at 50% of each broker's maximum", OpenLatency("latency-50", 0.5, 10)),
          ("at 80% of each broker's maximum", OpenLatency("latency-80", 0.8, 10)),
          ("one record at a time", Latency("latency", pair.PAGE_CACHE, 10_000)),

@@ -29,6 +29,15 @@ class Targets(unittest.TestCase):
             rows: Any = {"latency-synced": {"pelton": [ours], "raw": [100]}}
             self.assertEqual(reached("consumed_p50_us", rows), [expected])
 
+    def test_a_target_below_the_raw_floor_becomes_a_ratio_to_raw(self) -> None:
+        for ours, raw, expected in ((30, 29, True), (31, 29, False), (60, 50, True), (61, 50, False)):
+            rows: Any = {"keyed": {"kafka": [90]}, "keyed-synced": {"pelton": [ours], "raw": [raw], "kafka": [900]}}
+            self.assertEqual(reached("cpu_us_per_record", rows), [expected], (ours, raw))
+
+    def test_a_lower_bound(self) -> None:
+        for ours, expected in ((100, True), (99, False)):
+            self.assertEqual(reached("mb_per_s", {"flat-fetch-1m": {"pelton": [ours], "kafka": [100]}}), [expected])
+
     def test_growth(self) -> None:
         for large, expected in ((15, True), (16, False)):
             rows: Any = {"start-5000": {"pelton": [10]}, "start-50000": {"pelton": [large]}}
@@ -47,6 +56,13 @@ class Plan(unittest.TestCase):
             sides = [(goal.row, "pelton"), (getattr(goal, "smaller_row", goal.row), getattr(goal, "other", "pelton"))]
             for row, kind in sides:
                 self.assertGreater(plan.rounds_of(ROWS[row], kind, 3), 0, (row, kind))
+
+    def test_the_raw_broker_gets_peltons_rate_whichever_broker_ran_last(self) -> None:
+        run = context.Context(None, quick=True, pair=unittest.mock.MagicMock(), kinds=("kafka", "pelton"))
+        run.saturation = {("kafka", False, 0): 100, ("pelton", False, 0): 1000}
+        with unittest.mock.patch("bench.load.suite.latency_rows.measure"):
+            rates = [ROWS["latency-50"].sample(run, kind)["intended_per_s"] for kind in ("pelton", "kafka", "raw")]
+        self.assertEqual(rates, [500, 50, 500])
 
     def test_all_lifts_the_limits_on_slow_samples(self) -> None:
         for row, rounds in (("cold-catch-up", 0), ("topics", 1)):

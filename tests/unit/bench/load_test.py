@@ -111,7 +111,7 @@ class Choice(unittest.TestCase):
         self.assertIn("latency-80", self.names("latency/"))
 
     def test_a_beginning_and_a_section(self):
-        self.assertEqual(self.names("consume-"), ["consume-64k-buffer", "consume-4m-64k-buffer", "consume-tls"])
+        self.assertEqual(self.names("consume-"), ["consume-64k-buffer", "consume-tls"])
         self.assertIn("session-1000", self.names("partitions"))
 
     def test_what_is_extra_has_to_be_asked_for_unless_a_goal_needs_it(self):

@@ -1,5 +1,6 @@
 """Runs each raw program briefly with its client. PELTON_BUILD_DIR names the build directory."""
 
+import itertools
 import json
 import os
 import pathlib
@@ -10,46 +11,64 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import measure
+from bench.load.suite import measure, pair
+from bench.load.suite.raw_broker import RawBroker
 from tests.support import certificates, kafka_codec, processes
+from tests.support.connection import Connection
 
 
 class RawPrograms(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         authority = certificates.Authority(self.folder)
-        self.server_tls = ["--tls-server", authority.issue("server").pem]
-        self.client_tls = ["--tls-ca", authority.certificate]
+        self.certificate, self.ca = authority.issue("server").pem, authority.certificate
 
-    def fetch(self, server_options: list[object], client_options: list[object]) -> None:
-        batch, segment = kafka_codec.batch([(None, bytes(1000))]), self.folder / "segment"
-        segment.write_bytes(batch * 100)
-        command = [measure.PROGRAMS / "raw_fetch_ceiling", "--source", segment, *server_options]
-        server = self.enterContext(processes.spawn(command, stdout=subprocess.PIPE, text=True))
-        self.addCleanup(server.kill)
-        port = json.loads(processes.read_line(server, 60))["port"]
-        options = ["--port", port, "--requests", 50, "--max-bytes", 10 * len(batch), *client_options]
-        self.assertEqual(measure.program("load_generator", "fetch", *options, timeout=60)["bytes"], 500 * len(batch))
-        self.assertGreater(json.loads(processes.read_line(server, 60))["cpu_s_per_gb"], 0)
-        self.assertEqual(server.wait(60), 0)
+    def broker(self) -> pair.Access:
+        raw = RawBroker(self.folder / "raw", self.certificate)
+        self.addCleanup(raw.close)
+        return pair.Access(raw)
 
-    def test_the_fetch_server_serves_the_load_generator(self) -> None:
-        self.fetch([], [])
+    def require_direct_io(self) -> None:
+        try:
+            os.close(os.open(self.folder / "probe", os.O_CREAT | os.O_WRONLY | os.O_DIRECT))
+        except OSError as error:
+            self.skipTest(f"the file system of {self.folder} lacks O_DIRECT: {error}")
 
-    def test_the_fetch_server_serves_the_load_generator_over_tls(self) -> None:
-        self.fetch(self.server_tls, self.client_tls)
+    def test_the_raw_broker_serves_the_load_generator_on_every_listener(self) -> None:
+        broker = self.broker()
+        batches = pair.fill(broker, "a", 0.001) // 15
+        size = broker.segments("a")[0].stat().st_size
+        for access in (broker, *(pair.Access(broker, port, self.ca) for port in broker.tls_ports)):
+            options = [*access.program_options(), "--topic", "a", "--requests", batches, "--max-bytes", 1]
+            self.assertEqual(measure.program("load_generator", "fetch", *options)["bytes"], size)
 
-    def test_produce(self) -> None:
-        result = measure.program("raw_produce_ceiling", "--file", self.folder / "log", "--bytes", 1_000_000)
-        self.assertEqual([row["request_bytes"] for row in result["raw_produce"]], [16384, 131072])
+    def test_the_raw_broker_journals_a_synced_record_and_completes_the_waiting_fetch(self) -> None:
+        self.require_direct_io()
+        broker = self.broker()
+        pair.create_topic(broker, "a", pair.DEFAULTS)
+        options = ["--topic", "a", "--existing", 1, "--samples", 1, "--warmup", 0]
+        measure.program("latency_probe", *broker.program_options(), *options)
+        batch = broker.segments("a")[0].read_bytes()
+        self.assertGreater(len(batch), 1024)
+        self.assertEqual((broker.data_dir / "journal").read_bytes()[: len(batch)], batch)
+
+    def test_the_raw_broker_checks_the_crc_and_the_records_of_every_codec(self) -> None:
+        records = [(b"key", bytes(100))] * 3
+        for codec, damage in itertools.product(("none", "lz4", "zstd", "gzip"), ("crc", "records")):
+            with self.subTest(codec=codec, damage=damage), Connection((broker := self.broker()).port) as connection:
+                topic = pair.request_topic(broker, "a", pair.PAGE_CACHE)
+                valid = kafka_codec.batch(records, codec=codec)
+                connection.produce(topic, 0, valid)
+                self.assertEqual(connection.fetch(topic, 0, 0)["Records"], valid)
+                wrong = {"crc": 1} if damage == "crc" else {"count": 4, "last_delta": 3}
+                with self.assertRaises(OSError):
+                    connection.produce(topic, 0, kafka_codec.batch(records, codec=codec, **wrong))
+                self.assertEqual(broker.wait(), 1)
 
     def test_the_delivery_server_serves_the_latency_probe_and_writes_every_record(self) -> None:
         log, journal = self.folder / "log", self.folder / "journal"
         command = [measure.PROGRAMS / "raw_delivery", "--file", log, "--poll-us", 50]
-        try:
-            os.close(os.open(journal, os.O_CREAT | os.O_WRONLY | os.O_DIRECT))
-        except OSError as error:
-            self.skipTest(f"the file system of {self.folder} lacks O_DIRECT: {error}")
+        self.require_direct_io()
         server = self.enterContext(processes.spawn([*command, "--journal", journal], stdout=subprocess.PIPE, text=True))
         self.addCleanup(server.kill)
         port = json.loads(processes.read_line(server, 60))["port"]
@@ -59,8 +78,10 @@ class RawPrograms(unittest.TestCase):
         self.assertGreater(size, 1024)
         self.assertEqual(b"".join(durable[at : at + size] for at in (0, 4096, 8192)), appended)
 
-    def test_echo(self) -> None:
-        self.assertGreater(measure.program("raw_echo", "--warm-up-s", 0, "--seconds", 1)["consumed_us"]["p50"], 0)
+    def test_each_run_appends_one_record_to_each_of_many_logs(self) -> None:
+        for records in (2, 3):
+            measure.program("raw_many_logs", "--dir", self.folder, "--logs", 4, "--bytes", 10)
+            self.assertEqual([log.stat().st_size for log in self.folder.glob("*/0.log")], [10 * records] * 4)
 
 
 if __name__ == "__main__":
