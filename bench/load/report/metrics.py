@@ -16,7 +16,7 @@ METRICS = {
     "records_per_s": Metric("Record rate", "records/s", MORE, "With JSON records, it includes the client's startup."),
     "records_per_request": Metric("Records per Produce request", "", None, "A slower server gets larger requests."),
     "end_to_end_us": Metric("Producer to consumer, mean", "µs", LESS, "It includes the time in the Java clients."),
-    "late_p50_us": Metric("Generator's delay before the send, median", "µs", None, "The latencies include it."),
+    "unsent_p50_us": Metric("Generator's delay before the send, median", "µs", None, "The latencies include it."),
     "average_ms": Metric("Average latency", "ms", LESS, "As the tool tells it."),
     "saturation_per_s": Metric("Saturation throughput", "batches/s", MORE, "Closed loop."),
     "consumed_per_s": Metric("Delivered throughput", "batches/s", MORE,

@@ -131,7 +131,7 @@ class OpenLatency:
         with measure.Window(broker, for_latency=True) as window:
             result = self._run(context, broker, rate, context.size(self.seconds, 2))
         return {**({} if kind == "raw" else {"saturation_per_s": most}), "intended_per_s": rate,
-                "consumed_per_s": result["consumed_per_s"], "late_p50_us": result["generator"]["late_p50_us"],
+                "consumed_per_s": result["consumed_per_s"], "unsent_p50_us": result["generator"]["late_p50_us"],
                 **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()},
                 "curve_us": result["curve_us"], **window.facts(), **generator_facts(result)}
 
