@@ -56,7 +56,7 @@ class MailRing {
   Message* pop() {
     uint64_t head = head_.load(std::memory_order_relaxed);
     if (head == seen_tail_) {
-      seen_tail_ = tail_.load(std::memory_order_acquire);
+      seen_tail_ = tail_.load(std::memory_order_seq_cst);
       if (head == seen_tail_) return nullptr;
     }
     Message* message = slots_[head & mask_];
@@ -98,8 +98,24 @@ class Mailboxes {
   // Whom to wake for shard `to`. Called before any thread runs.
   void attach(ShardId to, Io& io) { shards_[to].io = &io; }
 
-  bool push(ShardId from, ShardId to, Message& message) { return ring(from, to).push(message); }
+  bool push(ShardId from, ShardId to, Message& message) {
+    if (!ring(from, to).push(message)) return false;
+    mark_sender(from, to);
+    return true;
+  }
   Message* pop(ShardId from, ShardId to) { return ring(from, to).pop(); }
+
+  // Calls visit(from) for the shards that may have sent a message since the last call. If visit leaves a message in
+  // the ring, it must call mark_sender().
+  template <class Visit>
+  void take_senders(ShardId self, Visit visit) {
+    std::atomic<uint64_t>& senders = shards_[self].senders;
+    if (senders.load(std::memory_order_relaxed) != 0) for_each_marked(senders.exchange(0), visit);
+  }
+  void mark_sender(ShardId from, ShardId to) {
+    const uint64_t bit = uint64_t{1} << (from % kSenderBits);
+    if ((shards_[to].senders.load() & bit) == 0) shards_[to].senders.fetch_or(bit);
+  }
 
   // After one or more pushes.
   void wake_if_asleep(ShardId to) {
@@ -123,12 +139,10 @@ class Mailboxes {
   // Announces that `self` is about to sleep; false = mail is there, do not.
   bool prepare_sleep(ShardId self) {
     shards_[self].asleep.store(true, std::memory_order_seq_cst);
-    for (ShardId from = 0; from < count_; ++from) {
-      if (ring(from, self).empty()) continue;
-      awake(self);
-      return false;
-    }
-    return true;
+    bool empty = true;
+    for_each_marked(shards_[self].senders.load(), [&](ShardId from) { empty = empty && ring(from, self).empty(); });
+    if (!empty) awake(self);
+    return empty;
   }
   void awake(ShardId self) {
     std::atomic<bool>& asleep = shards_[self].asleep;
@@ -138,8 +152,19 @@ class Mailboxes {
  private:
   struct alignas(kCacheLine) Sleeper {
     std::atomic<bool> asleep{false};
+    // A sender sets its bit after publishing, and the receiver clears it before reading the ring.
+    std::atomic<uint64_t> senders{0};
     Io* io = nullptr;
   };
+  static constexpr size_t kSenderBits = 64;  // Further shards share these bits.
+
+  template <class Visit>
+  void for_each_marked(uint64_t bits, Visit visit) const {
+    for (; bits != 0; bits &= bits - 1) {
+      for (auto from = static_cast<size_t>(std::countr_zero(bits)); from < count_; from += kSenderBits)
+        visit(static_cast<ShardId>(from));
+    }
+  }
 
   MailRing& ring(ShardId from, ShardId to) { return *rings_[size_t{from} * count_ + to]; }
 

@@ -46,6 +46,7 @@ void Shard::send(ShardId to, Message& message) {
     return;
   }
   overflow_[to].push_back(message);
+  has_overflow_ = true;
   loop_.at_turn_end(overflow_end_);
 }
 
@@ -86,35 +87,31 @@ bool Shard::deliver_mail() {
     message.deliver(*this);
     delivered = true;
   }
-  for (ShardId from = 0; from < mailboxes_.count(); ++from) {
+  mailboxes_.take_senders(id_, [&](ShardId from) {
     int taken = 0;
     for (; taken < kMailBudget; ++taken) {
       Message* message = mailboxes_.pop(from, id_);
       if (message == nullptr) break;
       message->deliver(*this);
     }
-    if (taken == 0) continue;
+    if (taken == 0) return;
+    if (taken == kMailBudget) mailboxes_.mark_sender(from, id_);
     delivered = true;
     mailboxes_.made_room(from, id_);
-  }
-  if (has_overflow()) loop_.at_turn_end(overflow_end_);
+  });
+  if (has_overflow_) loop_.at_turn_end(overflow_end_);
   return delivered;
-}
-
-bool Shard::has_overflow() const {
-  for (const auto& waiting : overflow_)
-    if (!waiting.empty()) return true;
-  return false;
 }
 
 bool Shard::may_wait() {
   if (!to_self_.empty() || !mailboxes_.prepare_sleep(id_)) return false;
-  for (ShardId to = 0; to < overflow_.size(); ++to)
+  for (ShardId to = 0; has_overflow_ && to < overflow_.size(); ++to)
     if (!overflow_[to].empty() && !mailboxes_.await_room(id_, to)) return false;
   return true;
 }
 
 void Shard::flush_overflow() {
+  has_overflow_ = false;
   for (ShardId to = 0; to < overflow_.size(); ++to) {
     auto& waiting = overflow_[to];
     bool pushed = false;
@@ -124,6 +121,7 @@ void Shard::flush_overflow() {
       waiting.pop_front();
       if (!mailboxes_.push(id_, to, message)) {
         waiting.push_front(message);
+        has_overflow_ = true;
         break;
       }
       pushed = true;

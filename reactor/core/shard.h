@@ -75,10 +75,10 @@ class Shard {
   bool deliver_mail();
   bool deliver_from_outside();
   bool may_wait();
-  bool has_overflow() const;
   void flush_overflow();
 
   ShardId id_;
+  bool has_overflow_ = false;
   Loop loop_;
   Mailboxes& mailboxes_;
   void* context_ = nullptr;

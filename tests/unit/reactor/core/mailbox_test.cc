@@ -81,6 +81,17 @@ TEST(Mailboxes, WakesASleeperOnce) {
   EXPECT_EQ(io.wakes, 1);
 }
 
+TEST(Mailboxes, OnlyMarkedSendersAreVisited) {
+  Mailboxes boxes(70, 1);
+  Item a(1), b(2);
+  ASSERT_TRUE(boxes.push(9, 1, a.message) && boxes.push(67, 1, b.message));
+  std::vector<ShardId> visited;
+  for (int call = 0; call < 2; ++call) boxes.take_senders(1, [&](ShardId from) { visited.push_back(from); });
+  EXPECT_EQ(visited, (std::vector<ShardId>{3, 67, 9})) << "shards 3 and 67 share a bit";
+  boxes.mark_sender(67, 1);
+  EXPECT_FALSE(boxes.prepare_sleep(1));
+}
+
 TEST(Mailboxes, WhoSleepsOnAFullRingIsWokenByRoom) {
   CountingIo io;
   Mailboxes boxes(2, 1);
@@ -119,7 +130,9 @@ TEST(Mailboxes, NoWakeIsLost) {
       io.poll(ready, std::nullopt);
       boxes.awake(1);
     }
-    while (boxes.pop(0, 1) != nullptr) ++taken;
+    boxes.take_senders(1, [&](ShardId from) {
+      while (boxes.pop(from, 1) != nullptr) ++taken;
+    });
   }
   producer.join();
 }
