@@ -59,6 +59,7 @@ bool Loop::run_work() {
 void Loop::count_turn() {
   uint64_t took = io_.now_ns() - now_ns_;
   ++counters_.turns;
+  counters_.last_turn_ns = took;
   if (took > kStallNs) ++counters_.stalled_turns;
   counters_.longest_turn_ns = std::max(counters_.longest_turn_ns, took);
 }
@@ -104,13 +105,28 @@ bool Loop::run_ready() {
   turn.swap(ready_);
   if (shuffle_) shuffle(turn);
   int ran = 0;
+  uint64_t flushed_ns = now_ns_;
   for (; ran < kReadyBudget && !turn.empty(); ++ran) {
     Completion& completion = turn.front();
     turn.pop_front();
     completion.run();
+    if (turn.empty() || !flush_is_due(flushed_ns)) continue;
+    flush_early();
+    flushed_ns = io_.now_ns();
   }
   ready_.splice(ready_.begin(), turn);
   return ran > 0;
+}
+
+bool Loop::flush_is_due(uint64_t since_ns) {
+  if (flush_interval_ns_ == 0) return false;
+  return shuffle_ ? io_.random() % 8 == 0 : io_.now_ns() - since_ns >= flush_interval_ns_;
+}
+
+// The poll submits batched sends and journal writes. What it reaps runs in the next iteration.
+void Loop::flush_early() {
+  for (int phase : {kPhaseWrite, kPhaseAnswer, kPhaseSend}) run_phase(phase);
+  io_.poll(ready_, kDoNotWait);
 }
 
 void Loop::shuffle(ReadyList& list) {
@@ -125,20 +141,22 @@ void Loop::shuffle(ReadyList& list) {
   }
 }
 
+bool Loop::run_phase(int phase) {
+  if (ends_[phase].empty()) return false;
+  IntrusiveList<TurnEnd, TurnEndTag> now;
+  now.swap(ends_[phase]);
+  while (!now.empty()) {
+    TurnEnd& end = now.front();
+    now.pop_front();
+    end.run_(end.owner_);
+  }
+  return true;
+}
+
 bool Loop::run_turn_ends() {
   bool ran = false;
-  for (int round = 0; round < kEndRounds && has_turn_ends(); ++round) {
-    for (auto& phase : ends_) {
-      IntrusiveList<TurnEnd, TurnEndTag> now;
-      now.swap(phase);
-      while (!now.empty()) {
-        TurnEnd& end = now.front();
-        now.pop_front();
-        ran = true;
-        end.run_(end.owner_);
-      }
-    }
-  }
+  for (int round = 0; round < kEndRounds && has_turn_ends(); ++round)
+    for (int phase = 0; phase < kPhases; ++phase) ran |= run_phase(phase);
   return ran;
 }
 

@@ -57,6 +57,7 @@ struct LoopCounters {
   uint64_t turns = 0;
   uint64_t stalled_turns = 0;  // longer than kStallNs
   uint64_t longest_turn_ns = 0;
+  uint64_t last_turn_ns = 0;
   uint64_t busy_poll_ns = 0;  // This is the time spent polling for work instead of sleeping.
 };
 
@@ -93,6 +94,9 @@ class Loop {
   std::optional<uint64_t> sleep_deadline() { return wait_deadline(true); }
   // Lets run() poll for up to this long instead of sleeping (busy_poll.h). 0 turns that off.
   void set_busy_poll(uint64_t limit_ns) { busy_poll_ns_ = limit_ns; }
+  // When the completions of an iteration have run for this long, their writes and responses do not wait for the rest.
+  // 0 turns that off. With `shuffle`, it happens at random.
+  void set_flush_interval(uint64_t interval_ns) { flush_interval_ns_ = interval_ns; }
   // Turns until stop() is called from a completion, timer or message of this loop.
   void run();
   void stop() { stopped_ = true; }
@@ -102,6 +106,9 @@ class Loop {
   bool run_work();
   void run_polling();
   bool run_ready();
+  bool flush_is_due(uint64_t since_ns);
+  void flush_early();
+  bool run_phase(int phase);
   bool run_turn_ends();
   bool has_turn_ends() const;
   void shuffle(ReadyList& list);
@@ -118,6 +125,7 @@ class Loop {
   MayWait may_wait_ = nullptr;
   uint64_t now_ns_;
   uint64_t busy_poll_ns_ = 0;
+  uint64_t flush_interval_ns_ = 0;
   LoopCounters counters_;
   bool shuffle_;
   bool stopped_ = false;

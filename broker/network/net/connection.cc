@@ -13,7 +13,7 @@ namespace pelton::broker {
 namespace {
 
 // What requests of one connection may take of the shard in a turn, but for the last of them.
-constexpr uint64_t kMostOfTurnNs = 2'000'000;
+constexpr uint64_t kMostOfTurnNs = 500'000;
 // A request that takes so long can wait for the next turn when this one is long already.
 constexpr uint64_t kLongNs = 500'000;
 

@@ -119,7 +119,7 @@ class ConnectionSet {
   static constexpr size_t kKeptRequests = 64;
   // What requests of all connections may take before those that take long wait for the next turn. What other shards
   // and the answers take comes to it.
-  static constexpr uint64_t kMostOfTurnNs = 3'000'000;
+  static constexpr uint64_t kMostOfTurnNs = 1'000'000;
 
   struct HandOver;  // a socket on its way
   struct ShedCandidate {

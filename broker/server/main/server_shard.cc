@@ -50,6 +50,8 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
                          DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers,
                          ShardLinks& links, coordinator::TransactionChannel* test_channel)
     : BrokerShard(its_shard, its_config, its_log_dirs, its_disk_failures, peers) {
+  constexpr uint64_t kFlushIntervalNs = 200'000;
+  shard.loop().set_flush_interval(kFlushIntervalNs);
   shard.loop().set_busy_poll(uint64_t{1000} * static_cast<uint64_t>(config.busy_poll_us));
   create_security(links);
   create_replication(links);

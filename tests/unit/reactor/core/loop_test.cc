@@ -221,5 +221,27 @@ TEST(CompletionDeathTest, DiesWhenDestroyedWhilePending) {
       "pending");
 }
 
+TEST(LoopFlush, ResponsesDoNotWaitForTheRestOfALongIteration) {
+  ClockIo io;
+  Loop loop(io);
+  loop.set_flush_interval(200);
+  std::vector<std::string> log;
+  End send(log, "send", kPhaseSend), handshakes(log, "handshakes", kPhaseSpare);
+  loop.at_turn_end(handshakes.end);
+  std::deque<Task> tasks;
+  for (const char* name : {"a", "b", "c", "d"}) {
+    Task& task = tasks.emplace_back(log, name);
+    task.loop = &loop;
+    task.end = &send.end;
+    task.then = [](Task& self) {
+      static_cast<ClockIo&>(self.loop->io()).now += 150;
+      self.loop->at_turn_end(*self.end);
+    };
+    loop.post(task.done);
+  }
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("a", "b", "send", "c", "d", "send", "handshakes"));
+}
+
 }  // namespace
 }  // namespace pelton::loop_test
