@@ -58,6 +58,7 @@ void SendQueue::end_reply(SendReply& reply) {
   // A piece of its own when the reply is empty or its pieces have left already.
   if (pieces_.empty() || pieces_.back().ends != nullptr) pieces_.push(SendPiece{});
   pieces_.back().ends = &reply;
+  if (queued_bytes_ <= SendTurns::kLittle) turns_.note_small_response();
 }
 
 // ---------------------------------------------------------------- driving
@@ -70,10 +71,13 @@ void SendQueue::drive() {
     wait_for_turn();
     return;
   }
+  const bool bulk = queued_bytes_ > SendTurns::kLittle;
+  const uint64_t started_ns = bulk ? loop_.io().now_ns() : 0;
   driving_ = true;
   pop_finished();
   while (!end_if_aborted() && !pieces_.empty() && step()) {
   }
+  if (bulk) turns_.note_bulk_time(loop_.io().now_ns() - started_ns);
   driving_ = false;
 }
 

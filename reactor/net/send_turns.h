@@ -28,16 +28,25 @@ class SendTurns {
   static constexpr size_t kLeastShare = size_t{128} << 10;
   static constexpr size_t kLittle = size_t{32} << 10;
 
+  // While the shard also sends small responses, an iteration sends only this much. If its other work takes long, the
+  // budget grows with that time, or else consumers would fall behind the producers of a saturated shard.
+  static constexpr size_t kSharedTurnBytes = size_t{512} << 10;
+  static constexpr uint64_t kBytesPerOtherNs = 8;
+  static constexpr uint64_t kSharedForNs = 100'000'000;
+
   // Small sends of a turn that are a system call each: the answers to a producer and to the consumer that waited.
   static constexpr size_t kSendsAtOnce = 2;
 
   explicit SendTurns(Loop& loop, size_t turn_bytes = kTurnBytes)
-      : line_(loop, turn_bytes), at_once_(loop, kSendsAtOnce) {}
+      : loop_(loop), line_(loop, turn_bytes), at_once_(loop, kSendsAtOnce) {}
 
   // What a socket that has `queued` bytes to send may be handed of files now, `most` at most; 0: it has to wait for its
   // turn. `most` is for plain bytes.
   size_t share(size_t most, uint64_t queued, SendCost cost);
   void take(size_t bytes, SendCost cost) { line_.take(bytes * static_cast<size_t>(cost)); }
+  void note_small_response() { shared_until_ns_ = loop_.now_ns() + kSharedForNs; }
+  // Reports the time that a socket has spent on a share of a large response.
+  void note_bulk_time(uint64_t took_ns) { bulk_ns_ += took_ns; }
   void wait(TurnPlace& place) { line_.wait(place); }
   void leave(TurnPlace& place) { line_.leave(place); }
   // Counts a small send. False: it is one of a crowd, which the next poll hands to the kernel with one call.
@@ -46,6 +55,12 @@ class SendTurns {
   UnlimitedPlaces& unlimited_places() { return unlimited_places_; }
 
  private:
+  void set_budget();
+
+  Loop& loop_;
+  uint64_t shared_until_ns_ = 0;
+  uint64_t budget_turn_ = UINT64_MAX;  // The last iteration that sent a part of a large response.
+  uint64_t bulk_ns_ = 0;               // The time that it spent on that.
   TurnLine line_;     // of plain bytes
   TurnLine at_once_;  // of sends; nobody stands in it
   UnlimitedPlaces unlimited_places_;

@@ -82,6 +82,31 @@ TEST_F(SendTurnsTest, FewGetAllThatTheyMay) {
   for (const auto& socket : sockets) EXPECT_EQ(socket->got, 3 * kMost);
 }
 
+// Each iteration lasts `step_ns`, because the loop reads the clock at its start and its end.
+struct SteppingIo final : test::TestIo {
+  uint64_t now_ns() override { return now += step_ns; }
+  uint64_t now = 1, step_ns = 0;
+};
+
+TEST(SendBudget, ShrinksBesideSmallResponsesUnlessOtherWorkTakesLong) {
+  SteppingIo io;
+  Loop loop(io);
+  SendTurns turns(loop);
+  auto next_share = [&] {
+    loop.run_turn(false);
+    return turns.share(kMost, 100 * kMiB, SendCost::kPlain);
+  };
+  turns.note_small_response();
+  EXPECT_EQ(next_share(), SendTurns::kSharedTurnBytes);
+  io.step_ns = 200'000;
+  EXPECT_EQ(next_share(), io.step_ns * SendTurns::kBytesPerOtherNs);
+  turns.note_bulk_time(io.step_ns);
+  EXPECT_EQ(next_share(), SendTurns::kSharedTurnBytes);
+  io.step_ns = 0;
+  io.now += SendTurns::kSharedForNs;
+  EXPECT_EQ(next_share(), kMost);
+}
+
 TEST_F(SendTurnsTest, WhoLeavesTheLineGetsNothing) {
   add(10, 1000 * kMiB);
   Socket& last = *sockets.back();
