@@ -34,7 +34,7 @@ void DirectSender::cork(bool on) {
 // ---------------------------------------------------------------- bytes
 
 void DirectSender::gather_buffered(Gathered& so_far) {
-  vectors_[so_far.vectors++] = {const_cast<uint8_t*>(buffered_.data()), buffered_.size()};
+  so_far.pieces[so_far.vectors++] = {const_cast<uint8_t*>(buffered_.data()), buffered_.size()};
   so_far.bytes += buffered_.size();
 }
 
@@ -52,42 +52,41 @@ bool DirectSender::copy_range(const SendPiece& piece, Buffer& scratch, size_t& u
   used += into.size();
   take_quota(into.size());
   counters_.copied_bytes += into.size();
-  vectors_[so_far.vectors++] = {into.data(), into.size()};
+  so_far.pieces[so_far.vectors++] = {into.data(), into.size()};
   so_far.bytes += into.size();
   return true;
 }
 
-DirectSender::Gathered DirectSender::gather(Buffer& scratch) {
-  Gathered all;
+void DirectSender::gather(Buffer& scratch, Gathered& all) {
   size_t index = 0;
   size_t used = 0;
   if (!buffered_.empty()) {
     gather_buffered(all);
     all.file_follows = pieces_.front().length > buffered_.size();
-    if (all.file_follows) return all;
+    if (all.file_follows) return;
     ++index;
   }
   for (; index < pieces_.size() && all.vectors < kMaxVectors; ++index) {
     const SendPiece& piece = pieces_[index];
     if (piece.is_file()) {
       all.file_follows = !copy_range(piece, scratch, used, all);
-      if (all.file_follows) return all;
+      if (all.file_follows) return;
     } else if (piece.length > 0) {
-      vectors_[all.vectors++] = {const_cast<uint8_t*>(piece.data), piece.length};
+      all.pieces[all.vectors++] = {const_cast<uint8_t*>(piece.data), piece.length};
       all.bytes += piece.length;
     }
   }
-  return all;
 }
 
 bool DirectSender::send_bytes() {
   inside_range_ = false;
   Buffer scratch;
-  Gathered all = gather(scratch);
+  Gathered all;
+  gather(scratch, all);
   // The range in front could not be copied after all.
   if (all.vectors == 0) return send_file();
   if (!scratch && is_of_crowd(all)) return send_with_crowd(all);
-  int64_t sent = loop_.io().try_send(socket_.fd(), vectors_.data(), static_cast<int>(all.vectors),
+  int64_t sent = loop_.io().try_send(socket_.fd(), all.pieces.data(), static_cast<int>(all.vectors),
                                      all.file_follows);
   if (!all.file_follows) cork(false);
   if (sent == -EAGAIN) return wait_writable();
@@ -104,10 +103,11 @@ bool DirectSender::send_bytes() {
 // Only what is all there is: more would take a turn for each send. A buffer is not held for a peer that may never read.
 bool DirectSender::is_of_crowd(const Gathered& all) {
   return all.bytes == queued_bytes() && all.bytes <= SendTurns::kLittle && buffered_.empty() && !corked_ &&
-         !turns_.sends_at_once();
+         all.vectors <= kMaxBatchedVectors && !turns_.sends_at_once();
 }
 
 bool DirectSender::send_with_crowd(const Gathered& all) {
+  std::copy_n(all.pieces.begin(), all.vectors, vectors_.begin());
   send_.pieces = vectors_.data();
   send_.count = static_cast<int>(all.vectors);
   loop_.io().send(socket_.fd(), send_);

@@ -27,7 +27,10 @@ class DirectSender final : public SendQueue {
   DirectSender(Loop& loop, DirectSocket socket, const SendOptions& options);
 
  private:
-  static constexpr size_t kMaxVectors = 16;
+  // A Fetch response has two pieces for each partition with records.
+  static constexpr size_t kMaxVectors = 256;
+  // The vectors of a batched send must outlive the call, so they are part of every sender.
+  static constexpr size_t kMaxBatchedVectors = 8;
   // Copied for one send.
   static constexpr size_t kScratch = 64 * 1024;
   // Asked of the page cache, and given to sendfile, at once.
@@ -38,6 +41,7 @@ class DirectSender final : public SendQueue {
     size_t vectors = 0;
     uint64_t bytes = 0;
     bool file_follows = false;
+    std::array<iovec, kMaxVectors> pieces;
   };
 
   bool step() override;
@@ -47,7 +51,7 @@ class DirectSender final : public SendQueue {
   bool is_copied(const SendPiece& piece) const {
     return path_ == SendPath::kAuto && piece.length <= kSmallRange && quota_ > 0;
   }
-  Gathered gather(Buffer& scratch);
+  void gather(Buffer& scratch, Gathered& all);
   void gather_buffered(Gathered& so_far);
   bool copy_range(const SendPiece& piece, Buffer& scratch, size_t& used, Gathered& so_far);
   void cork(bool on);
@@ -68,7 +72,7 @@ class DirectSender final : public SendQueue {
   CachedRange cached_;
   SendOp send_;    // of vectors_
   SendPipe pipe_;  // with bytes of the front piece (a file)
-  std::array<iovec, kMaxVectors> vectors_;
+  std::array<iovec, kMaxBatchedVectors> vectors_;
 };
 
 }  // namespace pelton
