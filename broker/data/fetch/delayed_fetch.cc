@@ -97,9 +97,12 @@ void DelayedFetch::watch() {
 
 void DelayedFetch::collect() {
   watching_ = false;
-  expected_ += part_count_;  // one acknowledgement each, besides the reports still to come
   commanding_ = true;
-  for (FetchPart* part = parts_; part != nullptr; part = part->next) part->collect();
+  for (FetchPart* part = parts_; part != nullptr; part = part->next) {
+    if (part->has_reported()) continue;
+    ++expected_;  // Its acknowledgement comes in addition to its report.
+    part->collect();
+  }
   commanding_ = false;
   if (expected_ == 0) decide();
 }

@@ -19,7 +19,7 @@ FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
       command_message_(Message::bind<&FetchPart::commanded>(this)),
       collect_message_(Message::bind<&FetchPart::collected>(this)),
       report_message_(Message::bind<&FetchPart::reported_home>(this)),
-      ack_message_(Message::bind<&FetchPart::reported_home>(this)) {}
+      ack_message_(Message::bind<&FetchPart::acknowledged>(this)) {}
 
 void FetchPart::add(FetchSlot& slot) {
   slot.part = this;
@@ -40,6 +40,7 @@ void FetchPart::watch(uint64_t trigger) {
 
 void FetchPart::command(Command next_command) {
   command_ = next_command;
+  reported_ = false;
   BrokerShard& home = fetch_.home_;
   if (shard_ == home.shard.id()) {
     here_ = &home;
@@ -103,11 +104,17 @@ void FetchPart::end_wait() {
 }
 
 void FetchPart::report() {
-  if (here_ == &fetch_.home_) return fetch_.reported();
-  here_->shard.send(fetch_.home_.shard.id(), report_message_);
+  if (here_ != &fetch_.home_) return here_->shard.send(fetch_.home_.shard.id(), report_message_);
+  reported_ = true;
+  fetch_.reported();
 }
 
 void FetchPart::reported_home(Shard& home) {
+  reported_ = true;
+  acknowledged(home);
+}
+
+void FetchPart::acknowledged(Shard& home) {
   const MeteredScope metered(home.io(), fetch_.request().time_meter);
   fetch_.reported();
 }

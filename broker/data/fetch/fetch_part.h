@@ -33,7 +33,9 @@ class FetchPart {
   void read() { command(Command::kRead); }
   // Waits until `trigger` bytes are there, or something else needs an answer.
   void watch(uint64_t trigger);
+  // Ends the wait of a part that has not reported yet.
   void collect();
+  bool has_reported() const { return reported_; }
   // See DelayedFetch; for a part of one partition, at home.
   std::optional<ShelvedFetch::Wait> take_wait();
 
@@ -43,7 +45,8 @@ class FetchPart {
   void command(Command next);
   void commanded(Shard& at);    // command_message_, on the owner
   void collected(Shard& at);    // collect_message_, on the owner
-  void reported_home(Shard&);   // report_message_ and ack_message_, on home
+  void reported_home(Shard&);   // report_message_, on home
+  void acknowledged(Shard&);    // ack_message_, on home
   void carry_out();
   bool enough();
   void expire();
@@ -83,6 +86,7 @@ class FetchPart {
   bool watches_linked_ = false;
   bool opens_requested_ = false;
   bool segment_ended_ = false;
+  bool reported_ = false;         // Only the origin shard uses it.
   uint64_t trigger_ = 0;
   uint64_t available_ = 0;
   uint64_t bytes_ = 0;
