@@ -65,13 +65,13 @@ size_t FetchSession::bytes() const {
 
 SessionPartition* FetchSession::find(const Key& key) {
   auto found = by_key_.find(key);
-  return found == by_key_.end() ? nullptr : &*found->second;
+  return found == by_key_.end() ? nullptr : &**found;
 }
 
 SessionPartition& FetchSession::add(SessionPartition partition) {
   forget(key_of(partition));
   auto place = partitions_.insert(partitions_.end(), std::move(partition));
-  by_key_.emplace(key_of(*place), place);
+  by_key_.insert(place);
   partition_bytes_ += session_partition_bytes(place->topic);
   if (watches_ != nullptr) watches_->add(*place);
   return *place;
@@ -80,7 +80,7 @@ SessionPartition& FetchSession::add(SessionPartition partition) {
 void FetchSession::forget(const Key& key) {
   auto found = by_key_.find(key);
   if (found == by_key_.end()) return;
-  auto place = found->second;
+  auto place = *found;
   if (watches_ != nullptr) watches_->forget(*place);
   by_key_.erase(found);
   partition_bytes_ -= session_partition_bytes(place->topic);
@@ -94,15 +94,15 @@ void FetchSession::changed(const SessionPartition& partition) {
 void FetchSession::move_to_end(const Key& key) {
   auto found = by_key_.find(key);
   if (found == by_key_.end()) return;
-  partitions_.splice(partitions_.end(), partitions_, found->second);
-  if (watches_ != nullptr) watches_->move_to_end(*found->second);
+  partitions_.splice(partitions_.end(), partitions_, *found);
+  if (watches_ != nullptr) watches_->move_to_end(**found);
 }
 
 std::list<SessionPartition> FetchSession::replace_with_copies() {
   std::list<SessionPartition> other = partitions_;
   other.swap(partitions_);
   by_key_.clear();
-  for (auto place = partitions_.begin(); place != partitions_.end(); ++place) by_key_.emplace(key_of(*place), place);
+  for (auto place = partitions_.begin(); place != partitions_.end(); ++place) by_key_.insert(place);
   return other;
 }
 

@@ -22,6 +22,7 @@
 #include <utility>
 
 #include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "broker/network/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
@@ -96,13 +97,23 @@ class FetchSession {
  private:
   friend class FetchSessions;
 
+  using Place = std::list<SessionPartition>::iterator;
+  // Hashes and compares partitions by their keys. The smallest table has 30 slots, so it does not store the keys.
+  struct ByKey {
+    using is_transparent = void;
+    static const Key& key(const Key& itself) { return itself; }
+    static Key key(Place place) { return {place->topic, place->topic_id, place->index}; }
+    size_t operator()(const auto& one) const noexcept { return KeyHash{}(key(one)); }
+    bool operator()(const auto& one, const auto& other) const noexcept { return key(one) == key(other); }
+  };
+
   // Replaces the partitions with copies and returns the originals, which keep their addresses.
   std::list<SessionPartition> replace_with_copies();
 
   std::unique_ptr<SessionWatches> watches_;  // It is null if fetches visit every partition.
   std::list<SessionPartition> partitions_;
   size_t partition_bytes_ = 0;
-  boost::unordered_flat_map<Key, std::list<SessionPartition>::iterator, KeyHash> by_key_;
+  boost::unordered_flat_set<Place, ByKey, ByKey> by_key_;
 };
 
 // What a partition takes, without the session's table. A longer name than a topic can have is no reason to keep one:
