@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/records/record_walk.h"
 #include "proto/wire/varint.h"
 
 namespace pelton::proto {
@@ -36,7 +37,17 @@ bool RecordScanner::fill() {
 }
 
 bool RecordScanner::next(ScannedRecord& record) {
-  if (error_ || !fill()) return false;
+  if (error_) return false;
+  RecordWalk walk(ready_, count_);
+  if (!walk.next(record)) return next_by_field(record);
+  ready_ = walk.rest();
+  --count_;
+  return true;
+}
+
+// Reads a record that is invalid or extends beyond the window, or finds the end.
+bool RecordScanner::next_by_field(ScannedRecord& record) {
+  if (!fill()) return false;
   if (count_ <= 0) return ready_.empty() ? false : fail(RecordError::kTrailingBytes);
   if (ready_.empty()) return fail(RecordError::kTruncated);
   int32_t length;

@@ -44,6 +44,7 @@ class RecordScanner {
 
   bool fail(RecordError error);
   bool fill();
+  bool next_by_field(ScannedRecord& record);
   bool take_body(ScannedRecord& record);
   bool take_field(int32_t& size, bool nullable);
   bool take_headers();

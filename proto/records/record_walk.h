@@ -40,6 +40,8 @@ class RecordWalk {
     return true;
   }
 
+  Bytes rest() const { return {at_, end_}; }
+
   Result<void, RecordError> status() const {
     if (error_) return std::unexpected(*error_);
     return {};

@@ -47,6 +47,16 @@ bool is_quick(Codec codec, const proto::CompressionLevels& levels) {
   }
 }
 
+// The limits for decompression on a shard are those of gzip. Other codecs are at least this many times faster.
+size_t decompression_speed(Codec codec) {
+  switch (codec) {
+    case Codec::kLz4: return 4;
+    case Codec::kSnappy:
+    case Codec::kZstd: return 2;
+    default: return 1;
+  }
+}
+
 // What the shard does itself of this batch; no output: nothing.
 PrepareLimits inline_limits(ProduceState& state, const BatchView& batch, const BatchRules& rules) {
   size_t size = batch.bytes().size();
@@ -55,9 +65,10 @@ PrepareLimits inline_limits(ProduceState& state, const BatchView& batch, const B
   // The walk over plain records costs about as much as the CRC that was computed anyway.
   if (plain && same) return {.max_output = size, .may_rebuild = false, .final = true};
   bool rebuilds = plain && is_quick(rules.target(batch), rules.levels);
-  size_t most = same ? ProduceShard::kInlineBatch : rebuilds ? ProduceShard::kInlineRebuild : 0;
+  size_t speed = decompression_speed(batch.codec());
+  size_t most = same ? speed * ProduceShard::kInlineBatch : rebuilds ? ProduceShard::kInlineRebuild : 0;
   if (size > most || !state.produce.may_work_inline(state.home.shard.loop().now_ns(), size)) return {};
-  return {.max_output = ProduceShard::kInlineOutput, .may_rebuild = plain, .final = false};
+  return {.max_output = speed * ProduceShard::kInlineOutput, .may_rebuild = plain, .final = false};
 }
 
 // Records that a client could send uncompressed may also be sent compressed. Snappy is the exception: it decompresses
@@ -142,11 +153,12 @@ void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConf
   BatchRules rules = BatchRules::of(config, state.now_ms);
   PrepareLimits limits = inline_limits(state, BatchView(slot.batch), rules);
   if (limits.max_output > 0) {
+    const size_t speed = decompression_speed(BatchView(slot.batch).codec());
     PreparedBatch prepared = prepare(slot.batch, rules, limits, &state.produce.contexts());
     if (!limits.final)
-      state.produce.worked_inline(prepared.needs_more  ? limits.max_output
+      state.produce.worked_inline(prepared.needs_more  ? ProduceShard::kInlineOutput
                                   : limits.may_rebuild ? ProduceShard::kRebuildWork
-                                                       : prepared.plain_bytes);
+                                                       : prepared.plain_bytes / speed);
     if (!prepared.needs_more) return take(slot, std::move(prepared), rules, 0);
   }
   slot.job = &state.request.make_state<ProduceJob>(state, slot, rules);
