@@ -53,6 +53,7 @@ bool Loop::run_work() {
   if (deliver_ != nullptr) ran |= deliver_(mail_owner_);
   ran |= timers_.advance(now_ns_) > 0;
   ran |= run_turn_ends();
+  ready_.splice(ready_.end(), reaped_early_);
   return ran;
 }
 
@@ -125,8 +126,10 @@ bool Loop::flush_is_due(uint64_t since_ns) {
 
 // The poll submits batched sends and journal writes. What it reaps runs in the next iteration.
 void Loop::flush_early() {
+  flushes_early_ = true;
   for (int phase : {kPhaseWrite, kPhaseAnswer, kPhaseSend}) run_phase(phase);
-  io_.poll(ready_, kDoNotWait);
+  flushes_early_ = false;
+  io_.poll(reaped_early_, kDoNotWait);
 }
 
 void Loop::shuffle(ReadyList& list) {

@@ -97,6 +97,8 @@ class Loop {
   // When the completions of an iteration have run for this long, their writes and responses do not wait for the rest.
   // 0 turns that off. With `shuffle`, it happens at random.
   void set_flush_interval(uint64_t interval_ns) { flush_interval_ns_ = interval_ns; }
+  // Returns whether the running TurnEnd is part of such a flush, so that more completions of the iteration follow.
+  bool flushes_early() const { return flushes_early_; }
   // Turns until stop() is called from a completion, timer or message of this loop.
   void run();
   void stop() { stopped_ = true; }
@@ -118,6 +120,7 @@ class Loop {
   Io& io_;
   TimerWheel timers_;
   ReadyList ready_;
+  ReadyList reaped_early_;  // They run after the tasks that the iteration posts, as if the next poll had found them.
   std::vector<Completion*> scratch_;  // for shuffle
   IntrusiveList<TurnEnd, TurnEndTag> ends_[kPhases];
   void* mail_owner_ = nullptr;
@@ -129,6 +132,7 @@ class Loop {
   LoopCounters counters_;
   bool shuffle_;
   bool stopped_ = false;
+  bool flushes_early_ = false;
 };
 
 }  // namespace pelton

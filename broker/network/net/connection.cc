@@ -204,7 +204,11 @@ void Connection::wait_for(const Request& request) {
 bool Connection::peer_has_finished() const { return posix::peer_has_finished(socket_); }
 
 void Connection::flush() {
-  if (std::exchange(had_its_turn_, false)) go_on_next_turn();
+  if (had_its_turn_ && here_.shard.loop().flushes_early()) {
+    here_.shard.loop().at_turn_end(flush_);
+  } else if (std::exchange(had_its_turn_, false)) {
+    go_on_next_turn();
+  }
   if (closed()) {
     responses_.drop_ready();
   } else {
