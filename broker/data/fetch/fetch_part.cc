@@ -16,6 +16,7 @@ FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
       owner_(fetch.shards_[shard]),
       shard_(shard),
       timer_(Timer::bind<&FetchPart::expire>(this)),
+      read_after_appends_(TurnEnd::bind<&FetchPart::read_all>(this, kPhaseAnswer)),
       command_message_(Message::bind<&FetchPart::commanded>(this)),
       collect_message_(Message::bind<&FetchPart::collected>(this)),
       report_message_(Message::bind<&FetchPart::reported_home>(this)),
@@ -246,6 +247,15 @@ void FetchPart::end_watching() {
   read_all();
 }
 
+// A Produce request or a journal round advances many partitions, one after another. A part that read at the first of
+// them would leave the others to a second fetch.
+void FetchPart::wake() {
+  if (first_ == last_ && standing_ == nullptr) return end_watching();
+  stop_watching();
+  waited_ = true;
+  here_->shard.loop().at_turn_end(read_after_appends_);
+}
+
 void FetchPart::moved(void* slot) {
   auto* its = static_cast<FetchSlot*>(slot);
   its->part->on_moved(*its);
@@ -256,7 +266,7 @@ void FetchPart::on_moved(FetchSlot& slot) {
   uint64_t before = slot.available;
   bool wait = measure(slot);
   available_ += slot.available - before;
-  if (!wait || available_ >= trigger_) return end_watching();
+  if (!wait || available_ >= trigger_) return wake();
   watch(slot, *here_->partitions->find(slot.topic_id, slot.index));
 }
 
@@ -269,7 +279,7 @@ void FetchPart::on_changed() {
     available_ += slot->available;
     if (wait) watch(*slot, *here_->partitions->find(slot->topic_id, slot->index));
   }
-  if (!wait || available_ >= trigger_) return end_watching();
+  if (!wait || available_ >= trigger_) return wake();
   standing_->wait();
 }
 

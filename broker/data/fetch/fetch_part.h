@@ -59,6 +59,7 @@ class FetchPart {
   void start_watching();
   void watch(FetchSlot& slot, Partition& partition);
   void end_watching();
+  void wake();
   void end_wait();
   FetchWait wait_of(const FetchSlot& slot) const;
   bool measure(FetchSlot& slot);  // bytes available; false: the slot needs an answer now
@@ -91,6 +92,7 @@ class FetchPart {
   uint64_t available_ = 0;
   uint64_t bytes_ = 0;
   Timer timer_;                   // of a part that is alone, on the owner
+  TurnEnd read_after_appends_;
   Message command_message_;
   Message collect_message_;
   Message report_message_;
