@@ -8,12 +8,16 @@
 
 namespace pelton::storage {
 
-static_assert(kSmallRange <= ReadWindow::kBytes);
+static_assert(kSmallRange <= ReadWindow::kBytes / 4);
+
+static bool is_short_tail(const FileSlice& slice) {
+  return slice.pin.segment().written() - slice.position <= ReadWindows::kMaxTailSlice;
+}
 
 // What the file said is hostile here too: at anything but batches the caller's own lookup takes over, and tells. No
 // batch is believed where it ends: a damaged one could stand in for all behind it.
 std::optional<BatchPlace> ReadWindow::locate(int64_t offset) {
-  auto header_at = [this](uint64_t at) { return Bytes(bytes_ + at, proto::kBatchHeaderSize); };
+  auto header_at = [this](uint64_t at) { return Bytes(bytes_.get() + at, proto::kBatchHeaderSize); };
   bool goes_on = located_ > 0 && proto::BatchView(header_at(located_)).base_offset() <= offset;
   for (uint64_t at = goes_on ? located_ : 0; at + proto::kBatchHeaderSize <= size_;) {
     proto::BatchView header(header_at(at));
@@ -30,13 +34,13 @@ std::optional<BatchPlace> ReadWindow::locate(int64_t offset) {
 
 // One that nobody reads stays behind when it is full, and costs appends nothing from then on.
 void ReadWindow::on_written(uint64_t position, std::span<const iovec> pieces, uint64_t bytes) {
-  if (position != position_ + size_ || bytes > kSmallRange) return;
-  if (size_ + bytes > kBytes) {
+  if (position != position_ + size_ || bytes > capacity_ / 4) return;
+  if (size_ + bytes > capacity_) {
     if (!was_read_ || pinned()) return;
     begin_at(position);
   }
   for (const iovec& piece : pieces) {
-    std::memcpy(bytes_ + size_, piece.iov_base, piece.iov_len);
+    std::memcpy(bytes_.get() + size_, piece.iov_base, piece.iov_len);
     size_ += static_cast<uint32_t>(piece.iov_len);
   }
 }
@@ -59,21 +63,31 @@ void ReadWindows::copy(FileSlice& slice) {
   if (window == nullptr) return;
   window->was_read_ = true;
   window->pins_.fetch_add(1, std::memory_order_relaxed);
-  slice.copy = SliceCopy(window->bytes_ + (slice.position - window->position_), {&window->pins_});
+  slice.copy = SliceCopy(window->bytes_.get() + (slice.position - window->position_), {&window->pins_});
+}
+
+void ReadWindows::copy_tail(FileSlice& slice) {
+  if (slice.length == 0) return;
+  const ReadWindow* own = slice.pin.segment().window();
+  const bool held = own != nullptr && own->holds(slice.position, slice.length);
+  if (held ? own->capacity_ == ReadWindow::kTailBytes : is_short_tail(slice)) copy(slice);
 }
 
 ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   ReadWindow* own = segment.window();
-  ReadWindow* window = own != nullptr && !own->pinned() ? own : take_unpinned();
+  Pool& pool = is_short_tail(slice) ? tails_ : large_;
+  const bool reuses = own != nullptr && !own->pinned() && own->capacity_ == pool.window_bytes;
+  ReadWindow* window = reuses ? own : pool.take_unpinned();
   if (window == nullptr) return nullptr;
   // More is read only for who goes on, twice as much each time: readers at different places take the window from each
   // other.
   uint32_t wanted = own != nullptr && own->holds(slice.position, 0) ? 2 * own->size_ : 0;
+  if (&pool == &tails_) wanted = kMaxTailSlice;  // Appends continue a window only if it reaches the written end.
   uint64_t length =
-      std::min<uint64_t>(std::clamp(wanted, slice.length, ReadWindow::kBytes), segment.written() - slice.position);
+      std::min<uint64_t>(std::clamp(wanted, slice.length, window->capacity_), segment.written() - slice.position);
   if (own != nullptr) own->detach();
   window->detach();
-  if (io_.try_read(slice.file, {window->bytes_, length}, slice.position) != static_cast<int64_t>(length))
+  if (io_.try_read(slice.file, {window->bytes_.get(), length}, slice.position) != static_cast<int64_t>(length))
     return nullptr;
   window->begin_at(slice.position);
   window->size_ = static_cast<uint32_t>(length);
@@ -82,14 +96,14 @@ ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   return window;
 }
 
-ReadWindow* ReadWindows::take_unpinned() {
-  if (!bytes_) {
-    bytes_ = std::make_unique_for_overwrite<uint8_t[]>(kCount * ReadWindow::kBytes);
-    for (size_t i = 0; i < kCount; ++i) windows_[i].bytes_ = &bytes_[i * ReadWindow::kBytes];
-  }
+ReadWindow* ReadWindows::Pool::take_unpinned() {
+  if (!windows) windows = std::make_unique<ReadWindow[]>(count);
   for (size_t tried = 0; tried < kCount; ++tried) {
-    ReadWindow& window = windows_[next_++ % kCount];
-    if (!window.pinned()) return &window;
+    ReadWindow& window = windows[next++ % count];
+    if (window.pinned()) continue;
+    if (!window.bytes_) window.bytes_ = std::make_unique_for_overwrite<uint8_t[]>(window_bytes);
+    window.capacity_ = window_bytes;
+    return &window;
   }
   return nullptr;
 }

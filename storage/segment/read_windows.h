@@ -8,7 +8,6 @@
 // pinned it only grows. A segment has one at most.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -24,6 +23,7 @@ namespace pelton::storage {
 class ReadWindow {
  public:
   static constexpr uint32_t kBytes = 64 * 1024;
+  static constexpr uint32_t kTailBytes = 8 * 1024;
 
   // The batch that begins with `offset`, if its header is here. Its size is the header's word.
   std::optional<BatchPlace> locate(int64_t offset);
@@ -42,8 +42,9 @@ class ReadWindow {
   void begin_at(uint64_t position);
 
   Segment* segment_ = nullptr;
-  uint8_t* bytes_ = nullptr;  // kBytes
+  std::unique_ptr<uint8_t[]> bytes_;
   uint64_t position_ = 0;     // of them, in the file
+  uint32_t capacity_ = 0;
   uint32_t size_ = 0;
   uint32_t located_ = 0;   // where in them the batch lies that was found last
   bool was_read_ = false;  // since it began where it does
@@ -53,20 +54,33 @@ class ReadWindow {
 class ReadWindows {
  public:
   static constexpr size_t kCount = 16;
+  // Keyed records reach many partitions in small batches. Short slices at the end of a log therefore get smaller
+  // windows, of which there are more.
+  static constexpr size_t kTailCount = 256;
+  static constexpr uint32_t kMaxTailSlice = ReadWindow::kTailBytes / 4;
 
   explicit ReadWindows(Io& io) : io_(io) {}
 
   // Sets the `copy` of a slice of at most kSmallRange bytes, where it can. Never waits for the disk.
   void copy(FileSlice& slice);
+  // As copy(), but only with a window of kTailBytes.
+  void copy_tail(FileSlice& slice);
 
  private:
+  struct Pool {
+    ReadWindow* take_unpinned();
+
+    size_t count;
+    uint32_t window_bytes;
+    std::unique_ptr<ReadWindow[]> windows;  // They are created at the first use.
+    size_t next = 0;
+  };
+
   ReadWindow* fill(Segment& segment, const FileSlice& slice);
-  ReadWindow* take_unpinned();
 
   Io& io_;
-  std::array<ReadWindow, kCount> windows_;
-  std::unique_ptr<uint8_t[]> bytes_;  // of all, from the first use on
-  size_t next_ = 0;                   // to be taken
+  Pool large_{kCount, ReadWindow::kBytes};
+  Pool tails_{kTailCount, ReadWindow::kTailBytes};
 };
 
 }  // namespace pelton::storage

@@ -134,9 +134,13 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   }
   slot_.slice = std::move(*slice);
   // A response that waits behind others would pin its read windows, and a large one is sent in several steps.
-  bool leaves_at_once = !limits_.behind_others && bytes_before + slot_.slice.length <= kSmallRange;
-  if (leaves_at_once && !slot_.slice.copy && owner_.send_options.path == SendPath::kAuto)
-    here_.storage.windows->copy(slot_.slice);
+  if (!limits_.behind_others && !slot_.slice.copy && owner_.send_options.path == SendPath::kAuto) {
+    if (bytes_before + slot_.slice.length <= kSmallRange) {
+      here_.storage.windows->copy(slot_.slice);
+    } else {
+      here_.storage.windows->copy_tail(slot_.slice);
+    }
+  }
   // A wait needs this position, and must not read the disk for it.
   slot_.start = slot_.slice.length > 0
                     ? storage::LogPosition{slot_.fetch_offset, slot_.slice.segment_base, slot_.slice.position}

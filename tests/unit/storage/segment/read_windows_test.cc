@@ -40,6 +40,18 @@ TEST_F(Windows, ConsumersAtTheEndCostOneReadForEver) {
   EXPECT_EQ(io.tried_reads, 1);
 }
 
+TEST_F(Windows, ShortSlicesAtTheEndHaveWindowsOfTheirOwn) {
+  write(40);
+  std::vector<FileSlice> held;
+  for (size_t i = 0; i < ReadWindows::kCount; ++i) held.push_back(take(static_cast<int64_t>(2 * i)));
+  const auto reads = io.tried_reads;
+  for (int64_t offset = 40; offset < 140; ++offset) {
+    write(1, 300);
+    ASSERT_TRUE(is_the_files(take(offset)));
+  }
+  EXPECT_EQ(io.tried_reads, reads + 1);
+}
+
 TEST_F(Windows, WhoGoesThroughALogCostsOneReadForEachWindow) {
   constexpr int kBatches = 1 + 2 + 4 + 8 + 5 * 16;
   write(kBatches);
