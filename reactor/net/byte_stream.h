@@ -27,6 +27,8 @@ class ByteSource {
 class ByteStream : public ByteSource {
  public:
   virtual SendQueue& sender() = 0;
+  // Destroys the sender, which must be idle, if the next sender() can create a new one. Returns whether it did.
+  virtual bool release_sender() { return false; }
   // Tells the peer that nothing follows, if there is a way but the socket's own end. Before the socket is shut down.
   // False: the socket is full, and it can be tried again when it is not.
   virtual bool finish() = 0;

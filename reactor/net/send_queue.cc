@@ -15,7 +15,7 @@ SendQueue::SendQueue(Loop& loop, SocketFd socket, SendCost cost, const SendOptio
       cost_(cost),
       turn_quota_(options.turn_quota),
       ahead_(loop.io()),
-      unsent_limit_(loop.io(), socket, turns_.unlimited_places()),
+      unsent_limit_(loop.io(), socket, turns_.unlimited_places(), options.unsent_limit_is_set),
       writable_(Completion::bind<&SendQueue::on_writable>(this)),
       read_(Completion::bind<&SendQueue::on_read>(this)),
       next_share_(this, [](void* self) { static_cast<SendQueue*>(self)->go_on(); }),

@@ -38,6 +38,7 @@ enum class SendPath : uint8_t {
 
 struct SendOptions {
   SendPath path = SendPath::kAuto;
+  bool unsent_limit_is_set = false;   // An earlier queue has set it on the socket.
   BufferPool* buffers = nullptr;      // the shard's; needed
   SendTurns* turns = nullptr;         // likewise
   size_t turn_quota = size_t{2} << 20;  // file bytes handed to one socket in one turn, fewer when they are encrypted
@@ -86,6 +87,7 @@ class SendQueue {
   bool idle() const { return pieces_.empty() && !operation_pending(); }
   // A send failed or abort() was called.
   bool failed() const { return failed_; }
+  bool has_unsent_limit() const { return !unsent_limit_.is_lifted(); }
   const ReadFault& read_fault() const { return read_fault_; }
   const SendCounters& counters() const { return counters_; }
 

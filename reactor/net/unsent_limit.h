@@ -23,11 +23,14 @@ class UnsentLimit {
   // More than a peer's kernel takes unasked.
   static constexpr uint64_t kReadsAfter = uint64_t{8} << 20;
 
-  UnsentLimit(Io& io, SocketFd socket, UnlimitedPlaces& places) : places_(places) { io.limit_unsent(socket, kBytes); }
+  UnsentLimit(Io& io, SocketFd socket, UnlimitedPlaces& places, bool is_set = false) : places_(places) {
+    if (!is_set) io.limit_unsent(socket, kBytes);
+  }
   ~UnsentLimit() { places_.free += has_place_ ? 1 : 0; }
   UnsentLimit(const UnsentLimit&) = delete;
   UnsentLimit& operator=(const UnsentLimit&) = delete;
 
+  bool is_lifted() const { return has_place_; }
   // The socket takes no more, after `sent_bytes` in all.
   void on_full(Io& io, SocketFd socket, uint64_t sent_bytes) {
     if (has_place_ || sent_bytes < kReadsAfter || places_.free == 0) return;

@@ -9,16 +9,26 @@ namespace {
 class PlainStream final : public ByteStream {
  public:
   PlainStream(Loop& loop, SocketFd socket, const SendOptions& options)
-      : source_(loop.io(), socket), sender_(loop, DirectSocket::without_tls(socket), options) {}
-  void recv(RecvOp& op) override { source_.recv(op); }
-  SendQueue& sender() override { return sender_; }
+      : loop_(loop), socket_(socket), options_(options) {}
+  void recv(RecvOp& op) override { loop_.io().recv(socket_, op); }
+  SendQueue& sender() override {
+    if (!sender_) sender_ = std::make_unique<DirectSender>(loop_, DirectSocket::without_tls(socket_), options_);
+    return *sender_;
+  }
+  bool release_sender() override {
+    if (sender_) options_.unsent_limit_is_set = sender_->has_unsent_limit();
+    sender_.reset();
+    return true;
+  }
   bool finish() override { return true; }
   bool can_move() const override { return true; }
   std::unique_ptr<TlsSession> take_tls() override { return nullptr; }
 
  private:
-  SocketSource source_;
-  DirectSender sender_;
+  Loop& loop_;
+  SocketFd socket_;
+  SendOptions options_;
+  std::unique_ptr<DirectSender> sender_;
 };
 
 }  // namespace

@@ -30,15 +30,11 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
       stream_(std::move(stream)),
       reader_(here.shard.io(), *stream_, set.receive_pool(), set.receive_turns(), *this,
               static_cast<uint32_t>(here.config.socket_request_max_bytes)),
-      sender_(stream_->sender()),
-      responses_(set, here, sender_),
+      responses_(set, here, *stream_),
       deadlines_(*this, here, reader_, responses_, migrated.has_value()),
       affinity_(here, set),
       flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
       next_turn_(Completion::bind<&Connection::on_may_read>(this)),
-      move_timer_(Timer::bind<&Connection::update_reading>(this)),
-      mute_timer_(Timer::bind<&Connection::on_mute_timer>(this)),
-      memory_waiter_(Completion::bind<&Connection::on_may_read>(this)),
       turn_time_(kMostOfTurnNs),
       usual_ns_(kLongNs),  // Its requests count as long until they prove to be short.
       end_(Completion::bind<&Connection::on_end>(this)) {
@@ -47,6 +43,16 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
   if (!info_.sasl) return;
   authenticator_ = std::make_unique<Authenticator>(*this, here, info_, migrated.value_or(SaslSession{}));
   limit_for_login();
+}
+
+Connection::RarePauses::RarePauses(Connection* owner)
+    : move_timer(Timer::bind<&Connection::update_reading>(owner)),
+      mute_timer(Timer::bind<&Connection::on_mute_timer>(owner)),
+      memory_waiter(Completion::bind<&Connection::on_may_read>(owner)) {}
+
+Connection::RarePauses& Connection::rare() {
+  if (!rare_) rare_ = std::make_unique<RarePauses>(this);
+  return *rare_;
 }
 
 void Connection::start(Bytes begun) {
@@ -213,7 +219,7 @@ void Connection::flush() {
     responses_.drop_ready();
   } else {
     if (auto cut = responses_.send_ready()) end_at_cut(*cut);
-    sender_.flush();
+    responses_.sender().flush();
   }
   update_reading();
   move_if_ready();
@@ -226,7 +232,8 @@ void Connection::on_sent(Request& request, SendEnd end) {
   if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
   responses_.on_sent(request, end);
   if (closed()) return end_if_done();
-  if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() && sender_.read_fault().error == 0)
+  if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() &&
+      responses_.sender().get().read_fault().error == 0)
     return close(CloseReason::kSendFailed, "a log was truncated while its records were being sent");
   if (end == SendEnd::kDiskFailed) return close(CloseReason::kDiskFailed, "response data could not be read from disk");
   if (end != SendEnd::kSent) return close(CloseReason::kSendFailed);
@@ -237,14 +244,15 @@ void Connection::on_sent(Request& request, SendEnd end) {
 
 void Connection::update_reading() {
   if (ends()) return;
-  bool full = move_timer_.active() || mute_timer_.active() || waits_for_ != nullptr || had_its_turn_ ||
+  bool full = waits_to_move() || (rare_ && rare_->mute_timer.active()) || waits_for_ != nullptr || had_its_turn_ ||
               next_turn_.pending() || responses_.is_full();
   if (authenticator_ && limit_for_login()) full = true;
   // Who has nothing under way is always served: what it waits for would not free the memory.
   if (set_.memory().is_short() && requests() > 0) {
     full = true;
     set_.memory_shedding().on_shortage();
-    if (!memory_waiter_.is_linked() && !memory_waiter_.retry.pending()) set_.memory().wait(memory_waiter_);
+    BufferWaiter& waiter = rare().memory_waiter;
+    if (!waiter.is_linked() && !waiter.retry.pending()) set_.memory().wait(waiter);
   }
   if (full && !reader_.paused()) reader_.pause();
   if (full || !reader_.paused()) return;
@@ -276,7 +284,7 @@ void Connection::mute() {
   reader_.pause();
   Loop& loop = here_.shard.loop();
   // The timer fires early during a long mute, because the quota may have been raised.
-  loop.timers().start(mute_timer_,
+  loop.timers().start(rare().mute_timer,
                       std::min(quota_.muted_until_ns(), loop.now_ns() + quota::ConnectionQuota::kRefreshIntervalNs));
 }
 

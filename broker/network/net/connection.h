@@ -135,8 +135,17 @@ class Connection final : public FrameSink,
     int64_t bytes;  // The sum of the bytes received and delivered.
     uint64_t time_ns;
   };
+  // Most connections never pause for these reasons, so the state is created when the first one occurs.
+  struct RarePauses {
+    explicit RarePauses(Connection* owner);
+    Timer move_timer;  // While it runs, a migration waits for the requests in flight.
+    Timer mute_timer;
+    BufferWaiter memory_waiter;
+  };
 
   // Requests and responses (connection.cc).
+  RarePauses& rare();
+  bool waits_to_move() const { return rare_ && rare_->move_timer.active(); }
   void count_frame(size_t frame_bytes);
   const ApiHandler* find_handler(const proto::RequestHead& head);
   Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
@@ -177,7 +186,6 @@ class Connection final : public FrameSink,
   Admission& admission_;
   std::unique_ptr<ByteStream> stream_;
   FrameReader reader_;
-  SendQueue& sender_;
   ResponseQueue responses_;
   ConnectionDeadlines deadlines_;
   ShardAffinity affinity_;
@@ -191,9 +199,7 @@ class Connection final : public FrameSink,
   const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.
   bool had_its_turn_ = false;           // Its requests took long, so next_turn_ is posted when this iteration ends.
   Completion next_turn_;                // While it is pending, the requests of other connections go first.
-  Timer move_timer_;                    // While it runs, a migration waits for the requests in flight.
-  Timer mute_timer_;
-  BufferWaiter memory_waiter_;
+  std::unique_ptr<RarePauses> rare_;
   TurnTime turn_time_;
   uint64_t usual_ns_;  // The duration of its longest recent request. It decays slowly.
 

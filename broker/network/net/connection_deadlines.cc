@@ -23,7 +23,6 @@ ConnectionDeadlines::ConnectionDeadlines(Connection& connection, BrokerShard& he
       responses_(responses),
       idle_timer_(Timer::bind<&ConnectionDeadlines::on_idle_timer>(this)),
       receive_timer_(Timer::bind<&ConnectionDeadlines::on_receive_timer>(this)),
-      end_timer_(Timer::bind<&ConnectionDeadlines::on_end_timer>(this)),
       has_request_(has_request) {}
 
 void ConnectionDeadlines::start() {
@@ -53,12 +52,12 @@ void ConnectionDeadlines::on_unmuted() {
 
 void ConnectionDeadlines::close_within(uint64_t time_ns) {
   Loop& loop = here_.shard.loop();
-  loop.timers().cancel(idle_timer_);
-  loop.timers().start(end_timer_, loop.now_ns() + time_ns);
+  closing_ = true;
+  loop.timers().start(idle_timer_, loop.now_ns() + time_ns);
 }
 
 void ConnectionDeadlines::cancel() {
-  for (Timer* timer : {&idle_timer_, &receive_timer_, &end_timer_}) here_.shard.loop().timers().cancel(*timer);
+  for (Timer* timer : {&idle_timer_, &receive_timer_}) here_.shard.loop().timers().cancel(*timer);
 }
 
 void ConnectionDeadlines::start_receive_timer() {
@@ -84,6 +83,7 @@ void ConnectionDeadlines::on_receive_timer() {
 }
 
 void ConnectionDeadlines::on_idle_timer() {
+  if (closing_) return connection_.close(CloseReason::kClient);
   Loop& loop = here_.shard.loop();
   // A client that reads a large response slowly is not idle. A client that reads nothing is.
   const uint64_t sent = responses_.sent_bytes();
@@ -96,7 +96,5 @@ void ConnectionDeadlines::on_idle_timer() {
   }
   connection_.close(CloseReason::kIdle);
 }
-
-void ConnectionDeadlines::on_end_timer() { connection_.close(CloseReason::kClient); }
 
 }  // namespace pelton::broker

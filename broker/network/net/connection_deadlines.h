@@ -36,20 +36,19 @@ class ConnectionDeadlines {
   void start_receive_timer();
   void on_receive_timer();
   void on_idle_timer();
-  void on_end_timer();
 
   Connection& connection_;
   BrokerShard& here_;
   FrameReader& reader_;
   const ResponseQueue& responses_;
-  Timer idle_timer_;
+  Timer idle_timer_;     // After close_within(), it measures that time instead.
   Timer receive_timer_;  // It limits the wait for the first request, or for the rest of a request.
-  Timer end_timer_;
   uint64_t started_ns_ = 0;
   uint64_t last_active_ns_ = 0;
   uint64_t sent_at_idle_timer_ = 0;
   uint64_t received_at_timer_start_ = 0;
   bool has_request_;
+  bool closing_ = false;
 };
 
 }  // namespace pelton::broker

@@ -25,7 +25,7 @@ constexpr uint64_t kShortLingerNs = 1'000'000'000;
 
 void Connection::note_target(ShardId shard, Request::Work work) {
   // The client of a direct listener chose the shard. Requests that return late do not redirect a migration.
-  if (info_.direct() || move_timer_.active()) return;
+  if (info_.direct() || waits_to_move()) return;
   if (!affinity_.note_target(shard, work) || ends()) return;
   // Heartbeats would stay unread for as long as another request waits.
   if (work == Request::Work::kCoordinator && responses_.in_flight() > 1) return;
@@ -36,14 +36,14 @@ void Connection::begin_move(Pace pace) {
   if (!affinity_.try_migration(pace)) return;
   reader_.pause();
   Loop& loop = here_.shard.loop();
-  loop.timers().start(move_timer_, loop.now_ns() + kMoveWaitsNs);
+  loop.timers().start(rare().move_timer, loop.now_ns() + kMoveWaitsNs);
   loop.at_turn_end(flush_);
 }
 
 void Connection::move_if_ready() {
-  if (!move_timer_.active() || ends() || requests() > 0 || !sender_.idle() || is_muted()) return;
+  if (!waits_to_move() || ends() || requests() > 0 || !responses_.sender().idle() || is_muted()) return;
   if (authenticator_ && authenticator_->in_progress()) return;
-  here_.shard.loop().timers().cancel(move_timer_);
+  here_.shard.loop().timers().cancel(rare().move_timer);
   // More bytes are arriving, so the connection tries again later.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   state_ = State::kDetached;
@@ -126,7 +126,7 @@ void Connection::close(CloseReason reason, const char* why) {
   reader_.stop();
   (void)stream_->finish();
   here_.shard.io().shutdown(socket_);
-  sender_.abort();
+  responses_.sender().abort();
   if (authenticator_) authenticator_->abort();
   end_waits();
   here_.shard.loop().at_turn_end(flush_);
@@ -160,7 +160,7 @@ bool Connection::takes_leave() {
 // which may be long (a group that rebalances).
 void Connection::end_if_done() {
   if (!ends()) return;
-  if (responses_.sending() > 0 || !sender_.idle()) {
+  if (responses_.sending() > 0 || !responses_.sender().idle()) {
     // A client may read nothing before it has sent all.
     if (!closed() && !half_closed_ && reader_.idle()) farewell().read();
     return;
@@ -176,12 +176,13 @@ void Connection::end_if_done() {
 }
 
 void Connection::on_end(int32_t) {
-  memory_waiter_.unlink();
-  if (!reader_.idle() || memory_waiter_.retry.pending() || next_turn_.pending() || (farewell_ && !farewell_->idle()))
+  if (rare_) rare_->memory_waiter.unlink();
+  const bool retries = (rare_ && rare_->memory_waiter.retry.pending()) || next_turn_.pending();
+  if (!reader_.idle() || retries || (farewell_ && !farewell_->idle()))
     return here_.shard.loop().post(end_);
   deadlines_.cancel();
   if (authenticator_) authenticator_->abort();
-  for (Timer* timer : {&move_timer_, &mute_timer_}) here_.shard.loop().timers().cancel(*timer);
+  rare_.reset();
   if (std::exchange(state_, State::kDetached) != State::kDetached) {
     ++here_.counters.connections_closed[static_cast<size_t>(reason_.value_or(CloseReason::kClient))];
     here_.shard.io().close(socket_);

@@ -112,6 +112,7 @@ class ConnectionSet {
   RequestMemory& memory() { return memory_; }
   LargeAnswers& large_answers() { return large_answers_; }
   MemoryShedding& memory_shedding() { return memory_shedding_; }
+  RecentSenders& recent_senders() { return recent_senders_; }
   TurnTime& turn_time() { return turn_time_; }
   const SendOptions& send_options() const { return send_options_; }
 
@@ -147,6 +148,7 @@ class ConnectionSet {
   BufferPool buffers_;           // frames beyond a receive buffer
   BufferPool read_buffers_;      // file ranges read to be sent, which frames must not keep from being sent
   SendTurns send_turns_;
+  RecentSenders recent_senders_;
   TurnLine receive_turns_;
   ReceivePool receive_pool_;
   RequestMemory memory_;

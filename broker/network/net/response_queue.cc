@@ -115,20 +115,21 @@ void ResponseQueue::send(Request& request) {
   Reply& reply = request.reply();
   here_.counters.bytes_out += reply.total_bytes();
   const Bytes bytes = reply.bytes();
+  SendQueue& sender = sender_.use(set_.recent_senders());
   size_t at = 0;
   for (const auto& hole : reply.holes()) {
-    sender_.push(bytes.subspan(at, hole.at - at));
+    sender.push(bytes.subspan(at, hole.at - at));
     at = hole.at;
     const ReplyRange& range = reply.ranges()[hole.token];
     here_.counters.bytes_from_files += range.length;
     if (range.copy != nullptr) {
-      sender_.push(Bytes(range.copy, range.length));
+      sender.push(Bytes(range.copy, range.length));
     } else {
-      sender_.push(range.file, range.position, range.length);
+      sender.push(range.file, range.position, range.length);
     }
   }
-  sender_.push(bytes.subspan(at));
-  sender_.end_reply(request.sending());
+  sender.push(bytes.subspan(at));
+  sender.end_reply(request.sending());
 }
 
 void ResponseQueue::on_sent(Request& request, SendEnd end) {
@@ -152,7 +153,7 @@ void ResponseQueue::release(Request& request) {
 
 // A range that lies beyond the end of its file is no failure of the disk.
 void ResponseQueue::report_disk_failure(Reply& reply) {
-  const ReadFault& fault = sender_.read_fault();
+  const ReadFault& fault = sender_.get().read_fault();
   auto unread = std::ranges::find(reply.ranges(), fault.file, &ReplyRange::file);
   if (unread == reply.ranges().end() || unread->home == nullptr) return;
   const SysError error{fault.error};

@@ -10,7 +10,7 @@
 
 #include "broker/core/request/request.h"
 #include "broker/network/net/stall.h"
-#include "reactor/net/send_queue.h"
+#include "reactor/net/lazy_sender.h"
 
 namespace pelton::broker {
 
@@ -24,8 +24,10 @@ class ResponseQueue {
     const char* why;
   };
 
-  ResponseQueue(ConnectionSet& set, BrokerShard& here, SendQueue& sender) : set_(set), here_(here), sender_(sender) {}
+  ResponseQueue(ConnectionSet& set, BrokerShard& here, ByteStream& stream) : set_(set), here_(here), sender_(stream) {}
   ~ResponseQueue() { CHECK(in_flight_.empty() && sending_.empty()); }
+
+  LazySender& sender() { return sender_; }
 
   void add(Request& request);
   // Puts `instead` into the place of a request that has no response yet, and releases the request.
@@ -59,7 +61,7 @@ class ResponseQueue {
   // While this is true, the connection starts no request.
   [[nodiscard]] bool is_full() const;
   [[nodiscard]] bool has_too_many_bytes() const { return unsent_bytes_ >= max_unsent_bytes(); }
-  [[nodiscard]] uint64_t sent_bytes() const { return sender_.counters().sent_bytes(); }
+  [[nodiscard]] uint64_t sent_bytes() const { return sender_.sent_bytes(); }
   // Estimates the memory that closing the connection would free.
   [[nodiscard]] size_t held_bytes();
   // Describes the pool buffers of the requests in flight. `parked` means that they hold none, but are late.
@@ -75,7 +77,7 @@ class ResponseQueue {
 
   ConnectionSet& set_;
   BrokerShard& here_;
-  SendQueue& sender_;
+  LazySender sender_;
   IntrusiveList<InFlight, InFlightTag> in_flight_;
   IntrusiveList<Request, InFlightTag> sending_;
   int in_flight_count_ = 0;
