@@ -27,7 +27,7 @@ constexpr int kMaxPieces = IOV_MAX;
 
 int open_flags(OpenMode mode) {
   switch (mode) {
-    // Without O_NONBLOCK, the open would wait for ever if a FIFO had the file's name. See made_blocking().
+    // Without O_NONBLOCK, the open would wait for ever if a FIFO had the file's name. See with_status_flags().
     case OpenMode::kRead: return O_RDONLY | O_NONBLOCK;
     case OpenMode::kReadWrite: return O_RDWR;
     case OpenMode::kCreate: return O_RDWR | O_CREAT;
@@ -40,7 +40,12 @@ int open_flags(OpenMode mode) {
 
 // Linux 6.1 lets an io_uring read of a file with O_NONBLOCK fail with EAGAIN instead of waiting for the disk. Clearing
 // the status flags of a descriptor that was just opened cannot fail.
-FileFd made_blocking(FileFd fd, OpenMode mode) {
+//
+// Under relatime, each read that follows an append would update the inode. Only a file's owner may set O_NOATIME, so
+// the open does not depend on it.
+FileFd with_status_flags(FileFd fd, OpenMode mode) {
+  const bool reads_cache = (open_flags(mode) & (O_DIRECT | O_DIRECTORY)) == 0;
+  if (reads_cache && ::fcntl(fd, F_SETFL, O_NOATIME) == 0) return fd;
   if ((open_flags(mode) & O_NONBLOCK) != 0) (void)::fcntl(fd, F_SETFL, 0);
   return fd;
 }
@@ -91,7 +96,7 @@ bool is_directory(DIR* directory, const dirent* entry) {
 Result<FileFd> PosixFiles::open(const std::string& path, OpenMode mode) {
   int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, kFileMode); });
   if (fd < 0) return last_sys_error();
-  return made_blocking(fd, mode);
+  return with_status_flags(fd, mode);
 }
 
 int64_t PosixFiles::try_open(const std::string& path, OpenMode mode) {
@@ -99,7 +104,7 @@ int64_t PosixFiles::try_open(const std::string& path, OpenMode mode) {
   how.flags = static_cast<uint64_t>(open_flags(mode) | O_CLOEXEC);
   how.resolve = RESOLVE_CACHED;
   long fd = retrying([&] { return ::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how); });
-  if (fd >= 0) return made_blocking(static_cast<FileFd>(fd), mode);
+  if (fd >= 0) return with_status_flags(static_cast<FileFd>(fd), mode);
   // A filter of system calls may refuse this one and allow openat: then nobody can say whether the file is cached.
   return errno == ENOSYS || errno == EPERM ? -EAGAIN : -errno;
 }
