@@ -90,6 +90,14 @@ bool overtakes_refused(const RefusedBatches& refused, const SequencedBatch& batc
   return !producer || producer->last_sequence == proto::kNoSequence;
 }
 
+// Such a batch is never appended: it is a duplicate or out of order.
+bool repeats_sequence(const proto::BatchView& batch, const storage::Log& log) {
+  if (!batch.has_producer_id() || log.failed()) return false;
+  const std::optional<storage::ActiveProducer> producer = log.find_producer(batch.producer_id());
+  return producer && producer->epoch == batch.producer_epoch() && batch.base_sequence() <= producer->last_sequence &&
+         producer->last_sequence < INT32_MAX;
+}
+
 void append_in_sequence(ProduceSlot& slot, Partition& partition) {
   RefusedBatches& refused = slot.produce->refused();
   std::optional<SequencedBatch> batch;
@@ -135,7 +143,10 @@ void finish_slot(ProduceSlot& slot) {
 
 bool append_admitted(ProduceSlot& slot, Partition& partition) {
   BrokerShard& here = *slot.here;
-  if (slot.acks == -1 && partition.under_min_isr()) {
+  // If the retry of a stored batch were refused, the producer's next batch could push it out of the five that the log
+  // remembers. Every later retry would then be out of order.
+  if (slot.acks == -1 && partition.under_min_isr() &&
+      !repeats_sequence(proto::BatchView(slot.batch), partition.log())) {
     slot.error = ErrorCode::kNotEnoughReplicas;
     slot.message = "the partition has fewer in-sync replicas than min.insync.replicas";
   } else {

@@ -258,6 +258,28 @@ def _throttle(stage):
     stage.cluster.until(new_replica_after_in_sync_one, (0, True).__eq__, "records without the throttle")
 
 
+@case(long=True, brokers=("pelton",))
+def retry_below_minimum_isr(context):
+    """Apache Kafka refuses such a retry, and the producer's next batch can then make the log forget the original."""
+    stage = _Stage(context)
+    stage.new_topic(configs={"min.insync.replicas": 2})
+    now = int(time.time() * 1000)
+    first, second = (
+        kafka_codec.batch([(None, b"once")], producer_id=8, producer_epoch=0, sequence=sequence, timestamp=now)
+        for sequence in (0, 1)
+    )
+    stage.cluster.produce(stage.topic, first, acks=1)
+    stage.two.set_fenced(True)
+    stage.cluster.await_isr(stage.topic, {1})
+    expect_equal(stage.cluster.try_produce(stage.topic, second)["ErrorCode"], _NOT_ENOUGH_REPLICAS, "a new batch")
+    expect_equal(stage.cluster.try_produce(stage.topic, first, timeout_ms=1)["ErrorCode"], _TIMED_OUT, "a short retry")
+    retry = stage.send_produce(first)
+    stage.two.set_fenced(False)
+    stage.fetch_until_isr(lambda: stage.two.fetch(stage.id, 1), {1, 2})
+    row = _produced(retry)
+    expect_equal((row["ErrorCode"], row["BaseOffset"]), (0, 0), "the retry that waited for the commit")
+
+
 @case(long=True)
 def lagging_follower(context):
     """A follower that stays behind leaves the ISR, which completes the waiting write, and later returns."""
