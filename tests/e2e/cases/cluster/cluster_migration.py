@@ -7,6 +7,8 @@ from tests.support import kafka_tools
 from tests.support.cluster import BROKER, TOPIC, own_cluster
 from tests.support.cluster_load import TOPICS, Load
 
+_NOT_ENOUGH_REPLICAS = 19
+
 
 def _lead(cluster, topics, node_id):
     for topic in topics:
@@ -103,7 +105,13 @@ def ten_thousand_partitions(context):
     topics = [f"wide-{number}" for number in range(20)]
     for topic in topics:
         cluster.create_topic(topic, 500, {"min.insync.replicas": 2}, wait=False)
-        cluster.produce(topic, [topic.encode()], 499)
+        # On a busy machine, Apache Kafka's followers leave the ISR while they create their logs.
+        result = cluster.until(
+            lambda topic=topic: cluster.try_produce(topic, [topic.encode()], 499),
+            lambda result: result["ErrorCode"] != _NOT_ENOUGH_REPLICAS,
+            f"enough replicas of {topic}",
+        )
+        expect_equal(result["ErrorCode"], 0, f"producing to {topic}")
     cluster.create_topic("canary", [[node_id] for node_id in cluster.brokers])
     load, epochs = Load(context, cluster, pause_ms=100), {}
     for kind in ("pelton", "kafka"):

@@ -106,6 +106,8 @@ uint64_t skipped_ns = 0;
 class SkippingIo final : public pelton::test::TestIo {
  public:
   uint64_t now_ns() override { return TestIo::now_ns() + skipped_ns; }
+  // The dirty pages of other programs would send the writes to worker threads, which allocates.
+  bool writeback_pressure() override { return false; }
 };
 
 class SkippingBroker final : public test::ServedBroker {
