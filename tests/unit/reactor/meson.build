@@ -21,6 +21,7 @@ unit_programs += {
     'linux/resolver_test.cc',
     'net/cached_range_test.cc',
     'net/read_ahead_test.cc',
+    'net/lazy_sender_test.cc',
     'net/send_turns_test.cc',
     'net/socket_test.cc',
     'tls/dialer_test.cc',
