@@ -78,6 +78,8 @@ void ServerStop::OneShard::enter(Shard& shard) {
       return wait(kNoLimit);
     case Phase::kDrain:
       here.stopping = true;
+      // An early flush in the last iteration would reap completions that the destructors then wait for.
+      shard.loop().set_flush_interval(0);
       if (shard.id() == kCatalogShard) all.server_.connection_limits_->stop();
       here.helpers->stop();
       here.services->connections.stop_accepting();
