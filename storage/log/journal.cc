@@ -225,7 +225,6 @@ void Journal::begin_checkpoint() {
     if (member.before_cut.offset < 0) member.before_cut = newer;
     if (member.log == nullptr) continue;
     member.cut_offset = member.log->journal.staged.offset;
-    directory_.batch->offer(*member.log);
   }
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
@@ -238,9 +237,17 @@ bool Journal::sync_members() {
     const Log::Parts* log = members_[index].log;
     return log == nullptr || !log->state.running() || log->sync.end().offset >= members_[index].cut_offset;
   };
+  // Syncs that producers wait for queue behind the offered logs, so those are few enough for one shared sync.
+  static constexpr size_t kOfferedLogs = 2048;
+  const auto offer_next = [&] {
+    for (size_t index = next_member_; index < std::min(cut_members_, next_member_ + kOfferedLogs); ++index) {
+      if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
+    }
+  };
   do {
     std::erase_if(syncing_, is_settled);
     for (; next_member_ < cut_members_ && syncing_.size() < kMaxCheckpointSyncs; ++next_member_) {
+      if (next_member_ % kOfferedLogs == 0) offer_next();
       if (is_settled(next_member_)) continue;
       directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
       syncing_.push_back(next_member_);
