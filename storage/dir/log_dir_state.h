@@ -109,6 +109,8 @@ struct LogDir::State {
   std::atomic<int32_t> next_marks{0};
   bool sync_failed = false;  // in an earlier run
 
+  // It keeps entries from being lowered between the steps of sync_checkpoints(), and is taken before the other mutexes.
+  std::mutex lowering_mutex;
   // Taken first, by who calls save_checkpoints(). It may be held for seconds, which those that only tell or ask of a
   // line must not wait for.
   std::mutex saving_mutex;

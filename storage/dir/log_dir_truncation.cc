@@ -11,6 +11,7 @@ namespace pelton::storage {
 
 void LogDir::lower_checkpoints(const std::string& name, const CheckpointLimits& limits) {
   const auto lower = [](int64_t& value, int64_t limit) { return std::exchange(value, std::min(value, limit)) > limit; };
+  const std::lock_guard lowering(state_->lowering_mutex);
   const std::lock_guard guard(state_->checkpoints_mutex);
   const auto found = state_->checkpoints.find(name);
   if (found == state_->checkpoints.end()) return;
@@ -25,13 +26,18 @@ void LogDir::lower_checkpoints(const std::string& name, const CheckpointLimits& 
 }
 
 Status LogDir::sync_checkpoints() {
+  const std::lock_guard lowering(state_->lowering_mutex);
   if (const Status saved = save_checkpoints(); !saved) return saved;
   std::unique_lock guard(state_->checkpoints_mutex);
   const bool has_stale_starts = !state_->stale_starts.empty();
   guard.unlock();
   // Periodic checkpoints are not synced, so the disk may hold higher entries even if nothing has changed here.
   for (const SyncPath& each : checkpoint_paths()) {
-    if (const Status synced = sync_once(state_->files, each); !synced) return synced;
+    if (const Status synced = sync_once(state_->files, each); !synced) {
+      guard.lock();
+      state_->lines_unsaved = true;  // The next call must write new files instead of repeating this sync.
+      return synced;
+    }
   }
   if (!has_stale_starts) return {};
   // The log starts come last. Only a recovery from the lowered recovery point finds the epochs below an old start.
