@@ -29,7 +29,8 @@ void LazySender::release_if_idle() {
   leave();
   if (!queue_->idle()) return join(*recent_);
   const uint64_t sent = sent_bytes();
-  if (queue_->failed() || !stream_.release_sender()) return;
+  // A socket without the limit of unsent bytes must keep its place among the few that may be so.
+  if (queue_->failed() || !queue_->has_unsent_limit() || !stream_.release_sender()) return;
   sent_before_ = sent;
   queue_ = nullptr;
 }

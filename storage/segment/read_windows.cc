@@ -78,6 +78,7 @@ ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   Pool& pool = is_short_tail(slice) ? tails_ : large_;
   const bool reuses = own != nullptr && !own->pinned() && own->capacity_ == pool.window_bytes;
   ReadWindow* window = reuses ? own : pool.take_unpinned();
+  if (window == nullptr && &pool == &tails_) window = large_.take_unpinned();
   if (window == nullptr) return nullptr;
   // More is read only for who goes on, twice as much each time: readers at different places take the window from each
   // other.

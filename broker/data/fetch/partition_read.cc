@@ -137,7 +137,7 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   if (!limits_.behind_others && !slot_.slice.copy && owner_.send_options.path == SendPath::kAuto) {
     if (bytes_before + slot_.slice.length <= kSmallRange) {
       here_.storage.windows->copy(slot_.slice);
-    } else {
+    } else if (bytes_before < UnsentLimit::kBytes) {
       here_.storage.windows->copy_tail(slot_.slice);
     }
   }
