@@ -101,7 +101,9 @@ void Writeback::note_written(Log::Parts& log, FileFd file) {
   uint64_t now = log.storage.loop.now_ns();
   if (log.config.synced()) {
     uint64_t before = std::exchange(synced_write_ns_, now);
-    if (before != 0 && now - before < kSteadyNs) log.home->note_steady_syncs(now);
+    // Creating a topic and a producer id writes to the metadata log twice, but no steady stream of syncs follows.
+    bool steady = before != 0 && now - before < kSteadyNs && !log.directory->ends_with("/__cluster_metadata-0");
+    if (steady) log.home->note_steady_syncs(now);
     return;
   }
   // Not the folio that the next append writes to: it would stay locked until the disk's queue has room.

@@ -134,6 +134,24 @@ TEST(Sync, AfterSoManyRecordsOrSoLong) {
   ASSERT_EQ(h.io.started.size(), 1u) << "flush.ms";
 }
 
+TEST(Sync, MetadataChangesStartNoEarlyWriteBack) {
+  Harness h;
+  LogConfig config;
+  config.flush_messages = 1;
+  for (std::string topic : {"__cluster_metadata", "synced"}) {
+    Observer observer;
+    auto log = h.log_dir->create_log(*h.storage, observer, {topic, 0}, h.topic_id, config);
+    ASSERT_TRUE(log.has_value());
+    for (int change = 0; change < 3; ++change) {
+      h.io.time_ns += 100'000'000;
+      h.batches.push_back(test::make_batch({}));
+      (*log)->append(h.batches.back(), 0, AppendOrigin::kClient, 0);
+      h.settle();
+    }
+    EXPECT_EQ(h.log_dir->has_steady_syncs(h.io.time_ns), topic == "synced");
+  }
+}
+
 TEST(Sync, WriteBackBeginsEarlyBesideSteadySyncsOnly) {
   LogConfig config;
   config.flush_messages = kFlushNever;
