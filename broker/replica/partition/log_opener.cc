@@ -92,7 +92,13 @@ void LogOpener::add(Partition& partition) {
 
 void LogOpener::start() {
   if (entries_.empty()) return;
-  for (auto& [key, entry] : entries_) storage::LogLoad::write_marks(entry.partition->log());
+  // The order of entries_ depends on addresses, and a simulated run must be repeatable.
+  for (const Disk& disk : disks_) {
+    for (const Partition* partition : disk.background) {
+      const auto found = entries_.find(partition);
+      if (found != entries_.end()) storage::LogLoad::write_marks(found->second.partition->log());
+    }
+  }
   active_ = true;
   total_ = entries_.size();
   began_ns_ = reported_ns_ = here_.shard.io().now_ns();
