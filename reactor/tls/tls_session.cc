@@ -222,6 +222,12 @@ int64_t TlsSession::read(MutableBytes into) {
   return end_.value_or(-EAGAIN);
 }
 
+void TlsSession::earn_key_updates(uint64_t sent) {
+  const uint64_t earned = (sent_before_ + sent) / kBytesPerKeyUpdate;
+  const uint64_t added = earned - std::exchange(earned_key_updates_, earned);
+  spare_key_updates_ = static_cast<uint32_t>(std::min(spare_key_updates_ + added, kMaxSpareKeyUpdates));
+}
+
 // Records are longer than their plain bytes; but of one whose body has begun, all but a byte may be here already.
 uint32_t TlsSession::least_input_for(uint32_t plain_bytes) const {
   bool between_records = std::string_view(SSL_rstate_string(ssl_.get())) == "RH";
@@ -288,7 +294,12 @@ void TlsSession::on_message(int written, int, int type, const void* data, size_t
   auto* message = static_cast<const uint8_t*>(data);
   if (message[0] != SSL3_MT_KEY_UPDATE) return;
   auto& session = *static_cast<TlsSession*>(self);
-  if (++session.key_updates_ > kMostKeyUpdates) session.refused_ = true;
+  if (session.key_updates_ < kMostKeyUpdates)
+    ++session.key_updates_;
+  else if (session.spare_key_updates_ > 0)
+    --session.spare_key_updates_;
+  else
+    session.refused_ = true;
   if (message[4] == SSL_KEY_UPDATE_REQUESTED) session.asked_for_keys_ = true;
 }
 

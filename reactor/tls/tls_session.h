@@ -91,6 +91,9 @@ class TlsSession {
   bool needs_new_keys(uint64_t sent) const {
     return offloaded_ && (asked_for_keys_ || (sent_before_ + sent) / kRecordBytes >= records_per_key_);
   }
+  // A peer may change its key while it reads a long response, and the owner may read all those updates only afterwards.
+  // The `sent` bytes of the current sender therefore earn updates beyond kMostKeyUpdates. Call this before read().
+  void earn_key_updates(uint64_t sent);
   // Another sender goes on, whose count begins at 0.
   void sender_changes(uint64_t sent) { sent_before_ += sent; }
 
@@ -115,6 +118,8 @@ class TlsSession {
   static constexpr size_t kHelloHead = 9;  // of the record: 5 bytes; type and length of the message: 4
   // With no plain byte received or encrypted between them. Each costs the broker as much as 100 KiB of records.
   static constexpr int kMostKeyUpdates = 8;
+  static constexpr uint64_t kBytesPerKeyUpdate = 128 * 1024;
+  static constexpr uint64_t kMaxSpareKeyUpdates = 256;
 
   static const BIO_METHOD* memory_method();
   static int on_bio_read(BIO* bio, char* into, size_t size, size_t* got);
@@ -143,6 +148,8 @@ class TlsSession {
   bool offloaded_ = false;
   bool asked_for_keys_ = false;
   int key_updates_ = 0;
+  uint32_t spare_key_updates_ = 0;
+  uint64_t earned_key_updates_ = 0;  // It counts those that were used or exceeded the maximum too.
   std::array<uint8_t, kHelloHead> hello_{};
   size_t hello_size_ = 0;
   bool refused_ = false;        // nothing more of the peer is looked at

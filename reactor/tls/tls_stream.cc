@@ -146,6 +146,7 @@ void TlsStream::read_plain() {
     if (!lease) return end_recv(-ENOBUFS);  // the receiver comes back with memory of its own
     into = {lease->data, lease->capacity};
   }
+  session_->earn_key_updates(sender_->counters().sent_bytes());
   int64_t got = session_->read(into);
   if (!session_->is_fed()) give_back_input();
   if (tls_sender_ != nullptr && session_->has_output()) tls_sender_->send_messages();

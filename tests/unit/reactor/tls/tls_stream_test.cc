@@ -360,6 +360,34 @@ TEST_P(TlsStreamTest, AFloodOfNewKeysEndsTheConnection) {
   peer.join();
 }
 
+// The server reads these updates all at once, as a broker does that did not read while it sent the response.
+TEST_P(TlsStreamTest, EachKeyUpdateBeyondEightNeeds128KiBOfResponse) {
+  connect();
+  if (std::get<1>(GetParam()).version != TLS1_3_VERSION) return;
+  Answer answer(pattern(12 * 128 * 1024, 5));
+  server_.sender().push(as_bytes(answer.bytes));
+  server_.sender().end_reply(answer.reply);
+  std::thread peer([&] { client_.receive(answer.bytes.size()); });
+  server_.sender().flush();
+  server_.turn_until([&] { return server_.sender().idle(); });
+  peer.join();
+
+  auto request_after_updates = [&](int updates) {
+    std::jthread sender([&] {
+      for (int i = 0; i < updates; ++i) {
+        SSL_key_update(client_.ssl(), SSL_KEY_UPDATE_NOT_REQUESTED);
+        SSL_do_handshake(client_.ssl());
+      }
+      client_.send("next");
+    });
+    return server_.receive();
+  };
+  EXPECT_EQ(request_after_updates(8 + 12), "next");
+  EXPECT_EQ(request_after_updates(8), "next");
+  EXPECT_EQ(request_after_updates(9), "");
+  EXPECT_EQ(server_.result(), -EPROTO);
+}
+
 TEST_P(TlsStreamTest, ABrokenRecordEndsItWithAnAlert) {
   connect();
   server_.client().send(std::string("\x17\x03\x03\x00\x20", 5) + std::string(32, 'x'));
