@@ -1,5 +1,6 @@
 #include "broker/data/produce/produce_job.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/core/common/helper_context.h"
@@ -20,6 +21,9 @@ namespace {
 using proto::BatchView;
 using proto::Codec;
 using proto::ErrorCode;
+
+// The first attempt of a job decompresses this much, or kMostGrowth times its batch if that is more.
+constexpr size_t kUsualOutput = size_t{2} << 20;
 
 // Refused batches that were read by the log in Apache Kafka show its start offset: the slot still goes to
 // the owner.
@@ -110,7 +114,9 @@ ProduceJob::ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules&
       max_output_(max_decompressed(BatchView(slot.batch), state.home.config)),
       job_(HelperJob::bind<&ProduceJob::work, &ProduceJob::done>(this)) {}
 
-uint64_t ProduceJob::estimate_ns() const { return cost_ns(BatchView(slot_.batch), rules_); }
+uint64_t ProduceJob::estimate_ns() const {
+  return cost_ns(BatchView(slot_.batch), rules_) + (expands_unusually_ ? HelperTurn::kUnknownNs : 0);
+}
 
 void ProduceJob::submit() {
   HelperTurn turn = turn_of(state_.request.connection(), estimate_ns());
@@ -125,12 +131,31 @@ void ProduceJob::submit() {
 }
 
 void ProduceJob::work(HelperContext& context) {
-  prepared_ = prepare(slot_.batch, rules_, {.max_output = max_output_},
+  const size_t usual_output = std::max(kUsualOutput, slot_.batch.size() * kMostGrowth);
+  const size_t limit = expands_unusually_ ? max_output_ : std::min(max_output_, usual_output);
+  prepared_ = prepare(slot_.batch, rules_, {.max_output = limit, .final = limit == max_output_},
                       &static_cast<BrokerHelperContext&>(context).codecs);
+}
+
+// The estimate follows the compressed size. A batch that expands far more must not occupy the workers as a short job,
+// because handshakes and the small batches of other clients would wait for it.
+void ProduceJob::repeat_as_long_job() {
+  expands_unusually_ = true;
+  cpu_ns_ = 0;
+  state_.home.helpers->release(state_.loan, reserved_);
+  submit();
 }
 
 void ProduceJob::done(Shard&) {
   if (state_.request.quota != nullptr) state_.request.quota->charge_worker(state_.home, state_.request, cpu_ns_);
+  if (prepared_.needs_more)
+    repeat_as_long_job();
+  else
+    take_result();
+  if (--state_.pending_jobs == 0) state_.produce.order().ready(state_);
+}
+
+void ProduceJob::take_result() {
   if (prepared_.exceeds_output) log_limit(Limit::kDecompressedBatch, state_.request.connection().client.host);
   size_t kept = std::min(reserved_, prepared_.rebuilt.capacity());
   // A client that gets MESSAGE_TOO_LARGE splits the batch and sends less in one request.
@@ -146,7 +171,6 @@ void ProduceJob::done(Shard&) {
     log_limit(Limit::kRecompressedBatches, state_.request.connection().client.host);
     slot_.refuse(ErrorCode::kMessageTooLarge, "the recompressed batches of the request need too much memory");
   }
-  if (--state_.pending_jobs == 0) state_.produce.order().ready(state_);
 }
 
 void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConfig& config) {
@@ -155,8 +179,10 @@ void prepare_slot(ProduceState& state, ProduceSlot& slot, const storage::LogConf
   if (limits.max_output > 0) {
     const size_t speed = decompression_speed(BatchView(slot.batch).codec());
     PreparedBatch prepared = prepare(slot.batch, rules, limits, &state.produce.contexts());
+    // The check of an invalid batch does not report how much it has decompressed.
+    const bool failed = prepared.needs_more || prepared.error != ErrorCode::kNone;
     if (!limits.final)
-      state.produce.worked_inline(prepared.needs_more  ? ProduceShard::kInlineOutput
+      state.produce.worked_inline(failed               ? ProduceShard::kInlineOutput
                                   : limits.may_rebuild ? ProduceShard::kRebuildWork
                                                        : prepared.plain_bytes / speed);
     if (!prepared.needs_more) return take(slot, std::move(prepared), rules, 0);

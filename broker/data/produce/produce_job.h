@@ -21,6 +21,8 @@ class ProduceJob {
  private:
   void work(HelperContext& context);
   void done(Shard& here);
+  void repeat_as_long_job();
+  void take_result();
 
   ProduceState& state_;
   ProduceSlot& slot_;
@@ -29,6 +31,7 @@ class ProduceJob {
   PreparedBatch prepared_;
   size_t max_output_;  // The limit on decompressed bytes.
   uint64_t cpu_ns_ = 0;  // It is measured only if a quota applies.
+  bool expands_unusually_ = false;
   HelperJob job_;
 };
 

@@ -8,7 +8,9 @@ import time
 import zlib
 
 from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.cases.security.tls_certificates import Served
 from tests.support import compression, kafka_codec
+from tests.support.certificates import Authority
 from tests.support.connection import Connection
 
 _MIB = 1 << 20
@@ -184,6 +186,28 @@ def helpers_in_turns(context):
         expect(answered >= 10, f"{answered} batches of another client while those of one request were looked at")
         rows = greedy.receive()["Responses"][0]["PartitionResponses"]
         expect_equal({row["ErrorCode"] for row in rows}, {0}, "the large batches")
+
+
+@case(brokers=("pelton",))
+def handshakes_beside_expanding_batches(context):
+    """Valid batches of 3 KiB that decompress to 90 MiB are long jobs, so TLS handshakes do not queue behind them. As
+    short jobs, 16 of them would run for each handshake."""
+    served = Served(context, Authority(context.folder("certificates")).issue("broker").pem)
+    head, tail = _head(90 * _MIB)
+    batch = kafka_codec.batch([b""], codec="zstd", timestamp=int(time.time() * 1000),
+                              payload=compression.compress("zstd", head + bytes(90 * _MIB) + tail))
+    with Connection(served.broker.port, timeout=120) as greedy:
+        topic = greedy.create_topic(context.topic("expanding"), 200, _UNSYNCED)
+        greedy.send("Produce", 13, {
+            "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
+                {"TopicId": topic, "PartitionData": [{"Index": i, "Records": batch} for i in range(200)]}]})
+        handshakes = 0
+        while not select.select([greedy.socket], [], [], 0)[0] and handshakes < 40:
+            served.connect().close()
+            handshakes += 1
+        expect_equal(handshakes, 40, "handshakes before the response")
+        rows = greedy.receive()["Responses"][0]["PartitionResponses"]
+        expect_equal({row["ErrorCode"] for row in rows}, {0}, "the batches")
 
 
 @case(brokers=("pelton",))

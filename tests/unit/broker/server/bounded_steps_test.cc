@@ -9,8 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/services/services.h"
 #include "broker/control/controller/planner.h"
 #include "broker/control/controller/writer.h"
+#include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "proto/messages/metadata.h"
 #include "tests/unit/broker/served_broker.h"
@@ -66,6 +68,31 @@ TEST_F(BoundedStepsTest, WalkVisitsEachPartitionOfItsShardOnce) {
   }
   EXPECT_EQ(visited.size(), shard(1).partitions->size());
   EXPECT_EQ(std::ranges::adjacent_find(visited, std::greater_equal()), visited.end());
+}
+
+TEST_F(BoundedStepsTest, InvalidBatchesUseUpTheDecompressionBudget) {
+  constexpr size_t kPartitions = 20;
+  broker_.start();
+  broker_.create_topic("t", kPartitions, {{"max.decompressed.message.bytes", "1000"}});
+  proto::BatchBuilder builder({.codec = proto::Codec::kZstd});
+  builder.append(shard(0).shard.loop().wall_ms(), std::nullopt, std::vector<uint8_t>(400'000));
+  std::vector<uint8_t> batch;
+  ASSERT_TRUE(builder.build(batch).has_value());
+  std::vector<proto::ProduceRequest::PartitionProduceData> partitions(kPartitions);
+  for (size_t i = 0; i < kPartitions; ++i)
+    partitions[i] = {.index = static_cast<int32_t>(i), .records = proto::Records::of(batch)};
+  proto::ProduceRequest::TopicProduceData topic{.name = "t", .partition_data = partitions};
+  broker_.send(proto::ProduceRequest{.acks = 1, .timeout_ms = 10'000, .topic_data = {&topic, 1}}, 9);
+
+  auto is_used_up = [&](ShardId id) {
+    return !shard(id).services->produce.may_work_inline(shard(id).shard.loop().now_ns(), batch.size());
+  };
+  broker_.turn_until([&] { return is_used_up(0) || is_used_up(1); });
+  proto::ProduceResponse response;
+  broker_.receive(response, 9);
+  ASSERT_EQ(response.responses[0].partition_responses.size(), kPartitions);
+  for (const auto& row : response.responses[0].partition_responses)
+    EXPECT_EQ(static_cast<proto::ErrorCode>(row.error_code), proto::ErrorCode::kInvalidRecord);
 }
 
 TEST_F(BoundedStepsTest, LargeChangeIsReplayedInSteps) {
