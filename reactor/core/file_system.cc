@@ -46,6 +46,7 @@ Status FileSystem::sync_paths(std::span<const SyncPath> paths) {
 }
 
 Status sync_path(FileSystem& files, const SyncPath& path) {
+  if (path.failure != 0) return sys_error(path.failure);
   if (path.is_directory) {
     Status synced = files.sync_directory(path.path);
     return !synced && synced.error().code == ENOENT ? Status() : synced;

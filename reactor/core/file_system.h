@@ -45,6 +45,8 @@ struct DirectoryEntry {
 struct SyncPath {
   std::string path;
   bool is_directory = false;
+  // The errno of a failed FileSystemSync::write_back(). The kernel does not report it again, so sync_path() does.
+  int failure = 0;
 };
 
 struct FileSystemSpace {
@@ -63,8 +65,12 @@ class FileSystemSync {
   virtual size_t min_paths() const = 0;
   // Returns whether run() should replace that many syncs now. It also waits for all unrelated dirty data.
   virtual bool worthwhile(size_t paths) = 0;
-  // Returns whether the path exists on this file system.
+  // Returns whether the path exists on this file system, in the directory of the file that the object was opened with.
+  // It does not wait for another file system.
   virtual bool covers(const SyncPath& path) = 0;
+  // Writes the contents of covered files without flushing the disk's cache, and sets SyncPath::failure. It finds errors
+  // that run() misses or cannot attribute. Returns false if it has left out a file.
+  virtual bool write_back(std::span<SyncPath* const> files) = 0;
   // Makes the covered paths and their names durable. It fails if the writeback of any file has failed since the last
   // call or the object's creation, and leaves that error in place for the file's own sync.
   virtual Status run() = 0;

@@ -1,19 +1,24 @@
 #include "reactor/linux/bulk_sync.h"
 
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <cstring>
+#include <deque>
 #include <fstream>
 #include <set>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "reactor/core/cores.h"
@@ -64,7 +69,7 @@ bool syncfs_reports_errors() {
 // The descriptor stays open, because syncfs reports to each descriptor the errors since it was opened.
 class Syncfs final : public FileSystemSync {
  public:
-  Syncfs(FileFd file, dev_t device) : file_(file), device_(device) {}
+  Syncfs(FileFd file, dev_t device, std::string root) : file_(file), device_(device), root_(std::move(root)) {}
   ~Syncfs() override { ::close(file_); }
   Syncfs(const Syncfs&) = delete;
   Syncfs& operator=(const Syncfs&) = delete;
@@ -79,9 +84,39 @@ class Syncfs final : public FileSystemSync {
     return ::fstatvfs(file_, &info) == 0 && info.f_bavail * info.f_frsize >= kMinFreeBytes;
   }
 
+  // Each component is checked before the lookup enters it, because a partition may be on a server that hangs.
   bool covers(const SyncPath& path) override {
-    struct stat info{};
-    return ::stat(path.path.c_str(), &info) == 0 && info.st_dev == device_;
+    if (path.path + '/' == root_) return is_local(root_);
+    if (!path.path.starts_with(root_)) return false;
+    for (size_t end = root_.size(); end != std::string::npos;) {
+      end = path.path.find('/', end + 1);
+      if (!is_local(path.path.substr(0, end))) return false;
+    }
+    return true;
+  }
+
+  // A file stays open from the start of its writeback to the end, so its inode cannot be evicted with an error.
+  bool write_back(std::span<SyncPath* const> files) override {
+    std::deque<std::pair<SyncPath*, FileFd>> started;
+    const auto finish_oldest = [&] {
+      const auto [file, fd] = started.front();
+      started.pop_front();
+      if (::sync_file_range(fd, 0, 0, kWriteAndWait) != 0) file->failure = errno;
+      ::close(fd);
+    };
+    bool complete = true;
+    for (SyncPath* file : files) {
+      if (started.size() == kMaxWritebacks) finish_oldest();
+      const FileFd fd = ::open(file->path.c_str(), O_RDONLY | O_CLOEXEC);
+      if (fd < 0) {
+        complete = complete && errno == ENOENT;
+        continue;
+      }
+      if (::sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE) != 0) file->failure = errno;
+      started.emplace_back(file, fd);
+    }
+    while (!started.empty()) finish_oldest();
+    return complete;
   }
 
   Status run() override {
@@ -102,9 +137,22 @@ class Syncfs final : public FileSystemSync {
   // A disk writes roughly this much in the time that one more sync would take.
   static constexpr uint64_t kDirtyBytesPerPath = uint64_t{128} << 10;
   static constexpr uint64_t kMinFreeBytes = uint64_t{64} << 20;
+  // A shard uses as many descriptors for the single syncs that a shared one replaces.
+  static constexpr size_t kMaxWritebacks = 12;
+  static constexpr unsigned kWriteAndWait =
+      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+  // It follows no symbolic link, and takes the device of a mount point from the cache.
+  [[nodiscard]] bool is_local(const std::string& path) const {
+    struct statx info{};
+    constexpr int kFlags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
+    return ::statx(AT_FDCWD, path.c_str(), kFlags, STATX_TYPE, &info) == 0 && !S_ISLNK(info.stx_mode) &&
+           makedev(info.stx_dev_major, info.stx_dev_minor) == device_;
+  }
 
   FileFd file_;
   dev_t device_;
+  std::string root_;  // The directory of the file. Its final slash lets it be a symbolic link.
 };
 
 }  // namespace
@@ -116,7 +164,7 @@ std::unique_ptr<FileSystemSync> open_syncfs(FileSystem& files, const std::string
   struct stat info{};
   if (::stat(file.c_str(), &info) != 0) return nullptr;
   const Result<FileFd> opened = files.open(file, OpenMode::kRead);
-  return opened ? std::make_unique<Syncfs>(*opened, info.st_dev) : nullptr;
+  return opened ? std::make_unique<Syncfs>(*opened, info.st_dev, file.substr(0, file.rfind('/') + 1)) : nullptr;
 }
 
 Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {

@@ -1,7 +1,5 @@
 #include "storage/file/shared_sync.h"
 
-#include <algorithm>
-
 #include "reactor/base/log.h"
 
 namespace pelton::storage {
@@ -12,14 +10,21 @@ bool SharedSync::sync(std::span<std::vector<SyncPath>> lists, size_t queued) {
   if (!may_replace(paths) || !file_system_->worthwhile(paths)) return false;
   // The name of a new partition is an entry of the log directory.
   if (!file_system_->covers({.path = directory_, .is_directory = true})) return false;
-  std::vector<std::vector<SyncPath>> uncovered(lists.size());
-  for (size_t i = 0; i < lists.size(); ++i) {
-    for (const SyncPath& each : lists[i]) {
-      if (!file_system_->covers(each)) uncovered[i].push_back(each);
+  std::vector<bool> covered;
+  std::vector<SyncPath*> segments;  // The other files can be rebuilt, or their damage is detected.
+  for (std::vector<SyncPath>& list : lists) {
+    for (SyncPath& each : list) {
+      covered.push_back(file_system_->covers(each));
+      if (covered.back() && !each.is_directory && each.path.ends_with(".log")) segments.push_back(&each);
     }
   }
-  if (!join_or_run()) return false;
-  std::ranges::move(uncovered, lists.begin());
+  if (!file_system_->write_back(segments) || !join_or_run()) return false;
+  size_t index = 0;
+  for (std::vector<SyncPath>& list : lists) {
+    for (SyncPath& each : std::exchange(list, {})) {
+      if (!covered[index++] || each.failure != 0) list.push_back(std::move(each));
+    }
+  }
   return true;
 }
 

@@ -1,5 +1,6 @@
 #include "storage/log/sync_batch.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -87,9 +88,12 @@ void SyncBatch::requeue_unsynced() {
   const auto has_failed = [this](const std::string& directory) { return queue_.unsynced_.failure_of(directory) < 0; };
   SyncList returned;
   size_t index = 0;
-  for (SyncPlan& plan : plans_) {
-    const bool synced = unsynced_[index++].empty();
-    if (plan.log == nullptr || (synced && !has_failed(*plan.log->directory) && !has_failed(within_.path))) continue;
+  for (Plan& plan : plans_) {
+    const std::vector<SyncPath>& left = unsynced_[index++];
+    for (const SyncPath& each : left) plan.result = std::min(plan.result, -each.failure);
+    if (plan.result < 0 && within_.marks) within_.marks->note_failed_sync();
+    if (plan.log == nullptr || plan.result < 0) continue;
+    if (left.empty() && !has_failed(*plan.log->directory) && !has_failed(within_.path)) continue;
     queue_.withdraw(plan);
     plan.log->file_sync = nullptr;
     returned.push_back(*std::exchange(plan.log, nullptr));
@@ -107,15 +111,16 @@ void SyncBatch::on_done(int32_t result) {
   }
   requeue_unsynced();
   Log::Parts* marked = nullptr;
-  for (const SyncPlan& plan : plans_) {
-    if (plan.log != nullptr && SyncQueue::note_synced(*plan.log, plan.covers, !plan.paths.empty())) marked = plan.log;
+  for (const Plan& plan : plans_) {
+    if (plan.log == nullptr || plan.result < 0) continue;
+    if (SyncQueue::note_synced(*plan.log, plan.covers, !plan.paths.empty())) marked = plan.log;
   }
   if (marked != nullptr) queue_.write_marks(*marked);
   // An observer may destroy any log, which clears the pointer in its plan.
-  for (const SyncPlan& plan : plans_) {
+  for (const Plan& plan : plans_) {
     if (plan.log == nullptr) continue;
     plan.log->file_sync = nullptr;
-    queue_.finish(*plan.log, 0);
+    queue_.finish(*plan.log, plan.result);
   }
   plans_.clear();
   queue_.start();

@@ -1,6 +1,7 @@
 // SyncBatch is the part of SyncQueue that serves a long queue of logs with one SharedSync, on a worker thread.
 //
-// A log that the batch has not made durable returns to the front of the queue and is synced file by file.
+// A log whose writeback has failed fails. Any other log that the batch has not made durable returns to the front of the
+// queue and is synced file by file.
 //
 // A shard has one object for each log directory. It must not be destroyed while running() is true.
 #pragma once
@@ -28,6 +29,10 @@ class SyncBatch {
   [[nodiscard]] bool running() const { return !plans_.empty(); }
 
  private:
+  struct Plan : SyncPlan {
+    int32_t result = 0;  // It is a negative errno if the writeback of a segment has failed.
+  };
+
   [[nodiscard]] bool enabled() const;
   [[nodiscard]] bool queue_is_long() const;
   bool gather();
@@ -40,7 +45,7 @@ class SyncBatch {
 
   DirectorySync& within_;
   SyncQueue& queue_;
-  std::list<SyncPlan> plans_;
+  std::list<Plan> plans_;
   uint64_t paused_until_ns_ = 0;
   bool gathered_ = false;  // The timer has been started for the logs that are queued now.
   Timer gather_timer_ = Timer::bind<&SyncBatch::on_gathered>(this);

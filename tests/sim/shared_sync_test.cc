@@ -212,25 +212,38 @@ TEST(SharedSyncs, AFailureFailsOnlyItsLogAndEndsTheSharing) {
   EXPECT_EQ(logs.recover(), 18);
 }
 
-TEST(SharedSyncs, AFailureInACheckpointKeepsTheJournalEntries) {
-  Logs logs(10);
+TEST(SharedSyncs, AFailureThatOnlyTheWritebackReportsFailsItsLog) {
+  Logs logs(10, {.min_paths = 4, .drops = kSegment});
   logs.append();
-  logs.append();
-  logs.disk.sharing.loses = kSegment;
-  logs.checkpoint_journal();
   EXPECT_EQ(logs.failed(), 1);
-  EXPECT_EQ(logs.recover(), 20);
+  EXPECT_EQ(logs.all[7]->durable_end().offset, 0);
+  EXPECT_TRUE(logs.all[7]->sync_has_failed());
+  EXPECT_EQ(logs.recover(), 9);
+}
+
+TEST(SharedSyncs, AFailureInACheckpointKeepsTheJournalEntries) {
+  for (const auto fault : {&SimDisk::Sharing::loses, &SimDisk::Sharing::drops}) {
+    Logs logs(10);
+    logs.append();
+    logs.append();
+    logs.disk.sharing.*fault = kSegment;
+    logs.checkpoint_journal();
+    EXPECT_EQ(logs.failed(), 1);
+    EXPECT_EQ(logs.recover(), 20);
+  }
 }
 
 TEST(SharedSyncs, AFailureInATruncationFailsOnlyItsLog) {
-  Logs logs(10, {.min_paths = 1});
-  logs.fill();
-  logs.disk.sharing.loses = kSegment;
-  logs.start_truncations();
-  logs.settle();
-  EXPECT_TRUE(logs.all[7]->failed());
-  EXPECT_EQ(logs.failed(), 1);
-  EXPECT_LE(logs.recover(), 11);
+  for (const auto fault : {&SimDisk::Sharing::loses, &SimDisk::Sharing::drops}) {
+    Logs logs(10, {.min_paths = 1});
+    logs.fill();
+    logs.disk.sharing.*fault = kSegment;
+    logs.start_truncations();
+    logs.settle();
+    EXPECT_TRUE(logs.all[7]->failed());
+    EXPECT_EQ(logs.failed(), 1);
+    EXPECT_LE(logs.recover(), 11);
+  }
 }
 
 TEST(SharedSyncs, AFailureInAShutdownLeavesNoMarker) {

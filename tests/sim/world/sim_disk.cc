@@ -546,6 +546,7 @@ Status SimDisk::sync_paths(std::span<const SyncPath> paths) {
   world_.spend(kBlockingSyncNs);
   world_.trace("sync paths", paths.size());
   for (const SyncPath& each : paths) {
+    if (each.failure != 0) return sys_error(each.failure);
     Result<FileFd> fd = open(each.path, each.is_directory ? OpenMode::kDirectory : OpenMode::kRead);
     if (!fd && fd.error().code == ENOENT) continue;
     if (!fd) return std::unexpected(fd.error());
@@ -571,6 +572,16 @@ class SimDisk::WholeSync final : public FileSystemSync {
     Result<Place> place = disk_.find(each.path);
     if (!disk_.powered() || !place || place->file == nullptr) return false;
     covered_.emplace(each.path, place->file);
+    return true;
+  }
+
+  bool write_back(std::span<SyncPath* const> files) override {
+    for (SyncPath* each : files) {
+      if (each->path != disk_.sharing.drops) continue;
+      const FilePtr file = covered_.extract(each->path).mapped();
+      file->drop_sync(file->begin_sync());
+      each->failure = EIO;
+    }
     return true;
   }
 

@@ -65,6 +65,7 @@ class SimDisk : public FileSystem {
     double declines = 0.0;  // This is the chance that there is too much dirty data.
     std::string foreign;   // Paths with this prefix are on another file system.
     std::string loses;     // The writeback of this path fails.
+    std::string drops;     // That of this path fails too, but no later sync reports it.
   };
   Sharing sharing;
   // Chooses thresholds that the few partitions of a random simulation reach.
