@@ -175,7 +175,7 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
   state_->open_marks(**sync);
   auto parts = std::make_unique<Log::Parts>(storage, observer, state_->options.path, name, topic_id, config);
   parts->home = this;
-  parts->directory_sync = *sync;
+  parts->sync.set_directory(*sync);
   parts->sync.note_new_directory();
   parts->unmade = id;
   parts->begin_empty(0);
@@ -214,7 +214,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path);
   if (!sync) return load_failure(state_->options.path, sync.error());
   state_->open_marks(**sync);
-  parts->directory_sync = *sync;
+  parts->sync.set_directory(*sync);
   PartitionCheckpoint checkpoint = checkpoint_of(id).value_or(PartitionCheckpoint{});
   int64_t durable = std::max(checkpoint.recovery_point, durable_offset(topic_id, id.partition));
   bool clean = state_->clean && !state_->left_offline.contains(name);
@@ -248,9 +248,9 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
     state_->unsettled = true;
   }
   // After any other stop new segments may be the old ones again.
-  if (clean) parts->compaction.set_clean_end(std::min(checkpoint.clean_end, parts->next_offset));
+  if (clean) parts->compaction.set_clean_end(std::min(checkpoint.clean_end, parts->offsets.next()));
   // After any other stop than a clean one the end may be in the page cache only; a sync will tell.
-  parts->add_mark(id.partition, clean ? parts->sync.end().offset : std::min(durable, parts->next_offset));
+  parts->add_mark(id.partition, clean ? parts->sync.end().offset : std::min(durable, parts->offsets.next()));
   return std::make_unique<Log>(std::move(parts), std::move(findings));
 }
 
@@ -267,9 +267,9 @@ std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& obs
   // The next start has to know as much as this one.
   if (Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path)) {
     state_->open_marks(**sync);
-    parts->directory_sync = *sync;
+    parts->sync.set_directory(*sync);
     parts->add_mark(id.partition, end);
-    if (state_->sync_failed && parts->directory_sync->marks) parts->directory_sync->marks->note_failed_sync();
+    if (state_->sync_failed && parts->sync.directory()->marks) parts->sync.directory()->marks->note_failed_sync();
   }
   parts->sync.claim_only(checkpoint.recovery_point);
   return std::make_unique<Log>(std::move(parts));

@@ -42,18 +42,18 @@ std::unique_ptr<Log> LogLoad::defer(LogDir& home, ShardStorage& storage, LogObse
   const int64_t end = std::max(checkpoint.recovery_point, home.durable_offset(topic_id, id.partition));
   auto parts = std::make_unique<Log::Parts>(storage, observer, home.path(), name, topic_id, config);
   parts->home = &home;
-  parts->directory_sync = *sync;
+  parts->sync.set_directory(*sync);
   parts->begin_offline(checkpoint.log_start_offset, end);
   parts->state.set_unopened(true);
   parts->sync.claim_only(checkpoint.recovery_point);
   // After a crash, compacted segments may be the old ones again.
   if (!needs_recovery(home, id)) parts->compaction.set_clean_end(checkpoint.clean_end);
-  if ((*sync)->marks) parts->mark = (*sync)->marks->reserve({topic_id, id.partition, end});
+  if ((*sync)->marks) parts->sync.keep_mark((*sync)->marks->reserve({topic_id, id.partition, end}));
   return std::make_unique<Log>(std::move(parts));
 }
 
 void LogLoad::write_marks(Log& unopened) {
-  if (unopened.parts_->mark) unopened.parts_->directory_sync->marks->flush();
+  if (unopened.parts_->sync.mark()) unopened.parts_->sync.directory()->marks->flush();
 }
 
 void LogLoad::take_offline(Log& unopened, const TopicPartition& id) {
@@ -103,7 +103,7 @@ Result<void, LoadError> LogLoad::try_read(ShardStorage& scratch) {
   unchanged_ = first_load_ && !closed_cleanly_ && looks_unchanged(files);
   auto parts = load_parts(scratch, closed_cleanly_ || unchanged_);
   // Modification times can mislead, for example after the clock was set back.
-  if (parts && unchanged_ && (*parts)->next_offset != durable_offset_) {
+  if (parts && unchanged_ && (*parts)->offsets.next() != durable_offset_) {
     unchanged_ = false;
     parts->reset();
     parts = load_parts(scratch, /*clean=*/false);
@@ -188,11 +188,11 @@ Result<std::unique_ptr<Log>, LoadError> LogLoad::finish(Log& old) {
   auto parts = std::make_unique<Log::Parts>(storage, before.observer, home_.path(), id_.directory_name(), topic_id_,
                                             before.config);
   parts->home = &home_;
-  parts->directory_sync = *sync;
+  parts->sync.set_directory(*sync);
   loaded_->move_into(*parts);
-  if (closed_cleanly_) parts->compaction.set_clean_end(std::min(before.compaction.clean_end(), parts->next_offset));
-  parts->mark = std::exchange(before.mark, std::nullopt);
-  if (!parts->mark) parts->add_mark(id_.partition, durable_offset_);
+  if (closed_cleanly_) parts->compaction.set_clean_end(std::min(before.compaction.clean_end(), parts->offsets.next()));
+  parts->sync.keep_mark(before.sync.take_mark());
+  if (!parts->sync.mark()) parts->add_mark(id_.partition, durable_offset_);
   if (!leftovers_.empty()) storage.deletions->delete_files(std::move(leftovers_), 0, *sync);
   return std::make_unique<Log>(std::move(parts), std::move(findings_));
 }

@@ -56,7 +56,7 @@ LogCopy::Pass LogMove::next_pass() const {
   LogCopy::Pass pass;
   for (const auto& segment : log_.segments) {
     if (!pass.segments.empty()) pass.segments.back().end_offset = segment->base_offset();
-    pass.segments.push_back({segment->base_offset(), log_.written_end.offset, segment->written()});
+    pass.segments.push_back({segment->base_offset(), log_.offsets.written_end().offset, segment->written()});
   }
   return pass;
 }
@@ -78,13 +78,14 @@ void LogMove::copy(uint64_t max_bytes, Done done) {
 bool LogMove::freeze() {
   if (!can_copy() || truncations_ != log_.truncations || log_.renames) return false;
   log_.state.freeze();
-  direct_until_ = log_.journal.direct_until;
+  direct_until_ = log_.sync.journal().direct_until;
   return true;
 }
 
 bool LogMove::drained() {
   // A write or a sync that is still in flight must not add a journal entry.
-  if (log_.journal.direct_until != INT64_MAX) direct_until_ = std::exchange(log_.journal.direct_until, INT64_MAX);
+  JournalState& journal = log_.sync.journal();
+  if (journal.direct_until != INT64_MAX) direct_until_ = std::exchange(journal.direct_until, INT64_MAX);
   if (log_.pending && (log_.pending->blocked() || log_.pending->has_job())) return false;
   return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync.in_flight() &&
          !log_.ListHook<SyncTag>::is_linked();
@@ -98,8 +99,8 @@ void LogMove::finish(int64_t high_watermark, Done done) {
   LogCopy::Pass last = next_pass();
   last.last = true;
   const PartitionCheckpoint line{.id = id_,
-                                 .recovery_point = log_.written_end.offset,
-                                 .log_start_offset = log_.log_start_offset,
+                                 .recovery_point = log_.offsets.written_end().offset,
+                                 .log_start_offset = log_.offsets.start(),
                                  .high_watermark = high_watermark,
                                  .topic_id = log_.topic_id,
                                  .home = &target_,
@@ -161,15 +162,14 @@ void LogMove::switch_log() {
   ShardStorage& storage = log_.storage;
   storage.syncs->forget(log_);
   storage.files->unsynced().forget(source_path_);
-  if (log_.mark) {
-    log_.directory_sync->marks->set(*log_.mark, 0);
-    log_.directory_sync->marks->release(*log_.mark);
-    log_.mark.reset();
+  if (log_.sync.mark()) {
+    log_.sync.directory()->marks->set(*log_.sync.mark(), 0);
+    log_.sync.directory()->marks->release(*log_.sync.take_mark());
   }
   log_.home = &target_;
   log_.directory = std::make_shared<const std::string>(final_path());
-  log_.directory_sync = *storage.syncs->directory(target_.path());
-  target_.state_->open_marks(*log_.directory_sync);
+  log_.sync.set_directory(*storage.syncs->directory(target_.path()));
+  target_.state_->open_marks(*log_.sync.directory());
   for (const auto& segment : log_.segments) {
     segment->move_to(log_.directory);
     segment->set_name_durable();
@@ -177,15 +177,15 @@ void LogMove::switch_log() {
   if (log_.pending) {
     for (const QueuedRoll& roll : log_.pending->rolls) roll.segment->move_to(log_.directory);
   }
-  log_.sync.note_all_synced(log_.written_end);
-  log_.journal = {};
+  log_.sync.note_all_synced(log_.offsets.written_end());
+  log_.sync.journal() = {};
   direct_until_ = 0;
   log_.add_mark(id_.partition, log_.sync.end().offset);
 }
 
 void LogMove::thaw() {
   if (!log_.state.thaw()) return;
-  if (log_.journal.direct_until == INT64_MAX) log_.journal.direct_until = direct_until_;
+  if (log_.sync.journal().direct_until == INT64_MAX) log_.sync.journal().direct_until = direct_until_;
   if (std::exchange(holds_syncs_, false)) {
     log_.sync.finish();
     log_.storage.syncs->want(log_, log_.sync.goal());

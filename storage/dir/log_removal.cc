@@ -136,7 +136,7 @@ LogRemoval::~LogRemoval() = default;
 
 void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, Files files) {
   const Log::Parts& parts = *log->parts_;
-  if (parts.mark) parts.directory_sync->marks->set(*parts.mark, 0);
+  if (parts.sync.mark()) parts.sync.directory()->marks->set(*parts.sync.mark(), 0);
   add(*log->home(), {id, log->topic_id(), log->has_files() ? files : Files::kGone, log->file_delete_delay_ms()});
   const std::string path = log->directory();
   log.reset();

@@ -54,8 +54,8 @@ void note_files_created(Log::Parts& log, bool may_block) {
   log.storage.files->unsynced().forget(*log.directory);  // directory_durable stands for these files.
   if (log.active().size() == 0) log.active().start_empty();
   // The mark of an empty log protects no record, so the shard does not wait for its write.
-  if (DurableMarks* marks = log.directory_sync->marks.get(); marks != nullptr && !log.topic_id.is_zero()) {
-    log.mark = marks->reserve({log.topic_id, log.unmade->partition, 0});
+  if (DurableMarks* marks = log.sync.directory()->marks.get(); marks != nullptr && !log.topic_id.is_zero()) {
+    log.sync.keep_mark(marks->reserve({log.topic_id, log.unmade->partition, 0}));
     if (may_block) {
       marks->flush();
     } else {

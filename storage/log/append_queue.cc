@@ -147,13 +147,13 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
     if (!active.is_open() && !prefetched && !end_is_in_memory(log)) return start_prefetch_job(log);
-    if (workers_.must_defer(log.directory_sync->congestion, batches.bytes)) return workers_.add(pending);
+    if (workers_.must_defer(log.sync.directory()->congestion, batches.bytes)) return workers_.add(pending);
   }
   const Result<FileFd> file = active.file();
   if (!file) return log.take_back(file.error());
   const uint64_t started_ns = loop_.io().now_ns();
   const WriteOutcome outcome = write_batches(log.files, *file, active.written(), batches.pieces);
-  workers_.note_direct_write(log.directory_sync->congestion, batches.bytes, loop_.io().now_ns() - started_ns);
+  workers_.note_direct_write(log.sync.directory()->congestion, batches.bytes, loop_.io().now_ns() - started_ns);
   end_write(log, batches, *file, outcome);
 }
 
@@ -170,7 +170,7 @@ void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, FileFd file,
   counters_.bytes_written += batches.bytes;
   if (ReadWindow* window = active.window()) window->on_written(active.written(), batches.pieces, batches.bytes);
   active.set_written(active.written() + batches.bytes);
-  log.written_end = {batches.end_offset, active.base_offset(), active.written()};
+  log.offsets.note_written({batches.end_offset, active.base_offset(), active.written()});
   log.sync.note_written(batches.records);
   log.producers.state().keep_below(batches.end_offset);
   if (!log.state.failed()) {
@@ -194,11 +194,11 @@ void AppendQueue::after_write(Log::Parts& log) {
   const LogConfig& config = log.config;
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
   if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;
-  if (log.state.closed() || log.written_end.offset <= log.sync.end().offset) return;
+  if (log.state.closed() || log.offsets.written_end().offset <= log.sync.end().offset) return;
   if (log.sync.flush_due(config.flush_messages)) {
     syncs_.want_durable(log);
-  } else if (config.flush_ms != kFlushNever && !log.flush_timer.active()) {
-    loop_.timers().start(log.flush_timer, loop_.now_ns() + ns_of_ms(config.flush_ms));
+  } else if (config.flush_ms != kFlushNever && !log.sync.flush_timer().active()) {
+    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + ns_of_ms(config.flush_ms));
   }
 }
 

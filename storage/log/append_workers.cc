@@ -101,7 +101,7 @@ void AppendWorkers::expect_congestion() {
 }
 
 void AppendWorkers::add(PendingAppends& pending) {
-  DiskCongestion* disk = &pending.log->directory_sync->congestion;
+  DiskCongestion* disk = &pending.log->sync.directory()->congestion;
   const bool large = pending.oldest().bytes >= kLargeWriteBytes;
   auto lane = std::ranges::find_if(lanes_, [&](const Lane& each) { return each.disk == disk && each.large == large; });
   if (lane == lanes_.end()) {

@@ -48,7 +48,8 @@ Result<std::vector<uint8_t>> corrected_batches(Log::Parts& log, const FileSlice&
   for (; step == ReadStep::kBatch; step = batches.next()) {
     const proto::BatchView batch(batches.batch());
     if (needs_correction(batch, log.epochs.history())) {
-      if (is_placeholder(batch) && batch.base_offset() >= 0 && batch.next_offset() <= log.written_end.offset) {
+      if (is_placeholder(batch) && batch.base_offset() >= 0 &&
+          batch.next_offset() <= log.offsets.written_end().offset) {
         // The follower may have received the placeholders for the earlier epochs, or have some records of a gap.
         const bool resumes = out.empty() && (is_gap_marker(batch) || log.epochs.history().epoch_of(offset - 1) !=
                                                                          log.epochs.history().epoch_of(offset));
@@ -85,9 +86,9 @@ Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset) {
   if (!found) return std::unexpected(found.error());
   if (found->segment != nullptr) return FileSlice();
   std::vector<uint8_t> placeholders;
-  append_placeholders(offset, offset + std::min(log.written_end.offset - offset, kMaxPlaceholderOffsets),
+  append_placeholders(offset, offset + std::min(log.offsets.written_end().offset - offset, kMaxPlaceholderOffsets),
                       log.epochs.history(), placeholders);
-  return slice_in_memory(placeholders, log.written_end);
+  return slice_in_memory(placeholders, log.offsets.written_end());
 }
 
 // Returns the markers for the rest of a gap, as far as they fit into `max_bytes`, but at least one.
@@ -119,13 +120,13 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
   if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);
   Result<FileSlice, proto::ErrorCode> read =
-      LogReader(log).read(offset, max_bytes, log.written_end, first_batch_whole, needed);
+      LogReader(log).read(offset, max_bytes, log.offsets.written_end(), first_batch_whole, needed);
   if (!read) return read;
   const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
   if (const std::optional<OffsetRange> gap = gap_from(offset); gap && gap->begin <= offset) {
     return has_room ? mark_gap(log, {offset, gap->end}, max_bytes) : FileSlice();
   }
-  const bool may_be_gap = read->length == 0 && has_room && offset < log.written_end.offset;
+  const bool may_be_gap = read->length == 0 && has_room && offset < log.offsets.written_end().offset;
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
   Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);
   if (!slice) return LogReader(log).unreadable(slice.error());

@@ -21,11 +21,11 @@ constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 constexpr std::string_view kUnjournaledLog = "__cluster_metadata-0";
 
 std::string_view directory_name_of(const Log::Parts& log) {
-  return std::string_view(*log.directory).substr(log.directory_sync->path.size() + 1);
+  return std::string_view(*log.directory).substr(log.sync.directory()->path.size() + 1);
 }
 
 // Returns the end of what is durable or will be without a sync.
-LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(), log.journal.staged); }
+LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(), log.sync.journal().staged); }
 
 }  // namespace
 
@@ -46,15 +46,17 @@ bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
-  const LogPosition durable = later_of(log.sync.end(), log.journal.durable);
-  if (log.journal.writes_bulk || log.segments.bytes_between(durable, log.written_end) > kBulkBytes) return false;
+  const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
+  if (log.sync.journal().writes_bulk || log.segments.bytes_between(durable, log.offsets.written_end()) > kBulkBytes)
+    return false;
   if (!ring_.writable()) {
     ring_.create();
     return false;
   }
-  if (SyncQueue::has_new_files(log) || log.sync.end().offset < log.journal.direct_until) return false;
+  if (SyncQueue::has_new_files(log) || log.sync.end().offset < log.sync.journal().direct_until) return false;
   const LogPosition covered = covered_end(log);
-  if (covered.segment_base != log.written_end.segment_base || covered.position + bytes != log.written_end.position) {
+  const LogPosition& written = log.offsets.written_end();
+  if (covered.segment_base != written.segment_base || covered.position + bytes != written.position) {
     return false;
   }
   const size_t length = staging_.length + journal_entry_header_size(name) + bytes;
@@ -68,8 +70,8 @@ bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
 uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
   if (!staging_.blocks)
     staging_.blocks = std::make_unique_for_overwrite<JournalBlock[]>(kMaxRoundBytes / kJournalBlock);
-  const JournalTarget target{log.topic_id, directory_name_of(log), log.written_end.segment_base,
-                             static_cast<uint32_t>(log.written_end.position - bytes)};
+  const JournalTarget target{log.topic_id, directory_name_of(log), log.offsets.written_end().segment_base,
+                             static_cast<uint32_t>(log.offsets.written_end().position - bytes)};
   return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), staging_.bytes() + staging_.length);
 }
 
@@ -78,15 +80,15 @@ void Journal::end_entry(Log::Parts& log, const uint8_t* end) {
     cut_ns_ = loop_.now_ns();
     loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
   }
-  if (log.journal.member < 0) {
-    log.journal.member = static_cast<int32_t>(members_.size());
+  if (log.sync.journal().member < 0) {
+    log.sync.journal().member = static_cast<int32_t>(members_.size());
     members_.push_back({.log = &log});
   }
-  Start& start = members_[log.journal.member].after_cut;
+  Start& start = members_[log.sync.journal().member].after_cut;
   if (start.offset < 0) start = {covered_end(log).offset, ring_.next_sequence()};
-  log.journal.staged = log.written_end;
+  log.sync.journal().staged = log.offsets.written_end();
   staging_.length = end - staging_.bytes();
-  staging_.entries.push_back({&log, log.written_end});
+  staging_.entries.push_back({&log, log.offsets.written_end()});
   loop_.at_turn_end(run_);
 }
 
@@ -98,27 +100,28 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
 }
 
 bool Journal::catch_up(Log::Parts& log) {
-  const uint64_t bytes = log.segments.bytes_between(covered_end(log), log.written_end);
+  const uint64_t bytes = log.segments.bytes_between(covered_end(log), log.offsets.written_end());
   if (bytes == 0 || !accepts(log, bytes) || !log.active().ready_for_append()) return false;
   const Result<FileFd> file = log.active().file();
   if (!file) return false;
   const MutableBytes into(begin_entry(log, bytes), bytes);
-  if (std::cmp_not_equal(loop_.io().try_read(*file, into, log.written_end.position - bytes), bytes)) return false;
+  if (std::cmp_not_equal(loop_.io().try_read(*file, into, log.offsets.written_end().position - bytes), bytes))
+    return false;
   end_entry(log, into.data() + bytes);
   return true;
 }
 
 void Journal::forget(Log::Parts& log) {
   // A direct sync and a checkpoint can overtake a round, so the rounds may name a log that is no longer a member.
-  if (log.journal.staged.offset > log.journal.durable.offset) {
+  if (log.sync.journal().staged.offset > log.sync.journal().durable.offset) {
     for (Round* round : {&staging_, &writing_}) {
       for (Round::Entry& entry : round->entries) {
         if (entry.log == &log) entry.log = nullptr;
       }
     }
   }
-  if (log.journal.member < 0) return;
-  members_[log.journal.member].log = nullptr;
+  if (log.sync.journal().member < 0) return;
+  members_[log.sync.journal().member].log = nullptr;
   has_forgotten_ = true;
   // A reloaded log has the same key, and its segments may change soon.
   if (log.state.failed()) want_checkpoint();
@@ -160,7 +163,7 @@ void Journal::on_round_done(bool durable) {
   for (Round::Entry& entry : writing_.entries) {
     Log::Parts* log = std::exchange(entry.log, nullptr);
     if (log == nullptr || !log->state.running()) continue;
-    log->journal.durable = entry.end;
+    log->sync.journal().durable = entry.end;
     log->observer.on_synced();
   }
   writing_.entries.clear();
@@ -178,8 +181,8 @@ void Journal::sync_directly(Round& round) {
 }
 
 bool Journal::may_change_below(const Log::Parts& log, int64_t end_offset) {
-  if (log.journal.member < 0) return true;
-  const Member& member = members_[log.journal.member];
+  if (log.sync.journal().member < 0) return true;
+  const Member& member = members_[log.sync.journal().member];
   const auto is_below = [end_offset](const Start& start) { return start.offset >= 0 && start.offset < end_offset; };
   if (!is_below(member.before_cut) && !is_below(member.after_cut)) return true;
   if (!log.state.failed() && (phase_ == Phase::kNone || is_below(member.after_cut))) want_checkpoint();
@@ -224,7 +227,7 @@ void Journal::begin_checkpoint() {
     const Start newer = std::exchange(member.after_cut, {});
     if (member.before_cut.offset < 0) member.before_cut = newer;
     if (member.log == nullptr) continue;
-    member.cut_offset = member.log->journal.staged.offset;
+    member.cut_offset = member.log->sync.journal().staged.offset;
   }
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
@@ -295,7 +298,7 @@ void Journal::on_release_done(bool released) {
   for (Member member : members_) {
     if (!member.kept) member.before_cut = {};
     const bool stays = member.before_cut.offset >= 0 || member.after_cut.offset >= 0;
-    if (member.log != nullptr) member.log->journal.member = stays ? static_cast<int32_t>(count) : -1;
+    if (member.log != nullptr) member.log->sync.journal().member = stays ? static_cast<int32_t>(count) : -1;
     if (stays) members_[count++] = member;
   }
   members_.resize(count);

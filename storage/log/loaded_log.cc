@@ -12,9 +12,9 @@ void LoadedLog::take_from(Log::Parts& log) {
   }
   epochs = log.epochs.history();
   producers = std::move(log.producers);
-  log_start_offset = log.log_start_offset;
-  end = log.written_end;
-  sync = log.sync;
+  log_start_offset = log.offsets.start();
+  end = log.offsets.written_end();
+  unsynced_roll = log.sync.unsynced_roll();
   unsynced = log.storage.files->unsynced().take(*log.directory);
 }
 
@@ -31,10 +31,8 @@ void LoadedLog::move_into(Log::Parts& log) {
   }
   log.epochs.replace(std::move(epochs));
   log.producers = std::move(producers);
-  log.log_start_offset = log_start_offset;
-  log.next_offset = end.offset;
-  log.written_end = end;
-  log.sync.restart_from(sync, end);
+  log.offsets.reset(log_start_offset, end);
+  log.sync.restart_from(unsynced_roll, end);
   log.draw_roll_jitter();
   for (const SyncPath& path : unsynced) storage.files->unsynced().add(path);
 }

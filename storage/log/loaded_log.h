@@ -35,7 +35,7 @@ struct LoadedLog {
   ProducerLog producers;
   int64_t log_start_offset = 0;
   LogPosition end;
-  SyncState sync;
+  int64_t unsynced_roll = -1;
   std::vector<SyncPath> unsynced;  // These files can wait for the next roll or the shutdown.
 };
 

@@ -11,15 +11,14 @@ namespace pelton::storage {
 void Log::Parts::begin_empty(int64_t end) {
   segments.push_back(std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, end));
   producers.begin_empty();
-  log_start_offset = next_offset = end;
-  written_end = {end, end, 0};
-  sync.reset_end(written_end);
+  offsets.reset(end, {end, end, 0});
+  sync.reset_end(offsets.written_end());
 }
 
 void Log::Parts::begin_offline(int64_t log_start, int64_t end) {
   begin_empty(end);
   // The start may lie above the durable end. Checkpoints and a reload take it from here, so it is not lowered.
-  log_start_offset = log_start;
+  offsets.reset(log_start, offsets.written_end());
   state.begin_offline();
 }
 
@@ -70,11 +69,12 @@ uint64_t Log::bytes_between(const LogPosition& from, const LogPosition& to) cons
   return parts_->segments.bytes_between(from, to);
 }
 
-int64_t Log::log_start_offset() const { return parts_->log_start_offset; }
-int64_t Log::next_offset() const { return parts_->next_offset; }
-const LogPosition& Log::written_end() const { return parts_->written_end; }
+int64_t Log::log_start_offset() const { return parts_->offsets.start(); }
+int64_t Log::next_offset() const { return parts_->offsets.next(); }
+const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
 const LogPosition& Log::durable_end() const {
-  return parts_->journal.durable.offset > parts_->sync.end().offset ? parts_->journal.durable : parts_->sync.end();
+  const SyncState& sync = parts_->sync;
+  return sync.journal().durable.offset > sync.end().offset ? sync.journal().durable : sync.end();
 }
 const LogPosition& Log::synced_end() const { return parts_->sync.end(); }
 uint64_t Log::size_bytes() const { return parts_->segments.size_bytes(); }
@@ -93,7 +93,7 @@ bool Log::unopened() const { return parts_->state.unopened(); }
 int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
 
 std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
-  const int64_t start = parts_->log_start_offset;
+  const int64_t start = parts_->offsets.start();
   const auto gap = std::ranges::upper_bound(findings_.gaps, std::max(offset, start), {}, &OffsetRange::end);
   if (gap == findings_.gaps.end()) return std::nullopt;
   return OffsetRange{std::max(gap->begin, start), gap->end};
@@ -157,11 +157,11 @@ TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch
 }
 
 void Log::begin_leader_epoch(int32_t leader_epoch) {
-  parts_->epochs.lead(leader_epoch, parts_->next_offset);
+  parts_->epochs.lead(leader_epoch, parts_->offsets.next());
 }
 
 EpochEnd Log::end_of_epoch(int32_t leader_epoch) const {
-  return parts_->epochs.history().end_of(leader_epoch, parts_->next_offset);
+  return parts_->epochs.history().end_of(leader_epoch, parts_->offsets.next());
 }
 
 int32_t Log::epoch_of(int64_t offset) const { return parts_->epochs.history().epoch_of(offset); }
@@ -171,7 +171,7 @@ void Log::set_config(const LogConfig& config) {
   parts_->config = config;
   if (!parts_->state.running()) return;
   // How much may stay unsynced, and for how long, is judged anew at this turn's end.
-  parts_->storage.loop.timers().cancel(parts_->flush_timer);
+  parts_->storage.loop.timers().cancel(parts_->sync.flush_timer());
   parts_->storage.appends->mark_dirty(*parts_);
 }
 
@@ -202,7 +202,7 @@ void Log::request_sync() {
 }
 
 void Log::request_syncs(std::span<Log* const> logs) {
-  for (Log* log : logs) log->parts_->storage.syncs->want(*log->parts_, log->parts_->written_end.offset);
+  for (Log* log : logs) log->parts_->storage.syncs->want(*log->parts_, log->parts_->offsets.written_end().offset);
   if (!logs.empty()) logs.front()->parts_->storage.syncs->start();
 }
 
@@ -222,17 +222,17 @@ void Log::resume() { parts_->state.resume(); }
 
 void Log::take_over_from(Log& old) {
   Parts& before = *old.parts_;
-  if (before.mark) before.directory_sync->marks->set(*before.mark, parts_->sync.end().offset);
+  if (before.sync.mark()) before.sync.directory()->marks->set(*before.sync.mark(), parts_->sync.end().offset);
   parts_->set_mark();
-  if (parts_->directory_sync->marks) parts_->directory_sync->marks->flush();
+  if (parts_->sync.directory()->marks) parts_->sync.directory()->marks->flush();
 }
 
 void Log::note_failed_sync() {
-  if (parts_->directory_sync->marks) parts_->directory_sync->marks->note_failed_sync();
+  if (parts_->sync.directory()->marks) parts_->sync.directory()->marks->note_failed_sync();
 }
 
 bool Log::sync_has_failed() const {
-  const DirectorySync* within = parts_->directory_sync;
+  const DirectorySync* within = parts_->sync.directory();
   if (within == nullptr || !within->marks || within->marks->sync_failed()) return true;
   const UnsyncedFiles& unsynced = parts_->storage.files->unsynced();
   return unsynced.failure_of(*parts_->directory) < 0 || unsynced.failure_of(within->path) < 0;

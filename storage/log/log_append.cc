@@ -20,25 +20,25 @@ Log::Parts::Parts(ShardStorage& storage_, LogObserver& observer_, const std::str
       directory(std::make_shared<const std::string>(data_directory + "/" + directory_name)),
       topic_id(topic_id_),
       config(config_),
-      flush_timer(Timer::bind<&Parts::on_flush_due>(this)) {}
+      sync(Timer::bind<&Parts::on_flush_due>(this)) {}
 
 Log::Parts::~Parts() {
   truncation.reset();
-  storage.loop.timers().cancel(flush_timer);
+  storage.loop.timers().cancel(sync.flush_timer());
   storage.syncs->forget(*this);
   storage.appends->abandon(*this);
-  if (mark) directory_sync->marks->release(*mark);
+  if (sync.mark()) sync.directory()->marks->release(*sync.mark());
   segments.stop_keeping_open();
   segments.retire_oldest(segments.size());
 }
 
 void Log::Parts::add_mark(int32_t partition, int64_t offset) {
-  if (directory_sync == nullptr || !directory_sync->marks || topic_id.is_zero()) return;
-  mark = directory_sync->marks->add({topic_id, partition, offset});
+  if (sync.directory() == nullptr || !sync.directory()->marks || topic_id.is_zero()) return;
+  sync.keep_mark(sync.directory()->marks->add({topic_id, partition, offset}));
 }
 
 void Log::Parts::set_mark() {
-  if (mark) directory_sync->marks->set(*mark, sync.end().offset);
+  if (sync.mark()) sync.directory()->marks->set(*sync.mark(), sync.end().offset);
 }
 
 void Log::Parts::fail(SysError error) {
@@ -104,10 +104,10 @@ void Log::Parts::suspend(SysError error) {
 void Log::Parts::take_back(SysError error) {
   if (active().size() > active().written()) active().go_back(pending->oldest().before);
   storage.appends->drop(*this, error);
-  next_offset = written_end.offset;
-  producers.state().go_back(next_offset);
-  epochs.roll_back(next_offset);
-  segments.forget_batches_from(next_offset);
+  offsets.roll_back();
+  producers.state().go_back(offsets.next());
+  epochs.roll_back(offsets.next());
+  segments.forget_batches_from(offsets.next());
   // A directory that is in the way of a new log says nothing about the disk.
   if (unmade && error.code == EEXIST) return suspend(error);
   suspend_or_fail(error);
@@ -138,9 +138,9 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
     proto::set_max_timestamp_and_log_append_time(batch, now_ms);
     result.log_append_time = now_ms;
   }
-  result.base_offset = next_offset;
-  result.last_offset = next_offset + view.last_offset_delta();
-  proto::set_base_offset(batch, next_offset);
+  result.base_offset = offsets.next();
+  result.last_offset = offsets.next() + view.last_offset_delta();
+  proto::set_base_offset(batch, offsets.next());
   proto::set_partition_leader_epoch(batch, leader_epoch);
   result.error = queue_batch(view, origin, now_ms);
   return result;
@@ -198,7 +198,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
   }
   write.bytes += batch.size();
   write.records += static_cast<uint64_t>(std::max(batch.count(), 1));
-  write.end_offset = next_offset;
+  write.end_offset = offsets.next();
   return ErrorCode::kNone;
 }
 
@@ -207,7 +207,7 @@ void Log::Parts::note_appended(const proto::BatchView& batch, uint64_t position)
   int64_t last_offset = batch.last_offset();
   segments.remember_batch(tail().base_offset(),
                           {batch.base_offset(), last_offset, position, static_cast<uint32_t>(batch.size())});
-  next_offset = last_offset + 1;
+  offsets.assign_below(last_offset + 1);
 }
 
 bool Log::Parts::rolling() const { return pending && !pending->rolls.empty(); }
@@ -215,13 +215,13 @@ bool Log::Parts::rolling() const { return pending && !pending->rolls.empty(); }
 Segment& Log::Parts::tail() { return rolling() ? *pending->rolls.back().segment : active(); }
 
 void Log::Parts::start_roll() {
-  CHECK(next_offset > tail().base_offset(), "a roll needs a new base offset");
+  CHECK(offsets.next() > tail().base_offset(), "a roll needs a new base offset");
   producers.state().expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
-  producers.state().set_end_offset(next_offset);
+  producers.state().set_end_offset(offsets.next());
   PendingAppends& queued = storage.appends->pending_of(*this);
   QueuedRoll& roll = queued.rolls.emplace_back();
   std::swap(roll.last_batches, queued.newest);
-  roll.segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, next_offset);
+  roll.segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, offsets.next());
   roll.segment->start_empty();
   roll.snapshot = encode_producer_snapshot(producers.state(), config.replicated);
   roll.memory = sizeof(QueuedRoll) + sizeof(Segment) + roll.snapshot.size();
@@ -235,9 +235,9 @@ void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   const int64_t base_offset = segment->base_offset();
   // The sync of a large segment of a page-cache topic fills the disk's queue at once.
   if (!config.synced() && active().size() >= kLongSyncBytes)
-    storage.appends->workers().expect_congestion(directory_sync->congestion);
-  written_end = {base_offset, base_offset, 0};
-  sync.note_roll(active().base_offset(), written_end);
+    storage.appends->workers().expect_congestion(sync.directory()->congestion);
+  offsets.note_written({base_offset, base_offset, 0});
+  sync.note_roll(active().base_offset(), offsets.written_end());
   segments.push_back(std::move(segment));
   segments.follow_active();
   writeback.note_new_segment();
@@ -256,7 +256,7 @@ void Log::Parts::draw_roll_jitter() {
 
 // Blocking: the unsynced segments in order, then their names.
 Status Log::Parts::sync_all() {
-  if (sync.end().offset == next_offset) return {};
+  if (sync.end().offset == offsets.next()) return {};
   bool names_durable = true;
   for (size_t i = segments.index_of(sync.end().offset); i < segments.size(); ++i) {
     Result<FileFd> fd = segments[i].file();
@@ -266,7 +266,7 @@ Status Log::Parts::sync_all() {
   }
   if (names_durable && sync.directory_durable()) return {};
   std::vector<SyncPath> paths = storage.syncs->take_unsynced_paths(*this);
-  if (!sync.directory_durable()) paths.push_back({.path = directory_sync->path, .is_directory = true});
+  if (!sync.directory_durable()) paths.push_back({.path = sync.directory()->path, .is_directory = true});
   Status synced = files.sync_paths(paths);
   if (synced) sync.note_directory_synced();
   return synced;
@@ -277,7 +277,7 @@ Status Log::Parts::close() {
   const Status written = storage.appends->write(*this);
   storage.files->work().finish(*directory);
   while (truncation && truncation->in_flight()) {
-    directory_sync->cuts->finish_round();
+    sync.directory()->cuts->finish_round();
     storage.files->work().finish(*directory);
   }
   storage.appends->abandon(*this);
@@ -291,20 +291,20 @@ Status Log::Parts::close() {
   if (int32_t result = storage.files->unsynced().failure_of(*directory); result < 0) return sys_error(-result);
   if (!written) return written;
   if (Status synced = sync_all(); !synced) {
-    if (directory_sync->marks) directory_sync->marks->note_failed_sync();
+    if (sync.directory()->marks) sync.directory()->marks->note_failed_sync();
     return synced;
   }
-  sync.reset_end(written_end);
+  sync.reset_end(offsets.written_end());
   // An empty new log has its names with the sync of the clean stop.
   if (sync.directory_durable()) set_mark();
-  if (mark) directory_sync->marks->flush();
+  if (sync.mark()) sync.directory()->marks->flush();
   // The closed ones are finished, but for one that a full disk kept from that and then from being deleted.
   for (auto& segment : segments) {
     if (Status finished = segment->finish(); !finished) return finished;
   }
   if (Status flushed = epochs.flush(files, *directory); !flushed) return flushed;
-  if (producers.needs_snapshot(next_offset) && !producers.reuse_empty_snapshot(*this, next_offset)) {
-    if (Status wrote = producers.write_snapshot(*this, next_offset); !wrote) return wrote;
+  if (producers.needs_snapshot(offsets.next()) && !producers.reuse_empty_snapshot(*this, offsets.next())) {
+    if (Status wrote = producers.write_snapshot(*this, offsets.next()); !wrote) return wrote;
   }
   home->sync_later(storage.syncs->take_unsynced_paths(*this));
   state.close();
@@ -332,7 +332,7 @@ void Log::abandon_writes(std::function<void()> released) {
 }
 
 void Log::Parts::on_flush_due() {
-  storage.syncs->want(*this, written_end.offset);
+  storage.syncs->want(*this, offsets.written_end().offset);
   storage.syncs->start();
 }
 

@@ -55,7 +55,7 @@ CompactionPlan LogCompaction::empty_plan(const Log::Parts& log) const {
   plan.files = &log.storage.loop.io().files();
   plan.directory = log.directory;
   plan.dirty_from = std::max(clean_end_, log.segments[0].base_offset());
-  plan.log_start_offset = log.log_start_offset;
+  plan.log_start_offset = log.offsets.start();
   plan.retention_ms = log.config.delete_policy ? log.config.retention_ms : -1;
   plan.index_interval_bytes = log.config.index_interval_bytes;
   plan.segment_bytes = static_cast<uint32_t>(log.config.segment_bytes);
@@ -72,10 +72,10 @@ CompactionPlan LogCompaction::empty_plan(const Log::Parts& log) const {
 // synced for a later plan. If the marker were lost, the transaction would be aborted without the values it replaced.
 int64_t LogCompaction::durable_outcomes_end(Log::Parts& log) {
   forget_durable_markers(log);
-  int64_t end = log.next_offset;
+  int64_t end = log.offsets.next();
   for (const LateMarkers& markers : late_markers_) {
     end = std::min(end, markers.first_offset);
-    log.storage.syncs->want(log, std::min(markers.end_offset, log.written_end.offset));
+    log.storage.syncs->want(log, std::min(markers.end_offset, log.offsets.written_end().offset));
     log.storage.appends->mark_dirty(log);  // The end of the iteration starts the sync.
   }
   return end;
@@ -92,9 +92,9 @@ void LogCompaction::note_late_marker(Log::Parts& log, const CompletedTransaction
 
 // A rollback or a truncation may have removed a marker, so the log can end before it.
 void LogCompaction::forget_durable_markers(const Log::Parts& log) {
-  const int64_t durable = later_of(log.sync.end(), log.journal.durable).offset;
+  const int64_t durable = later_of(log.sync.end(), log.sync.journal().durable).offset;
   std::erase_if(late_markers_,
-                [&](const LateMarkers& it) { return std::min(it.end_offset, log.next_offset) <= durable; });
+                [&](const LateMarkers& it) { return std::min(it.end_offset, log.offsets.next()) <= durable; });
 }
 
 // A removed segment may be put back, so the tombstones after it have to stay.
@@ -102,7 +102,7 @@ std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosi
   std::optional<CompactionPlan> plan = parts_->compaction.next_plan(*parts_, now_ms, stable, findings_.gaps);
   for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
     const CompactionPlan::Source& source = plan->segments[i];
-    if (source.end > parts_->log_start_offset && stops_compaction(*parts_, parts_->segments[i])) {
+    if (source.end > parts_->offsets.start() && stops_compaction(*parts_, parts_->segments[i])) {
       return parts_->compaction.next_plan(*parts_, now_ms, {source.base_offset, source.base_offset, 0}, findings_.gaps);
     }
   }
@@ -150,7 +150,7 @@ std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t 
   }
   plan.merge_only = false;
   for (size_t i = plan.segments.size(); i < log.segments.size(); ++i) {
-    int64_t end = log.segments.end_of(i, log.next_offset);
+    int64_t end = log.segments.end_of(i, log.offsets.next());
     plan.later_segments.push_back({log.segments[i].base_offset(), log.segments[i].written(), end});
   }
   log.producers.state().for_each([&](int64_t id, const ProducerEntry& entry) {

@@ -68,7 +68,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       topic_id_(log.topic_id),
       config_(log.config),
       epochs_(log.epochs.history()),
-      log_start_offset_(log.log_start_offset),
+      log_start_offset_(log.offsets.start()),
       offset_(request.offset),
       restart_(request.restart),
       keep_(request.keep) {
@@ -228,7 +228,7 @@ Status LogCutter::rebuild() {
   UnsyncedFiles& unsynced = workspace.storage.files->unsynced();
   unsynced.add({.path = log.path(kLeaderEpochCheckpoint)});
   unsynced_ = unsynced.take(directory_);
-  log.sync.note_all_synced(log.written_end);
+  log.sync.note_all_synced(log.offsets.written_end());
   // The shard looks this position up next, and should find it in the page cache.
   std::ignore = LogReader(log).first_unstable(0);
   result_ = LoadedLog();

@@ -35,7 +35,7 @@ std::vector<EventField> fields_of_reason(DeletionReason reason, const Log::Parts
     case DeletionReason::kSize:
       return {{"reason", "size"}, {"retention_bytes", log.config.retention_bytes}};
     case DeletionReason::kLogStart:
-      return {{"reason", "log_start_offset"}, {"log_start_offset", log.log_start_offset}};
+      return {{"reason", "log_start_offset"}, {"log_start_offset", log.offsets.start()}};
     case DeletionReason::kFileRemoved:
       break;
   }

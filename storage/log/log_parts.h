@@ -7,14 +7,13 @@
 #include <memory>
 
 #include "reactor/base/intrusive_list.h"
-#include "reactor/core/timer_wheel.h"
 #include "storage/log/append_queue.h"
-#include "storage/log/journal_state.h"
 #include "storage/log/leader_epoch_file.h"
 #include "storage/log/lifecycle.h"
 #include "storage/log/log.h"
 #include "storage/log/log_compaction.h"
 #include "storage/log/log_home.h"
+#include "storage/log/log_offsets.h"
 #include "storage/log/log_producers.h"
 #include "storage/log/log_reader.h"
 #include "storage/log/retention.h"
@@ -98,16 +97,13 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   LogConfig config;
 
   Lifecycle state;
+  LogOffsets offsets;
   SegmentList segments{*storage.descriptors};
   LeaderEpochFile epochs;
   ProducerLog producers;
   SyncState sync;
   Retention retention;
   LogCompaction compaction;
-
-  int64_t log_start_offset = 0;
-  int64_t next_offset = 0;
-  LogPosition written_end;
 
   std::optional<TopicPartition> unmade;  // a new log that has no files yet: whose they will be
   // The renames that retention or compaction has started and not yet collected, or null.
@@ -118,13 +114,6 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   // For AppendQueue.
   std::unique_ptr<PendingAppends> pending;
   Writeback writeback;
-
-  // For SyncQueue.
-  DirectorySync* directory_sync = nullptr;
-  SyncPlan* file_sync = nullptr;  // in flight
-  std::optional<DurableMarks::Slot> mark;
-  JournalState journal;
-  Timer flush_timer;
 
  private:
   // The batch, at `position` of the active segment, is the log's newest from now on.

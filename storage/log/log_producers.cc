@@ -11,14 +11,14 @@ namespace pelton::storage {
 
 // Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
 Status ProducerLog::load(Log::Parts& log) {
-  Result<SnapshotChoice> choice = newest_snapshot(log, log.written_end.offset);
+  Result<SnapshotChoice> choice = newest_snapshot(log, log.offsets.written_end().offset);
   if (!choice) return std::unexpected(choice.error());
   auto rebuilt = std::make_unique<ProducerState>(std::move(choice->state));
   last_snapshot_ = choice->offset;
   std::vector<std::pair<Segment*, SegmentAborts>> replayed;
   for (size_t i = log.segments.index_of(rebuilt->end_offset()); i < log.segments.size(); ++i) {
     // Recovery has not looked at what is behind the end yet: it may be torn.
-    if (std::max(rebuilt->end_offset(), log.segments[i].base_offset()) >= log.written_end.offset) break;
+    if (std::max(rebuilt->end_offset(), log.segments[i].base_offset()) >= log.offsets.written_end().offset) break;
     Result<SegmentAborts> aborts = replay_segment(log.files, log.segments[i], *rebuilt);
     if (!aborts) return std::unexpected(aborts.error());
     if (aborts->whole) replayed.emplace_back(&log.segments[i], std::move(*aborts));
@@ -30,7 +30,7 @@ Status ProducerLog::load(Log::Parts& log) {
     log_warn("{} is not a valid producer snapshot; the producer state was rebuilt from the batches", unusable);
     if (Status kept = keep_if_newer(log.files, unusable, kSnapshotVersion); !kept) return kept;
   }
-  rebuilt->set_end_offset(log.next_offset);
+  rebuilt->set_end_offset(log.offsets.next());
   rebuilt->expire(log.storage.loop.wall_ms(), log.config.producer_id_expiration_ms);
   state_ = std::move(rebuilt);
   return {};
@@ -88,9 +88,9 @@ void ProducerLog::drop_stray_snapshots(const Log::Parts& log) {
   std::vector<int64_t> kept;
   for (size_t i = 0; i < snapshots_.size(); ++i) {
     int64_t offset = snapshots_[i];
-    bool newest = i + 1 == snapshots_.size() || snapshots_[i + 1] > log.next_offset;
+    bool newest = i + 1 == snapshots_.size() || snapshots_[i + 1] > log.offsets.next();
     bool starts_segment = log.segments.holding(offset).base_offset() == offset;
-    if (offset <= log.next_offset && (newest || starts_segment)) {
+    if (offset <= log.offsets.next() && (newest || starts_segment)) {
       kept.push_back(offset);
       continue;
     }

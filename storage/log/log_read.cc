@@ -27,7 +27,7 @@ Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
   for (const SegmentList::RecentBatch& entry : log_.segments.recent_batches()) {
     const BatchPlace& place = entry.place;
     if (entry.segment_base < 0 || offset < place.base_offset || offset > place.last_offset) continue;
-    if (place.last_offset >= log_.written_end.offset) continue;
+    if (place.last_offset >= log_.offsets.written_end().offset) continue;
     Segment* segment = &log_.segments.holding(place.base_offset);
     if (segment == &log_.active() || !segment->removed()) return Found{segment, place};
   }
@@ -49,11 +49,11 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   if (log_.state.offline()) return std::unexpected(ErrorCode::kKafkaStorageError);
   if (log_.truncation)
     return std::unexpected(log_.state.failed() ? ErrorCode::kKafkaStorageError : ErrorCode::kNotLeaderOrFollower);
-  if (offset < log_.log_start_offset || offset > log_.next_offset) {
+  if (offset < log_.offsets.start() || offset > log_.offsets.next()) {
     return std::unexpected(ErrorCode::kOffsetOutOfRange);
   }
   FileSlice slice;
-  if (offset >= upper.offset || offset >= log_.written_end.offset) return slice;
+  if (offset >= upper.offset || offset >= log_.offsets.written_end().offset) return slice;
   Result<Found> found = find_batch(offset);
   if (!found) return unreadable(found.error());
   if (found->segment == nullptr) return slice;
@@ -84,11 +84,11 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
 }
 
 std::optional<LogPosition> LogReader::position_of(int64_t offset) {
-  if (offset < log_.log_start_offset || offset > log_.next_offset) return std::nullopt;
-  if (offset == log_.next_offset)
-    return LogPosition{log_.next_offset, log_.active().base_offset(), log_.active().size()};
-  if (offset == log_.written_end.offset) return log_.written_end;
-  if (offset > log_.written_end.offset) return std::nullopt;  // queued: in no file yet
+  if (offset < log_.offsets.start() || offset > log_.offsets.next()) return std::nullopt;
+  if (offset == log_.offsets.next())
+    return LogPosition{log_.offsets.next(), log_.active().base_offset(), log_.active().size()};
+  if (offset == log_.offsets.written_end().offset) return log_.offsets.written_end();
+  if (offset > log_.offsets.written_end().offset) return std::nullopt;  // queued: in no file yet
   Result<Found> found = find_batch(offset);
   if (!found) unreadable(found.error());
   if (!found || found->segment == nullptr) return std::nullopt;
@@ -99,7 +99,7 @@ Status LogReader::visit_batches(int64_t from_offset, void* visitor, VisitBatch v
   if (log_.state.offline()) return std::unexpected(log_.state.failure());
   if (log_.truncation) return sys_error(ECANCELED);
   if (log_.unmade) return {};
-  int64_t from = std::max(from_offset, log_.log_start_offset);
+  int64_t from = std::max(from_offset, log_.offsets.start());
   for (size_t i = log_.segments.index_of(from); i < log_.segments.size(); ++i) {
     Segment& segment = log_.segments[i];
     Result<std::optional<BatchPlace>> start = segment.locate(from, segment.written());
@@ -124,7 +124,7 @@ std::optional<LogPosition> LogReader::first_unstable(int64_t high_watermark) {
   std::optional<LogPosition> first = log_.producers.state().first_unstable(high_watermark);
   if (!first) return first;
   // What was deleted before it has no end any more.
-  int64_t offset = std::max(first->offset, log_.log_start_offset);
+  int64_t offset = std::max(first->offset, log_.offsets.start());
   if (offset == first->offset && first->segment_base != kUnknownSegment) return first;
   if (std::optional<LogPosition> found = position_of(offset)) return found;
   // Unreadable: nothing of its segment is shown.
@@ -169,7 +169,7 @@ Result<int64_t> LogReader::upper_bound_of(size_t index, uint64_t position) {
     if (!right) return std::unexpected(right.error());
     if (*right) return (*entry)->offset;
   }
-  return log_.segments.end_of(index, log_.next_offset);
+  return log_.segments.end_of(index, log_.offsets.next());
 }
 
 }  // namespace pelton::storage

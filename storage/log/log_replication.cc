@@ -17,12 +17,12 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
       batch.base_offset() > kMaxReplicatedOffset) {
     return proto::ErrorCode::kCorruptMessage;
   }
-  const int64_t gap = batch.base_offset() - log.next_offset;
+  const int64_t gap = batch.base_offset() - log.offsets.next();
   if (gap < 0) return proto::ErrorCode::kOffsetOutOfRange;
   if (gap > kMaxGapInSegment) {
     if (!log.may_roll()) return proto::ErrorCode::kKafkaStorageError;
-    log.epochs.note_gap(log.next_offset);
-    log.next_offset = batch.base_offset();
+    log.epochs.note_gap(log.offsets.next());
+    log.offsets.assign_below(batch.base_offset());
     log.start_roll();
   } else if (gap + batch.last_offset_delta() > std::numeric_limits<int32_t>::max()) {
     return proto::ErrorCode::kCorruptMessage;
@@ -31,14 +31,15 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
   if (is_marker) {
     if (!log.may_roll()) return proto::ErrorCode::kKafkaStorageError;
     if (log.tail().size() > 0) log.start_roll();
-    log.journal.direct_until = batch.next_offset();  // A repair replaces the segment, so no journal entry may name it.
+    // A repair replaces the segment, so no journal entry may name it.
+    log.sync.journal().direct_until = batch.next_offset();
   }
   // This replica may have led without a record. The epoch before that one then continues, and keeps its start.
-  if (batch.partition_leader_epoch() < log.epochs.history().latest()) log.epochs.drop_empty_from(log.next_offset);
+  if (batch.partition_leader_epoch() < log.epochs.history().latest()) log.epochs.drop_empty_from(log.offsets.next());
   if (gap > 0) {
-    log.epochs.note_gap(log.next_offset);
+    log.epochs.note_gap(log.offsets.next());
     // A journal entry has consecutive offsets that continue the segment.
-    log.journal.direct_until = batch.next_offset();
+    log.sync.journal().direct_until = batch.next_offset();
   }
   const proto::ErrorCode error = log.queue_batch(batch, AppendOrigin::kClient, now_ms);
   if (is_marker && error == proto::ErrorCode::kNone) log.start_roll();
@@ -70,7 +71,7 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
 
 // The epoch of a deleted last batch is still known: its entry has moved to the log start.
 int32_t Log::latest_epoch() const {
-  return parts_->epochs.history().epoch_of(std::max(parts_->next_offset - 1, parts_->log_start_offset));
+  return parts_->epochs.history().epoch_of(std::max(parts_->offsets.next() - 1, parts_->offsets.start()));
 }
 
 }  // namespace pelton::storage

@@ -137,14 +137,14 @@ Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint
   search.position = position;
   search.end = end;
   search.timestamp = timestamp;
-  search.from_offset = log_.log_start_offset;
+  search.from_offset = log_.offsets.start();
   return search;
 }
 
 Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(int64_t timestamp,
                                                                               const LogPosition& upper,
                                                                               int64_t searched_to) {
-  for (size_t i = log_.segments.index_of(log_.log_start_offset); i < log_.segments.size(); ++i) {
+  for (size_t i = log_.segments.index_of(log_.offsets.start()); i < log_.segments.size(); ++i) {
     Segment& segment = log_.segments[i];
     uint64_t end = readable_end(segment, upper);
     if (end == 0 || log_.segments.end_of(i, INT64_MAX) <= searched_to) continue;
@@ -153,7 +153,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     if (i + 1 < log_.segments.size() && segment.removed()) continue;
     if (!largest) return unreadable(largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
-    Result<uint64_t> start = position_of_start(segment, log_.log_start_offset, end);
+    Result<uint64_t> start = position_of_start(segment, log_.offsets.start(), end);
     if (!by_time) return unreadable(by_time.error());
     if (!start) return unreadable(start.error());
     auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);
@@ -171,12 +171,12 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
     bool of_records;  // it is known to be a record's
   };
   std::vector<Candidate> candidates;
-  for (size_t i = log_.segments.index_of(log_.log_start_offset); i < log_.segments.size(); ++i) {
+  for (size_t i = log_.segments.index_of(log_.offsets.start()); i < log_.segments.size(); ++i) {
     uint64_t end = readable_end(log_.segments[i], upper);
     if (end == 0) continue;
     Result<TimeIndexEntry> entry = largest_below(log_.files, log_.segments[i], end);
-    bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_.log_start_offset;
-    if (deleted) entry = largest_from(log_.files, log_.segments[i], log_.log_start_offset, end);
+    bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_.offsets.start();
+    if (deleted) entry = largest_from(log_.files, log_.segments[i], log_.offsets.start(), end);
     if (!entry && i + 1 < log_.segments.size() && log_.segments[i].removed()) continue;
     if (!entry) return unreadable(entry.error());
     candidates.push_back({&log_.segments[i], end, *entry, false});
@@ -195,7 +195,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
     Result<bool> any = has_records(log_.files, segment, **place);
     if (!any) return unreadable(any.error());
     if (!*any && !holder->of_records) {
-      Result<TimeIndexEntry> entry = largest_of_records(log_.files, segment, log_.log_start_offset, holder->end);
+      Result<TimeIndexEntry> entry = largest_of_records(log_.files, segment, log_.offsets.start(), holder->end);
       if (!entry) return unreadable(entry.error());
       holder->largest = *entry;
       holder->of_records = true;

@@ -23,8 +23,8 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
   if (!log.state.running() || log.truncation) return;
   offset = std::max<int64_t>(offset, 0);
   log.epochs.follow();
-  if (!restart && offset >= log.next_offset) {
-    log.epochs.drop_empty_from(log.next_offset);
+  if (!restart && offset >= log.offsets.next()) {
+    log.epochs.drop_empty_from(log.offsets.next());
     return;
   }
   std::vector<OffsetRange>& markers = findings_.gap_markers;
@@ -70,10 +70,10 @@ void LogTruncation::step() {
   }
   if (phase_ == Phase::kPlan) return run([cutter = cutter_](FileSystem&) { return cutter->plan(); });
   std::optional<DurableMarks::SlotWrite> mark;
-  if (log_.mark) {
-    const DurableMarks& marks = *log_.directory_sync->marks;
+  if (log_.sync.mark()) {
+    const DurableMarks& marks = *log_.sync.directory()->marks;
     if (marks.writing() && marks.background_writes() == stale_marks_write_) return poll_again();
-    mark = marks.slot_write(*log_.mark);
+    mark = marks.slot_write(*log_.sync.mark());
   }
   claims_synced_ = false;
   run([cutter = cutter_, mark](FileSystem&) { return cutter->begin(mark); });
@@ -84,15 +84,15 @@ bool LogTruncation::drained() {
   ShardStorage& storage = log_.storage;
   if (log_.unmade && !log_.state.paused(storage.loop.now_ns())) storage.appends->create_files(log_);
   if (log_.unmade || log_.pending || log_.state.frozen()) return false;
-  const bool synced = log_.sync.end().offset >= log_.written_end.offset && !SyncQueue::has_new_files(log_);
+  const bool synced = log_.sync.end().offset >= log_.offsets.written_end().offset && !SyncQueue::has_new_files(log_);
   if (!synced) {
-    storage.syncs->want(log_, log_.written_end.offset);
+    storage.syncs->want(log_, log_.offsets.written_end().offset);
     storage.appends->mark_dirty(log_);  // The end of the iteration starts the sync.
   }
   // A log that this one has replaced may have entries for the same files.
-  Journal* journal = log_.directory_sync->journal.get();
+  Journal* journal = log_.sync.directory()->journal.get();
   const bool released =
-      journal == nullptr || (journal->may_change_below(log_, log_.next_offset) && journal->release_forgotten());
+      journal == nullptr || (journal->may_change_below(log_, log_.offsets.next()) && journal->release_forgotten());
   return synced && released && !log_.sync.in_flight() && !storage.files->work().busy(*log_.directory);
 }
 
@@ -101,8 +101,8 @@ void LogTruncation::take_files() {
   phase_ = Phase::kPlan;
   log_.state.close();
   log_.storage.syncs->forget(log_);
-  log_.storage.loop.timers().cancel(log_.flush_timer);
-  log_.journal = {};
+  log_.storage.loop.timers().cancel(log_.sync.flush_timer());
+  log_.sync.journal() = {};
   log_.renames.reset();
   log_.compaction.abandon_swap();
   cutter_ = std::make_shared<LogCutter>(log_, request_);
@@ -110,7 +110,7 @@ void LogTruncation::take_files() {
 
 void LogTruncation::run(DirectoryWork::Work work) {
   DirectoryWork& jobs = log_.storage.files->work();
-  DirectorySync& within = *log_.directory_sync;
+  DirectorySync& within = *log_.sync.directory();
   if (!within.cuts) within.cuts = std::make_unique<CutBarrier>(log_.storage.loop, jobs, *log_.home, within);
   within.cuts->expect(*this);
   jobs.run(*log_.directory, this, std::move(work), [this, &barrier = *within.cuts](Status outcome) {
@@ -144,7 +144,7 @@ void LogTruncation::on_worked(Status outcome) {
   } else if (cutter_->done()) {
     finish();
   } else {
-    log_.directory_sync->cuts->wait(*this, std::exchange(cutter_->unsynced(), {}), !claims_synced_);
+    log_.sync.directory()->cuts->wait(*this, std::exchange(cutter_->unsynced(), {}), !claims_synced_);
   }
 }
 
@@ -161,10 +161,10 @@ void LogTruncation::lower_claims() {
   const CheckpointLimits& limits = cutter_->limits();
   phase_ = Phase::kCut;
   log_.sync.claim_only(limits.recovery_point);
-  log_.log_start_offset = std::min(log_.log_start_offset, limits.log_start_offset);
+  log_.offsets.limit_start(limits.log_start_offset);
   log_.compaction.limit_clean_end(limits.end_offset);
   log_.set_mark();
-  if (log_.mark) stale_marks_write_ = log_.directory_sync->marks->background_writes();
+  if (log_.sync.mark()) stale_marks_write_ = log_.sync.directory()->marks->background_writes();
 }
 
 void LogTruncation::finish() {
@@ -174,11 +174,11 @@ void LogTruncation::finish() {
   cutter_->result().move_into(log_);
   log_.active().start_empty();
   log_.segments.follow_active();
-  log_.journal = {};
+  log_.sync.journal() = {};
   log_.compaction.note_truncated();
   log_.writeback.note_new_segment();
   log_.retention.end_pass();
-  log_.epochs.note_truncated(log_.next_offset);
+  log_.epochs.note_truncated(log_.offsets.next());
   log_.state.reopen();
   log_.set_mark();
   if (!cutter_->leftovers().empty()) storage.deletions->delete_files(std::move(cutter_->leftovers()), 0);
@@ -187,8 +187,8 @@ void LogTruncation::finish() {
 
 // A load that replaces the failed log must not require records that may be gone.
 void LogTruncation::fail(SysError error) {
-  if (phase_ == Phase::kCut) log_.next_offset = log_.written_end.offset = log_.sync.end().offset;
-  if (has_begun() && says_disk_failed(error) && log_.mark) log_.directory_sync->marks->note_failed_sync();
+  if (phase_ == Phase::kCut) log_.offsets.claim_only(log_.sync.end().offset);
+  if (has_begun() && says_disk_failed(error) && log_.sync.mark()) log_.sync.directory()->marks->note_failed_sync();
   log_.state.reopen();
   log_.fail(error);
   log_.storage.appends->mark_dirty(log_);

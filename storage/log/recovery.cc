@@ -34,7 +34,7 @@ class Loader {
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (found->refusal && !accept_loss_) return refused(*found->refusal);
-    parts_.next_offset = found->next_offset;
+    parts_.offsets.note_found_end(found->next_offset);
     if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
     if (!repaired) return repaired;
@@ -148,7 +148,7 @@ class Loader {
     if (options_.leftovers != nullptr) {
       *options_.leftovers = std::move(doomed);
     } else {
-      parts_.storage.deletions->delete_files(std::move(doomed), 0, parts_.directory_sync);
+      parts_.storage.deletions->delete_files(std::move(doomed), 0, parts_.sync.directory());
     }
   }
 
@@ -208,9 +208,8 @@ class Loader {
     if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
     parts_.epochs.rewrite().truncate_from_end(first_base);
     // The state before the first segment that is scanned.
-    parts_.written_end = {first_base, first_base, 0};
-    parts_.next_offset = first_base;
-    parts_.log_start_offset = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
+    const int64_t start = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
+    parts_.offsets.reset(start, {first_base, first_base, 0});
     // This reads batches that the inspection has not seen, so it comes before the other repairs.
     if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
     if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
@@ -218,7 +217,7 @@ class Loader {
     if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
       return failed(done.error());
     }
-    parts_.next_offset = found.next_offset;
+    parts_.offsets.note_found_end(found.next_offset);
     if (found.refusal) {
       if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
     }
@@ -275,26 +274,26 @@ class Loader {
   // A single node does not give acknowledged offsets to other records. The checkpoints and the consumers' committed
   // offsets therefore stay true.
   Loaded skip_lost_offsets(const std::string& reason) {
-    bool skips = offset_after_loss(parts_.next_offset) > parts_.next_offset;
+    bool skips = offset_after_loss(parts_.offsets.next()) > parts_.offsets.next();
     log_warn("Accepting a loss of records: {}. The log keeps the records before offset {} and continues at offset {}",
-             reason, parts_.next_offset, offset_after_loss(parts_.next_offset));
+             reason, parts_.offsets.next(), offset_after_loss(parts_.offsets.next()));
     if (!skips) return {};
     Result<FileFd> fd = parts_.active().file();
     if (Status synced = fd ? parts_.files.sync(*fd) : std::unexpected(fd.error()); !synced) {
       return failed(synced.error());
     }
-    parts_.next_offset = options_.durable_offset;
+    parts_.offsets.note_found_end(options_.durable_offset);
     left_gap_ = true;
-    return start_empty(parts_.next_offset);
+    return start_empty(parts_.offsets.next());
   }
 
   // The marker counts for one load. After a gap it becomes the note that explains the gap to later loads.
   Status consume_marker() {
     std::string marker = parts_.path(kAcceptLossMarker);
     Status done = parts_.files.sync_directory(*parts_.directory);
-    if (const int64_t end = parts_.next_offset; done && end < options_.durable_offset && parts_.home != nullptr) {
+    if (const int64_t end = parts_.offsets.next(); done && end < options_.durable_offset && parts_.home != nullptr) {
       const std::string name = parts_.directory->substr(parts_.directory->rfind('/') + 1);
-      parts_.home->lower_checkpoints(name, {end, parts_.log_start_offset, end});
+      parts_.home->lower_checkpoints(name, {end, parts_.offsets.start(), end});
       done = parts_.home->sync_checkpoints();
     }
     if (!done) return done;
@@ -429,13 +428,13 @@ class Loader {
   // The rest of the state follows from the segments and the log's end.
   Loaded settle() {
     int64_t start = std::max(options_.log_start_offset, oldest_base());
-    if (start > parts_.next_offset) {
+    if (start > parts_.offsets.next()) {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
       // A wrong number in the checkpoint looks the same, so the records are kept.
       log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
                "kept in files named *{}; delete those if the start is right",
-               *parts_.directory, parts_.next_offset, kLogStartOffsetCheckpoint, start, kCutSuffix);
+               *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
       parts_.producers.discard(parts_);
       for (auto& segment : parts_.segments) {
         std::string name = segment->path(kLogSuffix);
@@ -445,15 +444,14 @@ class Loader {
       }
       parts_.segments.clear();
       if (Loaded empty = start_empty(start); !empty) return empty;
-      parts_.next_offset = start;
+      parts_.offsets.note_found_end(start);
     }
-    parts_.log_start_offset = start;
-    parts_.written_end = {parts_.next_offset, parts_.active().base_offset(), parts_.active().size()};
-    parts_.sync.reset_end(parts_.written_end);
+    parts_.offsets.reset(start, {parts_.offsets.next(), parts_.active().base_offset(), parts_.active().size()});
+    parts_.sync.reset_end(parts_.offsets.written_end());
     if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
       return failed(done.error());
     }
-    parts_.epochs.truncate_from_end(parts_.next_offset);
+    parts_.epochs.truncate_from_end(parts_.offsets.next());
     parts_.epochs.truncate_from_start(start);
     if (!parts_.producers.loaded()) {
       if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());

@@ -122,7 +122,7 @@ int end_deletion(Log::Parts& log) {
   log.segments.retire_oldest(changes.progress);
   int64_t first = log.segments[0].base_offset();
   log.producers.forget_snapshots(INT64_MIN, first);
-  log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.directory_sync);
+  log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.sync.directory());
   log.sync.advance({first, first, 0});
   log.set_log_start_offset(first);
   log.storage.appends->mark_dirty(log);  // The append queue saves the leader epochs.
@@ -175,11 +175,11 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
   for (size_t i = 0; i < log.segments.size() && reasons.size() < kMostAtOnce; ++i) {
     Segment& segment = log.segments[i];
     bool last = i + 1 == log.segments.size();
-    int64_t end = last ? log.next_offset : log.segments[i + 1].base_offset();
+    int64_t end = last ? log.offsets.next() : log.segments[i + 1].base_offset();
     if (end > high_watermark || (last && segment.size() == 0)) break;
     if (segment.has_swap_names()) break;  // A crash would bring back some of the segments that it replaces.
     bool over = excess > 0 && excess >= segment.size();
-    bool before_start = !last && end <= log.log_start_offset;
+    bool before_start = !last && end <= log.offsets.start();
     excess -= std::min(excess, segment.size());
     if (!over && !before_start) {
       if (!log.config.delete_policy || log.config.retention_ms < 0) break;
@@ -265,10 +265,10 @@ int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
 }
 
 void Log::Parts::set_log_start_offset(int64_t offset) {
-  if (offset <= log_start_offset || truncation) return;
-  log_start_offset = std::min(offset, next_offset);
+  if (offset <= offsets.start() || truncation) return;
+  offsets.raise_start(offset);
   ++storage.counters.log_starts_raised;
-  epochs.truncate_from_start(log_start_offset);
+  epochs.truncate_from_start(offsets.start());
 }
 
 }  // namespace pelton::storage

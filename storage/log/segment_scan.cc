@@ -34,7 +34,7 @@ bool tells_newest(FileSystem& files, FileFd file, Segment& segment, const TimeIn
 
 // Returns the base offset of the batch that holds `offset`, if the batch has another leader epoch than the listed one.
 std::optional<int64_t> batch_with_unlisted_epoch(Log::Parts& parts, int64_t offset) {
-  if (offset < parts.log_start_offset) return std::nullopt;
+  if (offset < parts.offsets.start()) return std::nullopt;
   Result<LogReader::Found> found = LogReader(parts).find_batch(offset);
   if (!found || found->segment == nullptr) return std::nullopt;
   Result<FileFd> file = found->segment->file();
@@ -97,9 +97,9 @@ Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpoch
 
 Status correct_leader_epochs(Log::Parts& parts) {
   // Recovery has taken the last epochs from the batches.
-  if (parts.epochs.history().assigned_from() < parts.next_offset) return {};
-  const std::optional<int64_t> last = batch_with_unlisted_epoch(parts, parts.next_offset - 1);
-  if (!last || (*last > parts.log_start_offset && !batch_with_unlisted_epoch(parts, *last - 1))) return {};
+  if (parts.epochs.history().assigned_from() < parts.offsets.next()) return {};
+  const std::optional<int64_t> last = batch_with_unlisted_epoch(parts, parts.offsets.next() - 1);
+  if (!last || (*last > parts.offsets.start() && !batch_with_unlisted_epoch(parts, *last - 1))) return {};
   LeaderEpochs& epochs = parts.epochs.rewrite();
   epochs.load({});
   for (const auto& segment : parts.segments) {

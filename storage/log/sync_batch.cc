@@ -24,7 +24,7 @@ bool SyncBatch::enabled() const {
 }
 
 void SyncBatch::offer(Log::Parts& log) {
-  if (enabled() && log.sync.end().offset < log.written_end.offset) queue_.want(log, log.sync.goal());
+  if (enabled() && log.sync.end().offset < log.offsets.written_end().offset) queue_.want(log, log.sync.goal());
 }
 
 bool SyncBatch::queue_is_long() const {
@@ -71,7 +71,8 @@ void SyncBatch::start() {
 
 void SyncBatch::add(Log::Parts& log) {
   const bool due = SyncQueue::is_due(log);
-  const bool offered = log.state.running() && log.config.synced() && log.sync.end().offset < log.written_end.offset;
+  const bool offered =
+      log.state.running() && log.config.synced() && log.sync.end().offset < log.offsets.written_end().offset;
   if (!due && !offered) return;
   SyncPlan& plan = plans_.emplace_back();
   queue_.plan(log, plan, due);
@@ -95,7 +96,7 @@ void SyncBatch::requeue_unsynced() {
     if (plan.log == nullptr || plan.result < 0) continue;
     if (left.empty() && !has_failed(*plan.log->directory) && !has_failed(within_.path)) continue;
     queue_.withdraw(plan);
-    plan.log->file_sync = nullptr;
+    plan.log->sync.detach_plan();
     returned.push_back(*std::exchange(plan.log, nullptr));
     paused_until_ns_ = queue_.loop_.now_ns() + kBatchPauseNs;
   }
@@ -119,7 +120,7 @@ void SyncBatch::on_done(int32_t result) {
   // An observer may destroy any log, which clears the pointer in its plan.
   for (const Plan& plan : plans_) {
     if (plan.log == nullptr) continue;
-    plan.log->file_sync = nullptr;
+    plan.log->sync.detach_plan();
     queue_.finish(*plan.log, plan.result);
   }
   plans_.clear();

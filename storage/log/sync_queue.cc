@@ -28,12 +28,12 @@ size_t first_unsynced(Log::Parts& log) {
 OpenMode open_mode_of(const SyncPath& path) { return path.is_directory ? OpenMode::kDirectory : OpenMode::kRead; }
 
 Journal* journal_of(const Log::Parts& log) {
-  return log.directory_sync != nullptr ? log.directory_sync->journal.get() : nullptr;
+  return log.sync.directory() != nullptr ? log.sync.directory()->journal.get() : nullptr;
 }
 
 // Returns whether the log has to become durable beyond what is synced or in the journal.
 bool lacks_durability(const Log::Parts& log) {
-  return log.journal.goal > later_of(log.sync.end(), log.journal.staged).offset;
+  return log.sync.journal().goal > later_of(log.sync.end(), log.sync.journal().staged).offset;
 }
 
 // The files that the log had when the sync started are durable, and so are their names.
@@ -103,7 +103,7 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
 void SyncQueue::want(Log::Parts& log, int64_t offset) {
   if (!log.state.running() || log.unmade) return;
   log.sync.raise_goal(offset);
-  if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.directory_sync->wanted.push_back(log);
+  if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.sync.directory()->wanted.push_back(log);
 }
 
 void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter) {
@@ -117,8 +117,8 @@ bool SyncQueue::has_new_files(Log::Parts& log) {
 }
 
 void SyncQueue::want_durable(Log::Parts& log) {
-  if (journal_of(log) == nullptr || !log.config.synced()) return want(log, log.written_end.offset);
-  log.journal.goal = log.written_end.offset;
+  if (journal_of(log) == nullptr || !log.config.synced()) return want(log, log.offsets.written_end().offset);
+  log.sync.journal().goal = log.offsets.written_end().offset;
   if (has_new_files(log)) want(log, log.sync.goal());
   if (!log.sync.in_flight()) pursue_goal(log);
 }
@@ -126,19 +126,19 @@ void SyncQueue::want_durable(Log::Parts& log) {
 // No sync of the log is in flight. If one is, its end calls this.
 void SyncQueue::pursue_goal(Log::Parts& log) {
   if (!lacks_durability(log)) return;
-  if (log.sync.goal() >= log.journal.goal || !journal_of(log)->catch_up(log)) want(log, log.journal.goal);
+  if (log.sync.goal() >= log.sync.journal().goal || !journal_of(log)->catch_up(log)) want(log, log.sync.journal().goal);
 }
 
 void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
-  if (!log.config.synced() || journal_options_.max_bytes == 0 || log.directory_sync == nullptr) return;
-  DirectorySync& within = *log.directory_sync;
+  if (!log.config.synced() || journal_options_.max_bytes == 0 || log.sync.directory() == nullptr) return;
+  DirectorySync& within = *log.sync.directory();
   if (!within.journal)
     within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, journal_options_);
   within.journal->add(log, batches, bytes);
 }
 
 // Otherwise a power loss could bring back the batches that were cut, in the place of journaled ones.
-void SyncQueue::note_cut(Log::Parts& log) { log.journal.direct_until = log.written_end.offset + 1; }
+void SyncQueue::note_cut(Log::Parts& log) { log.sync.journal().direct_until = log.offsets.written_end().offset + 1; }
 
 bool SyncQueue::may_change_below(Log::Parts& log, int64_t end_offset) {
   Journal* journal = journal_of(log);
@@ -161,16 +161,16 @@ void SyncQueue::abandon_journals() {
 
 void SyncQueue::forget(Log::Parts& log) {
   if (Journal* journal = journal_of(log)) journal->forget(log);
-  if (log.file_sync != nullptr) log.file_sync->log = nullptr;
-  log.file_sync = nullptr;
+  if (log.sync.plan() != nullptr) log.sync.plan()->log = nullptr;
+  log.sync.detach_plan();
   if (log.ListHook<SyncTag>::is_linked()) log.ListHook<SyncTag>::unlink();
 }
 
 std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
   // A new log has no entry for the files that it was created with, so that an idle one takes no memory.
   if (!log.sync.directory_durable()) unsynced_.add({.path = log.path(kPartitionMetadata)});
-  if (log.file_sync != nullptr) {
-    for (const SyncPath& in_flight : log.file_sync->paths) unsynced_.add(in_flight);
+  if (log.sync.plan() != nullptr) {
+    for (const SyncPath& in_flight : log.sync.plan()->paths) unsynced_.add(in_flight);
   }
   return unsynced_.take(*log.directory);
 }
@@ -219,7 +219,7 @@ FileSync& SyncQueue::take_slot(DirectorySync& within) {
 }
 
 void SyncQueue::release_slot(FileSync& sync) {
-  if (sync.log != nullptr) std::exchange(sync.log, nullptr)->file_sync = nullptr;
+  if (sync.log != nullptr) std::exchange(sync.log, nullptr)->sync.detach_plan();
   sync.waiter.clear();
   sync.paths.clear();
   sync.next_path = 0;
@@ -234,17 +234,18 @@ void SyncQueue::release_slot(FileSync& sync) {
 // Updates the goal of a log that leaves the queue, and returns whether it needs a sync.
 bool SyncQueue::is_due(Log::Parts& log) {
   if (lacks_durability(log)) {
-    log.sync.raise_goal(log.journal.goal);
-    uint64_t bytes = log.segments.bytes_between(later_of(log.sync.end(), log.journal.durable), log.written_end);
-    log.journal.writes_bulk = bytes > Journal::kBulkBytes;
+    log.sync.raise_goal(log.sync.journal().goal);
+    const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
+    uint64_t bytes = log.segments.bytes_between(durable, log.offsets.written_end());
+    log.sync.journal().writes_bulk = bytes > Journal::kBulkBytes;
   }
-  bool goal_reached = std::min(log.sync.goal(), log.written_end.offset) <= log.sync.end().offset;
+  bool goal_reached = std::min(log.sync.goal(), log.offsets.written_end().offset) <= log.sync.end().offset;
   return log.state.running() && (!goal_reached || has_new_files(log));
 }
 
 void SyncQueue::start_log(Log::Parts& log) {
   if (!is_due(log)) return;
-  FileSync& sync = take_slot(*log.directory_sync);
+  FileSync& sync = take_slot(*log.sync.directory());
   plan(log, sync, /*due=*/true);
   step(sync);
 }
@@ -258,11 +259,11 @@ void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
   // The roll of a log that is not synced after every write does not ask for the records in the new segment.
   int64_t active = log.active().base_offset();
   bool closed_only = !log.config.synced() && log.sync.goal() <= active;
-  sync.covers = closed_only ? LogPosition{active, active, 0} : log.written_end;
+  sync.covers = closed_only ? LogPosition{active, active, 0} : log.offsets.written_end();
   sync.next_segment = log.segments[first_unsynced(log)].base_offset();
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
-  log.file_sync = &sync;
+  log.sync.attach_plan(sync);
   log.sync.start(sync.covers, closed_only || !due);
 }
 
@@ -384,7 +385,7 @@ void SyncQueue::on_retry_due() {
   while (!postponed_.empty()) {
     Log::Parts& log = postponed_.back();
     postponed_.pop_back();
-    log.directory_sync->wanted.push_front(log);
+    log.sync.directory()->wanted.push_front(log);
   }
   while (!postponed_waiters_.empty()) {
     SyncWaiter& waiter = postponed_waiters_.back();
@@ -403,7 +404,7 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
   if (waiter != nullptr) return waiter->done(waiter->owner, result);
   if (log == nullptr) return;
   if (result < 0) return finish(*log, result);
-  if (!log->sync.directory_durable()) return log->directory_sync->waiting.push_back(*log);
+  if (!log->sync.directory_durable()) return log->sync.directory()->waiting.push_back(*log);
   if (note_synced(*log, covers, new_files)) write_marks(*log);
   finish(*log, result);
 }
@@ -412,15 +413,15 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
 bool SyncQueue::note_synced(Log::Parts& log, const LogPosition& covers, bool new_files) {
   if (new_files) note_files_durable(log, covers);
   advance(log, covers);
-  return log.journal.member < 0 || covers.offset > log.journal.staged.offset;
+  return log.sync.journal().member < 0 || covers.offset > log.sync.journal().staged.offset;
 }
 
 // The kernel throttles even this small write while the disk is congested.
 void SyncQueue::write_marks(Log::Parts& log) {
-  DurableMarks* marks = log.directory_sync->marks.get();
+  DurableMarks* marks = log.sync.directory()->marks.get();
   if (marks == nullptr) return;
   AppendWorkers& workers = log.storage.appends->workers();
-  DiskCongestion& disk = log.directory_sync->congestion;
+  DiskCongestion& disk = log.sync.directory()->congestion;
   if (workers.congested(disk)) return marks->flush_in_background(io_);
   const uint64_t started_ns = io_.now_ns();
   marks->flush();

@@ -5,13 +5,38 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
+#include "reactor/core/timer_wheel.h"
 #include "storage/file/log_types.h"
+#include "storage/format/durable_marks.h"
+#include "storage/log/journal_state.h"
 
 namespace pelton::storage {
 
+struct DirectorySync;  // sync_queue.h
+struct SyncPlan;       // sync_queue.h
+
 class SyncState {
  public:
+  explicit SyncState(const Timer& on_flush_due) : flush_timer_(on_flush_due) {}
+
+  // Returns the state that the shard's logs in the same log directory share. It may be null for an offline log, and
+  // for a log that a worker is loading.
+  DirectorySync* directory() const { return directory_; }
+  void set_directory(DirectorySync* within) { directory_ = within; }
+
+  // Returns the log's slot in the durable marks of its log directory, if it has one.
+  const std::optional<DurableMarks::Slot>& mark() const { return mark_; }
+  void keep_mark(std::optional<DurableMarks::Slot> slot) { mark_ = slot; }
+  std::optional<DurableMarks::Slot> take_mark() { return std::exchange(mark_, std::nullopt); }
+
+  JournalState& journal() { return journal_; }
+  const JournalState& journal() const { return journal_; }
+  // The timer enforces flush.ms.
+  Timer& flush_timer() { return flush_timer_; }
+
   const LogPosition& end() const { return end_; }
   int64_t recovery_point() const { return has_unsynced_roll() ? std::min(end_.offset, unsynced_roll_) : end_.offset; }
   // Returns false, and changes nothing, unless `position` is beyond the synced end.
@@ -30,6 +55,7 @@ class SyncState {
   void note_directory_synced() { directory_durable_ = true; }
 
   bool has_unsynced_roll() const { return unsynced_roll_ >= 0; }
+  int64_t unsynced_roll() const { return unsynced_roll_; }
   // Holds the recovery point at a closed segment until the next note_files_synced().
   void hold_recovery_point(int64_t base_offset) {
     if (!has_unsynced_roll()) unsynced_roll_ = base_offset;
@@ -50,9 +76,9 @@ class SyncState {
     end_ = written_end;
   }
   // Starts again from the result of a load.
-  void restart_from(const SyncState& loaded, const LogPosition& written_end) {
+  void restart_from(int64_t loaded_unsynced_roll, const LogPosition& written_end) {
     end_ = written_end;
-    unsynced_roll_ = loaded.unsynced_roll_;
+    unsynced_roll_ = loaded_unsynced_roll;
     goal_ = 0;
     unsynced_records_ = 0;
   }
@@ -76,8 +102,17 @@ class SyncState {
   // Keeps syncs from starting until finish().
   void block() { in_flight_ = true; }
   void finish() { in_flight_ = false; }
+  // Returns the plan that points to this log, or null. A log that is destroyed has to clear that pointer.
+  SyncPlan* plan() const { return plan_; }
+  void attach_plan(SyncPlan& started) { plan_ = &started; }
+  void detach_plan() { plan_ = nullptr; }
 
  private:
+  DirectorySync* directory_ = nullptr;
+  SyncPlan* plan_ = nullptr;
+  std::optional<DurableMarks::Slot> mark_;
+  JournalState journal_;
+  Timer flush_timer_;
   LogPosition end_;
   LogPosition covers_;
   int64_t unsynced_roll_ = -1;  // This is the base offset of the first segment that holds the recovery point, or -1.

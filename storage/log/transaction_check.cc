@@ -110,7 +110,7 @@ Status compare_with_batches(Log::Parts& log, size_t index) {
 
 Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
   SnapshotChoice choice;
-  choice.state.set_end_offset(log.log_start_offset);
+  choice.state.set_end_offset(log.offsets.start());
   for (size_t i = log.producers.snapshots().size(); i-- > 0;) {
     if (log.producers.snapshots()[i] > offset) continue;
     std::string path = log.path(segment_file_name(log.producers.snapshots()[i], kSnapshotSuffix));
