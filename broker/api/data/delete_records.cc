@@ -80,7 +80,7 @@ bool raise_slot(BrokerShard& here, RecordsSlot& slot) {
   if (slot.line.log_start_offset > 0) {
     // The owner notes the entry, so that it cannot arrive after the log has been removed, truncated or moved.
     slot.line.home->note_log_start(slot.line);
-    if (here.partitions->file_users().switching == partition) {
+    if (here.partitions->file_users().is_switching(partition)) {
       slot.move_target = &here.services->directories.mover().find({slot.topic_id, slot.index})->target();
       slot.move_target->note_log_start(slot.line);
     }

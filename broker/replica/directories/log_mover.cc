@@ -94,7 +94,7 @@ void LogMover::on_log_offline(Partition& partition) {
 }
 
 void LogMover::on_replica_removed(Partition& partition) {
-  if (here_.partitions->file_users().switching != &partition) end(replica_key_of(partition));
+  if (!here_.partitions->file_users().is_switching(&partition)) end(replica_key_of(partition));
 }
 
 void LogMover::stop() {
@@ -109,7 +109,7 @@ void LogMover::stop() {
 
 void LogMover::end(ReplicaKey key) {
   if (current_ == key) end_turn();
-  here_.partitions->file_users().moving.erase(key);
+  here_.partitions->file_users().end_move(key);
   pass_deadlines_ns_.erase(key);
   moves_.erase(key);
 }
@@ -147,7 +147,7 @@ std::optional<ReplicaKey> LogMover::choose_next() {
   for (const auto& [key, pending] : moves_) {
     const Route& route = route_of(*pending);
     if (&route == in_use || route.pass != nullptr || route.yields >= fewest_yields) continue;
-    if (here_.partitions->file_users().compacting.contains(key) || !pending->can_copy()) continue;
+    if (here_.partitions->file_users().is_compacting(key) || !pending->can_copy()) continue;
     best = key;
     fewest_yields = route.yields;
     if (fewest_yields == 0) break;
@@ -177,7 +177,7 @@ void LogMover::check_progress() {
 
 void LogMover::begin_turn(ReplicaKey key) {
   current_ = key;
-  here_.partitions->file_users().moving.insert(key);
+  here_.partitions->file_users().begin_move(key);
   here_.start_timer(check_, kProgressCheckNs);
 }
 
@@ -255,7 +255,7 @@ void LogMover::switch_when_drained() {
     return here_.shard.loop().now_ns() < drain_deadline_ns_ ? wait(kDrainPollNs) : abandon(*current_, {ETIMEDOUT});
   stage_ = Stage::kSwitching;
   Partition& partition = current_partition();
-  here_.partitions->file_users().switching = &partition;
+  here_.partitions->file_users().begin_switch(&partition);
   running.finish(partition.high_watermark().offset,
                  [this, &partition](Status outcome) { on_switched(partition, outcome); });
 }
@@ -265,7 +265,7 @@ void LogMover::on_switched(Partition& partition, Status outcome) {
   route_of(*moves_.at(*current_)).yields = 0;
   storage::LogDir& source = moves_.at(*current_)->source();
   storage::LogDir& target = moves_.at(*current_)->target();
-  partitions.file_users().switching = nullptr;
+  partitions.file_users().end_switch();
   partitions.directory_choice().count(&source, -1);
   partitions.directory_choice().count(partition.log().home(), 1);
   // The next startup decides where a failed log is, so it keeps its checkpoint entries in both directories.

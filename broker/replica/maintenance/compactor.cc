@@ -116,8 +116,8 @@ void Compactor::begin_next() {
     // Finishing a swap frees space, and retention waits for it.
     if (!plan || (partition->log().home()->short_of_space() && !plan->unfinished_swap)) continue;
     const ReplicaKey key{partition_.first, partition_.second};
-    if (here_.partitions->file_users().moving.contains(key)) continue;
-    here_.partitions->file_users().compacting.insert(key);
+    if (here_.partitions->file_users().is_moving(key)) continue;
+    here_.partitions->file_users().begin_compaction(key);
     log_generation_ = partition->log_generation();
     truncations_ = partition->log().truncations();
     replica_removed_ = false;
@@ -140,13 +140,13 @@ void Compactor::submit() {
   watch_disk();
   if (!helpers_.submit(here_.shard, job_, {.client = here_.shard.id()})) return wait(kLongestPauseNs);
   in_step_ = here_.partitions->find(partition_.first, partition_.second);
-  here_.partitions->file_users().in_compaction_step.insert(in_step_);
+  here_.partitions->file_users().begin_compaction_step(in_step_);
 }
 
 void Compactor::work(HelperContext&) { step_ = round_->run(); }
 
 void Compactor::worked(Shard&) {
-  here_.partitions->file_users().in_compaction_step.erase(std::exchange(in_step_, nullptr));
+  here_.partitions->file_users().end_compaction_step(std::exchange(in_step_, nullptr));
   if (here_.stopping) return;
   Partition* partition = here_.partitions->find(partition_.first, partition_.second);
   if (partition != nullptr && round_->directory_sync_failed()) {
@@ -177,8 +177,7 @@ bool Compactor::round_is_valid(Partition* partition) const {
 }
 
 void Compactor::end_round() {
-  auto& compacting = here_.partitions->file_users().compacting;
-  compacting.erase(compacting.find({partition_.first, partition_.second}));
+  here_.partitions->file_users().end_compaction({partition_.first, partition_.second});
   // The round may hold the last descriptor of an unlinked segment, and closing that frees the segment's blocks.
   here_.storage.files->work().run(
       directory_.path() + "/", nullptr, [round = std::move(round_)](FileSystem&) { return Status(); }, nullptr);

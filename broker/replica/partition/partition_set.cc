@@ -157,8 +157,8 @@ void PartitionSet::remove(Partition& partition, proto::ErrorCode error, storage:
 
 bool PartitionSet::is_used_by_worker(const Partition& partition) const {
   // A shutdown creates no log under the same name, and does not wait for compaction.
-  if (!here_.stopping && file_users_.in_compaction_step.contains(&partition)) return true;
-  return file_users_.switching == &partition || loaders_.uses(partition);
+  if (!here_.stopping && file_users_.in_compaction_step(&partition)) return true;
+  return file_users_.is_switching(&partition) || loaders_.uses(partition);
 }
 
 TopicTraffic PartitionSet::traffic(Uuid topic_id) const {

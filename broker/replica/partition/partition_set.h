@@ -22,6 +22,7 @@
 #include "broker/core/metadata/replica_key.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/partition/directory_choice.h"
+#include "broker/replica/partition/file_users.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/partition_creator.h"
 #include "broker/replica/partition/read_watch.h"
@@ -75,13 +76,6 @@ class PartitionSet final : private PartitionOwner {
   PartitionRemover& remover() { return remover_; }
   // Hands over the unfinished copies that load() has found, including those of other shards.
   std::vector<storage::FutureLog> take_future_logs() { return factory_.take_future_logs(); }
-  // A move and a compaction of one log wait for each other. The removal of a log's files waits for its switch.
-  struct FileUsers {
-    std::multiset<ReplicaKey> compacting;  // There is at most one for each log directory.
-    std::set<ReplicaKey> moving;
-    std::set<const Partition*> in_compaction_step;  // A worker is using the paths of these logs.
-    const Partition* switching = nullptr;
-  };
   FileUsers& file_users() { return file_users_; }
 
   template <class Visit>
