@@ -115,7 +115,7 @@ void tell_idle(BrokerShard& here, const ConfigChange& change) {
   size_t count = 0;
   for (const ConfigAlteration& alteration : change.alterations) {
     const BrokerKey* key = find_broker_key(without_listener(alteration.name));
-    if (key == nullptr || key->acts_in(here.config.cluster.has_other_brokers())) continue;
+    if (key == nullptr || key->acts_in(here.config.cluster)) continue;
     if (count++ == 0) first = key;
   }
   if (count == 1) notice.tell("Configuration key {} was stored. {}", first->name, first->text());

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "broker/core/config/cluster_config.h"
 #include "broker/core/config/config_value.h"
 
 namespace pelton::broker {
@@ -52,6 +53,7 @@ struct ConfigKey {
 
   bool acts() const { return use == KeyUse::kActs; }
   bool acts_in(bool cluster) const { return acts() || (cluster && use == KeyUse::kCluster); }
+  bool acts_in(const ClusterConfig& cluster) const { return acts_in(cluster.enabled); }
   bool sensitive() const { return rule.type == ConfigType::kPassword; }
   // What DescribeConfigs tells; for keys that do nothing the reason.
   std::string_view text() const { return documentation.empty() ? idle_documentation(use) : documentation; }

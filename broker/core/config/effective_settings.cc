@@ -58,7 +58,7 @@ std::vector<EffectiveSetting> effective_settings(const BrokerConfig& config, Pro
       setting.value = kHidden;
     }
     if (setting.value) setting.value = value_without_url_secrets(setting.key, *setting.value);
-    setting.is_ignored = key != nullptr ? !key->acts_in(config.cluster.enabled) : !is_provider_key(described.name);
+    setting.is_ignored = key != nullptr ? !key->acts_in(config.cluster) : !is_provider_key(described.name);
     if (std::string_view synonym = stronger_synonym(config, described.name); !synonym.empty()) {
       setting.origin.append("; overridden by ").append(synonym);
     }

@@ -135,7 +135,7 @@ class Loader {
     if (!value) return fail(setting, value.error());
     config_.layers.from_files[setting.key] = value->text;
     config_.places[setting.key] = setting.place;
-    if (!key->acts_in(config_.cluster.enabled)) idle_[key->use].push_back(setting.key);
+    if (!key->acts_in(config_.cluster)) idle_[key->use].push_back(setting.key);
     warn_of_lost_effect(*key, setting);
     if (key->name == setting.key) {
       values_.emplace(key->name, std::move(*value));

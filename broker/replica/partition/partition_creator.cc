@@ -193,7 +193,7 @@ storage::MakeFiles PartitionCreator::when_to_create(const TopicInfo& topic, cons
   using enum storage::MakeFiles;
   if (opening_ && opening_->overdue) return kOnRequest;  // With kLater, the shard itself would access the disk.
   // The changes of leadership in this catalog and the next must not wait for the disk.
-  if (here_.config.cluster.has_other_brokers()) return kLater;
+  if (here_.config.cluster.catalog_may_lag()) return kLater;
   // A few logs all get their files before the response. Of many, the first one shows whether the disk takes them.
   uint64_t limit = here_.config.logs_made_at_once;
   if (opening_ && opening_->missing.size() > limit) limit = std::min<uint64_t>(limit, 1);
