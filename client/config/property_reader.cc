@@ -9,16 +9,12 @@
 
 #include "reactor/base/nearest_name.h"
 #include "reactor/base/printable.h"
+#include "reactor/base/trim.h"
 
 namespace pelton::client::detail {
 namespace {
 
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n\f";
-  size_t first = text.find_first_not_of(kBlanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) + 1 - first);
-}
+constexpr std::string_view kPropertyBlanks = " \t\r\n\f";
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) {
   auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
@@ -33,7 +29,7 @@ std::optional<std::string_view> PropertyReader::find(std::string_view name) {
   known_.emplace(name);
   auto found = properties_.entries().find(name);
   if (error_ || found == properties_.entries().end()) return std::nullopt;
-  return without_blanks(found->second);
+  return trim(found->second, kPropertyBlanks);
 }
 
 // Secrets are read with text(), which accepts every value, so this never prints one.
@@ -69,7 +65,7 @@ std::vector<std::string> PropertyReader::list(std::string_view name, std::string
   std::vector<std::string> items;
   for (std::string_view rest = find(name).value_or(fallback); !rest.empty();) {
     size_t comma = std::min(rest.find(','), rest.size());
-    std::string_view item = without_blanks(rest.substr(0, comma));
+    std::string_view item = trim(rest.substr(0, comma), kPropertyBlanks);
     if (!item.empty()) items.emplace_back(item);
     rest.remove_prefix(std::min(comma + 1, rest.size()));
   }

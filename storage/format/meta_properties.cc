@@ -4,17 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "reactor/base/trim.h"
 #include "storage/format/checkpoint.h"
 
 namespace pelton::storage {
 namespace {
 
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view kBlank = " \t\r\f";
-  size_t first = text.find_first_not_of(kBlank);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlank) - first + 1);
-}
+constexpr std::string_view kPropertyBlanks = " \t\r\f";
 
 // Java writes '\' before ':', '=', '#', '!' and itself.
 std::string unescaped(std::string_view text) {
@@ -31,12 +27,12 @@ struct RawProperties {
 };
 
 void take_line(std::string_view line, RawProperties& raw) {
-  line = trimmed(line);
+  line = trim(line, kPropertyBlanks);
   if (line.empty() || line[0] == '#' || line[0] == '!') return;
   size_t equals = line.find('=');
   if (equals == std::string_view::npos) return;
-  std::string_view key = trimmed(line.substr(0, equals));
-  std::string value = unescaped(trimmed(line.substr(equals + 1)));
+  std::string_view key = trim(line.substr(0, equals), kPropertyBlanks);
+  std::string value = unescaped(trim(line.substr(equals + 1), kPropertyBlanks));
   if (key == "version") raw.version = value;
   if (key == "node.id") raw.node_id = value;
   if (key == "broker.id") raw.broker_id = value;

@@ -10,10 +10,7 @@
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/metadata/snapshot_file.h"
 #include "broker/replica/partition/partition_set.h"
-#include "proto/messages/control_records.h"
 #include "proto/records/batch.h"
-#include "proto/records/batch_builder.h"
-#include "proto/wire/wire.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
@@ -250,24 +247,6 @@ Result<void, ReplayFault> replay_metadata_log(FileSystem& files, storage::Log& l
   auto done = reader.read();
   if (!done) return std::unexpected(ReplayFault{done.error(), reader.fault_is_transient});
   return {};
-}
-
-std::vector<uint8_t> leader_change_batch(int32_t node_id, int32_t leader_epoch, int64_t now_ms) {
-  proto::LeaderChangeMessage::Voter voter{.voter_id = node_id};
-  proto::LeaderChangeMessage message;
-  message.leader_id = proto::BrokerId(node_id);
-  message.voters = {&voter, 1};
-  message.granting_voters = {&voter, 1};
-  constexpr int16_t kVersion = 0;
-  std::vector<uint8_t> value(message.size(kVersion));
-  proto::WireWriter out(value);
-  message.encode(out, kVersion);
-  proto::BatchBuilder builder({.partition_leader_epoch = leader_epoch, .control = true});
-  builder.append_control(now_ms, proto::ControlType::kLeaderChange, value);
-  std::vector<uint8_t> batch;
-  bool built = builder.build(batch).has_value();
-  CHECK(built);
-  return batch;
 }
 
 }  // namespace pelton::broker

@@ -10,6 +10,7 @@
 #include "broker/control/controller/leaders.h"
 #include "broker/control/controller/registration.h"
 #include "broker/control/controller/scram_records.h"
+#include "broker/core/metadata/snapshot_file.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/maintenance/disk_space.h"
 #include "proto/messages/metadata_records.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <unordered_set>
@@ -13,6 +12,7 @@
 
 #include "broker/core/common/ascii.h"
 #include "broker/core/config/config_fault.h"
+#include "reactor/base/trim.h"
 
 namespace pelton::broker {
 namespace {
@@ -124,11 +124,7 @@ std::string real_text(double number) {
 
 }  // namespace
 
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.front()))) text.remove_prefix(1);
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back()))) text.remove_suffix(1);
-  return text;
-}
+std::string_view trimmed(std::string_view text) { return trim(text); }
 
 Result<ConfigValue, std::string> parse_value(const ValueRule& rule, std::string_view text) {
   ConfigValue value;

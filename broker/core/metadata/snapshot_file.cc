@@ -106,6 +106,17 @@ std::vector<uint8_t> SnapshotBatches::footer() {
   return built(builder);
 }
 
+std::vector<uint8_t> leader_change_batch(int32_t node_id, int32_t leader_epoch, int64_t now_ms) {
+  proto::LeaderChangeMessage::Voter voter{.voter_id = node_id};
+  proto::LeaderChangeMessage message;
+  message.leader_id = proto::BrokerId(node_id);
+  message.voters = {&voter, 1};
+  message.granting_voters = {&voter, 1};
+  proto::BatchBuilder builder({.partition_leader_epoch = leader_epoch, .control = true});
+  builder.append_control(now_ms, proto::ControlType::kLeaderChange, encoded(message));
+  return built(builder);
+}
+
 std::optional<int64_t> last_contained_timestamp(Bytes beginning) {
   proto::BatchIterator batches(beginning);
   auto batch = batches.next();

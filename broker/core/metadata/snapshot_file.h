@@ -1,5 +1,5 @@
 // Files of metadata snapshots, <20 digits: end offset>-<10 digits: epoch>.checkpoint: their names, and the
-// control batches at their beginning and end.
+// control batches at their beginning and end. The control batch that begins the metadata log is built here too.
 //
 // A file holds batches like a log's, with offsets of its own from 0 on: a control batch with
 // SnapshotHeaderRecord (and the quorum's records, when it can change), data batches, a control batch with
@@ -64,6 +64,9 @@ class SnapshotBatches {
   int64_t now_ms_;
   int64_t next_offset_ = 0;
 };
+
+// Returns the control batch that names the leader of the metadata log. It is the first batch of a new log.
+std::vector<uint8_t> leader_change_batch(int32_t node_id, int32_t leader_epoch, int64_t now_ms);
 
 // The time of the newest record that a snapshot contains, from its first bytes; nullopt when they say nothing
 // like that.

@@ -8,20 +8,14 @@
 #include <re2/re2.h>
 
 #include "broker/core/common/ascii.h"
+#include "reactor/base/trim.h"
 
 namespace pelton::broker {
 namespace {
 
-constexpr std::string_view kBlanks = " \t\r\n\v\f";
 // Certificates' names have a handful of parts.
 constexpr int kMostGroups = 31;
 using Groups = std::array<re2::StringPiece, kMostGroups + 1>;
-
-std::string_view without_blanks(std::string_view text) {
-  size_t first = text.find_first_not_of(kBlanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
@@ -55,12 +49,12 @@ bool read_replacement(std::string_view text, int groups, AddGroup add_group, Add
 // Reads rules one after another. A part of a rule may contain anything but a bare "/".
 class PrincipalMapping::Parser {
  public:
-  explicit Parser(std::string_view text) : all_(without_blanks(text)), left_(all_) {}
+  explicit Parser(std::string_view text) : all_(trim(text)), left_(all_) {}
 
   Result<std::vector<Rule>, std::string> parse() {
     std::vector<Rule> rules;
     while (!left_.empty()) {
-      left_ = without_blanks(left_);
+      left_ = trim(left_);
       std::string_view at = left_;
       Rule rule;
       if (take("DEFAULT")) {
@@ -69,7 +63,7 @@ class PrincipalMapping::Parser {
         if (auto done = read_rule(rule); !done) return std::unexpected(done.error());
         rules.push_back(std::move(rule));
       }
-      left_ = without_blanks(left_);
+      left_ = trim(left_);
       if (!left_.empty() && !take(",")) return std::unexpected(malformed(at));
     }
     return rules;
