@@ -6,7 +6,7 @@
 
 #include "tests/sim/world/sim_disk.h"
 
-namespace pelton::sim {
+namespace pelton::sim::disk_test {
 namespace {
 
 void write(SimDisk& disk, FileFd fd, std::string_view text, uint64_t position) {
@@ -356,4 +356,4 @@ TEST(SimDisk, SyncsOfAFileAndItsDirectoriesCoverNamesAndBytes) {
 }
 
 }  // namespace
-}  // namespace pelton::sim
+}  // namespace pelton::sim::disk_test

@@ -8,7 +8,7 @@
 #include "reactor/core/loop.h"
 #include "tests/sim/world/sim_io.h"
 
-namespace pelton::sim {
+namespace pelton::sim::io_test {
 namespace {
 
 // One shard's Io in a world of its own.
@@ -385,4 +385,4 @@ TEST(World, SameSeedSameRun) {
 }
 
 }  // namespace
-}  // namespace pelton::sim
+}  // namespace pelton::sim::io_test

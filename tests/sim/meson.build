@@ -49,17 +49,20 @@ foreach name, sources : sim_sources
 endforeach
 sim_dep = declare_dependency(link_with : sim_libs, dependencies : [broker_dep, producer_dep])
 
+# These files are compiled as one unit, so each has a namespace of its own.
+sources = files(
+  'disk_test.cc',
+  'io_test.cc',
+  'journal_crash_test.cc',
+  'merge_crash_test.cc',
+  'replica_crash_test.cc',
+  'shared_sync_test.cc',
+  'truncation_crash_test.cc',
+)
+unit = folder_units ? custom_target(input : sources, output : 'sim_world_test.cc', kwargs : unit_of) : sources
 sim_world_test = executable(
   'sim_world_test',
-  files(
-    'disk_test.cc',
-    'io_test.cc',
-    'journal_crash_test.cc',
-    'merge_crash_test.cc',
-    'replica_crash_test.cc',
-    'shared_sync_test.cc',
-    'truncation_crash_test.cc',
-  ),
+  unit,
   dependencies : [unit_main_dep, sim_dep],
   override_options : unoptimized,
 )

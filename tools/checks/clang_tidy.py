@@ -24,6 +24,7 @@ _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
 _MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage)(/|$)")
 _SMALL_FOLDER_FILES = 20
+_ENTRY_POINT = re.compile(rb'^(?:extern "C" )?int (?:main|LLVMFuzzerTestOneInput)\(', re.MULTILINE)
 
 
 def check(root: Path, files: list[str]) -> str:
@@ -67,7 +68,8 @@ class _Checker:
             return self._check_unit(files)
         folders = list(_by_folder(files).values())
         parts = folders if len(folders) > 1 else [[name] for name in files]
-        if not all(self._passed_before(part) for part in parts):
+        programs = sum(1 for name in files if _ENTRY_POINT.search((self._root / name).read_bytes()))
+        if programs <= 1 and not all(self._passed_before(part) for part in parts):
             findings = self._check_unit(files)
             if _COMPILER_ERROR not in findings:
                 return findings

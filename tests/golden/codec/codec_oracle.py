@@ -52,7 +52,8 @@ def compile_java(libs, work):
     digest = hashlib.sha256(str(libs).encode() + b"".join(s.read_bytes() for s in sources))
     classes, stamp = work / "classes", work / "classes.stamp"
     if not stamp.exists() or stamp.read_text(encoding="utf-8") != digest.hexdigest():
-        run(["javac", "-nowarn", "-d", classes, "-cp", f"{libs}/*", *sources])
+        run(["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn", "-d", classes,
+             "-cp", f"{libs}/*", *sources])
         stamp.write_text(digest.hexdigest(), encoding="utf-8")
     return classes
 

@@ -93,8 +93,8 @@ def main():
     parser.add_argument("--tool", required=True)
     options = parser.parse_args()
     inputs = [HERE / "texts", HERE / "blocks"]
-    java = subprocess.run(["java", "-cp", kafka_tools.classpath(), HERE / "ConfigKeys.java", *inputs],
-                          capture_output=True, text=True, check=False)
+    command = ["java", *kafka_tools.FAST_START, "-cp", kafka_tools.classpath(), HERE / "ConfigKeys.java", *inputs]
+    java = subprocess.run(command, capture_output=True, text=True, check=False)
     if java.returncode != 0:
         sys.exit(f"ConfigKeys.java: {java.stderr}")
     kafka = Facts(java.stdout)

@@ -42,8 +42,8 @@ def main():
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         inputs = [certificates(pathlib.Path(folder)), HERE / "cases"]
-        kafka = output("java", "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8", "-cp", kafka_tools.classpath(),
-                       HERE / "Principals.java", *inputs)
+        kafka = output("java", *kafka_tools.FAST_START, "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8",
+                       "-cp", kafka_tools.classpath(), HERE / "Principals.java", *inputs)
         ours = output(options.tool, *inputs)
     given = lines_of(HERE / "subjects") + lines_of(HERE / "cases")
     assert len(kafka) == len(ours) == len(given), (len(kafka), len(ours), len(given))

@@ -70,7 +70,8 @@ def tiered_storage_of_apache_kafka(context):
     """The directory is refused while the topic is tiered, and also while remote segments may be left."""
     plugin = context.folder("plugin")
     source = processes.ROOT / "tests" / "support" / "NoRemoteStorage.java"
-    processes.run(["javac", "-proc:none", "-cp", kafka_tools.classpath(), "-d", plugin, source], timeout=120)
+    javac = ["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none"]
+    processes.run([*javac, "-cp", kafka_tools.classpath(), "-d", plugin, source], timeout=120)
     kafka = context.own(
         {
             "remote.log.storage.system.enable": "true",
