@@ -1,8 +1,8 @@
 // SharedSync replaces the syncs of many files in one log directory with one sync of their file system
 // (docs/design/storage.md#shared-syncs).
 //
-// The caller syncs every path that it has not made durable, and finds any error there or in SyncPath::failure. The first
-// failed sync of the file system turns it off for good, because the kernel does not name the file.
+// The caller syncs every path that it has not made durable, and finds any error there or in SyncPath::failure. The
+// first failed sync of the file system turns it off for good, because the kernel does not name the file.
 //
 // All shards and their worker threads share the object.
 #pragma once

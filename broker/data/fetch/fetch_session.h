@@ -2,7 +2,7 @@
 // that its next requests and our answers carry only what changed.
 //
 // Owner shard: that of the connection which used the session last. It moves with its connection, and to that of
-// another connection which uses its id (handlers/fetch.cc asks the shards in turn): as in Apache Kafka an id counts
+// another connection which uses its id (api/data/fetch.cc asks the shards in turn): as in Apache Kafka an id counts
 // in the whole broker, but not while a fetch of the other connection is at work on it.
 // Bounded: the partitions of a session, and on each shard the number of sessions and the bytes that they take together.
 // Each shard has its part of max.incremental.fetch.session.cache.slots for new ones, and looks for one to evict among
