@@ -50,10 +50,12 @@ bool Loop::run_turn(bool wait) {
 bool Loop::run_work() {
   now_ns_ = io_.now_ns();
   bool ran = run_ready();
+  run_expected();
   if (deliver_ != nullptr) ran |= deliver_(mail_owner_);
   ran |= timers_.advance(now_ns_) > 0;
   ran |= run_turn_ends();
   ready_.splice(ready_.end(), reaped_early_);
+  expected_.clear();
   return ran;
 }
 
@@ -130,6 +132,27 @@ void Loop::flush_early() {
   for (int phase : {kPhaseWrite, kPhaseAnswer, kPhaseSend}) run_phase(phase);
   flushes_early_ = false;
   io_.poll(reaped_early_, kDoNotWait);
+}
+
+// Other completions that the polls reap wait for the next iteration.
+void Loop::run_expected() {
+  while (!expected_.empty() && io_.now_ns() - now_ns_ < flush_interval_ns_) {
+    ReadyList reaped;
+    ReadyList arrived;
+    io_.poll(reaped, kDoNotWait);
+    while (!reaped.empty()) {
+      Completion& completion = reaped.front();
+      reaped.pop_front();
+      const bool expected = std::ranges::find(expected_, &completion) != expected_.end();
+      (expected ? arrived : reaped_early_).push_back(completion);
+    }
+    expected_.clear();
+    while (!arrived.empty()) {
+      Completion& completion = arrived.front();
+      arrived.pop_front();
+      completion.run();
+    }
+  }
 }
 
 void Loop::shuffle(ReadyList& list) {

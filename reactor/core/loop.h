@@ -99,6 +99,9 @@ class Loop {
   void set_flush_interval(uint64_t interval_ns) { flush_interval_ns_ = interval_ns; }
   // Returns whether the running TurnEnd is part of such a flush, so that more completions of the iteration follow.
   bool flushes_early() const { return flushes_early_; }
+  // The operation has just been started, and its data is there. It may then complete within the flush interval of this
+  // iteration, so that its work shares the writes and the sends of the iteration.
+  void expect(const Completion& operation) { expected_.push_back(&operation); }
   // Turns until stop() is called from a completion, timer or message of this loop.
   void run();
   void stop() { stopped_ = true; }
@@ -110,6 +113,7 @@ class Loop {
   bool run_ready();
   bool flush_is_due(uint64_t since_ns);
   void flush_early();
+  void run_expected();
   bool run_phase(int phase);
   bool run_turn_ends();
   bool has_turn_ends() const;
@@ -121,6 +125,7 @@ class Loop {
   TimerWheel timers_;
   ReadyList ready_;
   ReadyList reaped_early_;  // They run after the tasks that the iteration posts, as if the next poll had found them.
+  std::vector<const Completion*> expected_;  // They are only compared, because their owners may be gone.
   std::vector<Completion*> scratch_;  // for shuffle
   IntrusiveList<TurnEnd, TurnEndTag> ends_[kPhases];
   void* mail_owner_ = nullptr;

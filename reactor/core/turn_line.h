@@ -38,6 +38,7 @@ class TurnLine {
   // Whether it stands there or not.
   void leave(TurnPlace& place);
 
+  Loop& loop() const { return loop_; }
   size_t each_turn() const { return each_turn_; }
   size_t waiting() const { return waiting_; }
 

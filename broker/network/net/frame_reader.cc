@@ -19,6 +19,7 @@ constexpr uint32_t kMostOfStrangers = 64 * 1024;
 // The size and the API key of a frame decide whether it may use the reserve.
 constexpr size_t kSizeAndKeyBytes = proto::kFrameSizeBytes + sizeof(int16_t);
 constexpr size_t kFirstReserveBytes = 1024;
+constexpr uint32_t kLargeReceive = 64 * 1024;
 
 // KIP-152.
 bool comes_before_authentication(proto::ApiKey key) {
@@ -193,7 +194,10 @@ void FrameReader::on_received(int32_t result) {
   filled_ += static_cast<size_t>(result);
   if (stopped_) return drop_last();
   parse();
-  if (!paused_ && !stopped_) receive();
+  if (paused_ || stopped_) return;
+  receive();
+  // A receive buffer holds only one large request. Those behind it should share its write and its response packet.
+  if (last_received_ >= kLargeReceive && recv_.more_waits && recv_.done.pending()) turns_.loop().expect(recv_.done);
 }
 
 // ---------------------------------------------------------------- frames

@@ -24,7 +24,14 @@ class ClockIo final : public test::TestIo {
   void poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) override {
     deadline = deadline_ns;
     TestIo::poll(ready, 0);
+    ready.splice(ready.end(), arriving);
   }
+  void complete_in_next_poll(Completion& operation) {
+    operation.mark_started();
+    operation.set_result(0);
+    arriving.push_back(operation);
+  }
+  ReadyList arriving;
   uint64_t now = 1'000'000'000;
   std::optional<uint64_t> deadline;
 };
@@ -241,6 +248,52 @@ TEST(LoopFlush, ResponsesDoNotWaitForTheRestOfALongIteration) {
   }
   loop.run_turn(false);
   EXPECT_THAT(log, ElementsAre("a", "b", "send", "c", "d", "send", "handshakes"));
+}
+
+TEST(LoopFlush, ExpectedOperationsJoinTheIterationUntilTheFlushIsDue) {
+  ClockIo io;
+  Loop loop(io);
+  loop.set_flush_interval(200);
+  std::vector<std::string> log;
+  End send(log, "send", kPhaseSend);
+  Task receive(log, "receive");
+  receive.loop = &loop;
+  receive.end = &send.end;
+  receive.then = [](Task& self) {
+    auto& clock = static_cast<ClockIo&>(self.loop->io());
+    clock.now += 80;
+    self.loop->at_turn_end(*self.end);
+    if (self.log.size() > 4) return;
+    clock.complete_in_next_poll(self.done);
+    self.loop->expect(self.done);
+  };
+  loop.post(receive.done);
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("receive", "receive", "receive", "send"));
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("receive", "receive", "receive", "send", "receive", "send"));
+}
+
+TEST(LoopFlush, OtherOperationsWaitForTheNextIteration) {
+  ClockIo io;
+  Loop loop(io);
+  loop.set_flush_interval(200);
+  std::vector<std::string> log;
+  Task first(log, "first");
+  static Task* later[2];
+  Task other(log, "other"), expected(log, "expected");
+  later[0] = &other;
+  later[1] = &expected;
+  first.loop = &loop;
+  first.then = [](Task& self) {
+    for (Task* task : later) static_cast<ClockIo&>(self.loop->io()).complete_in_next_poll(task->done);
+    self.loop->expect(later[1]->done);
+  };
+  loop.post(first.done);
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("first", "expected"));
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("first", "expected", "other"));
 }
 
 }  // namespace
