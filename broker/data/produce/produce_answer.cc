@@ -1,6 +1,8 @@
 #include "broker/data/produce/produce_answer.h"
 
 #include <algorithm>
+#include <bitset>
+#include <span>
 #include <string>
 #include <tuple>
 
@@ -30,7 +32,20 @@ struct Entry {
   }
 };
 
-// Nearly every request: topics all different, partitions ascending. Anything else is looked at closely.
+// The Java producer lists partitions in the order of a hash table.
+bool may_repeat(std::span<const ProduceRequest::PartitionProduceData> partitions) {
+  auto out_of_order = [](const auto& first, const auto& second) { return second.index <= first.index; };
+  if (std::ranges::adjacent_find(partitions, out_of_order) == partitions.end()) return false;
+  std::bitset<4096> seen;
+  for (const auto& partition : partitions) {
+    const size_t bit = static_cast<uint32_t>(partition.index) % seen.size();
+    if (seen[bit]) return true;
+    seen[bit] = true;
+  }
+  return false;
+}
+
+// Nearly every request has a few different topics, and each partition once. Anything else is looked at closely.
 bool may_repeat(const ProduceRequest& asked) {
   constexpr size_t kFewTopics = 16;
   std::span<const Topic> topics = asked.topic_data;
@@ -38,9 +53,7 @@ bool may_repeat(const ProduceRequest& asked) {
   for (size_t i = 0; i < topics.size(); ++i) {
     for (size_t j = 0; j < i; ++j)
       if (topics[i].name == topics[j].name && topics[i].topic_id == topics[j].topic_id) return true;
-    auto partitions = topics[i].partition_data;
-    for (size_t p = 1; p < partitions.size(); ++p)
-      if (partitions[p].index <= partitions[p - 1].index) return true;
+    if (may_repeat(topics[i].partition_data)) return true;
   }
   return false;
 }
