@@ -65,9 +65,9 @@ class FileSystemSync {
   virtual size_t min_paths() const = 0;
   // Returns whether run() should replace that many syncs now. It also waits for all unrelated dirty data.
   virtual bool worthwhile(size_t paths) = 0;
-  // Returns whether the path exists on this file system, in the directory of the file that the object was opened with.
-  // It does not wait for another file system.
-  virtual bool covers(const SyncPath& path) = 0;
+  // Returns for each path whether it exists on this file system, below the directory of the file that the object was
+  // opened with. It does not wait for another file system.
+  virtual std::vector<bool> covers(std::span<const SyncPath> paths) = 0;
   // Writes the contents of covered files without flushing the disk's cache, and sets SyncPath::failure. It finds errors
   // that run() misses or cannot attribute. Returns false if it has left out a file.
   virtual bool write_back(std::span<SyncPath* const> files) = 0;

@@ -84,15 +84,11 @@ class Syncfs final : public FileSystemSync {
     return ::fstatvfs(file_, &info) == 0 && info.f_bavail * info.f_frsize >= kMinFreeBytes;
   }
 
-  // Each component is checked before the lookup enters it, because a partition may be on a server that hangs.
-  bool covers(const SyncPath& path) override {
-    if (path.path + '/' == root_) return is_local(root_);
-    if (!path.path.starts_with(root_)) return false;
-    for (size_t end = root_.size(); end != std::string::npos;) {
-      end = path.path.find('/', end + 1);
-      if (!is_local(path.path.substr(0, end))) return false;
-    }
-    return true;
+  std::vector<bool> covers(std::span<const SyncPath> paths) override {
+    std::vector<bool> covered;
+    std::string checked;
+    for (const SyncPath& each : paths) covered.push_back(is_below_root(each.path, checked));
+    return covered;
   }
 
   // A file stays open from the start of its writeback to the end, so its inode cannot be evicted with an error.
@@ -141,6 +137,19 @@ class Syncfs final : public FileSystemSync {
   static constexpr size_t kMaxWritebacks = 12;
   static constexpr unsigned kWriteAndWait =
       SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+  // Each component is checked before the lookup enters it, because a partition may be on a server that hangs. `checked`
+  // is the directory that the previous call has found to be local.
+  [[nodiscard]] bool is_below_root(const std::string& path, std::string& checked) const {
+    if (path + '/' == root_) return is_local(root_);
+    if (!path.starts_with(root_)) return false;
+    for (size_t end = path.find('/', root_.size()); end != std::string::npos; end = path.find('/', end + 1)) {
+      std::string directory = path.substr(0, end);
+      if (directory != checked && !is_local(directory)) return false;
+      checked = std::move(directory);
+    }
+    return path == checked || is_local(path);
+  }
 
   // It follows no symbolic link, and takes the device of a mount point from the cache.
   [[nodiscard]] bool is_local(const std::string& path) const {

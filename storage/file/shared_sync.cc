@@ -9,13 +9,15 @@ bool SharedSync::sync(std::span<std::vector<SyncPath>> lists, size_t queued) {
   for (const std::vector<SyncPath>& list : lists) paths += list.size();
   if (!may_replace(paths) || !file_system_->worthwhile(paths)) return false;
   // The name of a new partition is an entry of the log directory.
-  if (!file_system_->covers({.path = directory_, .is_directory = true})) return false;
+  const SyncPath root{.path = directory_, .is_directory = true};
+  if (!file_system_->covers({&root, 1}).front()) return false;
   std::vector<bool> covered;
   std::vector<SyncPath*> segments;  // The other files can be rebuilt, or their damage is detected.
   for (std::vector<SyncPath>& list : lists) {
-    for (SyncPath& each : list) {
-      covered.push_back(file_system_->covers(each));
-      if (covered.back() && !each.is_directory && each.path.ends_with(".log")) segments.push_back(&each);
+    const std::vector<bool> of_list = file_system_->covers(list);
+    covered.insert(covered.end(), of_list.begin(), of_list.end());
+    for (size_t i = 0; i < list.size(); ++i) {
+      if (of_list[i] && !list[i].is_directory && list[i].path.ends_with(".log")) segments.push_back(&list[i]);
     }
   }
   if (!file_system_->write_back(segments) || !join_or_run()) return false;

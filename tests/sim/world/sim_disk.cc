@@ -567,7 +567,13 @@ class SimDisk::WholeSync final : public FileSystemSync {
     return disk_.hang_ns() == 0 && !disk_.faults.sync_lies && !disk_.world_.chance(disk_.sharing.declines);
   }
 
-  bool covers(const SyncPath& each) override {
+  std::vector<bool> covers(std::span<const SyncPath> paths) override {
+    std::vector<bool> covered;
+    for (const SyncPath& each : paths) covered.push_back(covers(each));
+    return covered;
+  }
+
+  bool covers(const SyncPath& each) {
     if (!disk_.sharing.foreign.empty() && each.path.starts_with(disk_.sharing.foreign)) return false;
     Result<Place> place = disk_.find(each.path);
     if (!disk_.powered() || !place || place->file == nullptr) return false;
