@@ -195,7 +195,8 @@ DESIGN_GOALS: list[Any] = [
     OrNearRaw("keyed", "cpu_us_per_record", 1 / 5, "CPU at most 1/5 of Apache Kafka's"),
     OrNearRaw("keyed-synced", "cpu_us_per_record", 1 / 3, "CPU at most 1/3 of Apache Kafka's without syncs", "keyed"),
     Growth("keyed-shards-32", "keyed-shards-2", "cpu_us_per_record", 1.2, "CPU at most 1.2 times that on 2 shards"),
-    Target("latency-50", "consumed_p50_us", 2, "raw", "p50 at most 2 times raw"),
+    *(Target(row, "consumed_p50_us", 2, "raw", "p50 at most 2 times raw")
+      for row in ("latency-50", "latency-50-one-shard")),
     Target("overload", "other_metadata_max_us", 1 / 4, "kafka",
            "longest Metadata request at most 1/4 of Apache Kafka's"),
     *(Limit(row, "beside_of_unrelated", 2, "times", text="p99 at most 2 times that beside an unrelated process")

@@ -127,10 +127,15 @@ class OpenLatency:
         most = self._saturation(context, context.kinds[-1] if kind == "raw" else kind)
         if self.same_load:
             most = min(self._saturation(context, each) for each in context.kinds)
+        return {**({} if kind == "raw" else {"saturation_per_s": most}), **self._at_share(context, broker, most)}
+
+    def _at_share(self, context, broker, most):
         rate = max(int(most * self.share), 1)
+        seconds = context.size(self.seconds, 2)
+        touch_memory(context, rate * (seconds + context.size(3, 1)) * pair.RECORD)
         with measure.Window(broker, for_latency=True) as window:
-            result = self._run(context, broker, rate, context.size(self.seconds, 2))
-        return {**({} if kind == "raw" else {"saturation_per_s": most}), "intended_per_s": rate,
+            result = self._run(context, broker, rate, seconds)
+        return {"intended_per_s": rate,
                 "consumed_per_s": result["consumed_per_s"], "unsent_p50_us": result["generator"]["late_p50_us"],
                 **{f"consumed_{name}_us": value for name, value in result["consumed_us"].items()},
                 "curve_us": result["curve_us"], **window.facts(), **generator_facts(result)}
@@ -148,3 +153,17 @@ class OpenLatency:
             "load_generator", "latency", *broker.program_options(), "--topic", f"{self.name}-{context.round}-{rate}",
             "--batches-per-s", rate, "--seconds", seconds, "--warm-up-s", context.size(3, 1),
             "--config", f"flush.messages={pair.PAGE_CACHE['flush.messages']}", timeout=seconds + 90)
+
+
+class OpenLatencyOnOneShard(OpenLatency):
+    """The same rate on a Pelton broker with one shard, which leaves the other cores to the generator as raw does."""
+
+    has_kafka = False
+
+    def sample(self, context, kind):
+        most = self._saturation(context, "pelton")
+        if kind == "raw":
+            return self._at_share(context, context.access(kind), most)
+        with contextlib.closing(pair.make(kind, context.fresh_dir(self.name))) as broker:
+            broker.start({"pelton.shards": 1})
+            return self._at_share(context, broker, most)

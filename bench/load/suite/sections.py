@@ -10,7 +10,7 @@ from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll
 from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.suite.commit_rows import Commit
 from bench.load.suite.context import MIB
-from bench.load.suite.latency_rows import Latency, OpenLatency, PinnedLatency
+from bench.load.suite.latency_rows import Latency, OpenLatency, OpenLatencyOnOneShard, PinnedLatency
 from bench.load.suite.overload_rows import Overload, ThrottledWrites
 from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
 from bench.load.suite.scaling_rows import SessionRecord, StartWithMany, TopicAmongMany
@@ -109,6 +109,7 @@ SECTIONS = [
         [("same load for both: 50% of the slower broker's maximum",
           OpenLatency("latency-same", 0.5, 10, same_load=True)),
          ("at 50% of each broker's maximum", OpenLatency("latency-50", 0.5, 10)),
+         ("the same load on one shard", OpenLatencyOnOneShard("latency-50-one-shard", 0.5, 10)),
          ("at 80% of each broker's maximum", OpenLatency("latency-80", 0.8, 10)),
          ("one record at a time", Latency("latency", pair.PAGE_CACHE, 10_000)),
          ("one record at a time, synced", Latency("latency-synced", pair.SYNCED, 10_000)),
