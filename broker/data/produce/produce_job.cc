@@ -24,6 +24,8 @@ using proto::ErrorCode;
 
 // The first attempt of a job decompresses this much, or kMostGrowth times its batch if that is more.
 constexpr size_t kUsualOutput = size_t{2} << 20;
+// No connection id has this bit.
+constexpr uint64_t kRepeatedJobs = uint64_t{1} << 63;
 
 // Refused batches that were read by the log in Apache Kafka show its start offset: the slot still goes to
 // the owner.
@@ -121,11 +123,15 @@ uint64_t ProduceJob::estimate_ns() const {
 void ProduceJob::submit() {
   HelperTurn turn = turn_of(state_.request.connection(), estimate_ns());
   if (state_.request.quota != nullptr) turn.cpu_ns = &cpu_ns_;
+  // A repeated job must not wait for the connection's later jobs or for their memory, because their requests are
+  // appended after its own. It keeps its reservation, and queues apart from them.
+  if (expands_unusually_) turn.client |= kRepeatedJobs;
+  const size_t needed = expands_unusually_ ? 0 : reserved_;
   ++state_.pending_jobs;
   BrokerShard& home = state_.home;
-  if (!would_stall(state_, turn, reserved_) && home.helpers->submit(home.shard, job_, turn, state_.loan, reserved_))
-    return;
+  if (!would_stall(state_, turn, needed) && home.helpers->submit(home.shard, job_, turn, state_.loan, needed)) return;
   --state_.pending_jobs;
+  home.helpers->release(state_.loan, reserved_ - needed);
   log_limit(Limit::kWorkerQueue, state_.request.connection().client.host);
   slot_.refuse(ErrorCode::kRequestTimedOut, "too many batches are waiting to be decompressed or compressed");
 }
@@ -142,7 +148,6 @@ void ProduceJob::work(HelperContext& context) {
 void ProduceJob::repeat_as_long_job() {
   expands_unusually_ = true;
   cpu_ns_ = 0;
-  state_.home.helpers->release(state_.loan, reserved_);
   submit();
 }
 

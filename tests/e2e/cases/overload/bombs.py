@@ -167,6 +167,26 @@ def more_than_the_helpers_keep(context):
 
 
 @case(brokers=("pelton",))
+def repeated_job_before_later_requests(context):
+    """A batch that is checked again as a long job needs none of the memory that the connection's later requests hold
+    until it has been appended."""
+    broker = context.own()
+    with Connection(broker.port, timeout=60) as connection:
+        topic = connection.create_topic(context.topic("repeated"), 100, {"compression.type": "uncompressed"})
+        large = kafka_codec.batch([(None, b"x" * 1000)] * 30_000, codec="gzip", timestamp=int(time.time() * 1000))
+        usual = _mebibyte_of_records()
+        for batches in ([large], [usual] * 100, [usual] * 10):
+            connection.send("Produce", 13, {
+                "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
+                    {"TopicId": topic, "PartitionData": [{"Index": i, "Records": b} for i, b in enumerate(batches)]}]})
+        first, second, third = (
+            [row["ErrorCode"] for row in connection.receive()["Responses"][0]["PartitionResponses"]] for _ in range(3))
+        expect_equal(first, [10], "the batch that exceeds max.message.bytes once it is decompressed")
+        expect(second.count(0) >= 60, f"{second.count(0)} of 100 batches were taken")
+        expect_equal(third, [0] * 10, "the batches of the third request")
+
+
+@case(brokers=("pelton",))
 def helpers_in_turns(context):
     """A client that has hundreds of large batches decompressed, by Produce and by lookups of times, makes others wait
     for the one at hand, not for all of its own."""
