@@ -151,6 +151,8 @@ void UnlinkQueue::on_unlinked(int32_t /*result*/) { step(); }
 
 void UnlinkQueue::on_removed(int32_t result) {
   if (result >= 0 || result == -ENOENT) return step();
+  // The directory was a symbolic link. Its target has been emptied.
+  if (result == -ENOTDIR) return loop_.io().unlink(unlinking_.c_str(), unlink_);
   std::string why = unlinking_ + ": " + to_string(SysError{-result});
   if (!current_.leftover) {
     log_warn("Deleted data remains on disk until the next startup: {}", why);

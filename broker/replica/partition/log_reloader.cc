@@ -41,8 +41,8 @@ std::string LogReloader::missing_directory(Partition& partition) {
   const storage::Log& log = partition.log();
   return fmt::format(
       "its directory is missing from {0}, although it {1}. While the broker runs, move a copy (or "
-      "the partition's -stray directory) to {2}, or delete the topic. To continue without these records, create "
-      "that directory with the empty file {3} in it",
+      "the partition's -stray directory) to {2}, or delete the topic. If that path is a symbolic link, restore its "
+      "target. To continue without these records, create that directory with the empty file {3} in it",
       log.home()->path(),
       log.next_offset() > 0 ? fmt::format("held offsets up to {}", log.next_offset()) : "may have held records",
       log.directory(), storage::kAcceptLossMarker);

@@ -137,6 +137,24 @@ def partition_on_another_file_system(context):
         expect(not (broker.data_dir / ".kafka_cleanshutdown").exists(), "the marker vouches for an unsynced index")
 
 
+@case(brokers=("pelton",))
+def deleting_a_linked_partition(context):
+    """The deletion of a topic removes the files of a partition that is a symbolic link, and the link."""
+    broker = context.own({"log.segment.delete.delay.ms": 0})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("linked", 1, {"file.delete.delay.ms": 0})
+        expect_equal(_produce(connection, topic_id, [0], 100), [0], "error before the move")
+    broker.stop()
+    target = context.folder("elsewhere") / "moved"
+    shutil.move(broker.data_dir / "linked-0", target)
+    (broker.data_dir / "linked-0").symlink_to(target)
+    broker.start()
+    with Connection(broker.port) as connection:
+        connection.call("DeleteTopics", 6, {"Topics": [{"Name": "linked", "TopicId": bytes(16)}], "TimeoutMs": 30000})
+    await_that(lambda: not list(broker.data_dir.glob("linked-0*")), "the link is still there")
+    expect_equal(list(target.iterdir()), [], "files in the link's target")
+
+
 @contextlib.contextmanager
 def _overlay(context):
     folder = context.folder("overlay")
