@@ -23,7 +23,8 @@ def select(cases, patterns, aliases=lambda name: ()):
 
     for pattern in patterns:
         if not any(matches(name, pattern) for name in cases):
-            choices = cases if len(cases) < 50 else sorted({name.partition(".")[0] for name in cases})
+            choices = [name for name in cases if name.partition(".")[0] == pattern.partition(".")[0]]
+            choices = choices or (cases if len(cases) < 50 else sorted({name.partition(".")[0] for name in cases}))
             sys.exit(f"run: there is no case {pattern}. Choose from: {', '.join(choices)}")
     return {name: case for name, case in cases.items() if not patterns or any(matches(name, p) for p in patterns)}
 

@@ -81,7 +81,9 @@ void create_topics(BrokerLink& link, std::span<const std::string> names, int32_t
   link.call<proto::CreateTopicsResponse>(request, [&](const auto& response) {
     require(response.topics.size() == names.size(), "the CreateTopics response lacks a topic");
     for (const auto& topic : response.topics) {
-      if (topic.error_code != 0) require(false, fmt::format("create {}: error {}", topic.name, topic.error_code));
+      if (topic.error_code == 0) continue;
+      require(false, fmt::format("create {}: error {} {}", topic.name, topic.error_code,
+                                 topic.error_message.value_or(std::string_view())));
     }
   });
 }
