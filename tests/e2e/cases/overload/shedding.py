@@ -207,11 +207,14 @@ def waiting_requests_yield_memory(context):
                 client.sendall(bytes(40 * _MIB))
                 trickling.append(client)
         expect(len(trickling) < len(clients), "no request waits for a buffer")
+        # The rate must lie between that of a stalled client, 26 kB/s, and one that counts as progress, 210 kB/s.
+        trickle(_MIB // 4)
         for _ in range(400):
+            began = time.monotonic()
             if metrics.closed(broker, "memory") > 0:
                 break
-            trickle(16_384)
             time.sleep(0.25)
+            trickle(int((time.monotonic() - began) * 65_536))
         await_log(broker, "has waited 30 s for a larger receive buffer")
 
 
