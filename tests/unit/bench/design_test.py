@@ -60,7 +60,8 @@ class Plan(unittest.TestCase):
     def test_the_raw_broker_gets_peltons_rate_whichever_broker_ran_last(self) -> None:
         run = context.Context(None, quick=True, pair=unittest.mock.MagicMock(), kinds=("kafka", "pelton"))
         run.saturation = {("kafka", False, 0): 100, ("pelton", False, 0): 1000}
-        with unittest.mock.patch("bench.load.suite.latency_rows.measure"):
+        rows = "bench.load.suite.latency_rows"
+        with unittest.mock.patch(f"{rows}.measure"), unittest.mock.patch(f"{rows}.touch_memory"):
             rates = [ROWS["latency-50"].sample(run, kind)["intended_per_s"] for kind in ("pelton", "kafka", "raw")]
         self.assertEqual(rates, [500, 50, 500])
 
