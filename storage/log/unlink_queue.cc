@@ -118,6 +118,7 @@ void UnlinkQueue::step() {
   }
   if (current_.directories.empty()) return end();
   unlinking_ = std::move(current_.directories.back().path);
+  may_be_link_ = !current_.directories.back().is_file;
   current_.directories.pop_back();
   loop_.io().remove_directory(unlinking_.c_str(), remove_);
 }
@@ -127,10 +128,15 @@ void UnlinkQueue::list_innermost() {
   const std::string& path = current_.directories.back().path;
   auto entries = std::make_shared<std::vector<DirectoryEntry>>();
   auto list = [path, entries](FileSystem& files) {
-    *entries = files.list(path).value_or(std::vector<DirectoryEntry>());
+    auto listed = files.list(path);
+    if (!listed) return Status(sys_error(listed.error().code));
+    *entries = std::move(*listed);
     return Status();
   };
-  work_.run(path, this, std::move(list), [this, entries](Status) { on_listed(*entries); });
+  work_.run(path, this, std::move(list), [this, entries](Status listed) {
+    current_.directories.back().is_file = !listed && listed.error().code == ENOTDIR;
+    on_listed(*entries);
+  });
 }
 
 // Neither broker creates subdirectories, but they are removed too.
@@ -151,8 +157,8 @@ void UnlinkQueue::on_unlinked(int32_t /*result*/) { step(); }
 
 void UnlinkQueue::on_removed(int32_t result) {
   if (result >= 0 || result == -ENOENT) return step();
-  // The directory was a symbolic link. Its target has been emptied.
-  if (result == -ENOTDIR) return loop_.io().unlink(unlinking_.c_str(), unlink_);
+  // The directory was a symbolic link, whose target has been emptied. A file in its place is not ours, and stays.
+  if (result == -ENOTDIR && may_be_link_) return loop_.io().unlink(unlinking_.c_str(), unlink_);
   std::string why = unlinking_ + ": " + to_string(SysError{-result});
   if (!current_.leftover) {
     log_warn("Deleted data remains on disk until the next startup: {}", why);

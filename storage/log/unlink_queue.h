@@ -40,7 +40,8 @@ class UnlinkQueue {
  private:
   struct Directory {
     std::string path;
-    bool listed = false;  // Its entries have been queued, and are removed before it.
+    bool listed = false;   // Its entries have been queued, and are removed before it.
+    bool is_file = false;  // The listing found something else than a directory or a link to one.
   };
   struct Doomed {
     std::vector<std::string> files;
@@ -77,6 +78,7 @@ class UnlinkQueue {
   size_t leftovers_that_stay_ = 0;
   std::string first_that_stays_;  // It holds a path and its error.
   std::string unlinking_;         // It is the path of the operation in flight.
+  bool may_be_link_ = false;      // It describes `unlinking_`, if that is a directory.
   bool listing_ = false;
   Timer timer_ = Timer::bind<&UnlinkQueue::on_due>(this);
   SyncWaiter synced_;

@@ -214,6 +214,7 @@ TEST(LogDir, ALeftoverThatStaysKeepsNoOtherBack) {
   }
   std::string said = testing::internal::GetCapturedStderr();
   EXPECT_FALSE(fs::exists(good));
+  EXPECT_TRUE(fs::exists(stays));
   EXPECT_TRUE(h.storage->deletions->idle());
   EXPECT_NE(said.find("Removing 3 leftover directories of deleted partitions"), std::string::npos) << said;
   EXPECT_NE(said.find("Cannot remove 1 directories of deleted partitions; the first is " + stays),
