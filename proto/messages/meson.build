@@ -26,8 +26,11 @@ used_schemas = [
   'api/produce',
   'api/sasl_authenticate',
   'api/sasl_handshake',
+  'api/share_acknowledge',
+  'api/share_fetch',
   'api/sync_group',
   'api/txn_offset_commit',
+  'api/write_share_group_state',
   'api/write_txn_markers',
   'record/consumer_group_records',
   'record/consumer_protocol',
@@ -35,6 +38,7 @@ used_schemas = [
   'record/metadata_records',
   'record/offset_records',
   'record/principal',
+  'record/share_state_records',
   'record/transaction_records',
 ]
 # They link these codecs too. Only administration uses them, so they are optimized less, which compiles faster.
@@ -45,6 +49,7 @@ admin_schemas = [
   'api/alter_configs',
   'api/alter_partition_reassignments',
   'api/alter_replica_log_dirs',
+  'api/alter_share_group_offsets',
   'api/alter_user_scram_credentials',
   'api/assign_replicas_to_dirs',
   'api/broker_registration',
@@ -56,6 +61,8 @@ admin_schemas = [
   'api/delete_acls',
   'api/delete_groups',
   'api/delete_records',
+  'api/delete_share_group_offsets',
+  'api/delete_share_group_state',
   'api/delete_topics',
   'api/describe_acls',
   'api/describe_client_quotas',
@@ -66,6 +73,7 @@ admin_schemas = [
   'api/describe_log_dirs',
   'api/describe_producers',
   'api/describe_quorum',
+  'api/describe_share_group_offsets',
   'api/describe_topic_partitions',
   'api/describe_transactions',
   'api/describe_user_scram_credentials',
@@ -74,48 +82,40 @@ admin_schemas = [
   'api/expire_delegation_token',
   'api/fetch_snapshot',
   'api/incremental_alter_configs',
+  'api/initialize_share_group_state',
   'api/list_config_resources',
   'api/list_groups',
   'api/list_partition_reassignments',
   'api/list_transactions',
   'api/offset_delete',
-  'api/remove_raft_voter',
-  'api/renew_delegation_token',
-  'api/unregister_broker',
-  'api/unregister_controller',
-  'api/update_features',
-]
-# Only tests link these codecs, so building the broker does not compile them.
-other_schemas = [
-  'api/alter_share_group_offsets',
-  'api/begin_quorum_epoch',
-  'api/controller_registration',
-  'api/delete_share_group_offsets',
-  'api/delete_share_group_state',
-  'api/describe_share_group_offsets',
-  'api/end_quorum_epoch',
-  'api/get_telemetry_subscriptions',
-  'api/initialize_share_group_state',
-  'api/push_telemetry',
   'api/read_share_group_state',
   'api/read_share_group_state_summary',
-  'api/share_acknowledge',
-  'api/share_fetch',
+  'api/remove_raft_voter',
+  'api/renew_delegation_token',
   'api/share_group_describe',
   'api/share_group_heartbeat',
   'api/streams_group_describe',
   'api/streams_group_heartbeat',
   'api/streams_group_topology_description_update',
+  'api/unregister_broker',
+  'api/unregister_controller',
+  'api/update_features',
+  'record/share_group_records',
+  'record/streams_group_records',
+]
+# Only tests link these codecs, so building the broker does not compile them.
+other_schemas = [
+  'api/begin_quorum_epoch',
+  'api/controller_registration',
+  'api/end_quorum_epoch',
+  'api/get_telemetry_subscriptions',
+  'api/push_telemetry',
   'api/update_raft_voter',
   'api/vote',
-  'api/write_share_group_state',
   'record/headers',
   'record/log_files',
   'record/quorum_state',
   'record/remote_log_records',
-  'record/share_group_records',
-  'record/share_state_records',
-  'record/streams_group_records',
 ]
 
 message_inputs = []
@@ -169,7 +169,7 @@ foreach output : generated_messages.to_list()
     generated_headers += output
   elif name in used_outputs
     used_files += output
-  elif 'api' / name.split('.')[0] in admin_schemas
+  elif 'api' / name.split('.')[0] in admin_schemas or 'record' / name.split('.')[0] in admin_schemas
     admin_files += output
   else
     other_files += output

@@ -1,23 +1,8 @@
 #include "broker/coordinator/consumer/group_settings.h"
 
-#include <optional>
-
-#include "broker/core/config/config_value.h"
-#include "broker/core/config/group_keys.h"
+#include "broker/core/metadata/group_settings.h"
 
 namespace pelton::broker::consumer_group {
-namespace {
-
-// An invalid value, which only another broker can have stored, counts as not set.
-std::optional<ConfigValue> group_value(const ConfigTexts& texts, std::string_view name) {
-  auto text = texts.find(name);
-  if (text == texts.end()) return std::nullopt;
-  auto value = parse_value(find_group_key(name)->rule, text->second);
-  if (!value) return std::nullopt;
-  return std::move(*value);
-}
-
-}  // namespace
 
 GroupSettings settings_of(const CatalogSnapshot& catalog, std::string_view group_id) {
   const ConsumerGroupConfig& defaults = catalog.broker_config()->consumer_groups;

@@ -23,7 +23,7 @@
 #include "broker/coordinator/group/offset_records.h"
 #include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/group/offset_verifier.h"
-#include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/group_type/topic_directory.h"
 #include "broker/coordinator/group_type/group.h"
 #include "broker/coordinator/group_type/group_config.h"
 #include "broker/coordinator/group_type/group_map.h"

@@ -11,7 +11,7 @@
 
 #include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group/topic_directory.h"
+#include "broker/coordinator/group_type/topic_directory.h"
 #include "broker/coordinator/group_type/group_config.h"
 
 namespace pelton::broker::group {

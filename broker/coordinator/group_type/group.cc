@@ -8,6 +8,10 @@ std::string_view to_string(GroupType type) {
       return "classic";
     case GroupType::kConsumer:
       return "consumer";
+    case GroupType::kShare:
+      return "share";
+    case GroupType::kStreams:
+      return "streams";
   }
   return "unknown";
 }

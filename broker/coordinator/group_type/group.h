@@ -21,7 +21,7 @@ namespace pelton::broker::group {
 
 inline constexpr std::string_view kConsumerProtocolType = "consumer";
 
-enum class GroupType : uint8_t { kClassic, kConsumer };
+enum class GroupType : uint8_t { kClassic, kConsumer, kShare, kStreams };
 std::string_view to_string(GroupType type);
 
 struct GroupStatus {

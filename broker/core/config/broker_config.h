@@ -89,6 +89,9 @@ struct BrokerConfig {
   int64_t offsets_retention_minutes = 10'080;
   int64_t offsets_retention_check_interval_ms = 600'000;
   ConsumerGroupConfig consumer_groups;
+  ShareGroupConfig share_groups;
+  ShareStateConfig share_state;
+  StreamsGroupConfig streams_groups;
   TransactionConfig transactions;
   std::string format_features;                  // pelton.format.features
 

@@ -1,4 +1,4 @@
-// The settings of transactions and of groups that use the consumer protocol (KIP-848). Times are in milliseconds.
+// The settings of transactions, and of consumer, share and streams groups. Times are in milliseconds.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,51 @@ struct ConsumerGroupConfig {
   bool downgrade = true;                                   // group.consumer.migration.policy
   bool enabled = true;                                     // group.coordinator.rebalance.protocols
   std::vector<std::string> assignors{"uniform", "range"};  // group.consumer.assignors; the first is the default.
+};
+
+// The keys begin with "group.share.", except where a comment names one.
+struct ShareGroupConfig {
+  int32_t session_timeout_ms = 45'000;
+  int32_t heartbeat_interval_ms = 5'000;
+  int32_t assignment_interval_ms = 1'000;
+  int32_t initialize_retry_interval_ms = 30'000;
+  int32_t max_size = 200;
+  int32_t max_sessions = 2'000;
+  int32_t lock_duration_ms = 30'000;
+  int32_t delivery_count_limit = 5;
+  int32_t max_record_locks = 2'000;
+  bool offload_assignor = true;
+  bool create_dead_letter_topics = false;   // errors.deadletterqueue.auto.create.topics.enable
+  std::string dead_letter_prefix = "dlq.";  // errors.deadletterqueue.topic.name.prefix
+};
+
+// The keys begin with "share.coordinator.".
+struct ShareStateConfig {
+  int32_t partitions = 50;
+  int32_t replication_factor = 3;  // It applies only in a cluster, as does min_isr.
+  int32_t min_isr = 2;
+  int32_t segment_bytes = 104'857'600;
+  int32_t compression_codec = 0;
+  int32_t load_buffer_bytes = 5'242'880;
+  int32_t write_timeout_ms = 5'000;
+  int32_t updates_per_snapshot = 500;
+  int32_t cold_snapshot_interval_ms = 300'000;
+  int32_t prune_interval_ms = 300'000;
+};
+
+// The keys begin with "group.streams.".
+struct StreamsGroupConfig {
+  int32_t session_timeout_ms = 45'000;
+  int32_t heartbeat_interval_ms = 5'000;
+  int32_t assignment_interval_ms = 1'000;
+  int32_t initial_rebalance_delay_ms = 3'000;
+  int32_t task_offset_interval_ms = 60'000;
+  int32_t max_size = INT32_MAX;
+  int32_t standby_replicas = 0;
+  int64_t acceptable_recovery_lag = 10'000;
+  bool offload_assignor = true;
+  bool enabled = true;  // group.coordinator.rebalance.protocols
+  std::vector<std::string> rack_aware_tags;
 };
 
 }  // namespace pelton::broker

@@ -17,13 +17,19 @@ struct Feature {
 };
 
 // metadata.version has rules of its own and is not in this table.
-inline constexpr auto kFeatures = std::to_array<Feature>({{"group.version", 1, 22}, {"transaction.version", 2, 24}});
+inline constexpr auto kFeatures = std::to_array<Feature>({
+    {"group.version", 1, 22},
+    {"share.version", 2, 31},
+    {"streams.version", 1, 29},
+    {"transaction.version", 2, 24},
+});
 
 // It holds one level for each entry of kFeatures.
 using FeatureLevels = std::array<int16_t, kFeatures.size()>;
 
 inline constexpr std::string_view kFeatureLevelsForm =
-    "a list of feature=level, with group.version 0 to 1 and transaction.version 0 to 2";
+    "a list of feature=level, with group.version and streams.version 0 to 1, and share.version and "
+    "transaction.version 0 to 2";
 
 // Parses pelton.format.features. A feature that the text does not name has its highest level.
 std::optional<FeatureLevels> parse_feature_levels(std::string_view text);

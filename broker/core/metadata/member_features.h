@@ -23,6 +23,8 @@ inline constexpr auto kMemberFeatures = std::to_array<MemberFeature>({
     {kGroupVersionFeature, 0, 1},
     {"kraft.version", 0, 1},
     {kMetadataVersionFeature, kMinMemberMetadataVersion, kMetadataVersion},
+    {kShareVersionFeature, 0, 2},
+    {kStreamsVersionFeature, 0, 1},
     {kTransactionVersionFeature, 0, 2},
 });
 

@@ -1,5 +1,6 @@
 sources = files(
   'client_quotas.cc',
+  'group_settings.cc',
   'kept_metadata.cc',
   'kept_records.cc',
   'metadata_files.cc',

@@ -27,5 +27,7 @@ inline constexpr int16_t kMetadataVersion = 33;
 
 inline constexpr std::string_view kTransactionVersionFeature = "transaction.version";
 inline constexpr std::string_view kGroupVersionFeature = "group.version";
+inline constexpr std::string_view kShareVersionFeature = "share.version";
+inline constexpr std::string_view kStreamsVersionFeature = "streams.version";
 
 }  // namespace pelton::broker

@@ -120,3 +120,9 @@ unit_programs += {
   'uses' : [broker_dep],
   'files' : ['net/authenticator_test.cc'],
 }
+
+# Each of these folders lists its own program.
+subdir('share')
+subdir('share_group')
+subdir('share_state')
+subdir('streams')
