@@ -21,6 +21,7 @@ class FetchSessions;
 class FollowerShard;
 class IsrShard;
 class Listening;
+class PeerShard;
 class ProduceShard;
 class TlsWatch;
 struct FetchShard;
@@ -36,6 +37,13 @@ class QuotaShard;
 }
 namespace sasl {
 class SaslShard;
+}
+namespace share {
+class ShareShard;
+class ShareStateChannel;
+}
+namespace share_state {
+class ShareStateShard;
 }
 namespace transaction {
 class TransactionShard;
@@ -56,6 +64,7 @@ struct Services {
   quota::QuotaShard& quotas;
   ConnectionSet& connections;
   ControllerClient& controller;
+  PeerShard& peers;          // It is idle on a single node.
   IsrShard& isr;             // It is idle on a single node.
   FollowerShard& followers;  // It is idle on a single node.
   DirectoryShard& directories;
@@ -64,8 +73,12 @@ struct Services {
   group::GroupShard& groups;
   transaction::TransactionShard& transactions;
   coordinator::TransactionChannel& transaction_channel;
+  share::ShareShard& shares;
+  share_state::ShareStateShard& share_states;
+  share::ShareStateChannel& share_state_channel;
   const Sharded<const FetchShard>& fetch_shards;
   const Sharded<ProduceShard>& produce_shards;
+  const Sharded<share::ShareShard>& share_shards;
   const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
 };
 
