@@ -51,8 +51,8 @@ def shared_cluster(context):
 class Cluster:
     """`brokers` maps the ids 1, 2, ... to nodes, and `controllers` is a list. Nodes can be adjusted before start().
 
-    `session_ms` is the time until a silent broker is fenced and a restarted one can register. `features` replaces
-    kraft.FEATURES. `format_arguments` go to kafka-storage.sh. A dynamic quorum costs a JVM start per controller."""
+    `session_ms` is the time until a silent broker is fenced and a restarted one can register. `format_arguments` go
+    to kafka-storage.sh. A dynamic quorum costs a JVM start per controller."""
 
     def __init__(
         self,
@@ -63,14 +63,13 @@ class Cluster:
         controllers=1,
         controller_overrides=None,
         session_ms=4000,
-        features=kraft.FEATURES,
         format_arguments=(),
         dynamic_quorum=False,
         cluster_id=brokers.CLUSTER_ID,
     ):
         self.work_dir, self.id = pathlib.Path(work_dir), cluster_id
         self.session_ms, self.dynamic_quorum = session_ms, dynamic_quorum
-        self.format_arguments = [*kraft.feature_arguments(features), *format_arguments]
+        self.format_arguments = list(format_arguments)
         self.controllers = [
             Controller(self, kraft.FIRST_CONTROLLER_ID + index, "controller", controller_overrides or {})
             for index in range(controllers)

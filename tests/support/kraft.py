@@ -7,8 +7,6 @@ from tests.support import brokers, cache, kafka_tools
 from tests.support.connection import Connection
 
 FIRST_CONTROLLER_ID = 101
-# Pelton has neither share groups nor streams groups, and does not join a cluster that enables them.
-FEATURES = {"share.version": 0, "streams.version": 0}
 FEW_THREADS = {"num.network.threads": 1, "num.io.threads": 2, "background.threads": 2}
 
 
@@ -46,6 +44,8 @@ def internal_replication(broker_count):
         "offsets.topic.replication.factor": factor,
         "transaction.state.log.replication.factor": factor,
         "transaction.state.log.min.isr": max(1, factor - 1),
+        "share.coordinator.state.topic.replication.factor": factor,
+        "share.coordinator.state.topic.min.isr": max(1, factor - 1),
     }
 
 
@@ -59,11 +59,7 @@ def write_identity(data_dir, cluster_id, node_id):
     brokers.write_properties(data_dir / "meta.properties", {"version": 1, "cluster.id": cluster_id, "node.id": node_id})
 
 
-def feature_arguments(features):
-    return [f"--feature={name}={level}" for name, level in features.items()]
-
-
-def format_static_controller(data_dir, cluster_id, node_id, arguments):
+def format_static_controller(data_dir, cluster_id, node_id, arguments=()):
     """Has the effect of `kafka-storage.sh format` with these arguments. The directories of a static quorum differ only
     in meta.properties, so the rest comes from the cache, which saves the start of a JVM."""
 

@@ -62,21 +62,25 @@ std::string plan_feature_change(const CatalogReplay& state, std::string_view fea
   return {};
 }
 
-void plan_initial_features(const CatalogReplay& state, const BrokerConfig& config, int16_t metadata_version,
-                           MetadataRecords& records) {
+void plan_initial_features(const BrokerConfig& config, MetadataRecords& records) {
   FeatureLevels levels = parse_feature_levels(config.format_features).value_or(FeatureLevels{});
   for (size_t i = 0; i < kFeatures.size(); ++i) {
-    const Feature& feature = kFeatures.at(i);
-    // A directory from an older Apache Kafka must stay readable for that release.
-    if (metadata_version < feature.metadata_version || level_of(state, feature.name) > 0 || levels.at(i) == 0) continue;
-    records.add(proto::FeatureLevelRecord{.name = feature.name, .feature_level = levels.at(i)});
+    if (levels.at(i) == 0) continue;
+    records.add(proto::FeatureLevelRecord{.name = kFeatures.at(i).name, .feature_level = levels.at(i)});
   }
 }
 
 void plan_feature_upgrade(const CatalogReplay& state, const BrokerConfig& config, MetadataRecords& records) {
   const BrokerRegistration* registration = state.broker(config.node_id);
   if (registration == nullptr || registrant_of(*registration) != Registrant::kPeltonWithoutFeatures) return;
-  plan_initial_features(state, config, level_of(state, kMetadataVersionFeature), records);
+  FeatureLevels levels = parse_feature_levels(config.format_features).value_or(FeatureLevels{});
+  for (size_t i = 0; i < kFeatures.size(); ++i) {
+    const Feature& feature = kFeatures.at(i);
+    if (!feature.basic || level_of(state, feature.name) > 0 || levels.at(i) == 0) continue;
+    // A directory from an older Apache Kafka must stay readable for that release.
+    if (level_of(state, kMetadataVersionFeature) < feature.metadata_version) continue;
+    records.add(proto::FeatureLevelRecord{.name = feature.name, .feature_level = levels.at(i)});
+  }
 }
 
 }  // namespace pelton::broker

@@ -18,12 +18,11 @@ enum class UpgradeType : int8_t { kUpgrade = 1, kSafeDowngrade = 2, kUnsafeDowng
 std::string plan_feature_change(const CatalogReplay& state, std::string_view feature, int16_t level,
                                 UpgradeType type, MetadataRecords& records);
 
-// Adds the levels of pelton.format.features for the features that have no level.
-void plan_initial_features(const CatalogReplay& state, const BrokerConfig& config, int16_t metadata_version,
-                           MetadataRecords& records);
+// Adds the levels of pelton.format.features for a new directory.
+void plan_initial_features(const BrokerConfig& config, MetadataRecords& records);
 
-// Does the same in a directory that a release without these features served last. The new registration must be in the
-// same batch, because it is the record that this has happened.
+// Adds the levels of the basic features in a directory that a release without features served last. The new
+// registration must be in the same batch, because it is the record that this has happened.
 void plan_feature_upgrade(const CatalogReplay& state, const BrokerConfig& config, MetadataRecords& records);
 
 }  // namespace pelton::broker

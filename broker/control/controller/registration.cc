@@ -50,7 +50,9 @@ void plan_registration(const CatalogReplay& state, const BrokerShard& here, int6
                          .security_protocol = address.security_protocol});
   }
   std::vector<Record::BrokerFeature> features{{kMetadataVersionFeature, kMinMetadataVersion, kMetadataVersion}};
-  for (const Feature& feature : kFeatures) features.push_back({feature.name, 0, feature.max_level});
+  for (const Feature& feature : kFeatures) {
+    if (feature.basic) features.push_back({feature.name, 0, feature.max_level});
+  }
   std::vector<Uuid> directories = here.log_dirs.ids();
   Record record;
   record.broker_id = proto::BrokerId(here.config.node_id);

@@ -83,7 +83,7 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
     if (bootstrap.empty()) {
       records.add(proto::FeatureLevelRecord{.name = kMetadataVersionFeature,
                                             .feature_level = kMetadataVersion});
-      plan_initial_features(state(), here_.config, kMetadataVersion, records);
+      plan_initial_features(here_.config, records);
     }
   }
   // A transaction that its writer did not live to end.

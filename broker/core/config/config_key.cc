@@ -57,8 +57,7 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kReplication: return "Ignored: replication uses its own rate windows.";
     case KeyUse::kSecurity: return "Ignored: Kerberos and delegation tokens are not supported.";
     case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
-    case KeyUse::kNewGroups:
-      return "Ignored: the share and streams group protocols are not supported.";
+    case KeyUse::kWarmupTasks: return "Ignored: the assignor of streams groups creates no warm-up tasks.";
     case KeyUse::kTransactionPolling:
       return "Ignored: the transaction coordinator reacts to events and exact timers instead of polling.";
     case KeyUse::kTwoPhaseCommit: return "Ignored: two-phase commit is not supported.";

@@ -23,7 +23,7 @@ enum class KeyUse : uint8_t {
   kReplication,
   kSecurity,
   kRemote,
-  kNewGroups,
+  kWarmupTasks,
   kTransactionPolling,
   kTwoPhaseCommit,
   kMetrics,

@@ -107,7 +107,7 @@ DescribedConfig describe_broker_key(const BrokerConfig& broker, std::string_view
 
 // A topic's default: what the broker says, in the topic's own unit.
 std::optional<std::string> topic_default(const BrokerConfig& broker, const TopicKey& key) {
-  if (key.acts() && key.default_value) return key.get(broker.log_defaults);
+  if (key.get != nullptr && key.default_value) return key.get(broker.log_defaults);
   const BrokerKey* first = find_broker_key(key.synonyms);
   return first != nullptr ? broker_value(broker, *first) : default_text(key);
 }

@@ -14,14 +14,17 @@ struct Feature {
   std::string_view name;
   int16_t max_level;         // It is also the default. The lowest level is 0.
   int16_t metadata_version;  // Apache Kafka has supported the highest level since this metadata.version.
+  // A single node names only the basic features in its registration, and enables them in a directory whose registration
+  // lacks them. Release e7b3eef5 would take a registration with others for Apache Kafka's, and discard its journals.
+  bool basic;
 };
 
 // metadata.version has rules of its own and is not in this table.
 inline constexpr auto kFeatures = std::to_array<Feature>({
-    {"group.version", 1, 22},
-    {"share.version", 2, 31},
-    {"streams.version", 1, 29},
-    {"transaction.version", 2, 24},
+    {"group.version", 1, 22, true},
+    {"share.version", 2, 31, false},
+    {"streams.version", 1, 29, false},
+    {"transaction.version", 2, 24, true},
 });
 
 // It holds one level for each entry of kFeatures.

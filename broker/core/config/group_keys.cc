@@ -18,17 +18,16 @@ using namespace key_words;
 using Default = std::optional<std::string_view>;
 using Outcome = Result<void, std::string>;
 
-constexpr GroupKey key(std::string_view name, ValueRule rule, Default default_value,
-                       std::string_view broker_key = {}) {
-  return {{name, rule, default_value, kMedium, kNewGroups, false, {}}, broker_key};
+constexpr GroupKey key(std::string_view name, ValueRule rule, Default default_value, std::string_view broker_key,
+                       std::string_view documentation) {
+  return {{name, rule, default_value, kMedium, kActs, false, documentation}, broker_key};
+}
+constexpr GroupKey ignored_group_key(KeyUse use, std::string_view name, ValueRule rule, Default default_value,
+                                     std::string_view broker_key) {
+  return {{name, rule, default_value, kMedium, use, false, {}}, broker_key};
 }
 constexpr GroupKey internal_group_key(GroupKey one) {
   one.internal = true;
-  return one;
-}
-constexpr GroupKey acting(GroupKey one, std::string_view documentation) {
-  one.use = kActs;
-  one.documentation = documentation;
   return one;
 }
 constexpr GroupKey low(GroupKey one) {
@@ -36,50 +35,62 @@ constexpr GroupKey low(GroupKey one) {
   return one;
 }
 
+constexpr std::string_view kAssignmentIntervalText = "Minimum time between two assignments of the group.";
+constexpr std::string_view kOffloadText = "Whether large assignments are computed on the worker pool.";
+constexpr std::string_view kHeartbeatText = "Heartbeat interval of the group's members.";
+constexpr std::string_view kSessionText = "Time without a heartbeat after which a member is removed.";
+
 constexpr GroupKey kGroupKeys[] = {
-    acting(key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000", "group.consumer.assignment.interval.ms"),
-           "Minimum time between two assignments of the group."),
-    acting(internal_group_key(key("consumer.assignor.offload.enable", any(kBoolean), "true",
-                                  "group.consumer.assignor.offload.enable")),
-           "Whether large assignments are computed on the worker pool."),
-    acting(key("consumer.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.consumer.heartbeat.interval.ms"),
-           "Heartbeat interval of the group's members."),
-    acting(key("consumer.session.timeout.ms", at_least(kInt, 1), "45000", "group.consumer.session.timeout.ms"),
-           "Time without a heartbeat after which a member is removed."),
-    key("errors.deadletterqueue.copy.record.enable", any(kBoolean), "false"),
-    key("errors.deadletterqueue.topic.name", any(kString), ""),
-    key("share.assignment.interval.ms", at_least(kInt, 0), "1000", "group.share.assignment.interval.ms"),
+    key("consumer.assignment.interval.ms", at_least(kInt, 0), "1000", "group.consumer.assignment.interval.ms",
+        kAssignmentIntervalText),
+    internal_group_key(key("consumer.assignor.offload.enable", any(kBoolean), "true",
+                           "group.consumer.assignor.offload.enable", kOffloadText)),
+    key("consumer.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.consumer.heartbeat.interval.ms",
+        kHeartbeatText),
+    key("consumer.session.timeout.ms", at_least(kInt, 1), "45000", "group.consumer.session.timeout.ms", kSessionText),
+    key("errors.deadletterqueue.copy.record.enable", any(kBoolean), "false", {},
+        "Whether a dead letter contains the key and value of the original record."),
+    key("errors.deadletterqueue.topic.name", any(kString), "", {},
+        "Topic that receives the records which the share group rejects or gives up; empty = none."),
+    key("share.assignment.interval.ms", at_least(kInt, 0), "1000", "group.share.assignment.interval.ms",
+        kAssignmentIntervalText),
     internal_group_key(key("share.assignor.offload.enable", any(kBoolean), "true",
-                 "group.share.assignor.offload.enable")),
-    key("share.auto.offset.reset", checked(kString, kOffsetResetForm, check_offset_reset), "latest"),
-    key("share.delivery.count.limit", at_least(kInt, 2), "5", "group.share.delivery.count.limit"),
-    key("share.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.share.heartbeat.interval.ms"),
-    key("share.isolation.level", one_of(kString, "read_committed,read_uncommitted"), "read_uncommitted"),
-    key("share.partition.max.record.locks", at_least(kInt, 100), "2000",
-        "group.share.partition.max.record.locks"),
-    key("share.record.lock.duration.ms", at_least(kInt, 1'000), "30000",
-        "group.share.record.lock.duration.ms"),
-    key("share.renew.acknowledge.enable", any(kBoolean), "true"),
-    key("share.session.timeout.ms", at_least(kInt, 1), "45000", "group.share.session.timeout.ms"),
+                           "group.share.assignor.offload.enable", kOffloadText)),
+    key("share.auto.offset.reset", checked(kString, kOffsetResetForm, check_offset_reset), "latest", {},
+        "Position at which the share group starts to consume a partition."),
+    key("share.delivery.count.limit", at_least(kInt, 2), "5", "group.share.delivery.count.limit",
+        "Number of deliveries after which the share group gives up a record."),
+    key("share.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.share.heartbeat.interval.ms", kHeartbeatText),
+    key("share.isolation.level", one_of(kString, "read_committed,read_uncommitted"), "read_uncommitted", {},
+        "Whether the share group receives the records of open and aborted transactions."),
+    key("share.partition.max.record.locks", at_least(kInt, 100), "2000", "group.share.partition.max.record.locks",
+        "Maximum number of records of a partition that the share group has in flight."),
+    key("share.record.lock.duration.ms", at_least(kInt, 1'000), "30000", "group.share.record.lock.duration.ms",
+        "Time for which a member holds a delivered record."),
+    key("share.renew.acknowledge.enable", any(kBoolean), "true", {}, "Whether a member may renew a record's lock."),
+    key("share.session.timeout.ms", at_least(kInt, 1), "45000", "group.share.session.timeout.ms", kSessionText),
     internal_group_key(key("streams.acceptable.recovery.lag", at_least(kLong, 0), "10000",
-                 "group.streams.acceptable.recovery.lag")),
-    key("streams.assignment.interval.ms", at_least(kInt, 0), "1000",
-        "group.streams.assignment.interval.ms"),
-    key("streams.assignor.name", any(kString), kNull, "group.streams.assignors"),
+                           "group.streams.acceptable.recovery.lag",
+                           "Lag up to which a warm-up task counts as caught up. It is passed on to clients.")),
+    key("streams.assignment.interval.ms", at_least(kInt, 0), "1000", "group.streams.assignment.interval.ms",
+        kAssignmentIntervalText),
+    ignored_group_key(kPlugins, "streams.assignor.name", any(kString), kNull, "group.streams.assignors"),
     internal_group_key(key("streams.assignor.offload.enable", any(kBoolean), "true",
-                 "group.streams.assignor.offload.enable")),
-    key("streams.heartbeat.interval.ms", at_least(kInt, 1), "5000",
-        "group.streams.heartbeat.interval.ms"),
-    key("streams.initial.rebalance.delay.ms", at_least(kInt, 0), "3000",
-        "group.streams.initial.rebalance.delay.ms"),
-    key("streams.num.standby.replicas", at_least(kInt, 0), "0", "group.streams.num.standby.replicas"),
-    internal_group_key(key("streams.num.warmup.replicas", at_least(kInt, 0), "2",
-                 "group.streams.num.warmup.replicas")),
-    low(key("streams.rack.aware.assignment.tags", any(kList), "",
-            "group.streams.rack.aware.assignment.tags")),
-    key("streams.session.timeout.ms", at_least(kInt, 1), "45000", "group.streams.session.timeout.ms"),
+                           "group.streams.assignor.offload.enable", kOffloadText)),
+    key("streams.heartbeat.interval.ms", at_least(kInt, 1), "5000", "group.streams.heartbeat.interval.ms",
+        kHeartbeatText),
+    key("streams.initial.rebalance.delay.ms", at_least(kInt, 0), "3000", "group.streams.initial.rebalance.delay.ms",
+        "Delay of the first assignment of an empty streams group."),
+    key("streams.num.standby.replicas", at_least(kInt, 0), "0", "group.streams.num.standby.replicas",
+        "Number of standby tasks for each stateful task."),
+    internal_group_key(ignored_group_key(kWarmupTasks, "streams.num.warmup.replicas", at_least(kInt, 0), "2",
+                                         "group.streams.num.warmup.replicas")),
+    low(key("streams.rack.aware.assignment.tags", any(kList), "", "group.streams.rack.aware.assignment.tags",
+            "Client tags that every member should have.")),
+    key("streams.session.timeout.ms", at_least(kInt, 1), "45000", "group.streams.session.timeout.ms", kSessionText),
     internal_group_key(key("streams.task.offset.interval.ms", at_least(kInt, 1), "60000",
-                 "group.streams.task.offset.interval.ms")),
+                           "group.streams.task.offset.interval.ms",
+                           "Interval at which members report the offsets of their tasks.")),
 };
 
 // A group's value lies between what these keys of the broker say; an empty one is no bound.

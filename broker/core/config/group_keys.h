@@ -1,5 +1,4 @@
-// Group-level configuration: all of Apache Kafka 4.4's keys of consumer, share and streams groups. They are
-// checked and stored, and those of consumer groups take effect.
+// Group-level configuration: all of Apache Kafka 4.4's keys of consumer, share and streams groups.
 #pragma once
 
 #include <span>

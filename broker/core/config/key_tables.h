@@ -10,10 +10,10 @@
 
 namespace pelton::broker {
 
+std::span<const BrokerKey> consumer_group_key_table();
 std::span<const BrokerKey> group_key_table();
 std::span<const BrokerKey> log_key_table();
 std::span<const BrokerKey> network_key_table();
-std::span<const BrokerKey> new_group_key_table();
 std::span<const BrokerKey> oauth_key_table();
 std::span<const BrokerKey> pelton_key_table();
 std::span<const BrokerKey> quorum_key_table();
@@ -22,6 +22,8 @@ std::span<const BrokerKey> replication_key_table();
 std::span<const BrokerKey> sasl_key_table();
 std::span<const BrokerKey> security_key_table();
 std::span<const BrokerKey> server_key_table();
+std::span<const BrokerKey> share_group_key_table();
+std::span<const BrokerKey> streams_group_key_table();
 std::span<const BrokerKey> transaction_key_table();
 
 namespace key_words {

@@ -14,10 +14,10 @@ namespace {
 
 std::vector<const BrokerKey*> gather() {
   std::vector<const BrokerKey*> all;
-  for (auto table : {group_key_table(), log_key_table(), network_key_table(), new_group_key_table(),
-                     pelton_key_table(), quorum_key_table(), remote_key_table(), replication_key_table(),
-                     oauth_key_table(), sasl_key_table(),
-          security_key_table(), server_key_table(), transaction_key_table()}) {
+  for (auto table : {consumer_group_key_table(), group_key_table(), log_key_table(), network_key_table(),
+                     oauth_key_table(), pelton_key_table(), quorum_key_table(), remote_key_table(),
+                     replication_key_table(), sasl_key_table(), security_key_table(), server_key_table(),
+                     share_group_key_table(), streams_group_key_table(), transaction_key_table()}) {
     for (const BrokerKey& key : table) all.push_back(&key);
   }
   std::ranges::sort(all, {}, [](const BrokerKey* key) { return key->name; });

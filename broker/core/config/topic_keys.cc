@@ -112,7 +112,9 @@ constexpr TopicKey kTopicKeys[] = {
     number<&LogConfig::delete_retention_ms>(
         "delete.retention.ms", at_least(kLong, 0), "86400000", "log.cleaner.delete.retention.ms",
         "Time a tombstone stays in a compacted log after compaction first reaches it."),
-    stored(kNewGroups, "errors.deadletterqueue.group.enable", any(kBoolean), "false"),
+    {{"errors.deadletterqueue.group.enable", any(kBoolean), "false", kMedium, kActs, false,
+      "Whether share groups may use the topic as their dead-letter queue."},
+     {}, nullptr, nullptr},
     number<&LogConfig::file_delete_delay_ms>(
         "file.delete.delay.ms", at_least(kLong, 0), "60000", "log.segment.delete.delay.ms",
         "Delay between removing a file from the log and deleting it from disk."),
@@ -254,7 +256,7 @@ LogConfig topic_log_config(const LogConfig& defaults, const TopicOverrides& over
   LogConfig config = defaults;
   for (const auto& [name, text] : overrides) {
     const TopicKey* key = find_topic_key(name);
-    if (key == nullptr || !key->acts()) continue;
+    if (key == nullptr || key->set == nullptr) continue;
     if (auto value = parse_value(key->rule, text)) key->set(config, *value);
   }
   return config;

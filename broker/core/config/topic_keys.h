@@ -1,5 +1,5 @@
-// Topic-level configuration: one table of all of Apache Kafka 4.4's topic keys. Those with a setter act
-// here; the others are checked and stored, and act once what they steer exists.
+// Topic-level configuration: one table of all of Apache Kafka 4.4's topic keys. A key with a setter configures the
+// log. The other supported keys are read from the catalog, and ignored keys are only checked and stored.
 #pragma once
 
 #include <span>

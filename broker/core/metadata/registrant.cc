@@ -21,10 +21,11 @@ Registrant registrant_of(const BrokerRegistration& registration) {
     return feature.name == kMetadataVersionFeature && feature.min_supported_version == kMinMemberMetadataVersion;
   });
   if (member) return Registrant::kPeltonMember;
-  // Apache Kafka 3 supports metadata.version from level 1, and Apache Kafka 4 names features that Pelton lacks.
+  // Apache Kafka 3 supports metadata.version from level 1, and Apache Kafka 4 names more than the basic features.
   bool pelton = std::ranges::all_of(record.features, [](const auto& feature) {
     if (feature.name == kMetadataVersionFeature) return feature.min_supported_version == kMinMetadataVersion;
-    return std::ranges::count(kFeatures, feature.name, &Feature::name) > 0;
+    const auto* known = std::ranges::find(kFeatures, feature.name, &Feature::name);
+    return known != kFeatures.end() && known->basic;
   });
   if (!pelton) return Registrant::kApacheKafka;
   return record.features.size() == 1 ? Registrant::kPeltonWithoutFeatures : Registrant::kPelton;

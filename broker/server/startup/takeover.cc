@@ -192,13 +192,6 @@ class Inspection {
     std::optional<storage::TopicPartition> id = storage::parse_partition_directory(name);
     std::string topic = id ? id->topic : name;
     if (reported_.contains(topic)) return {};
-    if (topic == kShareStateTopic && storage::holds_records(files_, path)) {
-      reported_.insert(topic);
-      warnings_.push_back(
-          fmt::format("{} holds the state of share groups, which is preserved but not used: share "
-                      "consumers cannot connect to Pelton",
-                      topic));
-    }
     bool tiered = name == kRemoteIndexCache ? !files_.list(path).value_or(std::vector<DirectoryEntry>()).empty()
                                             : topic == kRemoteMetadataTopic && storage::holds_records(files_, path);
     if (!tiered) return {};

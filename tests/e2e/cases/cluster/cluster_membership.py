@@ -104,7 +104,7 @@ def only_a_clean_shutdown_is_claimed(context):
 @case(long=True, brokers=PELTON)
 def refusals_name_the_remedy(context):
     """The command in the message about share and streams groups works as it is printed."""
-    cluster = own_cluster(context, 1, start=False, features={})
+    cluster = own_cluster(context, 1, start=False)
     node = cluster.brokers[1]
     node.environment = {}
     _expect_exit(node.launch(), "cannot choose the cluster id")
@@ -259,7 +259,7 @@ def dynamic_configuration(context):
 @case(long=True, brokers=PELTON)
 def oldest_metadata_version(context):
     """Both kinds replicate at the lowest level that Pelton claims, and after an upgrade to the highest."""
-    cluster = own_cluster(context, ["pelton", "kafka"], features={}, format_arguments=["--release-version=3.9-IV0"])
+    cluster = own_cluster(context, ["pelton", "kafka"], format_arguments=["--release-version=3.9-IV0"])
     cluster.create_topic("orders", [[1, 2]], {"min.insync.replicas": 2})
     cluster.produce("orders", [b"one"])
     cluster.move_leader("orders", 2)

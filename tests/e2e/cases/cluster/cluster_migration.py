@@ -48,7 +48,7 @@ def each_kind_leads(context):
 @case(long=True, brokers=("pelton",))
 def there_and_back(context):
     """The cluster begins with Apache Kafka's default features, and gets them back at the end."""
-    cluster = own_cluster(context, ["kafka"] * 3, features={}, dynamic_quorum=True)
+    cluster = own_cluster(context, ["kafka"] * 3, dynamic_quorum=True)
     load = Load(context, cluster)
     features = ("kafka-features", "--bootstrap-server", cluster.bootstrap)
     kafka_tools.run(*features, "disable", "--feature", "share.version", "--feature", "streams.version")

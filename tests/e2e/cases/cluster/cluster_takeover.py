@@ -106,7 +106,7 @@ def a_single_node_becomes_a_cluster(context):
         cluster_id = connection.call("Metadata", 12, {"Topics": []})["ClusterId"]
     single.stop()
 
-    cluster = own_cluster(context, 3, start=False, controllers=3, cluster_id=cluster_id, features={})
+    cluster = own_cluster(context, 3, start=False, controllers=3, cluster_id=cluster_id)
     node = cluster.brokers[1]
     node.overrides["log.dirs"] = single.data_dir
     brokers.write_properties(node.properties, node.settings())

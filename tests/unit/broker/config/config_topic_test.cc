@@ -21,7 +21,9 @@ TEST(TopicKeys, TableIsSortedAndItsDefaultsAreSound) {
       EXPECT_TRUE(parse_value(key.rule, *key.default_value).has_value()) << key.name;
     }
     EXPECT_EQ(key.documentation.empty(), !key.acts_in(true)) << key.name;
-    EXPECT_EQ(key.acts(), key.set != nullptr && key.get != nullptr) << key.name;
+    bool configures_log = key.acts() && key.name != "errors.deadletterqueue.group.enable";
+    EXPECT_EQ(key.set != nullptr, configures_log) << key.name;
+    EXPECT_EQ(key.get != nullptr, configures_log) << key.name;
   }
 }
 

@@ -32,6 +32,20 @@ class FeatureChangeTest : public ::testing::Test {
     apply(records);
     return may;
   }
+  void upgrade_from_first_release() {
+    std::vector<proto::RegisterBrokerRecord::BrokerFeature> features{
+        {kMetadataVersionFeature, kMinMetadataVersion, kMetadataVersion}};
+    BrokerConfig config;
+    proto::RegisterBrokerRecord registration;
+    registration.broker_id = proto::BrokerId(config.node_id);
+    registration.features = features;
+    MetadataRecords registered;
+    registered.add(registration);
+    apply(registered);
+    MetadataRecords records;
+    plan_feature_upgrade(state, config, records);
+    apply(records);
+  }
   int16_t level() { return state.features().at(std::string(kMetadataVersionFeature)); }
 
   CatalogReplay state{1, BrokerConfig{}};
@@ -62,7 +76,8 @@ TEST_F(FeatureChangeTest, WhatIsNotSupported) {
   EXPECT_FALSE(change(0, kSafeDowngrade));
   EXPECT_FALSE(change(kMetadataVersion, static_cast<UpgradeType>(0)));
   EXPECT_FALSE(change(kMetadataVersion, static_cast<UpgradeType>(4)));
-  EXPECT_FALSE(change(1, kUpgrade, "share.version"));
+  EXPECT_FALSE(change(1, kUpgrade, "kraft.version"));
+  EXPECT_FALSE(change(3, kUpgrade, "share.version"));
   EXPECT_FALSE(change(2, kUpgrade, "group.version"));
   EXPECT_FALSE(change(-1, kSafeDowngrade, "group.version"));
 }
@@ -76,21 +91,33 @@ TEST_F(FeatureChangeTest, OtherFeaturesGoUpAndDown) {
   EXPECT_FALSE(state.features().contains("transaction.version"));
 }
 
-TEST_F(FeatureChangeTest, InitialLevelsFollowTheConfigurationAndTheMetadataVersion) {
+TEST_F(FeatureChangeTest, InitialLevelsFollowTheConfiguration) {
   MetadataRecords records;
-  plan_initial_features(state, {}, 21, records);
-  EXPECT_TRUE(records.empty()) << "Apache Kafka 3.9 must still open the directory";
-  BrokerConfig config{.format_features = "transaction.version=1, group.version=0"};
-  plan_initial_features(state, config, kMetadataVersion, records);
+  plan_initial_features({.format_features = "transaction.version=1, group.version=0"}, records);
   apply(records);
   EXPECT_EQ(state.features().at("transaction.version"), 1);
   EXPECT_FALSE(state.features().contains("group.version"));
+  EXPECT_EQ(state.features().at("share.version"), 2);
+  EXPECT_EQ(state.features().at("streams.version"), 1);
+}
+
+TEST_F(FeatureChangeTest, ADirectoryWithoutFeaturesGetsOnlyTheBasicOnes) {
+  upgrade_from_first_release();
+  EXPECT_EQ(state.features().at("transaction.version"), 2);
+  EXPECT_EQ(state.features().at("group.version"), 1);
+  EXPECT_FALSE(state.features().contains("share.version"));
+  EXPECT_FALSE(state.features().contains("streams.version"));
+}
+
+TEST_F(OldLevelTest, GetsNoFeatureThatItsApacheKafkaLacks) {
+  upgrade_from_first_release();
+  EXPECT_EQ(state.features().size(), 1u);
 }
 
 TEST(FeatureLevels, RejectsBadText) {
-  EXPECT_EQ(parse_feature_levels(""), (FeatureLevels{1, 2}));
-  for (const char* text : {"group.version", "group.version=2", "group.version=-1", "group.version=", "share.version=1",
-                           "group.version=0,group.version=1"}) {
+  EXPECT_EQ(parse_feature_levels(""), (FeatureLevels{1, 2, 1, 2}));
+  for (const char* text : {"group.version", "group.version=2", "group.version=-1", "group.version=", "share.version=3",
+                           "kraft.version=1", "group.version=0,group.version=1"}) {
     EXPECT_FALSE(parse_feature_levels(text)) << text;
   }
 }
