@@ -14,6 +14,7 @@ load_sources = {
     'client/partition_requests.cc',
     'client/pipelined_connection.cc',
     'client/session_consumer.cc',
+    'client/share_consumer.cc',
     'client/topics.cc',
   ),
   'generator' : files(
@@ -64,6 +65,7 @@ load_names = [
   'raw_handshake',
   'raw_many_logs',
   'session_load',
+  'share_load',
   'slow_readers',
   'start_probe',
   'topic_load',

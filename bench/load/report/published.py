@@ -2,8 +2,16 @@
 
 import pathlib
 
-from bench.load.report import client_tables, cluster_tables, coordinator_tables, cpu_plot, manual, security_tables
-from bench.load.suite import client_rows, cluster_rows, coordinator_rows, goals, results, security_rows
+from bench.load.report import (
+    client_tables,
+    cluster_tables,
+    coordinator_tables,
+    cpu_plot,
+    manual,
+    security_tables,
+    share_tables,
+)
+from bench.load.suite import client_rows, cluster_rows, coordinator_rows, goals, results, security_rows, share_rows
 from bench.load.suite.comparisons import Comparison, Run
 
 RESULT_SET = pathlib.Path("bench/results/results.json")
@@ -17,13 +25,16 @@ COORDINATORS = Comparison(
     goals.COORDINATOR_GOALS,
     coordinator_tables.markdown,
 )
+SHARE_GROUPS = Comparison(
+    "share_groups", share_rows.CASES, coordinator_rows.take_sample, goals.SHARE_GOALS, share_tables.markdown
+)
 SECURITY = Comparison(
     "security", security_rows.CASES, security_rows.take_sample, goals.SECURITY_GOALS, security_tables.markdown
 )
 CLUSTER = Comparison(
     "cluster", cluster_rows.CASES, cluster_rows.take_sample, goals.CLUSTER_GOALS, cluster_tables.markdown
 )
-COMPARISONS = (CLIENTS, COORDINATORS, SECURITY, CLUSTER)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER)
 
 
 def marker_of(comparison: Comparison) -> str:

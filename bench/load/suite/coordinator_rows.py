@@ -44,20 +44,24 @@ class Brokers:
             self._started[kind] = self._start(kind)
         return self._started[kind]
 
-    def _start(self, kind: str) -> Any:
+    def _launch(self, kind: str, settings: dict[str, int]) -> Any:
         broker = pair.make("pelton" if kind == "pelton" else "kafka", self._work_dir / kind)
         self._cleanup.callback(broker.close)
+        broker.start(settings)
+        return broker
+
+    def _start(self, kind: str) -> Any:
         backoff = {"add.partitions.to.txn.retry.backoff.ms": 1} if kind == KAFKA_SHORT_BACKOFF else {}
-        broker.start(_SETTINGS | backoff)
-        _wait_for_group_coordinator(broker, "warm-up")
+        broker = self._launch(kind, _SETTINGS | backoff)
+        wait_for_group_coordinator(broker, "warm-up")
         # Only Apache Kafka has a JIT compiler to warm up.
         _transactions(broker, "rate", "warm-up", 32, 1 if self._quick or kind == "pelton" else 15)
         for topic in ("__consumer_offsets", "__transaction_state", "warm-up"):
-            _check_synced(broker, topic)
+            check_synced(broker, topic)
         return broker
 
 
-def _check_synced(broker: Any, topic: str) -> None:
+def check_synced(broker: Any, topic: str) -> None:
     resource = {"ResourceType": _TOPIC_RESOURCE, "ResourceName": topic, "ConfigurationKeys": ["flush.messages"]}
     with Connection(broker.port) as connection:
         [result] = connection.call("DescribeConfigs", 4, {"Resources": [resource]})["Results"]
@@ -65,7 +69,7 @@ def _check_synced(broker: Any, topic: str) -> None:
         raise AssertionError(f"{topic} does not have flush.messages=1: {result}")
 
 
-def _wait_for_group_coordinator(broker: Any, group: str) -> None:
+def wait_for_group_coordinator(broker: Any, group: str) -> None:
     deadline = time.monotonic() + 60
     with Connection(broker.port, timeout=60) as connection:
         while time.monotonic() < deadline:

@@ -158,6 +158,14 @@ COORDINATOR_GOALS = [
                    Growth("join-large", "join-small", metric, 15, f"{text} at most 15 times that at 1/10 the size"))),
 ]
 
+# These are the targets of bench/load/compare_share_groups.
+SHARE_GOALS = [
+    *(Target(row, "cpu_ns_per_record", 1 / 4, "kafka", "CPU at most 1/4 of Apache Kafka's")
+      for row in ("members-1", "members-16")),
+    Growth("members-200", "members-20", "cpu_ns_per_record", 1.5, "CPU at most 1.5 times that with 20 members"),
+    Target("produce-to-consumer", "p50_us", 1 / 2, "kafka", "p50 at most 1/2 of Apache Kafka's"),
+]
+
 # These are the targets of bench/load/compare_cluster.
 CLUSTER_GOALS = [
     AgainstBest(row, metric, relation, factor, f"{text} Apache Kafka's", ("kafka",))

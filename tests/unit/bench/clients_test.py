@@ -102,6 +102,14 @@ class Publishing(unittest.TestCase):
         self.assertIn("| Broker CPU per Fetch response of 1 MiB, µs | 777 | 777 |", self.page.read_text())
         self.assertNotIn(self.page, published.stale_files(self.root))
 
+    def test_publishes_the_share_group_figures_with_their_durability(self) -> None:
+        self.comparison = published.SHARE_GROUPS
+        self.publish(all_samples(777, self.comparison))
+        section = self.page.read_text().partition(published.marker_of(self.comparison))[2].partition(published.END)[0]
+        self.assertIn("accepted (synced), ns: 16 members | 777 | 777 |", section)
+        self.assertIn("`flush.messages=1`", section)
+        self.assertNotIn(self.page, published.stale_files(self.root))
+
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
         self.publish(all_samples(2e-6))
         self.assertIn("| Allocations per record | 2.0e-06 |", self.page.read_text())
