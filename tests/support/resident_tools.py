@@ -26,6 +26,8 @@ _TOOLS = {
     "kafka-log-dirs",
     "kafka-metadata-quorum",
     "kafka-reassign-partitions",
+    "kafka-share-groups",
+    "kafka-streams-groups",
     "kafka-topics",
     "kafka-transactions",
 }
