@@ -51,6 +51,10 @@ def cluster():
     _follow("docs/cluster.md")
 
 
+def share_groups():
+    _follow("docs/share-groups.md")
+
+
 def metric_names():
     """The monitoring page names exactly the metrics that the broker exports."""
     with _checkout() as place:
@@ -62,7 +66,19 @@ def metric_names():
     assert exported == documented, f"undocumented: {exported - documented}; not exported: {documented - exported}"
 
 
-CASES = [relative_links, api_table, figures, readme, getting_started, cli, tls, authentication, cluster, metric_names]
+CASES = [
+    relative_links,
+    api_table,
+    figures,
+    readme,
+    getting_started,
+    cli,
+    tls,
+    authentication,
+    cluster,
+    share_groups,
+    metric_names,
+]
 
 
 def _markdown_files():
