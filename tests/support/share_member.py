@@ -53,6 +53,11 @@ def progress(connection, group, topic, partition=0):
     return row["StartOffset"], row["Lag"]
 
 
+def lag(connection, group, topic, partition=0):
+    """Returns the number of unfinished records. Unlike the stored start offset, it is exact after each write."""
+    return progress(connection, group, topic, partition)[1]
+
+
 def deliveries(response):
     """Returns the acquired records of a ShareFetch response, without transaction markers."""
     return [

@@ -3,10 +3,11 @@
 A request is sent in every version, without the fields that the version lacks. Where a request can hold several
 resources, it names four: an existing and a missing one that permissions may cover, and two that they never cover."""
 
+import base64
 import dataclasses
 from collections.abc import Callable
 
-from tests.support import secured
+from tests.support import secured, streams_member
 from tests.support.hand_made import TRANSACTIONAL
 from tests.support.kafka_codec import batch
 
@@ -25,6 +26,7 @@ class Row:
     since: int = 0  # The first version in which the body makes sense.
     scrub: Callable | None = None  # Returns what is comparable of a response.
     own_connection: bool = False  # The request changes the state of its connection.
+    before: tuple | None = None  # The API, version and body of a request that prepares each use of the row.
 
 
 def topics(ids, stem, **fields):
@@ -153,6 +155,63 @@ def _offset_rows(ids):
         yield Row("TxnOffsetCommit", group, producer | {"Topics": offsets})
 
 
+def _group_outcomes(response):
+    """The scripts about each type of group compare its description."""
+    fields = ("GroupId", "ErrorCode", "AuthorizedOperations")
+    rows = [{name: row[name] for name in fields} | {"Members": len(row["Members"])} for row in response["Groups"]]
+    return {"Groups": rows}
+
+
+def _share_group_rows(ids):
+    for group, topic in (("m-share", "m-read"), ("m-share", "x-read"), ("x-share", "m-read")):
+        member = {"GroupId": group, "MemberId": "unknown", "MemberEpoch": 5, "SubscribedTopicNames": [topic]}
+        yield Row("ShareGroupHeartbeat", f"{group} {topic}", member)
+    described = {"GroupIds": ["m-share", "m-share-mixed", "m-missing", "x-share"], "IncludeAuthorizedOperations": True}
+    yield Row("ShareGroupDescribe", "", described, scrub=_group_outcomes)
+    named = [{"TopicName": topic["Name"]} for topic in _named(ids, "read")]
+    for variant, wanted in (("named", [topic | {"Partitions": [0]} for topic in named]), ("all", None)):
+        groups = [{"GroupId": group, "Topics": wanted} for group in ("m-share-mixed", "x-share")]
+        yield Row("DescribeShareGroupOffsets", variant, {"Groups": groups})
+    offsets = [topic | {"Partitions": [{"PartitionIndex": 0, "StartOffset": 0}]} for topic in named]
+    for group in ("m-share-idle", "x-share-idle"):
+        yield Row("AlterShareGroupOffsets", group, {"GroupId": group, "Topics": offsets})
+        yield Row("DeleteShareGroupOffsets", group, {"GroupId": group, "Topics": named})
+
+
+def _share_delivery_rows(ids):
+    # The partition does not exist, so no response depends on how fast a share partition is loaded.
+    accepted = [{"FirstOffset": 0, "LastOffset": 0, "AcknowledgeTypes": [1]}]
+    for group in ("m-share", "x-share"):
+        member = {"GroupId": group, "MemberId": "member"}
+        opening = member | {"MaxRecords": 1, "Topics": topics(ids, "read", Partitions=[{"PartitionIndex": 7}])}
+        yield Row("ShareFetch", group, opening)
+        acknowledged = topics(ids, "read", Partitions=[{"PartitionIndex": 7, "AcknowledgementBatches": accepted}])
+        body = member | {"ShareSessionEpoch": 1, "Topics": acknowledged}
+        for api in ("ShareFetch", "ShareAcknowledge"):
+            yield Row(api, f"{group} acknowledging", body, before=("ShareFetch", 2, member))
+
+
+def _share_state_rows():
+    topic_id = MISSING_IDS["m-missing"]
+    key = f"m-share:{base64.urlsafe_b64encode(topic_id).decode().rstrip('=')}:0"
+    yield Row("FindCoordinator", "type 2", {"KeyType": 2, "CoordinatorKeys": [key]}, since=6)
+    body = {"GroupId": "m-share", "Topics": [{"TopicId": topic_id, "Partitions": [{"Partition": 0}]}]}
+    for verb in ("Initialize", "Read", "Write", "Delete"):
+        yield Row(f"{verb}ShareGroupState", "", body)
+    yield Row("ReadShareGroupStateSummary", "", body)
+
+
+def _streams_group_rows():
+    for group, topic in (("m-streams", "m-read"), ("m-streams", "x-read"), ("x-streams", "m-read")):
+        member = {"GroupId": group, "MemberId": "unknown", "MemberEpoch": 5}
+        yield Row("StreamsGroupHeartbeat", f"{group} {topic}", member | {"Topology": streams_member.topology([topic])})
+    groups = ["m-streams", "m-streams-mixed", "m-missing", "x-streams"]
+    described = {"GroupIds": groups, "IncludeAuthorizedOperations": True}
+    yield Row("StreamsGroupDescribe", "", described, scrub=_group_outcomes)
+    for group in ("m-streams", "x-streams"):
+        yield Row("StreamsGroupTopologyDescriptionUpdate", group, {"GroupId": group, "MemberId": "unknown"})
+
+
 def _transaction_rows(ids):
     for name in (None, "m-idle", "x-open"):
         yield Row("InitProducerId", str(name), {"TransactionalId": name, "TransactionTimeoutMs": 60000})
@@ -250,6 +309,10 @@ def rows(ids, now):
         *_topic_rows(ids),
         *_member_rows(),
         *_offset_rows(ids),
+        *_share_group_rows(ids),
+        *_share_delivery_rows(ids),
+        *_share_state_rows(),
+        *_streams_group_rows(),
         *_transaction_rows(ids),
         *_config_rows(),
         *_cluster_rows(),

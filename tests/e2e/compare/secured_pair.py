@@ -1,6 +1,6 @@
 """The pair of brokers with SASL and an authorizer that the scripts about security share, and its users."""
 
-from tests.support import processes, sasl, secured
+from tests.support import processes, sasl, secured, share_member, streams_member
 from tests.support.connection import Connection
 
 # Permissions cover the topics, groups and transactional ids with this prefix, and no others.
@@ -35,6 +35,12 @@ OVERRIDES = {
     "group.consumer.assignor.offload.enable": "false",
     "group.consumer.max.session.timeout.ms": "900000",
     "group.consumer.session.timeout.ms": "900000",
+    "group.share.max.session.timeout.ms": "900000",
+    "group.share.session.timeout.ms": "900000",
+    "group.streams.max.session.timeout.ms": "900000",
+    "group.streams.session.timeout.ms": "900000",
+    **share_member.QUICK_ASSIGNMENT,
+    **streams_member.QUICK_ASSIGNMENT,
 }
 _sites = {}
 _controller_ports = {}

@@ -10,7 +10,7 @@ import time
 from tests.e2e.case import await_equal, await_that, expect, expect_equal
 from tests.ktls_vm import kernel
 from tests.ktls_vm.served import CERTIFICATE, LIMIT, PLAIN_PORT, TLS_PORT, Served
-from tests.support import kernel_trace, sasl, secured, wire
+from tests.support import kernel_trace, sasl, secured, share_member, wire
 from tests.support.certificates import RSA_KEY
 from tests.support.cluster import Cluster
 from tests.support.connection import Connection
@@ -63,7 +63,26 @@ def _expect_zero_copy(machine, series, backend):
     served = Served(machine, series=series, backend=backend)
     with served.connect() as client:
         _expect_sendfile(machine, served, client, f"{series}, {backend}")
+        if backend == "io_uring":
+            _expect_zero_copy_share_fetch(machine, served, client, series)
     served.guest.power_off()
+
+
+def _expect_zero_copy_share_fetch(machine, served, client, series):
+    connection, log = Connection(over=client), served.log
+    settings = {"share.record.lock.duration.ms": 60_000}
+    share_member.configure_group(connection, "workers", share_member.FROM_THE_START | settings)
+    member = share_member.ShareMember(connection, "workers").join("known")
+    # The first record is fetched before the measurement, because the broker then loads the group's state.
+    member.receive(log.topic_id, 1, MaxRecords=1)
+
+    def fetch():
+        response = member.fetch(log.topic_id, MaxWaitMs=LIMIT * 500)
+        records = response["Responses"][0]["Partitions"][0]["Records"]
+        expect(records and log.stored[log.batch_start[1]:].startswith(records), "the member got wrong bytes")
+        return len(records)
+
+    _expect_sendfile(machine, served, client, f"{series}, ShareFetch", fetch)
 
 
 def zero_copy_after_login(machine):

@@ -103,8 +103,8 @@ def only_a_clean_shutdown_is_claimed(context):
 
 @case(long=True, brokers=PELTON)
 def refusals_name_the_remedy(context):
-    """The command in the message about share and streams groups works as it is printed."""
-    cluster = own_cluster(context, 1, start=False)
+    """The command in the message about an old metadata.version works as it is printed."""
+    cluster = own_cluster(context, 1, start=False, format_arguments=["--release-version=3.8-IV0"])
     node = cluster.brokers[1]
     node.environment = {}
     _expect_exit(node.launch(), "cannot choose the cluster id")
@@ -114,13 +114,13 @@ def refusals_name_the_remedy(context):
     _expect_exit(node.launch(), "does not belong to cluster b3RoZXItY2x1c3Rlci1pZA")
     node.wipe()
     node.environment = {"CLUSTER_ID": cluster.id}
-    _expect_exit(node.launch(), "share.version=2 and streams.version=1")
+    _expect_exit(node.launch(), "the cluster has metadata.version=20")
     kafka_tools.run("kafka-features", *re.search(r"kafka-features\.sh (.*)", node.log_file.read_text())[1].split())
     node.environment = {}
     node.start()
-    update = {"Feature": "share.version", "MaxVersionLevel": 1, "UpgradeType": 1}
-    raised = cluster.active_controller().call("UpdateFeatures", 2, {"FeatureUpdates": [update]})
-    expect("Broker 1" in (raised["ErrorMessage"] or ""), f"the broker does not block share groups: {raised}")
+    update = {"Feature": "metadata.version", "MaxVersionLevel": 20, "UpgradeType": 2}
+    lowered = cluster.active_controller().call("UpdateFeatures", 2, {"FeatureUpdates": [update]})
+    expect("Broker 1" in (lowered["ErrorMessage"] or ""), f"the broker does not block the downgrade: {lowered}")
     cluster.change("UnregisterBroker", 0, {"BrokerId": 1})
     _expect_exit(node, "no longer accepts broker epoch")
 

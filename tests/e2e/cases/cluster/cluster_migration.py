@@ -3,7 +3,6 @@
 import os
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import kafka_tools
 from tests.support.cluster import BROKER, TOPIC, own_cluster
 from tests.support.cluster_load import TOPICS, Load
 
@@ -47,16 +46,13 @@ def each_kind_leads(context):
 
 @case(long=True, brokers=("pelton",))
 def there_and_back(context):
-    """The cluster begins with Apache Kafka's default features, and gets them back at the end."""
+    """The cluster keeps Apache Kafka's default features throughout."""
     cluster = own_cluster(context, ["kafka"] * 3, dynamic_quorum=True)
     load = Load(context, cluster)
-    features = ("kafka-features", "--bootstrap-server", cluster.bootstrap)
-    kafka_tools.run(*features, "disable", "--feature", "share.version", "--feature", "streams.version")
     for kind in ("pelton", "kafka"):
         for node in cluster.brokers.values():
             node.switch(kind)
             _rebalance(cluster, load)
-    kafka_tools.run(*features, "upgrade", "--feature", "share.version=2", "--feature", "streams.version=1")
     load.verify()
 
 

@@ -125,11 +125,10 @@ def _reauthentication(context, client):
 
 @case()
 def franz_guesses_the_version(context):
-    """franz-go infers the broker's release from its APIs. A guess of 4.x needs the APIs of share groups."""
+    """franz-go infers the broker's release from its APIs."""
     command = clients.ALL["franz"].command(context.shared().bootstrap)
     guess = processes.run(command, timeout=120, input='{"op": "version"}\n').stdout.splitlines()[0]
-    wanted = "at least v3.9" if context.kind == "pelton" else "v4."
-    expect(wanted in guess, f"franz-go guesses: {guess}")
+    expect("v4." in guess, f"franz-go guesses: {guess}")
 
 
 def _cases():

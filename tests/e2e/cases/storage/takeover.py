@@ -210,14 +210,13 @@ def unused_features_are_accepted(context):
         record("DelegationTokenRecord", TokenId="token"),
         record("ClientQuotaRecord", Key="producer_byte_rate", Value=1.0),
     )
-    directory.add_partition("__share_group_state-0", b"s" * 16)
     cache = directory.path / "remote-log-index-cache"
     cache.mkdir()
     (cache / "0_index").touch()
     _expect_refusal(context, [directory.path], _TIERED, "remote-log-index-cache is not empty")
     (cache / "0_index").unlink()
     broker = _start(context, directory.path)
-    await_log(broker, "delegation tokens (1)", "state of share groups")
+    await_log(broker, "delegation tokens (1)")
     expect(broker.log_file.read_text().count("not enforced") == 1, "a warning about SCRAM users or quotas")
     expect("ACLs" not in broker.log_file.read_text(), "a warning about ACLs that do not exist")
     _expect_records(broker, directory.topic_id, 1)

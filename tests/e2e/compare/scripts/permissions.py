@@ -6,8 +6,9 @@ from tests.e2e.compare import permission_rows, secured_pair
 from tests.e2e.compare.coordinators import Consumer, sort_numbers
 from tests.e2e.compare.group_members import subscription
 from tests.e2e.compare.secured_pair import USERS
-from tests.support import kafka_codec, secured, transactional
+from tests.support import kafka_codec, secured, streams_member, transactional
 from tests.support.kafka_codec import batch
+from tests.support.share_member import ShareMember
 
 OVERRIDES = secured_pair.OVERRIDES
 configure = secured_pair.configure
@@ -49,6 +50,8 @@ def _send(s, user, connection, row, version):
     if version < row.since:
         return None
     label = f"{row.api} v{version} {row.variant}".rstrip() + f" as {user}"
+    if row.before:
+        connection.call(*row.before)
     if row.own_connection:
         with secured_pair.connect(s, user) as own:
             return s.call(label, row.api, version, row.body, on=own, fit=True)
@@ -58,7 +61,7 @@ def _send(s, user, connection, row, version):
 
 
 def _populate(s, ids):
-    """Creates records, groups of both protocols, committed offsets and open transactions."""
+    """Creates records, groups of every type, committed offsets and open transactions."""
     transactional.wait_for_transaction_coordinators(s.main)
     call = transactional.checked_calls(s.main)
     both = ("m-read", "x-read")
@@ -76,6 +79,9 @@ def _populate(s, ids):
         producer.init()
         producer.add_partitions({name: [1] for name in both})
     Consumer(s, "m-mixed", "member", list(both)).join()
+    for prefix, suffix, subscribed in (("m-", "", both[:1]), ("x-", "", both[:1]), ("m-", "-mixed", both)):
+        ShareMember(s.main, f"{prefix}share{suffix}").join(*subscribed)
+        call("StreamsGroupHeartbeat", 1, streams_member.join_body(f"{prefix}streams{suffix}", "member", subscribed))
 
 
 def _grant(s):

@@ -22,7 +22,7 @@ def run(s):
         _ask(s, f"v{version} empty name", version, [("", 1, UPGRADE)])
         _ask(s, f"v{version} good and bad", version, [(VERSION, 33, UPGRADE), ("no.such.feature", 1, UPGRADE)])
         _ask(s, f"v{version} as it is, not only validated", version, [(VERSION, 33, UPGRADE)], validate=False)
-    for feature in ("transaction.version", "group.version"):
+    for feature in ("transaction.version", "group.version", "share.version", "streams.version"):
         for level in range(-1, 4):
             for type in (UPGRADE, SAFE, UNSAFE):
                 _ask(s, f"{feature} level {level} type {type}", 2, [(feature, level, type)])

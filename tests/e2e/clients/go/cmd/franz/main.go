@@ -27,7 +27,9 @@ func main() {
 	if arguments, requested := jobs.RequestedLoop(); requested {
 		loop(arguments)
 	}
-	jobs.Serve(map[string]jobs.Operation{"create": create, "write": write, "read": read, "version": version})
+	jobs.Serve(map[string]jobs.Operation{
+		"create": create, "write": write, "read": read, "share": share, "version": version,
+	})
 }
 
 func newClient(bootstrap string, j jobs.Job, more ...kgo.Opt) (*kgo.Client, error) {
