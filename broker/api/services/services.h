@@ -42,6 +42,9 @@ namespace share {
 class ShareShard;
 class ShareStateChannel;
 }
+namespace share_group {
+class LagReader;
+}
 namespace share_state {
 class ShareStateShard;
 }
@@ -76,6 +79,7 @@ struct Services {
   share::ShareShard& shares;
   share_state::ShareStateShard& share_states;
   share::ShareStateChannel& share_state_channel;
+  share_group::LagReader& share_lag;
   const Sharded<const FetchShard>& fetch_shards;
   const Sharded<ProduceShard>& produce_shards;
   const Sharded<share::ShareShard>& share_shards;
