@@ -78,6 +78,29 @@ class AutomaticTopics final : public CatalogChange {
   Request::Continue next_;
 };
 
+class OwnTopicChange final : public CatalogChange {
+ public:
+  OwnTopicChange(BrokerShard& here, ChangePlanner& planner, const OwnTopic& topic)
+      : here_(here),
+        planner_(planner),
+        topic_(internal_topic(topic.name, here.config)
+                   .value_or(NewTopic{.name = topic.name, .configs = topic.configs})) {}
+
+  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+    if (state.find(topic_.name) != nullptr) return;
+    const TopicOutcome outcome =
+        plan_create_topic(state, here_.config, planner_.home(), topic_, random_uuid(here_.shard.io()), records);
+    if (outcome.error == proto::ErrorCode::kNone) return;
+    here_.notices.internal_topic.tell("cannot create {}: {}", topic_.name, outcome.message);
+  }
+  void done(proto::ErrorCode /*error*/) override {}
+
+ private:
+  BrokerShard& here_;
+  ChangePlanner& planner_;
+  NewTopic topic_;
+};
+
 }  // namespace
 
 void LocalController::submit(Request& request) {
@@ -117,6 +140,19 @@ void LocalController::submit(Request& request) {
 
 void LocalController::create_topics(Request& request, TopicCreation& topics, Request::Continue next) {
   planner_->start<AutomaticTopics>(request, false, std::ref(*planner_), std::ref(topics), here_.shard.id(), next);
+}
+
+void LocalController::create_own_topic(OwnTopic topic) {
+  if (own_topic_) return;
+  own_topic_ = std::move(topic);
+  here_.shard.send(kCatalogShard, submit_topic_);
+}
+
+void LocalController::submit_own_topic(Shard& shard) {
+  auto& there = shard.context<BrokerShard>();
+  if (there.stopping) return;
+  planner_->run(std::make_unique<OwnTopicChange>(there, *planner_, *own_topic_), false);
+  shard.send(here_.shard.id(), topic_submitted_);
 }
 
 void LocalController::assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) {

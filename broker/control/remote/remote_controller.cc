@@ -42,6 +42,27 @@ void build_assignments(const BrokerShard& here, std::span<const DirectoryAssignm
   }
 }
 
+NewTopic automatic_topic(std::string_view name, const BrokerConfig& config) {
+  if (auto internal = internal_topic(name, config)) return std::move(*internal);
+  NewTopic topic{.name = std::string(name)};
+  // As in Apache Kafka, the controller's defaults apply unless the broker sets these keys.
+  if (config.layers.from_files.contains("num.partitions")) topic.partitions = config.num_partitions;
+  topic.replication_factor = static_cast<int16_t>(std::min(config.cluster.default_replication_factor, INT16_MAX));
+  return topic;
+}
+
+proto::CreateTopicsRequest::CreatableTopic creatable_topic(const NewTopic& topic, proto::Arena& arena) {
+  auto configs = arena.array<proto::CreateTopicsRequest::CreatableTopicConfig>(topic.configs.size());
+  for (size_t i = 0; i < configs.size(); ++i) {
+    const auto& [key, value] = topic.configs[i];
+    configs[i] = {arena.copy(std::string_view(key)), arena.copy(std::string_view(*value))};
+  }
+  return {.name = arena.copy(std::string_view(topic.name)),
+          .num_partitions = topic.partitions,
+          .replication_factor = topic.replication_factor,
+          .configs = configs};
+}
+
 }  // namespace
 
 RemoteController::RemoteController(BrokerShard& here, PeerShard& peers)
@@ -59,33 +80,22 @@ std::pair<int16_t, int16_t> RemoteController::versions(proto::ApiKey key) const 
 }
 
 void RemoteController::create_topics(Request& request, TopicCreation& topics, Request::Continue next) {
-  using proto::CreateTopicsRequest;
-  const BrokerConfig& config = here_.config;
   proto::Arena arena(proto::Arena::limit_for(0));
-  std::vector<CreateTopicsRequest::CreatableTopic> creatable;
+  std::vector<proto::CreateTopicsRequest::CreatableTopic> creatable;
   for (std::string_view name : topics.names) {
-    NewTopic topic;
-    if (auto internal = internal_topic(name, config)) {
-      topic = std::move(*internal);
-    } else {
-      // As in Apache Kafka, the controller's defaults apply unless the broker sets these keys.
-      if (config.layers.from_files.contains("num.partitions")) topic.partitions = config.num_partitions;
-      topic.replication_factor = static_cast<int16_t>(std::min(config.cluster.default_replication_factor, INT16_MAX));
-    }
-    auto configs = arena.array<CreateTopicsRequest::CreatableTopicConfig>(topic.configs.size());
-    for (size_t i = 0; i < configs.size(); ++i) {
-      const auto& [key, value] = topic.configs[i];
-      configs[i] = {arena.copy(std::string_view(key)), arena.copy(std::string_view(*value))};
-    }
-    creatable.push_back({.name = name,
-                         .num_partitions = topic.partitions,
-                         .replication_factor = topic.replication_factor,
-                         .configs = configs});
+    creatable.push_back(creatable_topic(automatic_topic(name, here_.config), arena));
   }
   std::optional<ForwardedClient> client;
   if (topics.for_client) client = client_of(request);
   forwarder_.create_topics(std::move(creatable), std::move(client));
   next(here_, request);
+}
+
+void RemoteController::create_own_topic(OwnTopic topic) {
+  proto::Arena arena(proto::Arena::limit_for(0));
+  NewTopic wanted = automatic_topic(topic.name, here_.config);
+  wanted.configs.insert(wanted.configs.end(), topic.configs.begin(), topic.configs.end());
+  forwarder_.create_topics({creatable_topic(wanted, arena)}, std::nullopt);
 }
 
 void RemoteController::assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) {

@@ -25,6 +25,7 @@ class RemoteController final : public ControllerClient {
   void keep_order(Request& request) override;
   [[nodiscard]] std::pair<int16_t, int16_t> versions(proto::ApiKey key) const override;
   void create_topics(Request& request, TopicCreation& topics, Request::Continue next) override;
+  void create_own_topic(OwnTopic topic) override;
   void assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) override;
   bool report_failed_directories() override { return true; }  // Every heartbeat lists them.
   void next_producer_id(ProducerIdWaiter& waiter) override { producer_ids_->next_producer_id(waiter); }

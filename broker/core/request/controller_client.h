@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -39,6 +41,12 @@ struct TopicCreation {
   std::map<std::string_view, proto::ErrorCode> refused;
 };
 
+// A topic that the broker needs outside of any request. What is not specified here comes from the broker's settings.
+struct OwnTopic {
+  std::string name;
+  std::vector<std::pair<std::string, std::optional<std::string>>> configs;
+};
+
 class ControllerClient {
  public:
   virtual ~ControllerClient() = default;
@@ -53,6 +61,9 @@ class ControllerClient {
 
   // Runs `next` on this shard, possibly inside the call and before the topics exist. `topics` must live until then.
   virtual void create_topics(Request& request, TopicCreation& topics, Request::Continue next) = 0;
+  // Starts to create the topic, unless the client is busy with an earlier call. Failures are only logged, so the caller
+  // repeats the call until the catalog has the topic.
+  virtual void create_own_topic(OwnTopic topic) = 0;
   // Makes one attempt at a time. `done` runs later on this shard, and only the catalog shows what has succeeded.
   virtual void assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) = 0;
 
