@@ -1,10 +1,11 @@
-// FindCoordinator: the broker that coordinates a group or a transactional id.
+// FindCoordinator: the broker that coordinates a group, a transactional id or a share partition.
 
 #include "proto/messages/find_coordinator.h"
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
+#include "broker/coordinator/share_state/state_key.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/metadata/topology.h"
 #include "broker/core/metadata/well_known.h"
@@ -63,6 +64,11 @@ ErrorCode refusal(KeyType type) {
   return ErrorCode::kInvalidRequest;
 }
 
+std::string_view topic_of(KeyType type) {
+  if (type == KeyType::kShare) return kShareStateTopic;
+  return type == KeyType::kGroup ? kOffsetsTopic : kTransactionsTopic;
+}
+
 void respond(Request& request, std::span<Coordinator> answers) {
   FindCoordinatorResponse response;
   if (request.version() >= kSeveralKeysFrom) {
@@ -84,7 +90,9 @@ void find(BrokerShard& here, Request& request) {
   Topology seen = topology(*here.catalog, request.connection(), here.config);
   for (Coordinator& answer : finding.answers) {
     if (answer.error_code != 0) continue;
-    auto place = coordinator::place_of(*here.catalog, finding.topic, answer.key);
+    auto place = finding.topic == kShareStateTopic
+                     ? share_state::place_of(*here.catalog, *share_state::parse_share_key(answer.key))
+                     : coordinator::place_of(*here.catalog, finding.topic, answer.key);
     const BrokerNode* node = place ? seen.coordinator(finding.topic, place->partition) : nullptr;
     if (node == nullptr) {
       set_error(answer, ErrorCode::kCoordinatorNotAvailable);
@@ -107,9 +115,8 @@ bool check(const Request& request, KeyType type, std::span<Coordinator> answers)
       set_error(answer, ErrorCode::kInvalidRequest, "unknown key type");
     } else if (!allowed(request, type, answer.key)) {
       set_error(answer, refusal(type), "not authorized to find this coordinator");
-    } else if (type == KeyType::kShare) {
-      // An error that clients do not retry: waiting does not bring the feature.
-      set_error(answer, ErrorCode::kUnsupportedVersion, "share groups are not supported by this broker");
+    } else if (type == KeyType::kShare && !share_state::parse_share_key(answer.key)) {
+      set_error(answer, ErrorCode::kInvalidRequest, "the key is not of the form groupId:topicId:partition");
     } else {
       any = true;
     }
@@ -135,7 +142,7 @@ void handle(BrokerShard& here, Request& request) {
   auto type = static_cast<KeyType>(asked->key_type);
   if (!check(request, type, answers)) return respond(request, answers);
   Finding* finding = request.arena().make<Finding>();
-  *finding = {type == KeyType::kGroup ? kOffsetsTopic : kTransactionsTopic, answers};
+  *finding = {topic_of(type), answers};
   request.state = finding;
   if (here.catalog->find(finding->topic) != nullptr) return find(here, request);
   auto& creation = request.make_state<TopicCreation>(TopicCreation{.names = {finding->topic}, .for_client = false});

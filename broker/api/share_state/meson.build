@@ -1,1 +1,3 @@
-sources = files()
+sources = files(
+  'share_group_state.cc',
+)

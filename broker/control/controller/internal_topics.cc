@@ -17,6 +17,7 @@ struct InternalTopic {
   int32_t segment_bytes = 0;
   std::string_view compression = "producer";
   std::optional<int32_t> min_isr;  // A topic that sets it also forbids unclean elections.
+  bool compacted = true;           // Otherwise only the topic's coordinator deletes records.
 };
 
 auto internal_topics(const BrokerConfig& config) {
@@ -31,6 +32,12 @@ auto internal_topics(const BrokerConfig& config) {
        .segment_bytes = config.transactions.log_segment_bytes,
        .compression = "uncompressed",
        .min_isr = config.cluster.transaction_min_isr},
+      {.name = kShareStateTopic,
+       .partitions = config.share_state.partitions,
+       .replication_factor = config.share_state.replication_factor,
+       .segment_bytes = config.share_state.segment_bytes,
+       .min_isr = config.share_state.min_isr,
+       .compacted = false},
   });
 }
 
@@ -43,7 +50,12 @@ std::optional<NewTopic> internal_topic(std::string_view name, const BrokerConfig
   const bool replicated = config.cluster.has_other_brokers();
   NewTopic topic{.name = std::string(name), .partitions = row->partitions};
   if (replicated) topic.replication_factor = static_cast<int16_t>(row->replication_factor);
-  topic.configs = {{"cleanup.policy", "compact"}, {"compression.type", std::string(row->compression)}};
+  topic.configs = {{"cleanup.policy", row->compacted ? "compact" : "delete"},
+                   {"compression.type", std::string(row->compression)}};
+  if (!row->compacted) {
+    topic.configs.emplace_back("retention.ms", "-1");
+    topic.configs.emplace_back("retention.bytes", "-1");
+  }
   if (row->min_isr) {
     topic.configs.emplace_back("min.insync.replicas", std::to_string(replicated ? *row->min_isr : 1));
     topic.configs.emplace_back("unclean.leader.election.enable", "false");

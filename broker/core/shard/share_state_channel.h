@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "proto/messages/error_code.h"
@@ -73,6 +74,8 @@ class ShareStateChannel {
   // Success means that the change, or the state that was read, is committed. A call that fails with a retriable error
   // may still take effect. Calls are not ordered, so a caller keeps at most one change of a key in flight.
   virtual void call(StateCall call, Callback done) = 0;
+  // Serves a call that another broker has sent. A channel that can forward or retry calls does neither with it.
+  virtual void serve(StateCall received, Callback done) { call(std::move(received), std::move(done)); }
 
  protected:
   ~ShareStateChannel() = default;
