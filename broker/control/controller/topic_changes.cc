@@ -150,21 +150,6 @@ ReplicaHome replica_home(const BrokerShard& here, const RemovedTopics& removed) 
   return home;
 }
 
-std::string check_topic_name(std::string_view name) {
-  constexpr size_t kLongest = 249;
-  if (name.empty()) return "a topic name must not be empty";
-  if (name == "." || name == "..") return "a topic name must not be . or ..";
-  if (name.size() > kLongest) return "a topic name may have at most 249 characters";
-  auto legal = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '_' || c == '-';
-  };
-  if (!std::ranges::all_of(name, legal)) {
-    return "a topic name may contain only letters, digits, '.', '_' and '-'";
-  }
-  return {};
-}
-
 int16_t partition_record_version(const CatalogReplay& state) {
   auto level = [&](std::string_view feature) {
     auto found = state.features().find(feature);

@@ -13,6 +13,7 @@
 #include "broker/core/config/topic_keys.h"
 #include "broker/core/metadata/metadata_record.h"
 #include "broker/core/metadata/replay.h"
+#include "broker/core/metadata/topic_name.h"
 #include "broker/core/shard/broker_shard.h"
 #include "proto/messages/error_code.h"
 
@@ -70,9 +71,6 @@ TopicOutcome plan_create_partitions(
 
 // `topic` is in the state. An internal topic can be deleted only if one of its partitions is `unusable`.
 TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable = false);
-
-// Why the name is none for a topic; empty when it is one.
-std::string check_topic_name(std::string_view name);
 
 // The record version of partitions that goes with the finalized features.
 int16_t partition_record_version(const CatalogReplay& state);
