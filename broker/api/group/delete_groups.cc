@@ -1,4 +1,4 @@
-// DeleteGroups: answered when the groups' tombstones are committed.
+// DeleteGroups: answered when the groups' tombstones are committed. The state of a share group is deleted first.
 
 #include "proto/messages/delete_groups.h"
 
@@ -34,10 +34,8 @@ class Deleting final : public group::GroupWalk {
   Step visit(BrokerShard& here, Item& item) override {
     Result& result = results[item.index()];
     auto found = here.services->groups.find(result.group_id);
-    ErrorCode error = found.error;
-    if (error == ErrorCode::kNone) error = found.coordinator->delete_group(result.group_id);
-    result.error_code = proto::wire(error);
-    if (error == ErrorCode::kNone) found.writer->after_pending(item.wait());
+    result.error_code = proto::wire(found.error);
+    if (found.error == ErrorCode::kNone) found.coordinator->delete_group_and_state(result.group_id, item.wait());
     return Step::kDone;
   }
   void committed(size_t index, ErrorCode error) override {

@@ -6,7 +6,7 @@ namespace pelton::broker::group {
 
 GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Environment& environment,
                                    coordinator::RecordWriter& writer, MemoryGauge& memory,
-                                   const TopicDirectory& directory)
+                                   const TopicDirectory& directory, share::ShareStateChannel& share_states)
     : config_(config),
       environment_(environment),
       writer_(writer),
@@ -16,12 +16,16 @@ GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Envir
       offsets_(memory),
       migration_(config, environment, writer, memory, directory, groups_, consumer_groups_),
       consumer_groups_(migration_, environment, writer, memory, all_groups_),
+      share_groups_(directory, environment, writer, memory, all_groups_, share_states),
+      streams_groups_(directory, environment, writer, memory, all_groups_),
       adapter_(environment, writer, consumer_groups_, migration_, group_changes_) {}
 
 void GroupCoordinator::topics_changed(const TopicChanges& changes) {
   for (GroupProtocol* protocol : protocols_) protocol->topics_changed(changes);
-  auto has_offsets = [this](const TopicInfo* topic) { return offsets_.has_topic(topic->name); };
-  if (std::ranges::any_of(changes.removed, has_offsets)) topics_deleted();
+  auto may_be_used = [this](const TopicInfo* topic) {
+    return offsets_.has_topic(topic->name) || share_groups_.has_had_groups();
+  };
+  if (std::ranges::any_of(changes.removed, may_be_used)) topics_deleted();
 }
 
 void GroupCoordinator::loaded() {

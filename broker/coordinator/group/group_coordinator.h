@@ -1,4 +1,4 @@
-// The state machine of one partition of __consumer_offsets: classic groups, consumer groups and committed offsets. A
+// The state machine of one partition of __consumer_offsets: the groups of all types and committed offsets. A
 // group id names at most one group. It can be tested without a network and a log.
 // group_routing.cc, group_replay.cc, group_reads.cc, group_offsets.cc, group_deletion.cc and group_sweep.cc hold the
 // parts.
@@ -30,6 +30,8 @@
 #include "broker/coordinator/group_type/group_protocol.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "broker/coordinator/runtime/state_machine.h"
+#include "broker/coordinator/share_group/share_groups.h"
+#include "broker/coordinator/streams/streams_groups.h"
 
 namespace pelton::broker::group {
 
@@ -67,10 +69,12 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // All outlive it.
   GroupCoordinator(const GroupConfig& config, coordinator::Environment& environment,
                    coordinator::RecordWriter& writer, MemoryGauge& memory,
-                   const TopicDirectory& directory);
+                   const TopicDirectory& directory, share::ShareStateChannel& share_states);
 
   ClassicGroups& groups() { return groups_; }
   consumer_group::ConsumerGroups& consumer_groups() { return consumer_groups_; }
+  share_group::ShareGroups& share_groups() { return share_groups_; }
+  streams_group::StreamsGroups& streams_groups() { return streams_groups_; }
   const Group* find_group(std::string_view group_id) const { return all_groups_.find(group_id); }
   // Returns the group with the smallest id above `after`, or the first group.
   const Group* next_group(std::optional<std::string_view> after) const { return all_groups_.next(after); }
@@ -121,8 +125,10 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
                          std::span<proto::LeaveGroupResponse::MemberResponse> responses);
 
   // --- deletion. With kNone tombstones are written; whoever answers waits for what is pending ---
-  // kGroupIdNotFound, kNonEmptyGroup.
+  // kGroupIdNotFound, kNonEmptyGroup. A share group that has state counts as not empty.
   proto::ErrorCode delete_group(std::string_view group_id);
+  // Deletes the state of a share group first. `then` is called when the tombstones are committed, or with an error.
+  void delete_group_and_state(std::string_view group_id, coordinator::Continuation& then);
   // An error of the whole, or each partition's where it says.
   proto::ErrorCode delete_offsets(std::string_view group_id,
                                   std::span<const OffsetDeletePartition> partitions);
@@ -170,6 +176,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void start_sweep(Sweep what);
   void sweep_slice();
   void sweep_group(const Group& group, int64_t now_ms);
+  void sweep_share_group(const share_group::Group& group);
   // Whether no offset is left that keeps the group.
   bool expire_group_offsets(const Group& group, int64_t now_ms);
   void forget_lost_topics(const Group& group);
@@ -189,14 +196,16 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   GroupChanges group_changes_;
   GroupMigration migration_;
   consumer_group::ConsumerGroups consumer_groups_;
-  const std::array<GroupProtocol*, 2> protocols_{&groups_, &consumer_groups_};
+  share_group::ShareGroups share_groups_;
+  streams_group::StreamsGroups streams_groups_;
+  const std::array<GroupProtocol*, 4> protocols_{&groups_, &consumer_groups_, &share_groups_, &streams_groups_};
   ClassicAdapter adapter_;
   OffsetVerifier verifier_{writer_};
   RecordBuffer records_;
   // These are the keys of live records of unknown types, by group id. Such a group and its offsets never expire here,
   // because it may have members, and the tombstone of a classic group would remove it from a broker that knows it.
   std::map<std::string, std::set<std::string>, std::less<>> foreign_keys_;
-  bool warned_of_other_protocols_ = false;
+  bool warned_of_unknown_type_ = false;
   Timer expiry_timer_ = Timer::bind<&GroupCoordinator::expiry_due>(this);
 
   // The sweep that is under way; what is asked for meanwhile follows it.

@@ -1,4 +1,9 @@
 // Deleting groups, and single offsets of groups, on request.
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
 #include "broker/coordinator/group/group_coordinator.h"
 
 namespace pelton::broker::group {
@@ -19,7 +24,8 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
 ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
   const Group* group = find_group(group_id);
   if (!group) return ErrorCode::kGroupIdNotFound;
-  if (!group->empty()) return ErrorCode::kNonEmptyGroup;
+  const share_group::Group* share = share_groups_.find(group_id);
+  if (share != nullptr ? !share_groups_.is_unused(*share) : !group->empty()) return ErrorCode::kNonEmptyGroup;
   if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;
   records_.clear();
   if (const TopicOffsets* topics = offsets_.find(group_id))
@@ -33,6 +39,21 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
   bool written = writer_.write_each(records_);
   records_.clear();
   return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
+}
+
+void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordinator::Continuation& then) {
+  auto finish = [this, id = std::string(group_id), &then](const share_group::Status& status,
+                                                          std::span<const share_group::PartitionCall> calls) {
+    auto failed = std::ranges::find_if(calls, [](const auto& call) { return call.result.error != ErrorCode::kNone; });
+    ErrorCode error = failed != calls.end() ? failed->result.error : status.error;
+    if (error == ErrorCode::kNone) error = delete_group(id);
+    return error == ErrorCode::kNone ? writer_.after_pending(then) : then.done(error);
+  };
+  const share_group::Group* share = share_groups_.find(group_id);
+  if (share == nullptr) return finish({}, {});
+  std::vector<Uuid> topic_ids;
+  for (const auto& [id, name] : share->state_partitions().topic_names()) topic_ids.push_back(id);
+  share_groups_.delete_state(group_id, topic_ids, std::move(finish));
 }
 
 ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,

@@ -18,10 +18,9 @@ bool GroupCoordinator::replay(const coordinator::ReplayedRecord& record) {
   for (GroupProtocol* protocol : protocols_) {
     if (protocol->owns_record(type)) return protocol->replay(record, type);
   }
-  if (record.value && !std::exchange(warned_of_other_protocols_, true)) {
-    log_warn("A partition of __consumer_offsets has records of a share group, a streams group or an unknown kind "
-             "of group (record type {} at offset {}). That group state is preserved but not used; committed "
-             "offsets still apply",
+  if (record.value && !std::exchange(warned_of_unknown_type_, true)) {
+    log_warn("A partition of __consumer_offsets has records of an unknown kind of group (record type {} at offset {}). "
+             "That group state is preserved but not used; committed offsets still apply",
              type, record.offset);
   }
   note_foreign_record(record);

@@ -42,8 +42,9 @@ GroupShard::Found as_found_group(const coordinator::CoordinatorShard::Found& fou
 
 }  // namespace
 
-GroupShard::GroupShard(BrokerShard& here)
+GroupShard::GroupShard(BrokerShard& here, share::ShareStateChannel& share_states)
     : here_(here),
+      share_states_(share_states),
       config_(GroupConfig::of(here.config)),
       memory_(memory_limit(here.config, here.shard.count()), this),
       coordinators_(here, group_shard_options(here.config), *this) {}
@@ -97,7 +98,8 @@ void GroupShard::memory_is_short() {
 }
 
 std::unique_ptr<coordinator::StateMachine> GroupShard::make(coordinator::RecordWriter& writer) {
-  return std::make_unique<GroupCoordinator>(config_, coordinators_.environment(), writer, memory_, *this);
+  return std::make_unique<GroupCoordinator>(config_, coordinators_.environment(), writer, memory_, *this,
+                                            share_states_);
 }
 
 }  // namespace pelton::broker::group

@@ -21,7 +21,8 @@ class GroupShard final : public MetadataListener,
                          public MemoryGauge::Relief,
                          public TopicDirectory {
  public:
-  explicit GroupShard(BrokerShard& here);
+  // The channel outlives it.
+  GroupShard(BrokerShard& here, share::ShareStateChannel& share_states);
   ~GroupShard();
 
   // After the shard's partitions have followed here.catalog.
@@ -61,6 +62,7 @@ class GroupShard final : public MetadataListener,
   const std::shared_ptr<const CatalogSnapshot>& catalog() const override;
 
   BrokerShard& here_;
+  share::ShareStateChannel& share_states_;
   const GroupConfig config_;
   MemoryGauge memory_;
   LogLimiter short_log_;

@@ -58,11 +58,20 @@ void GroupCoordinator::sweep_slice() {
 
 void GroupCoordinator::sweep_group(const Group& group, int64_t now_ms) {
   if ((sweeping_ & Sweep::kTopics) != 0) forget_lost_topics(group);
+  if (group.type() == GroupType::kShare) return sweep_share_group(static_cast<const share_group::Group&>(group));
   if ((sweeping_ & (Sweep::kExpiry | Sweep::kUnused)) == 0 || foreign_keys_.contains(group.id())) return;
   // An id that was given out and not used yet keeps its group, but when memory is short.
   bool waits = group.expects_member() && (sweeping_ & Sweep::kUnused) == 0;
   bool nothing_left = expire_group_offsets(group, now_ms);
   if (!nothing_left || !group.empty() || waits) return;
+  group.add_tombstones(records_);
+  log_group_expired(group.id());
+}
+
+// A share group never expires, as in Apache Kafka. One that holds nothing goes only when memory is short.
+void GroupCoordinator::sweep_share_group(const share_group::Group& group) {
+  if ((sweeping_ & Sweep::kTopics) != 0) share_groups_.forget_deleted_topics(group, records_);
+  if ((sweeping_ & Sweep::kUnused) == 0 || !share_groups_.is_unused(group)) return;
   group.add_tombstones(records_);
   log_group_expired(group.id());
 }

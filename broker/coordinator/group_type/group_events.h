@@ -18,8 +18,8 @@ struct RebalanceCause {
 
 struct RebalancingGroup {
   std::string_view id;
-  std::string_view type;   // It is "classic" or "consumer".
-  int32_t generation = 0;  // A consumer group's generation is its group epoch.
+  std::string_view type;   // It is the name of a GroupType.
+  int32_t generation = 0;  // Except in a classic group, this is the group epoch.
   size_t members = 0;
 };
 

@@ -17,6 +17,7 @@
 #include "broker/core/metadata/replay.h"
 #include "proto/records/batch.h"
 #include "tests/unit/broker/coordinator/fakes.h"
+#include "tests/unit/broker/group/fake_share_states.h"
 
 namespace pelton::broker::group {
 
@@ -85,7 +86,7 @@ class CoordinatorTest : public testing::Test,
   void wants_flush(CoordinatorPartition&) override { flush_wanted = true; }
   void wants_reload(CoordinatorPartition&) override { reload_wanted = true; }
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override {
-    auto machine = std::make_unique<GroupCoordinator>(config, environment, writer, memory, *this);
+    auto machine = std::make_unique<GroupCoordinator>(config, environment, writer, memory, *this, share_states);
     coordinator = machine.get();
     return machine;
   }
@@ -137,6 +138,7 @@ class CoordinatorTest : public testing::Test,
   std::map<std::string, Uuid, std::less<>> topics{{"t", Uuid()}, {"u", Uuid()}};
   std::shared_ptr<const CatalogSnapshot> snapshot = CatalogReplay(1, BrokerConfig{}).snapshot();
   ManualEnvironment environment;
+  FakeShareStates share_states;
   Disk disk;
   std::unique_ptr<CoordinatorPartition> runtime;
   FakeLog* log = nullptr;

@@ -13,7 +13,7 @@ class MemoryTest : public GroupTest, public MemoryGauge::Relief {
   }
   void TearDown() override { GroupTest::TearDown(); }
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override {
-    auto machine = std::make_unique<GroupCoordinator>(config, environment, writer, *small, *this);
+    auto machine = std::make_unique<GroupCoordinator>(config, environment, writer, *small, *this, share_states);
     coordinator = machine.get();
     return machine;
   }

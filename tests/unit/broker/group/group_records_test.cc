@@ -108,7 +108,7 @@ struct BatchKind {
 
 // A key of a protocol that is not known here.
 struct OtherKey : proto::GroupMetadataKey {
-  static constexpr int16_t kRecordType = 11;  // This is the type of ShareGroupMetadataKey.
+  static constexpr int16_t kRecordType = 99;  // No version of Apache Kafka has this type.
 };
 
 class ForeignLogTest : public GroupTest {

@@ -1,0 +1,90 @@
+#include "broker/coordinator/share_group/records.h"
+
+#include <vector>
+
+#include "broker/coordinator/consumer/protocol_helpers.h"
+#include "proto/messages/share_group_records.h"
+
+namespace pelton::broker::share_group {
+namespace {
+
+using consumer_group::encodable;
+
+template <class Stored>
+std::vector<Stored> stored_assignment(const assignor::Assignment& assignment) {
+  std::vector<Stored> stored;
+  stored.reserve(assignment.size());
+  for (const auto& topic : assignment) stored.push_back({topic.topic_id, encodable(topic.partitions)});
+  return stored;
+}
+
+auto stored_topics(const StateTopics& topics) {
+  std::vector<proto::ShareGroupStatePartitionMetadataValue::TopicPartitionsInfo> stored;
+  stored.reserve(topics.size());
+  for (const auto& [id, topic] : topics) stored.push_back({id, topic.name, encodable(topic.partitions)});
+  return stored;
+}
+
+}  // namespace
+
+void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t metadata_hash) {
+  out.add(proto::ShareGroupMetadataKey{group_id}, proto::ShareGroupMetadataValue{epoch, metadata_hash}, 0);
+}
+
+void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms) {
+  out.add(proto::ShareGroupTargetAssignmentMetadataKey{group_id},
+          proto::ShareGroupTargetAssignmentMetadataValue{epoch, timestamp_ms}, 0);
+}
+
+void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                         const MemberMetadata& metadata) {
+  std::vector<std::string_view> topics(metadata.topic_names.begin(), metadata.topic_names.end());
+  out.add(proto::ShareGroupMemberMetadataKey{group_id, member_id},
+          proto::ShareGroupMemberMetadataValue{metadata.rack_id, metadata.client_id, metadata.client_host, topics}, 0);
+}
+
+void add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                       const assignor::Assignment* target) {
+  using Value = proto::ShareGroupTargetAssignmentMemberValue;
+  std::vector<Value::TopicPartition> topics;
+  if (target != nullptr) topics = stored_assignment<Value::TopicPartition>(*target);
+  out.add(proto::ShareGroupTargetAssignmentMemberKey{group_id, member_id}, Value{topics}, 0);
+}
+
+void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                            const CurrentAssignment& current) {
+  using Value = proto::ShareGroupCurrentMemberAssignmentValue;
+  constexpr int8_t kStable = 0;  // Members of a share group have no other state, because they revoke nothing.
+  auto topics = stored_assignment<Value::TopicPartitions>(current.assigned);
+  out.add(proto::ShareGroupCurrentMemberAssignmentKey{group_id, member_id},
+          Value{current.epoch, current.previous_epoch, kStable, topics}, 0);
+}
+
+void add_state_partitions(RecordBuffer& out, std::string_view group_id, const StatePartitions& partitions) {
+  using Value = proto::ShareGroupStatePartitionMetadataValue;
+  auto initializing = stored_topics(partitions.initializing);
+  auto initialized = stored_topics(partitions.initialized);
+  std::vector<Value::TopicInfo> deleting;
+  deleting.reserve(partitions.deleting.size());
+  for (const auto& [id, topic] : partitions.deleting) deleting.push_back({id, topic.name});
+  out.add(proto::ShareGroupStatePartitionMetadataKey{group_id}, Value{initializing, initialized, deleting}, 0);
+}
+
+// Apache Kafka's replay requires the order of the tombstones here and in add_group_tombstones().
+void add_member_tombstones(RecordBuffer& out, std::string_view group_id, std::string_view member_id) {
+  out.add_tombstone(proto::ShareGroupCurrentMemberAssignmentKey{group_id, member_id});
+  out.add_tombstone(proto::ShareGroupTargetAssignmentMemberKey{group_id, member_id});
+  out.add_tombstone(proto::ShareGroupMemberMetadataKey{group_id, member_id});
+}
+
+void add_group_tombstones(RecordBuffer& out, const Group& group) {
+  for (const auto& [id, member] : group.members()) add_member_tombstones(out, group.id(), id);
+  for (const auto& [id, target] : group.targets()) {
+    if (group.find(id) == nullptr) out.add_tombstone(proto::ShareGroupTargetAssignmentMemberKey{group.id(), id});
+  }
+  out.add_tombstone(proto::ShareGroupTargetAssignmentMetadataKey{group.id()});
+  out.add_tombstone(proto::ShareGroupStatePartitionMetadataKey{group.id()});
+  out.add_tombstone(proto::ShareGroupMetadataKey{group.id()});
+}
+
+}  // namespace pelton::broker::share_group
