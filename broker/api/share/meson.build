@@ -1,1 +1,5 @@
-sources = files()
+sources = files(
+  'share_acknowledge.cc',
+  'share_fetch.cc',
+  'share_request.cc',
+)

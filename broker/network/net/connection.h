@@ -22,6 +22,7 @@
 #include "broker/network/net/api_handler.h"
 #include "broker/network/net/authenticator.h"
 #include "broker/network/net/client_details.h"
+#include "broker/network/net/connection_attachment.h"
 #include "broker/network/net/connection_deadlines.h"
 #include "broker/network/net/farewell.h"
 #include "broker/network/net/frame_reader.h"
@@ -75,6 +76,7 @@ class Connection final : public FrameSink,
   Admission& admission() { return admission_; }
   ConnectionSet& set() { return set_; }
   quota::ConnectionQuota& quota() { return quota_; }
+  std::unique_ptr<ConnectionAttachment>& attachment() { return attachment_; }
   uint64_t last_active_ns() const { return deadlines_.last_active_ns(); }
   uint64_t started_ns() const { return deadlines_.started_ns(); }
   bool ends() const { return state_ >= State::kEnding; }
@@ -194,6 +196,7 @@ class Connection final : public FrameSink,
   const Request* login_request_ = nullptr;        // The authenticator has not responded to it yet.
   TurnEnd flush_;
   int32_t session_id_ = 0;  // The fetch session, which migrates with the connection.
+  std::unique_ptr<ConnectionAttachment> attachment_;
 
   // The reasons for which reading pauses, apart from a full response queue.
   const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.

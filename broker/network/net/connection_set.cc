@@ -237,6 +237,7 @@ struct ConnectionSet::HandOver {
   SaslSession sasl;
   Admission& admission;
   quota::ConnectionQuota quota;
+  std::unique_ptr<ConnectionAttachment> attachment;
   const Sharded<ConnectionSet>& sets;
   bool taken = false;
   Message offer = Message::bind<&HandOver::offered>(this);
@@ -265,6 +266,8 @@ struct ConnectionSet::HandOver {
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, sasl);
     connection.details() = std::move(details);
     connection.quota() = std::move(quota);
+    if (attachment) attachment->on_arrive(broker);
+    connection.attachment() = std::move(attachment);
     if (broker.stopping) return connection.drain();
     if (set.acceptors_.find(admission.opening) == nullptr) return connection.end_with_listener();
     connection.start(unread);
@@ -284,9 +287,11 @@ bool ConnectionSet::may_move_to(ShardId shard, Request::Work work, Pace pace) co
 void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSession> tls, Bytes unread,
                               Connection& connection, int32_t session_id, const SaslSession& sasl,
                               Admission& admission) {
+  if (connection.attachment()) connection.attachment()->on_leave(here_);
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
                                   connection.info(), connection.details(), sessions_.take(session_id), sasl,
-                                  admission, std::move(connection.quota()), all_sets_};
+                                  admission, std::move(connection.quota()), std::move(connection.attachment()),
+                                  all_sets_};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }
@@ -330,6 +335,7 @@ void ConnectionSet::remove(Arrival& arrival) {
 }
 
 void ConnectionSet::remove(Connection& connection) {
+  if (connection.attachment()) connection.attachment()->on_close(here_);
   tls_connections_.ends(connection.info().tls.get());
   --open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);

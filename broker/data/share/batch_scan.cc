@@ -1,0 +1,77 @@
+#include "broker/data/share/batch_scan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/file/batch_reader.h"
+#include "storage/format/transaction_index.h"
+
+namespace pelton::broker::share {
+
+using proto::ErrorCode;
+
+ErrorCode BatchScan::run(FileSystem& files, storage::Log& log, const Bounds& bounds) {
+  batches_.clear();
+  places_.clear();
+  disk_error_ = {};
+  auto slice = log.read(bounds.first_offset, bounds.max_bytes, bounds.upper, bounds.first_batch_whole, bounds.needed);
+  if (!slice) return slice.error();
+  slice_ = std::move(*slice);
+  if (slice_.length == 0) return ErrorCode::kNone;
+  if (const ErrorCode error = read_headers(files, bounds); error != ErrorCode::kNone) return error;
+  slice_.length = static_cast<uint32_t>(places_.back().end - slice_.position);
+  return bounds.marks_aborted ? mark_aborted(log, bounds.first_offset) : ErrorCode::kNone;
+}
+
+// The byte limit may cut the last batch. Damage after the first batch is reported when a later scan starts there.
+ErrorCode BatchScan::read_headers(FileSystem& files, const Bounds& bounds) {
+  storage::HeaderReader headers(files, slice_.file, slice_.position, slice_.position + slice_.length);
+  storage::ReadStep step = headers.just_next();
+  for (; step == storage::ReadStep::kBatch; step = headers.next()) {
+    const proto::BatchView header = headers.header();
+    const int64_t previous = batches_.empty() ? -1 : batches_.back().last_offset;
+    if (header.base_offset() <= previous || header.last_offset() < header.base_offset()) break;
+    if (header.last_offset() >= bounds.upper.offset) break;
+    const bool in_transaction = header.transactional() && !header.control();
+    batches_.push_back({header.base_offset(), header.last_offset(), false});
+    places_.push_back(
+        {headers.position(), headers.position() + headers.size(), in_transaction ? header.producer_id() : -1});
+    if (header.last_offset() >= bounds.last_offset || batches_.size() == kMaxBatches) break;
+  }
+  if (step == storage::ReadStep::kFailed) {
+    disk_error_ = headers.error();
+    return ErrorCode::kKafkaStorageError;
+  }
+  return batches_.empty() ? ErrorCode::kKafkaStorageError : ErrorCode::kNone;
+}
+
+ErrorCode BatchScan::mark_aborted(storage::Log& log, int64_t first_offset) {
+  if (std::ranges::all_of(places_, [](const Place& place) { return place.transaction_producer < 0; }))
+    return ErrorCode::kNone;
+  auto aborted = log.aborted_transactions(first_offset, slice_);
+  if (!aborted) return aborted.error();
+  auto key = [](const storage::AbortedTransaction& each) { return std::pair(each.producer_id, each.last_offset); };
+  std::ranges::sort(*aborted, {}, key);
+  for (size_t i = 0; i < batches_.size(); ++i) {
+    const int64_t producer = places_[i].transaction_producer;
+    auto next = std::ranges::lower_bound(*aborted, std::pair(producer, batches_[i].last_offset), {}, key);
+    batches_[i].aborted =
+        next != aborted->end() && next->producer_id == producer && next->first_offset <= batches_[i].last_offset;
+  }
+  return ErrorCode::kNone;
+}
+
+storage::FileSlice BatchScan::take_slice(int64_t first_offset, int64_t last_offset) {
+  auto index_of = [this](int64_t offset) {
+    auto holder = std::ranges::lower_bound(batches_, offset, {}, &LogBatch::last_offset);
+    return static_cast<size_t>(holder - batches_.begin());
+  };
+  const size_t first = index_of(first_offset);
+  slice_.position = places_[first].position;
+  slice_.length = static_cast<uint32_t>(places_[index_of(last_offset)].end - slice_.position);
+  slice_.first_batch_bytes = static_cast<uint32_t>(places_[first].end - slice_.position);
+  slice_.first_batch_offset = batches_[first].first_offset;
+  return std::exchange(slice_, {});
+}
+
+}  // namespace pelton::broker::share

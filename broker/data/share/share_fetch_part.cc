@@ -1,0 +1,151 @@
+#include "broker/data/share/share_fetch_part.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/replica/partition/log_opener.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "storage/segment/read_windows.h"
+
+namespace pelton::broker::share {
+
+using proto::ErrorCode;
+
+void ShareSlot::wake() { part->wake(); }
+
+ShareFetchPart::ShareFetchPart(DelayedShareFetch& fetch, ShardId shard)
+    : fetch_(fetch),
+      shard_(shard),
+      owner_(fetch.home_.all()[shard]),
+      visit_(Message::bind<&ShareFetchPart::on_visit>(this)),
+      wait_(Message::bind<&ShareFetchPart::on_wait>(this)),
+      collect_(Message::bind<&ShareFetchPart::on_collect>(this)),
+      collected_(Message::bind<&ShareFetchPart::on_collected>(this)) {}
+
+void ShareFetchPart::add(ShareSlot& slot) {
+  slot.part = this;
+  (last_ != nullptr ? last_->next : first_) = &slot;
+  last_ = &slot;
+  has_new_slots_ = has_new_slots_ || slot.is_new;
+}
+
+void ShareFetchPart::deliver(Shard& from, Message& message) const {
+  if (from.id() == shard_) return message.deliver(from);
+  ++from.context<BrokerShard>().counters.requests_hopped;
+  from.send(shard_, message);
+}
+
+// ---------------------------------------------------------------- waiting
+
+void ShareFetchPart::on_wait(Shard&) {
+  for (ShareSlot* slot = first_; slot != nullptr; slot = slot->next) {
+    slot->min_bytes = fetch_.min_bytes_;
+    owner_.find_or_add(fetch_.limits_.group_id, slot->id).wait(*slot);
+  }
+}
+
+void ShareFetchPart::wake() {
+  unlink_slots();
+  if (fetch_.claimed_.exchange(true)) return;
+  fetch_.claimant_ = this;
+  on_visit(owner_.here().shard);
+}
+
+void ShareFetchPart::on_collect(Shard& at) {
+  unlink_slots();
+  if (at.id() == fetch_.request_.home()) return on_collected(at);
+  at.send(fetch_.request_.home(), collected_);
+}
+
+void ShareFetchPart::on_collected(Shard&) { fetch_.on_collected(); }
+
+void ShareFetchPart::unlink_slots() {
+  for (ShareSlot* slot = first_; slot != nullptr; slot = slot->next) slot->unlink();
+}
+
+// ---------------------------------------------------------------- acquiring
+
+void ShareFetchPart::on_visit(Shard&) {
+  reading_ = first_;
+  read_slots();
+}
+
+void ShareFetchPart::read_slots() {
+  Shard& at = owner_.here().shard;
+  {
+    // The origin shard already measures the handler, which includes the first visit of its own part.
+    static const std::shared_ptr<const TimeMeter> kUnmetered;
+    const bool in_handler = at.id() == fetch_.request_.home() && fetch_.claimant_ != this;
+    const MeteredScope metered(at.io(), in_handler ? kUnmetered : fetch_.request_.time_meter);
+    for (; reading_ != nullptr; reading_ = reading_->next) {
+      if (!fetch_.has_room() && !reading_->is_new) continue;
+      const bool finished = read_slot(*reading_);
+      owner_.scan().clear();
+      if (!finished) return;
+      if (reading_->error != ErrorCode::kNone) fetch_.must_respond_ = true;
+    }
+  }
+  cold_.reset();
+  fetch_.visit(at, fetch_.claimant_ == this ? nullptr : next);
+}
+
+bool ShareFetchPart::read_slot(ShareSlot& slot) {
+  BrokerShard& here = owner_.here();
+  Partition* partition = here.partitions->find(slot.id.topic_id, slot.id.index);
+  if (partition != nullptr && !partition->retired() && partition->log().unopened()) {
+    here.partitions->opener().when_open(slot.id.topic_id, slot.id.index, [this] { read_slots(); });
+    return false;
+  }
+  slot.error = check_share_leader(here, partition, slot.id.topic_id);
+  if (slot.error != ErrorCode::kNone) return true;
+  SharePartition& shared = owner_.find_or_add(fetch_.limits_.group_id, slot.id);
+  slot.error = shared.prepare(slot.is_new && !std::exchange(slot.announced, true));
+  slot.loaded = shared.is_loaded();
+  if (fetch_.min_bytes_ == 0 && shared.is_ready()) fetch_.must_respond_ = true;
+  for (int attempt = 0; attempt < kMaxScans && slot.error == ErrorCode::kNone && slot.records == 0; ++attempt) {
+    // When the response is certain, it takes whatever there is.
+    if (!fetch_.has_room() || !shared.has_records(*partition, fetch_.records_ > 0 ? 1 : fetch_.min_bytes_)) break;
+    if (!acquire(slot, *partition, shared, attempt)) return false;
+    if (owner_.scan().batches().empty()) break;
+  }
+  return true;
+}
+
+bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartition& shared, int attempt) {
+  BrokerShard& here = owner_.here();
+  const DelayedShareFetch::Limits& limits = fetch_.limits_;
+  AcquireRequest request = limits.acquire;
+  request.max_records -= fetch_.records_;
+  BatchScan::Bounds bounds = shared.scan_bounds(partition, request.max_records << (4 * attempt));
+  bounds.max_bytes = static_cast<uint32_t>(static_cast<uint64_t>(std::max(limits.max_bytes, 0)) - fetch_.bytes_);
+  bounds.first_batch_whole = fetch_.bytes_ == 0;
+  bounds.needed = bounds.first_batch_whole && !limits.behind_others;
+  // Offsets in a gap of this replica must not be archived while another replica may still have them.
+  if (partition.is_replicated() && partition.replica()->hides(bounds.first_offset, -1)) {
+    slot.error = ErrorCode::kNotLeaderOrFollower;
+    return true;
+  }
+  BatchScan& scan = owner_.scan();
+  ErrorCode error = ErrorCode::kNone;
+  auto resume = [](void* self) { static_cast<ShareFetchPart*>(self)->read_slots(); };
+  auto lookup = [&] { error = scan.run(*here.storage.files, partition.log(), bounds); };
+  if (!storage::run_lookup(here.storage, cold_, this, resume, lookup)) return false;
+  if (error != ErrorCode::kNone) {
+    if (scan.disk_error().code != 0 && storage::says_disk_failed(scan.disk_error()))
+      partition.on_read_failed(scan.disk_error());
+    slot.error = error;
+    return true;
+  }
+  slot.records = shared.acquire(scan, bounds, request, slot.acquired);
+  if (slot.records == 0) return true;
+  slot.slice = scan.take_slice(slot.acquired.front().first_offset, slot.acquired.back().last_offset);
+  shared.note_sent(slot.slice, slot.acquired.back().last_offset);
+  fetch_.records_ += slot.records;
+  fetch_.bytes_ += slot.slice.length;
+  if (fetch_.bytes_ <= kSmallRange && !limits.behind_others && owner_.send_options().path == SendPath::kAuto)
+    here.storage.windows->copy(slot.slice);
+  return true;
+}
+
+}  // namespace pelton::broker::share

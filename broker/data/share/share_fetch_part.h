@@ -1,0 +1,59 @@
+// ShareFetchPart is the partitions of one DelayedShareFetch that one shard owns. It reads and acquires their records,
+// and links them into the wait queues.
+//
+// It is state of the request. The origin shard adds the slots, and everything else runs on the owning shard.
+#pragma once
+
+#include <memory>
+
+#include "broker/data/share/delayed_share_fetch.h"
+#include "storage/log/cold_read.h"
+
+namespace pelton::broker::share {
+
+class ShareFetchPart {
+ public:
+  ShareFetchPart(DelayedShareFetch& fetch, ShardId shard);
+
+  void add(ShareSlot& slot);
+  [[nodiscard]] ShardId shard() const { return shard_; }
+  [[nodiscard]] bool has_new_slots() const { return has_new_slots_; }
+
+  // These three continue on the owning shard, at once if that is `from`.
+  void visit(Shard& from) { deliver(from, visit_); }
+  void wait(Shard& from) { deliver(from, wait_); }
+  void collect(Shard& from) { deliver(from, collect_); }
+  void wake();
+
+  ShareFetchPart* next = nullptr;
+
+ private:
+  // A scan can find only aborted records. It is then repeated, up to this number of scans.
+  static constexpr int kMaxScans = 4;
+
+  void deliver(Shard& from, Message& message) const;
+  void on_visit(Shard& at);
+  void on_wait(Shard& at);
+  void on_collect(Shard& at);
+  void on_collected(Shard& home);
+  void unlink_slots();
+  void read_slots();
+  // These return false if they wait for the disk. read_slots() then continues later.
+  bool read_slot(ShareSlot& slot);
+  bool acquire(ShareSlot& slot, Partition& partition, SharePartition& shared, int attempt);
+
+  DelayedShareFetch& fetch_;
+  ShardId shard_;
+  ShareShard& owner_;
+  ShareSlot* first_ = nullptr;
+  ShareSlot* last_ = nullptr;
+  ShareSlot* reading_ = nullptr;
+  bool has_new_slots_ = false;
+  std::unique_ptr<storage::ColdRead> cold_;
+  Message visit_;
+  Message wait_;
+  Message collect_;
+  Message collected_;
+};
+
+}  // namespace pelton::broker::share

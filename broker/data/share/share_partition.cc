@@ -1,0 +1,379 @@
+#include "broker/data/share/share_partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/data/share/offset_reset.h"
+#include "broker/data/share/share_shard.h"
+#include "broker/replica/partition/leader_check.h"
+#include "broker/replica/partition/partition_set.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker::share {
+
+using proto::ErrorCode;
+
+namespace {
+
+constexpr uint64_t kShareIdleNs = 60'000'000'000;
+constexpr uint64_t kStateRetryNs = 100'000'000;
+constexpr uint64_t kLettersRetryNs = 1'000'000'000;
+constexpr size_t kMaxLetterRanges = 32;
+
+// Returns the error for clients if the coordinator's error means that the cached state is obsolete.
+std::optional<ErrorCode> obsolete_state_error(ErrorCode error) {
+  switch (error) {
+    case ErrorCode::kFencedLeaderEpoch:
+    case ErrorCode::kFencedStateEpoch:
+      return ErrorCode::kNotLeaderOrFollower;
+    case ErrorCode::kGroupIdNotFound:
+    case ErrorCode::kUnknownTopicOrPartition:
+      return error;
+    case ErrorCode::kInvalidRequest:  // The share partition is not initialized.
+      return ErrorCode::kUnknownServerError;
+    default:
+      return std::nullopt;
+  }
+}
+
+}  // namespace
+
+ErrorCode check_share_leader(const BrokerShard& here, Partition* partition, Uuid topic_id) {
+  if (partition != nullptr && !partition->retired()) return check_leader(partition);
+  return here.catalog->find(topic_id) != nullptr ? ErrorCode::kNotLeaderOrFollower
+                                                 : ErrorCode::kUnknownTopicOrPartition;
+}
+
+SharePartition::SharePartition(ShareShard& shard, ShareKey key)
+    : shard_(shard),
+      here_(shard.here()),
+      key_(std::move(key)),
+      used_ns_(now_ns()),
+      settle_(TurnEnd::bind<&SharePartition::settle>(this, kPhaseAnswer)),
+      timer_(Timer::bind<&SharePartition::on_timer>(this)) {
+  watch_.owner = this;
+  watch_.moved = [](void* self) { static_cast<SharePartition*>(self)->schedule(); };
+  start_timer(used_ns_ + kShareIdleNs);
+}
+
+DeliveryRules SharePartition::rules() const {
+  return {.delivery_count_limit = settings_.delivery_count_limit,
+          .max_record_locks = settings_.max_record_locks,
+          .allow_renew = settings_.allow_renew,
+          .dead_letters = !settings_.dead_letter_topic.empty()};
+}
+
+const storage::LogPosition& SharePartition::limit(const Partition& partition) const {
+  return settings_.read_committed ? partition.last_stable() : partition.high_watermark();
+}
+
+// Adopts the current leader epoch, settings and log start. Returns null unless this broker leads the partition.
+Partition* SharePartition::refresh() {
+  Partition* partition = here_.partitions->find(key_.topic_id, key_.partition);
+  if (partition != nullptr && (partition->retired() || !partition->is_leader())) partition = nullptr;
+  const int32_t epoch = partition != nullptr ? partition->leader_epoch() : -1;
+  if (std::exchange(leader_epoch_, epoch) != epoch) forget_state(ErrorCode::kNotLeaderOrFollower);
+  if (partition == nullptr) return nullptr;
+  if (const int64_t offset = here_.catalog->end_offset(); std::exchange(settings_offset_, offset) != offset) {
+    settings_ = share_settings(*here_.catalog, key_.group_id);
+    if (window_) window_->set_rules(rules());
+  }
+  if (window_ && !partition->log().failed()) window_->skip_to(partition->log().log_start_offset());
+  return partition;
+}
+
+void SharePartition::forget_state(ErrorCode error) {
+  ++generation_;
+  window_.reset();
+  stored_version_ = 0;
+  stored_start_ = -1;
+  write_failed_ = wants_read_ = false;
+  finish_acknowledgements(UINT64_MAX, error);
+}
+
+void SharePartition::finish_acknowledgements(uint64_t version, ErrorCode error) {
+  while (!pending_.empty() && pending_.front().version <= version) {
+    Acknowledged done = std::move(pending_.front().done);
+    pending_.pop_front();
+    done(error);
+  }
+}
+
+// ---------------------------------------------------------------- fetches and acknowledgements
+
+ErrorCode SharePartition::prepare(bool new_session) {
+  used_ns_ = now_ns();
+  refresh();
+  if (load_error_ != ErrorCode::kNone) {
+    if (!new_session && now_ns() < retry_ns_) return load_error_;
+    load_error_ = ErrorCode::kNone;
+    retry_ns_ = 0;
+  }
+  if (new_session || !window_) wants_read_ = true;
+  if (wants_read_ || is_dirty()) schedule();
+  return ErrorCode::kNone;
+}
+
+bool SharePartition::has_records(Partition& partition, uint64_t min_bytes) {
+  const std::optional<int64_t> next = is_ready() ? window_->next_offset() : std::nullopt;
+  if (!next) return false;
+  const storage::LogPosition& upper = limit(partition);
+  if (*next == upper.offset) undelivered_ = upper;
+  if (*next >= upper.offset) return false;
+  if (*next == empty_offset_ && upper.offset == empty_limit_.offset && upper.position == empty_limit_.position)
+    return false;
+  // The size is known only for new records in the newest segment. All others count as enough.
+  if (min_bytes <= 1 || *next != undelivered_.offset || undelivered_.segment_base != upper.segment_base) return true;
+  return upper.position - undelivered_.position >= min_bytes;
+}
+
+BatchScan::Bounds SharePartition::scan_bounds(Partition& partition, int64_t max_records) {
+  return {.first_offset = *window_->next_offset(),
+          .last_offset = window_->last_wanted(max_records),
+          .upper = limit(partition),
+          .marks_aborted = settings_.read_committed};
+}
+
+int64_t SharePartition::acquire(const BatchScan& scan, const BatchScan::Bounds& bounds, AcquireRequest request,
+                                std::vector<AcquiredRange>& out) {
+  if (scan.batches().empty() && bounds.needed) {
+    empty_offset_ = bounds.first_offset;
+    empty_limit_ = bounds.upper;
+  }
+  request.expires_ns = now_ns() + ns_of_ms(settings_.lock_duration_ms);
+  const int64_t count = window_->acquire(scan.batches(), request, out);
+  start_timer(window_->next_expiry_ns());
+  if (is_dirty()) schedule();
+  return count;
+}
+
+void SharePartition::note_sent(const storage::FileSlice& slice, int64_t last_offset) {
+  if (last_offset + 1 == window_->end_offset())
+    undelivered_ = {last_offset + 1, slice.segment_base, slice.position + slice.length};
+}
+
+void SharePartition::wait(ShareWaiter& waiter) {
+  waiter.min_bytes == 0 ? waiters_.push_front(waiter) : waiters_.push_back(waiter);
+  schedule();
+}
+
+std::optional<ErrorCode> SharePartition::acknowledge(LockOwner owner, std::span<const Acknowledgement> acknowledgements,
+                                                     Acknowledged done) {
+  used_ns_ = now_ns();
+  refresh();
+  schedule();
+  if (!window_) return ErrorCode::kInvalidRecordState;
+  const ErrorCode error =
+      window_->acknowledge(owner, acknowledgements, now_ns() + ns_of_ms(settings_.lock_duration_ms));
+  // A repeated acknowledgement may change nothing because the first is applied but not stored, so it waits too.
+  if (error != ErrorCode::kNone || !is_dirty()) return error;
+  pending_.push_back({window_->version(), std::move(done)});
+  return std::nullopt;
+}
+
+void SharePartition::undo(LockOwner owner, std::span<const AcquiredRange> ranges) {
+  if (!window_) return;
+  for (const AcquiredRange& range : ranges) window_->undo(owner, range);
+  schedule();
+}
+
+void SharePartition::release_all(LockOwner owner) {
+  if (refresh() == nullptr || !window_) return;
+  window_->release_all(owner);
+  schedule();
+}
+
+// ---------------------------------------------------------------- the end of an iteration, and the timer
+
+void SharePartition::settle() {
+  Partition* partition = refresh();
+  if (!call_in_flight_) lookup_.reset();
+  wake_waiters(partition);
+  if (partition == nullptr) return;
+  if (!waiters_.empty() && !watch_.is_linked()) partition->watch(watch_);
+  if (!call_in_flight_) start_call();
+  if (!window_) return;
+  send_dead_letters();
+  start_timer(window_->next_expiry_ns());
+}
+
+// A woken fetch acquires before the next is considered, so only as many are woken as there are records for.
+void SharePartition::wake_waiters(Partition* partition) {
+  const bool ends_all =
+      partition == nullptr || partition->log().failed() || here_.stopping || load_error_ != ErrorCode::kNone;
+  size_t woken = 0;
+  for (auto at = waiters_.begin(); at != waiters_.end();) {
+    ShareWaiter& waiter = *at++;
+    if (!ends_all && !(waiter.min_bytes == 0 && is_ready())) {
+      if (!has_records(*partition, 1)) return;
+      if (!has_records(*partition, waiter.min_bytes)) continue;
+    }
+    if (++woken > WatchTurns::kInATurn) return start_timer(now_ns());
+    waiter.unlink();
+    waiter.wake();
+  }
+}
+
+void SharePartition::start_timer(uint64_t deadline_ns) {
+  if (deadline_ns == DeliveryWindow::kNever || (timer_.active() && timer_.deadline_ns() <= deadline_ns)) return;
+  here_.shard.loop().timers().start(timer_, deadline_ns);
+}
+
+void SharePartition::on_timer() {
+  refresh();
+  const uint64_t version = window_ ? window_->version() : 0;
+  if (window_) window_->expire(now_ns());
+  if (!waiters_.empty() || !pending_.empty() || (window_ && window_->version() != version)) used_ns_ = now_ns();
+  if (now_ns() < used_ns_ + kShareIdleNs) {
+    start_timer(used_ns_ + kShareIdleNs);
+  } else if (call_in_flight_ || letters_in_flight_ > 0 || (window_ && window_->has_locks())) {
+    start_timer(now_ns() + kShareIdleNs);
+  } else {
+    // This also ends the retries of a write. Its changes were not confirmed to any member.
+    return shard_.drop(*this);
+  }
+  schedule();
+}
+
+// ---------------------------------------------------------------- the share coordinator
+
+void SharePartition::start_call() {
+  if (!window_ && !waiters_.empty() && load_error_ == ErrorCode::kNone) wants_read_ = true;
+  if (!wants_read_ && !is_dirty()) return;
+  if (pending_.empty()) {
+    if (here_.stopping) return;
+    if (now_ns() < retry_ns_) return start_timer(retry_ns_);
+  }
+  StateCall call{.operation = wants_read_ ? StateOperation::kRead : StateOperation::kWrite, .key = key_, .state = {}};
+  if (!wants_read_) call.state = window_->changes_after(stored_version_);
+  call.state.state_epoch = state_epoch_;
+  call.state.leader_epoch = leader_epoch_;
+  auto done = [this, generation = generation_, reads = wants_read_, version = window_ ? window_->version() : 0,
+               start = call.state.start_offset](StateResult result) {
+    call_in_flight_ = false;
+    schedule();
+    // A write that is committed stays valid for the next leader, so its acknowledgements are confirmed first.
+    if (!reads && generation == generation_) return on_written(result, version, start);
+    refresh();
+    if (generation == generation_) on_read(std::move(result));
+  };
+  call_in_flight_ = true;
+  shard_.channel().call(std::move(call), std::move(done));
+}
+
+void SharePartition::on_read(StateResult result) {
+  if (result.error != ErrorCode::kNone) {
+    on_failed(result);
+    if (auto error = obsolete_state_error(result.error)) load_error_ = *error;
+    return;
+  }
+  wants_read_ = false;
+  if (continues(result.state)) return;
+  forget_state(ErrorCode::kNotLeaderOrFollower);
+  state_epoch_ = result.state.state_epoch;
+  if (result.state.start_offset < 0) return reset_offset(*here_.partitions->find(key_.topic_id, key_.partition));
+  stored_start_ = result.state.start_offset;
+  begin_window(stored_start_, std::move(result.state.batches));
+}
+
+// A group that was deleted and created again can repeat a state epoch. The window is therefore kept only if it has
+// something that the stored state lacks, and if its own writes explain the stored start offset.
+bool SharePartition::continues(const ShareState& stored) const {
+  return window_ && (is_dirty() || letters_in_flight_ > 0 || window_->has_locks()) &&
+         stored.state_epoch == state_epoch_ && stored.start_offset >= stored_start_ &&
+         stored.start_offset <= window_->start_offset();
+}
+
+// The offset is stored before the first delivery. The next leader would otherwise choose a later one and skip records.
+void SharePartition::reset_offset(Partition& partition) {
+  if (partition.log().failed()) {
+    retry_ns_ = now_ns() + kStateRetryNs;
+    return;
+  }
+  if (settings_.offset_reset == "earliest") return begin_window(partition.log().log_start_offset(), {});
+  const std::optional<int64_t> timestamp = reset_timestamp(settings_.offset_reset, here_.shard.io().wall_ms());
+  if (!timestamp) return begin_window(partition.high_watermark().offset, {});
+  call_in_flight_ = true;
+  lookup_generation_ = generation_;
+  lookup_end_ = partition.high_watermark().offset;
+  lookup_ = std::make_unique<TimestampLookup>(here_, shard_.produce(), partition, HelperTurn{}, this, [](void* self) {
+    static_cast<SharePartition*>(self)->on_timestamp_found();
+  });
+  if (lookup_->start(*timestamp, partition.high_watermark())) on_timestamp_found();
+}
+
+void SharePartition::on_timestamp_found() {
+  call_in_flight_ = false;
+  schedule();
+  if (lookup_generation_ != generation_) return;
+  const TimestampLookup::Found& found = lookup_->found();
+  if (found) return begin_window(found->offset >= 0 ? found->offset : lookup_end_, {});
+  load_error_ = found.error();
+  retry_ns_ = now_ns() + kStateRetryNs;
+}
+
+void SharePartition::begin_window(int64_t start_offset, std::vector<StateBatch> batches) {
+  window_.emplace(start_offset, std::move(batches), rules(), shard_.counters());
+  wants_read_ = false;
+  may_be_archiving_ = true;
+}
+
+void SharePartition::on_written(const StateResult& result, uint64_t version, int64_t start_offset) {
+  write_failed_ = result.error != ErrorCode::kNone;
+  if (write_failed_) {
+    ++shard_.counters().failed_state_writes;
+    return on_failed(result);
+  }
+  stored_version_ = version;
+  stored_start_ = start_offset;
+  finish_acknowledgements(version, ErrorCode::kNone);
+}
+
+// A failed write may have taken effect. The window keeps its changes and its locks, and the next write repeats them.
+void SharePartition::on_failed(const StateResult& result) {
+  retry_ns_ = now_ns() + kStateRetryNs;
+  if (auto error = obsolete_state_error(result.error)) return forget_state(*error);
+  shard_.warn(key_, "could not be read or written and will be retried", result.error);
+  finish_acknowledgements(UINT64_MAX, proto::retriable(result.error) ? ErrorCode::kCoordinatorNotAvailable
+                                                                     : ErrorCode::kUnknownServerError);
+}
+
+// ---------------------------------------------------------------- dead letters
+
+void SharePartition::send_dead_letters() {
+  if (!settings_.dead_letter_topic.empty()) may_be_archiving_ = true;
+  if (!may_be_archiving_ || letters_in_flight_ > 0 || here_.stopping) return;
+  if (now_ns() < letters_retry_ns_) return start_timer(letters_retry_ns_);
+  const auto ranges = window_->archiving(stored_version_, kMaxLetterRanges);
+  may_be_archiving_ = !ranges.empty() || is_dirty();
+  for (const auto& [range, rejected] : ranges) {
+    if (settings_.dead_letter_topic.empty()) {
+      window_->finish_archiving(range.first_offset, range.last_offset);
+      schedule();
+      continue;
+    }
+    ++letters_in_flight_;
+    const auto cause = rejected ? DeadLetters::Cause::kRejected : DeadLetters::Cause::kDeliveryLimit;
+    shard_.dead_letters().send({key_, range.first_offset, range.last_offset, range.delivery_count, cause},
+                               [this, generation = generation_, sent = range](ErrorCode error) {
+                                 --letters_in_flight_;
+                                 schedule();
+                                 if (generation == generation_) on_dead_letters_sent(sent, error);
+                               });
+  }
+}
+
+// Records for which the settings name no usable topic are archived, because they would block the share partition.
+void SharePartition::on_dead_letters_sent(const StateBatch& range, ErrorCode error) {
+  if (error == ErrorCode::kNone) {
+    shard_.counters().dead_letters += static_cast<uint64_t>(range.last_offset - range.first_offset + 1);
+  } else if (proto::retriable(error)) {
+    letters_retry_ns_ = now_ns() + kLettersRetryNs;
+    return;
+  } else {
+    shard_.warn(key_, "marks records as archived without dead letters; check errors.deadletterqueue.topic.name", error);
+  }
+  window_->finish_archiving(range.first_offset, range.last_offset);
+}
+
+}  // namespace pelton::broker::share
