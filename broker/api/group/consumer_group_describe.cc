@@ -6,23 +6,14 @@
 #include <map>
 #include <vector>
 
-#include "broker/api/services/authorized_operations.h"
+#include "broker/api/group/describe_walk.h"
 #include "broker/api/services/handlers.h"
-#include "broker/api/services/services.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group/group_shard.h"
-#include "broker/coordinator/group/group_walk.h"
 #include "broker/coordinator/runtime/java_string.h"
-#include "broker/core/common/answer_limit.h"
-#include "broker/core/request/request.h"
-#include "broker/core/shard/broker_shard.h"
-#include "broker/security/auth/authorize.h"
 
 namespace pelton::broker::consumer_group_describe_api {
 namespace {
 
-using proto::ConsumerGroupDescribeRequest;
-using proto::ErrorCode;
 using Response = proto::ConsumerGroupDescribeResponse;
 using DescribedGroup = Response::DescribedGroup;
 
@@ -30,7 +21,6 @@ constexpr int8_t kClassicMemberType = 0;
 constexpr int8_t kConsumerMemberType = 1;
 // It covers the arena's alignment of the arrays of one member or topic.
 constexpr size_t kPaddingBytes = 32;
-constexpr size_t kMaxMessageBytes = 2048;
 
 template <class Topics>
 size_t described_bytes(const Topics& topics, const CatalogSnapshot& catalog) {
@@ -128,105 +118,37 @@ void describe_group(const consumer_group::Group& group, const CatalogSnapshot& c
     described.members[index++] = describe_member(*member, catalog, arena);
 }
 
-bool may_describe_topics(const Request& request, const DescribedGroup& group) {
-  for (const Response::Member& member : group.members) {
-    for (const Response::Assignment* assignment : {&member.assignment, &member.target_assignment}) {
-      for (const Response::TopicPartitions& topic : assignment->topic_partitions) {
-        if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name)) return false;
+struct Describer {
+  using Body = proto::ConsumerGroupDescribeRequest;
+  using Response = proto::ConsumerGroupDescribeResponse;
+
+  static constexpr std::string_view kTopicsDenied =
+      "The group has topics that the client is not authorized to describe.";
+
+  static bool enabled(const CatalogSnapshot& catalog) { return consumer_group::is_enabled(catalog); }
+  static auto& protocol(group::GroupCoordinator& coordinator) { return coordinator.consumer_groups(); }
+  static size_t bytes(const consumer_group::Group& group, const CatalogSnapshot& catalog) {
+    return described_bytes(group, catalog);
+  }
+  static void describe(const consumer_group::Group& group, const CatalogSnapshot& catalog, const Body& /*body*/,
+                       proto::Arena& arena, DescribedGroup& described) {
+    describe_group(group, catalog, arena, described);
+  }
+
+  static bool may_describe_topics(const Request& request, const DescribedGroup& group) {
+    for (const Response::Member& member : group.members) {
+      for (const Response::Assignment* assignment : {&member.assignment, &member.target_assignment}) {
+        for (const Response::TopicPartitions& topic : assignment->topic_partitions) {
+          if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name)) return false;
+        }
       }
     }
+    return true;
   }
-  return true;
-}
-
-void set_error(DescribedGroup& group, ErrorCode error) {
-  group = {.error_code = proto::wire(error), .group_id = group.group_id};
-}
-
-class DescribeWalk final : public group::GroupWalk {
- public:
-  DescribeWalk(Request& its_request, std::span<DescribedGroup> groups, bool include_operations)
-      : GroupWalk(its_request), groups_(groups), include_operations_(include_operations) {
-    may_be_large();
-  }
-
- private:
-  Step visit(BrokerShard& here, Item& item) override {
-    DescribedGroup& described = groups_[item.index()];
-    auto found = here.services->groups.find_loaded(described.group_id);
-    if (found.error != ErrorCode::kNone || full_) {
-      set_error(described, full_ ? ErrorCode::kInvalidRequest : found.error);
-      return Step::kDone;
-    }
-    const consumer_group::ConsumerGroups& groups = found.coordinator->consumer_groups();
-    const consumer_group::Group* group = groups.find(described.group_id);
-    size_t bytes = group != nullptr ? described_bytes(*group, *here.catalog) : kMaxMessageBytes;
-    if (its_answer().must_begin(bytes)) return Step::kTooLarge;
-    full_ = !its_answer().has_room(bytes);
-    if (full_) {
-      set_error(described, ErrorCode::kInvalidRequest);
-    } else if (group == nullptr) {
-      consumer_group::Status status = groups.group_not_found(described.group_id);
-      set_error(described, status.error);
-      described.error_message = request().arena().copy(std::string_view(status.message));
-      grow(status.message.size());
-      if (!found.coordinator->type_is_committed(described.group_id))
-        found.coordinator->confirm_description(described.group_id, item.wait());
-    } else {
-      spend(2 * group->members().size());
-      grow(bytes);
-      describe_group(*group, *here.catalog, request().arena(), described);
-      add_permissions(described);
-      found.coordinator->confirm_description(described.group_id, item.wait());
-    }
-    return Step::kDone;
-  }
-
-  void add_permissions(DescribedGroup& described) {
-    if (!may_describe_topics(request(), described)) {
-      set_error(described, ErrorCode::kTopicAuthorizationFailed);
-      described.error_message = "The group has topics that the client is not authorized to describe.";
-    } else if (include_operations_) {
-      described.authorized_operations = authorized_operations(request(), ResourceType::kGroup, described.group_id);
-    }
-  }
-
-  void committed(size_t index, ErrorCode error) override {
-    if (error != ErrorCode::kNone) set_error(groups_[index], error);
-  }
-
-  void finish() override { request().respond(Response{.groups = groups_}); }
-
-  std::span<DescribedGroup> groups_;
-  bool include_operations_;
-  bool full_ = false;  // The response has no room for another group.
 };
 
 }  // namespace
 
-void handle(BrokerShard& here, Request& request) {
-  auto* body = request.decode<ConsumerGroupDescribeRequest>();
-  if (body == nullptr) return;
-  if (!answer_has_room(request.arena(), body->group_ids.size() * sizeof(DescribedGroup)))
-    return request.close_connection("too many groups in one request");
-  auto groups = request.arena().array<DescribedGroup>(body->group_ids.size());
-  auto& walk = request.make_state<DescribeWalk>(request, groups, body->include_authorized_operations);
-  walk.expect(groups.size());
-  bool enabled = consumer_group::is_enabled(*here.catalog);
-  for (size_t i = 0; i < groups.size(); ++i) {
-    DescribedGroup& group = groups[i];
-    group.group_id = body->group_ids[i];
-    if (!enabled) {
-      set_error(group, ErrorCode::kUnsupportedVersion);
-    } else if (!authorize(request, Operation::kDescribe, ResourceType::kGroup, group.group_id)) {
-      set_error(group, ErrorCode::kGroupAuthorizationFailed);
-    } else if (group.group_id.empty()) {
-      set_error(group, ErrorCode::kInvalidGroupId);
-    } else if (!walk.add(here, i, group.group_id)) {
-      set_error(group, ErrorCode::kNotCoordinator);
-    }
-  }
-  walk.start(here);
-}
+void handle(BrokerShard& here, Request& request) { group::DescribeWalk<Describer>::handle(here, request); }
 
 }  // namespace pelton::broker::consumer_group_describe_api

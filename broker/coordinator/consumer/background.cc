@@ -16,11 +16,6 @@ namespace {
 constexpr uint64_t kMinResolutionIntervalNs = ns_of_ms(1000);
 constexpr uint64_t kOversizedRetryNs = ns_of_ms(10'000);
 
-// A timestamp in the future, after the clock was set back, does not delay the assignment.
-bool is_within_interval(int64_t timestamp_ms, int32_t interval_ms, int64_t now_ms) {
-  return timestamp_ms > 0 && timestamp_ms <= now_ms && now_ms - timestamp_ms < interval_ms;
-}
-
 bool same_target(const assignor::SharedAssignment& left, const assignor::SharedAssignment& right) {
   if (left == right) return true;
   if (left && right) return *left == *right;

@@ -31,23 +31,11 @@ void ConsumerGroups::loaded() {
 void ConsumerGroups::topics_changed(const TopicChanges& changes) {
   if (changes.changed.empty() && changes.removed.empty()) return;
   ++topics_version_;
-  for (const auto* topics : {&changes.changed, &changes.removed}) {
-    for (const TopicInfo* topic : *topics) {
-      auto subscribers = groups_by_topic_.find(topic->name);
-      if (subscribers == groups_by_topic_.end()) continue;
-      for (Group* group : subscribers->second) group->transient.hash_is_stale = true;
-    }
-  }
+  groups_by_topic_.for_each_affected(changes, [](Group& group) { group.transient.hash_is_stale = true; });
 }
 
 void ConsumerGroups::subscription_changed(Group& group, const std::string& topic, bool subscribed) {
-  auto entry = groups_by_topic_.try_emplace(topic).first;
-  if (subscribed) {
-    entry->second.insert(&group);
-    return;
-  }
-  entry->second.erase(&group);
-  if (entry->second.empty()) groups_by_topic_.erase(entry);
+  groups_by_topic_.set(topic, group, subscribed);
 }
 
 void ConsumerGroups::restart_session(Member& member) {

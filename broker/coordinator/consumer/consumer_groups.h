@@ -13,7 +13,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_set>
 
 #include "broker/coordinator/consumer/group.h"
 #include "broker/coordinator/consumer/reconciliation.h"
@@ -30,13 +29,6 @@
 namespace pelton::broker::consumer_group {
 
 using group::RebalanceCause;
-
-struct Status {
-  bool ok() const { return error == proto::ErrorCode::kNone; }
-
-  proto::ErrorCode error = proto::ErrorCode::kNone;
-  std::string message;
-};
 
 // What consumer groups need from the coordinator that contains them.
 class Host {
@@ -178,7 +170,7 @@ class ConsumerGroups final : public group::GroupProtocol, private GroupListener 
   coordinator::RecordWriter& writer_;
   MemoryGauge& memory_;
   group::GroupMap& groups_;
-  TextMap<std::unordered_set<Group*>> groups_by_topic_;
+  TopicIndex<Group> groups_by_topic_;
   uint64_t last_incarnation_ = 0;
   uint64_t topics_version_ = 1;  // It counts the catalogs that changed a topic.
   uint64_t replayed_records_ = 0;

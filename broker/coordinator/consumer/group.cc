@@ -13,16 +13,6 @@ using proto::ErrorCode;
 
 constexpr int16_t kCommitWithMemberEpochFrom = 9;
 
-// Returns true if the key has appeared or disappeared.
-template <class Counts, class Key>
-bool adjust_count(Counts& counts, const Key& key, bool add) {
-  if (add) return ++counts[key] == 1;
-  auto found = counts.find(key);
-  if (--found->second > 0) return false;
-  counts.erase(found);
-  return true;
-}
-
 std::optional<std::string_view> most_frequent(const NameCounts& counts) {
   if (counts.empty()) return std::nullopt;
   return std::ranges::max_element(counts, {}, &NameCounts::value_type::second)->first;

@@ -15,18 +15,13 @@
 
 #include "broker/coordinator/assignor/assignor.h"
 #include "broker/coordinator/consumer/member.h"
+#include "broker/coordinator/consumer/protocol_helpers.h"
 #include "broker/coordinator/group_type/group.h"
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::broker::consumer_group {
 
-struct TextHash {
-  using is_transparent = void;
-  size_t operator()(std::string_view text) const { return std::hash<std::string_view>{}(text); }
-};
-template <class Value>
-using TextMap = std::unordered_map<std::string, Value, TextHash, std::equal_to<>>;
 // It counts the users of each name. A count is never zero.
 using NameCounts = std::map<std::string, size_t, std::less<>>;
 

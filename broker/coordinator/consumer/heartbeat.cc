@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <expected>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/consumer/group_settings.h"
@@ -13,26 +12,6 @@ namespace {
 
 using proto::ErrorCode;
 using HeartbeatRequest = proto::ConsumerGroupHeartbeatRequest;
-
-// Texts from the request are shortened, so that every message fits into a protocol string.
-std::expected<Member*, Status> find_sender(const Group& group, const HeartbeatRequest& request) {
-  if (!request.instance_id) {
-    if (Member* member = group.find(request.member_id)) return member;
-    return std::unexpected(
-        Status{ErrorCode::kUnknownMemberId,
-               fmt::format("Member {:.256} is not a member of group {:.256}.", request.member_id, request.group_id)});
-  }
-  Member* member = group.find_static(*request.instance_id);
-  if (member == nullptr) {
-    return std::unexpected(
-        Status{ErrorCode::kUnknownMemberId, fmt::format("Instance id {:.256} is unknown.", *request.instance_id)});
-  }
-  if (member->id == request.member_id) return member;
-  return std::unexpected(
-      Status{ErrorCode::kFencedInstanceId,
-             fmt::format("Static member {:.256} with instance id {:.256} was fenced by member {:.256}.",
-                         request.member_id, *request.instance_id, member->id)});
-}
 
 // The previous epoch is accepted if the response with the new epoch was lost, which the reported partitions show.
 Status check_epoch(const Member& member, const HeartbeatRequest& request) {

@@ -13,11 +13,6 @@ constexpr int16_t kClientGeneratedMemberIdFrom = 1;
 // It bounds the time that the shard takes to sort and copy a subscription.
 constexpr size_t kMaxSubscribedTopics = 100'000;
 
-// Java's String.trim() removes all characters up to the space.
-bool is_blank(std::optional<std::string_view> text) {
-  return text && std::ranges::all_of(*text, [](char byte) { return static_cast<unsigned char>(byte) <= ' '; });
-}
-
 // Returns an empty text for a valid request.
 std::string_view malformed_field(const proto::ConsumerGroupHeartbeatRequest& request, int16_t version) {
   int32_t epoch = request.member_epoch;

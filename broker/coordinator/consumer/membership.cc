@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <limits>
 #include <unordered_map>
 #include <vector>
 
@@ -14,14 +13,6 @@ namespace pelton::broker::consumer_group {
 namespace {
 
 using proto::ErrorCode;
-
-int32_t next_epoch(const Group& group) {
-  return std::clamp(group.epoch(), 0, std::numeric_limits<int32_t>::max() - 1) + 1;
-}
-
-Status records_too_large() {
-  return {ErrorCode::kUnknownServerError, "The member's records exceed max.message.bytes of __consumer_offsets."};
-}
 
 // Removes the resolved form of an expression if `leaving` members were its last subscribers.
 void release_regex(RecordBuffer& records, const Group& group, std::string_view regex, size_t leaving,
@@ -99,8 +90,7 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
   // A subscription is stored in the member and, if no other member has it, once more in the group.
   size_t growth = 2 * (std::max(metadata.memory_bytes(), before.memory_bytes()) - before.memory_bytes());
   if (old == nullptr) growth += sizeof(Member) + id.size();
-  if (!memory_.admits(growth + bytes_of_new_topics(group, delta)))
-    return {ErrorCode::kCoordinatorLoadInProgress, "The broker has reached pelton.groups.max.bytes."};
+  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return out_of_group_memory();
 
   const bool resubscribes = changes_target(group, before, metadata, config().assignors.front());
   const std::string_view reason = old == nullptr ? "member_joined"
@@ -145,7 +135,7 @@ void ConsumerGroups::remove_members(Group& group, std::span<Member* const> membe
   size_t classic = static_cast<size_t>(std::ranges::count_if(members, &Member::is_classic));
   if (remaining > 0 && remaining == group.classic_member_count() - classic && host_.downgrade(group, members)) return;
   // The cause may refer to a member, which the write destroys.
-  note_rebalance(group, next_epoch(group), cause);
+  note_rebalance(group, next_epoch(group.epoch()), cause);
 
   RecordBuffer records;
   std::unordered_map<SharedSubscription, size_t> subscriptions;
@@ -162,14 +152,14 @@ void ConsumerGroups::remove_members(Group& group, std::span<Member* const> membe
   for (const auto& [regex, leaving] : regexes) release_regex(records, group, regex, leaving, delta);
   add_epoch_records(records, group, delta, true);
   // An empty group needs no assignment, and its next member does not wait for the assignment interval.
-  if (remaining == 0) add_target_epoch(records, group.id(), next_epoch(group), 0);
+  if (remaining == 0) add_target_epoch(records, group.id(), next_epoch(group.epoch()), 0);
   if (write(records)) {
     group.transient.hash_is_stale = false;
     return note_progress(group);
   }
   // The tombstones need several batches. An epoch goes first, so that a crash in between still causes a rebalance.
   RecordBuffer first;
-  add_group_epoch(first, group.id(), next_epoch(group), group.metadata_hash());
+  add_group_epoch(first, group.id(), next_epoch(group.epoch()), group.metadata_hash());
   write(first);
   writer_.write_each(records);
   note_progress(group);
@@ -201,7 +191,7 @@ void ConsumerGroups::add_epoch_records(RecordBuffer& records, const Group& group
                                        bool bump) const {
   int64_t hash = hash_after(group, delta);
   if (bump || hash != group.metadata_hash() || group.epoch() < Group::kInitialEpoch)
-    add_group_epoch(records, group.id(), next_epoch(group), hash);
+    add_group_epoch(records, group.id(), next_epoch(group.epoch()), hash);
   if (group.transient.has_legacy_metadata) add_legacy_metadata_tombstone(records, group.id());
 }
 

@@ -9,11 +9,6 @@ namespace {
 
 using StoredPartitions = proto::ConsumerGroupCurrentMemberAssignmentValue::TopicPartitions;
 
-// The messages have mutable spans, but encoding only reads them.
-std::span<int32_t> encodable(const std::vector<int32_t>& numbers) {
-  return {const_cast<int32_t*>(numbers.data()), numbers.size()};
-}
-
 std::vector<StoredPartitions> stored_partitions(const OwnedTopics& topics) {
   std::vector<StoredPartitions> stored;
   stored.reserve(topics.size());

@@ -5,38 +5,12 @@
 #include <utility>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
+#include "broker/coordinator/consumer/decoded_record.h"
 #include "proto/messages/consumer_group_records.h"
-#include "proto/wire/wire.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::consumer_group {
 namespace {
-
-// Decoding takes at most this many bytes of memory for each byte of a valid record.
-constexpr size_t kDecodedBytesFactor = 64;
-
-// The views in the key and the value are valid as long as this object and the record.
-template <class Key, class Value>
-struct DecodedRecord {
-  explicit DecodedRecord(const coordinator::ReplayedRecord& record)
-      : arena(kDecodedBytesFactor * (record.key.size() + (record.value ? record.value->size() : 0))) {
-    proto::WireReader key_reader(record.key, arena);
-    key_reader.read_i16();
-    key.decode(key_reader, 0);
-    valid = key_reader.ok();
-    if (!valid || !record.value) return;
-    proto::WireReader value_reader(*record.value, arena);
-    int16_t version = value_reader.read_i16();
-    valid = version >= Value::kMinVersion && version <= Value::kMaxVersion;
-    if (valid) value.decode(value_reader, version);
-    valid = valid && value_reader.ok();
-  }
-
-  proto::Arena arena;
-  Key key;
-  Value value;
-  bool valid = false;
-};
 
 MemberMetadata metadata_of(const proto::ConsumerGroupMemberMetadataValue& value) {
   MemberMetadata metadata{.instance_id = std::optional<std::string>(value.instance_id),
