@@ -146,7 +146,7 @@ void Forwarder::finish(Job& job, ForwardOutcome outcome) {
 }
 
 void Forwarder::create_topics(std::vector<proto::CreateTopicsRequest::CreatableTopic> topics,
-                              std::optional<ForwardedClient> client) {
+                              std::optional<ForwardedClient> client, TopicCreation::OnFailure on_failure) {
   std::vector<std::string> names;
   std::erase_if(topics, [&](const auto& topic) {
     bool is_full = client && in_creation_.size() >= kMaxTopicsInCreation;
@@ -161,16 +161,19 @@ void Forwarder::create_topics(std::vector<proto::CreateTopicsRequest::CreatableT
   proto::WireWriter out(body);
   request.encode(out, call.version);
   call.body = body;
-  call.done = [this, created = std::move(names), kept = std::move(body)](ForwardOutcome outcome) {
+  call.done = [this, created = std::move(names), kept = std::move(body),
+               failed = std::move(on_failure)](ForwardOutcome outcome) {
     for (const std::string& name : created) in_creation_.erase(name);
-    if (!stopped_) log_creation_failure(outcome, created.front());
+    if (!stopped_) report_creation_failures(outcome, created.front(), failed);
   };
   forward(std::move(call));
 }
 
-void Forwarder::log_creation_failure(ForwardOutcome outcome, std::string_view first_topic) {
+void Forwarder::report_creation_failures(ForwardOutcome outcome, std::string_view first_topic,
+                                         const TopicCreation::OnFailure& on_failure) {
   auto log = [&](std::string_view topic, std::string_view why) {
     here_.notices.internal_topic.tell("Cannot create topic {} automatically: {}", printable(topic), printable(why));
+    if (on_failure) on_failure(topic, why);
   };
   proto::Arena arena(0);
   proto::CreateTopicsResponse response;

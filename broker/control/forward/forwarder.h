@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "broker/control/forward/envelope.h"
+#include "broker/core/request/controller_client.h"
 #include "broker/core/shard/cluster_service.h"
 #include "broker/network/peer/peer.h"
 #include "proto/messages/create_topics.h"
@@ -64,10 +65,10 @@ class Forwarder final : public ClusterService {
 
   // `done` runs once. If the request cannot be queued, it runs inside this call.
   void forward(ForwardedCall call);
-  // Starts to create the topics that this shard is not creating yet, and only logs failures. Without a client, the
-  // controller authorizes the broker's own principal.
+  // Starts to create the topics that this shard is not creating yet. Failures are logged and passed to `on_failure`.
+  // Without a client, the controller authorizes the broker's own principal.
   void create_topics(std::vector<proto::CreateTopicsRequest::CreatableTopic> topics,
-                     std::optional<ForwardedClient> client);
+                     std::optional<ForwardedClient> client, TopicCreation::OnFailure on_failure = nullptr);
 
   void stop() override;
 
@@ -92,7 +93,8 @@ class Forwarder final : public ClusterService {
   void on_envelope(Job& job, const PeerResult<proto::EnvelopeResponse>& result);
   void retry(Job& job, bool response_lost);
   void finish(Job& job, ForwardOutcome outcome);
-  void log_creation_failure(ForwardOutcome outcome, std::string_view first_topic);
+  void report_creation_failures(ForwardOutcome outcome, std::string_view first_topic,
+                                const TopicCreation::OnFailure& on_failure);
 
   BrokerShard& here_;
   PeerShard& peers_;

@@ -5,10 +5,12 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "broker/control/controller/config_request.h"
 #include "broker/control/controller/internal_topics.h"
 #include "broker/control/controller/leaders.h"
+#include "broker/control/controller/requested_topic.h"
 #include "broker/control/local/local_handlers.h"
 #include "broker/replica/partition/directory_choice.h"
 #include "proto/messages/metadata_records.h"
@@ -51,23 +53,35 @@ class AutomaticTopics final : public CatalogChange {
       if (state.find(name) == nullptr) plan_one(state, name, records);
     }
   }
-  void done(proto::ErrorCode /*error*/) override { request_.hop(caller_, next_); }
+  void done(proto::ErrorCode /*error*/) override {
+    auto finish = [&topics = topics_, failures = std::move(failures_), next = next_](BrokerShard& there, Request& its) {
+      for (const auto& [name, reason] : failures) topics.on_failure(name, reason);
+      next(there, its);
+    };
+    request_.hop(caller_, request_.continuation(std::move(finish)));
+  }
   [[nodiscard]] const Request* origin() const override { return &request_; }
 
  private:
   void plan_one(const CatalogReplay& state, std::string_view name, MetadataRecords& records) {
-    const NewTopic topic = internal_topic(name, here_.config).value_or(NewTopic{.name = std::string(name)});
+    NewTopic topic = internal_topic(name, here_.config).value_or(NewTopic{.name = std::string(name)});
+    apply_settings(topics_, topic);
     const bool throttled = topics_.for_client && planner_.rejects_mutations(request_);
     MetadataRecords discarded;
     const TopicOutcome outcome = plan_create_topic(state, here_.config, planner_.home(), topic,
                                                    random_uuid(here_.shard.io()), throttled ? discarded : records);
     if (outcome.error != proto::ErrorCode::kNone) {
       topics_.refused[name] = outcome.error;
+      note_failure(name, outcome.message);
       if (!topics_.for_client) here_.notices.internal_topic.tell("cannot create {}: {}", name, outcome.message);
     } else if (topics_.for_client && !planner_.admit_mutations(request_, outcome.added_partitions)) {
       // Metadata has no error for an exceeded quota. The topic stays unknown, and the client retries.
       topics_.refused[name] = proto::ErrorCode::kUnknownTopicOrPartition;
+      note_failure(name, "the client has exceeded its quota of controller mutations");
     }
+  }
+  void note_failure(std::string_view name, std::string reason) {
+    if (topics_.on_failure) failures_.emplace_back(name, std::move(reason));
   }
 
   BrokerShard& here_;
@@ -76,6 +90,7 @@ class AutomaticTopics final : public CatalogChange {
   TopicCreation& topics_;
   ShardId caller_;
   Request::Continue next_;
+  std::vector<std::pair<std::string_view, std::string>> failures_;
 };
 
 class OwnTopicChange final : public CatalogChange {

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "broker/control/controller/internal_topics.h"
+#include "broker/control/controller/requested_topic.h"
 #include "broker/control/forward/forward_request.h"
 #include "broker/control/remote/forwarded.h"
 #include "broker/network/peer/peer_shard.h"
@@ -80,14 +81,16 @@ std::pair<int16_t, int16_t> RemoteController::versions(proto::ApiKey key) const 
 }
 
 void RemoteController::create_topics(Request& request, TopicCreation& topics, Request::Continue next) {
-  proto::Arena arena(proto::Arena::limit_for(0));
+  proto::Arena arena(SIZE_MAX);
   std::vector<proto::CreateTopicsRequest::CreatableTopic> creatable;
   for (std::string_view name : topics.names) {
-    creatable.push_back(creatable_topic(automatic_topic(name, here_.config), arena));
+    NewTopic topic = automatic_topic(name, here_.config);
+    apply_settings(topics, topic);
+    creatable.push_back(creatable_topic(topic, arena));
   }
   std::optional<ForwardedClient> client;
   if (topics.for_client) client = client_of(request);
-  forwarder_.create_topics(std::move(creatable), std::move(client));
+  forwarder_.create_topics(std::move(creatable), std::move(client), topics.on_failure);
   next(here_, request);
 }
 

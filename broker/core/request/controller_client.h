@@ -34,11 +34,20 @@ struct DirectoryAssignment {
   friend auto operator<=>(const DirectoryAssignment&, const DirectoryAssignment&) = default;
 };
 
-// Topics that are created with the broker's settings because a request needs them.
+// Topics that are created because a request needs them.
 struct TopicCreation {
+  struct Settings {
+    int32_t partitions = -1;
+    int16_t replication_factor = -1;
+    std::vector<std::pair<std::string, std::optional<std::string>>> configs;  // Every config has a value.
+  };
+  using OnFailure = std::function<void(std::string_view topic, std::string_view reason)>;
+
   std::set<std::string_view> names;
   bool for_client = true;  // The client's permissions and quota apply. Otherwise the broker needs the topics itself.
   std::map<std::string_view, proto::ErrorCode> refused;
+  std::map<std::string_view, Settings> settings;  // A topic without an entry gets the broker's settings.
+  OnFailure on_failure;  // It may be null. It runs on the caller's shard, possibly after the request has ended.
 };
 
 // A topic that the broker needs outside of any request. What is not specified here comes from the broker's settings.
