@@ -9,11 +9,13 @@ void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRe
       error != proto::ErrorCode::kNone && groups_.find(request.group_id) == nullptr) {
     return waiter.reject(error, request.member_id);
   }
-  consumer_group::Group* group = consumer_groups_.find(request.group_id);
-  if (group == nullptr) return groups_.join(context, request, waiter);
-  if (!group->empty()) return adapter_.join(*group, context, request, waiter);
+  Group* group = all_groups_.find(request.group_id);
+  auto* consumer = group_cast<consumer_group::Group>(group);
+  if (consumer != nullptr && !consumer->empty()) return adapter_.join(*consumer, context, request, waiter);
+  const bool gives_way = consumer != nullptr || (group_cast<streams_group::Group>(group) != nullptr && group->empty());
+  if (!gives_way) return groups_.join(context, request, waiter);
 
-  // An empty consumer group gives way to a classic group under every migration policy.
+  // An empty consumer group or streams group gives way to a classic group under every migration policy.
   if (!request.member_id.empty()) return waiter.reject(proto::ErrorCode::kUnknownMemberId, request.member_id);
   RecordBuffer tombstones;
   group->add_tombstones(tombstones);

@@ -1,1 +1,16 @@
-sources = files()
+sources = files(
+  'configured_topology.cc',
+  'endpoints.cc',
+  'group.cc',
+  'heartbeat.cc',
+  'heartbeat_validation.cc',
+  'member.cc',
+  'reconciliation.cc',
+  'records.cc',
+  'replay.cc',
+  'sticky_assignor.cc',
+  'streams_groups.cc',
+  'target.cc',
+  'tasks.cc',
+  'topology.cc',
+)

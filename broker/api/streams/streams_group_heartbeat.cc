@@ -1,0 +1,196 @@
+// StreamsGroupHeartbeat: the only request that a member of a streams group (KIP-1071) sends about its membership. It
+// also creates the internal topics of the group's topology, with the permissions of the client.
+
+#include "proto/messages/streams_group_heartbeat.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/api/services/handlers.h"
+#include "broker/api/services/services.h"
+#include "broker/control/controller/topic_changes.h"
+#include "broker/coordinator/group/client_host.h"
+#include "broker/coordinator/group/group_lookup.h"
+#include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/streams/arena_copy.h"
+#include "broker/coordinator/streams/endpoints.h"
+#include "broker/coordinator/streams/streams_groups.h"
+#include "broker/core/metadata/topic_name.h"
+#include "broker/core/request/controller_client.h"
+#include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/security/auth/authorize.h"
+
+namespace pelton::broker::streams_group_heartbeat_api {
+namespace {
+
+using proto::ErrorCode;
+using streams_group::HeartbeatRequest;
+using Response = proto::StreamsGroupHeartbeatResponse;
+
+// One heartbeat creates at most this many topics, and later ones create the rest.
+constexpr size_t kMaxTopicsPerAttempt = 256;
+
+void respond_error(Request& request, ErrorCode error, std::string_view message = {}) {
+  Response response{.error_code = proto::wire(error)};
+  if (!message.empty()) response.error_message = message;
+  request.respond(response);
+}
+
+// Appends a name to a list in a message, which has to fit into a protocol string.
+void append_name(std::string& list, std::string_view name) {
+  constexpr size_t kMaxListBytes = 2048;
+  if (list.size() < kMaxListBytes) list += fmt::format("{}{:.256}", list.empty() ? "" : ",", name);
+}
+
+streams_group::Status check_topics(const Request& request, const HeartbeatRequest::Topology& topology) {
+  std::set<std::string_view> names;
+  for (const HeartbeatRequest::Subtopology& subtopology : topology.subtopologies)
+    streams_group::for_each_topic(subtopology, [&](std::string_view name) { names.insert(name); });
+  std::string internal;
+  std::string invalid;
+  bool has_invalid = false;
+  for (std::string_view name : names) {
+    if (is_internal_topic(name) || name == kMetadataTopic) append_name(internal, name);
+    if (check_topic_name(name).empty()) continue;
+    append_name(invalid, name);
+    has_invalid = true;
+  }
+  if (!internal.empty()) {
+    return {ErrorCode::kStreamsInvalidTopology,
+            fmt::format("Use of Kafka internal topics {} in a Kafka Streams topology is prohibited.", internal)};
+  }
+  if (has_invalid)
+    return {ErrorCode::kStreamsInvalidTopology, fmt::format("Topic names {} are not valid topic names.", invalid)};
+  const bool allowed = std::ranges::all_of(names, [&](std::string_view name) {
+    return authorize(request, Operation::kDescribe, ResourceType::kTopic, name);
+  });
+  return {allowed ? ErrorCode::kNone : ErrorCode::kTopicAuthorizationFailed};
+}
+
+// Returns the first topics that the controller accepts in one request.
+std::span<const streams_group::InternalTopic> next_attempt(std::span<const streams_group::InternalTopic> missing) {
+  size_t count = 1;
+  int64_t partitions = missing.front().partitions;
+  for (; count < std::min(missing.size(), kMaxTopicsPerAttempt); ++count) {
+    partitions += missing[count].partitions;
+    if (partitions > kMaxPartitionsPerRequest / 2) break;
+  }
+  return missing.first(count);
+}
+
+// It is the state of its request. The response is sent when the group's records are committed, so no member acts on a
+// state that a crash can undo.
+class PendingHeartbeat final : public coordinator::Continuation {
+ public:
+  PendingHeartbeat(Request& request, const HeartbeatRequest& body)
+      : request_(request), body_(body), client_host_(group::client_host(request)) {}
+
+  static void run_on_coordinator(BrokerShard& here, Request& request) { of(request).run(here); }
+
+ private:
+  static PendingHeartbeat& of(Request& request) { return *static_cast<PendingHeartbeat*>(request.state); }
+
+  void run(BrokerShard& here) {
+    auto found = here.services->groups.find_loaded(body_.group_id);
+    if (found.error != ErrorCode::kNone) return respond_error(request_, found.error);
+    streams_group::StreamsGroups& groups = found.coordinator->streams_groups();
+    result_ = groups.heartbeat(body_, {request_.client_id(), client_host_, request_.version()});
+    if (!result_.status.ok()) return respond_error(request_, result_.status.error, result_.status.message);
+    if (result_.incomplete_topology) {
+      const auto topics = next_attempt(result_.incomplete_topology->missing_topics);
+      if (authorize_creation(topics) && groups.begin_topic_creation(body_.group_id)) prepare_creation(here, topics);
+    }
+    found.writer->after_commit(found.coordinator->last_group_change(body_.group_id), *this);
+  }
+
+  // A denial is added to the status.
+  bool authorize_creation(std::span<const streams_group::InternalTopic> topics) {
+    if (authorize_quietly(request_, Operation::kCreate, ResourceType::kCluster, kClusterResource)) return true;
+    std::string denied;
+    for (const streams_group::InternalTopic& topic : topics) {
+      if (!authorize(request_, Operation::kCreate, ResourceType::kTopic, topic.name)) append_name(denied, topic.name);
+    }
+    if (denied.empty()) return true;
+    for (streams_group::MemberStatus& status : result_.statuses) {
+      if (status.code == streams_group::StatusCode::kMissingInternalTopics)
+        status.detail += fmt::format("; Unauthorized to CREATE on topics {}.", denied);
+    }
+    return false;
+  }
+
+  void prepare_creation(BrokerShard& here, std::span<const streams_group::InternalTopic> topics) {
+    for (const streams_group::InternalTopic& topic : topics) {
+      creation_.names.insert(topic.name);
+      TopicCreation::Settings& settings = creation_.settings[topic.name];
+      settings.partitions = topic.partitions;
+      if (topic.replication_factor != 0) settings.replication_factor = topic.replication_factor;
+      for (const auto& [key, value] : topic.topic_configs) settings.configs.emplace_back(key, value);
+    }
+    creation_.on_failure = [&here, id = std::string(body_.group_id)](std::string_view topic, std::string_view reason) {
+      if (group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator)
+        coordinator->streams_groups().topic_creation_failed(id, topic, reason);
+    };
+  }
+
+  void done(ErrorCode error) override {
+    if (error != ErrorCode::kNone) return respond_error(request_, error);
+    if (creation_.names.empty()) return respond();
+    request_.here().services->controller.create_topics(request_, creation_,
+                                                       [](BrokerShard&, Request& request) { of(request).respond(); });
+  }
+
+  void respond() {
+    Response response{.member_id = body_.member_id,
+                      .member_epoch = result_.member_epoch,
+                      .heartbeat_interval_ms = result_.settings.heartbeat_interval_ms,
+                      .task_offset_interval_ms = result_.settings.task_offset_interval_ms,
+                      .endpoint_information_epoch = result_.endpoint_epoch};
+    if (body_.member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
+    proto::Arena arena(SIZE_MAX);
+    response.status = streams_group::copy_array<Response::Status>(arena, result_.statuses, [](const auto& status) {
+      return Response::Status{std::to_underlying(status.code), status.detail};
+    });
+    if (const auto& tasks = result_.assignment) {
+      auto ids = [&](streams_group::Role role) {
+        return streams_group::copy_task_ids<Response::TaskIds>(arena, (*tasks)[role]);
+      };
+      response.active_tasks = ids(streams_group::kActive);
+      response.standby_tasks = ids(streams_group::kStandby);
+      response.warmup_tasks = ids(streams_group::kWarmup);
+    }
+    if (result_.endpoints) response.partitions_by_user_endpoint = result_.endpoints->entries;
+    request_.respond(response);
+  }
+
+  Request& request_;
+  const HeartbeatRequest& body_;
+  std::string_view client_host_;
+  streams_group::HeartbeatResult result_;
+  TopicCreation creation_;  // Its views point into the topology that `result_` keeps alive.
+};
+
+}  // namespace
+
+void handle(BrokerShard& here, Request& request) {
+  auto* body = request.decode<HeartbeatRequest>();
+  if (body == nullptr) return;
+  if (!streams_groups_enabled(*here.catalog)) return respond_error(request, ErrorCode::kUnsupportedVersion);
+  if (!authorize(request, Operation::kRead, ResourceType::kGroup, body->group_id))
+    return respond_error(request, ErrorCode::kGroupAuthorizationFailed);
+  streams_group::Status status;
+  if (body->topology != nullptr) status = check_topics(request, *body->topology);
+  if (status.ok()) status = streams_group::validate_heartbeat(*body);
+  if (!status.ok()) return respond_error(request, status.error, status.message);
+  request.state = &request.make_state<PendingHeartbeat>(request, *body);
+  if (!group::go_to_coordinator(here, request, body->group_id, &PendingHeartbeat::run_on_coordinator))
+    respond_error(request, ErrorCode::kNotCoordinator);
+}
+
+}  // namespace pelton::broker::streams_group_heartbeat_api
