@@ -5,5 +5,6 @@ sources = files(
   'server.cc',
   'server_shard.cc',
   'server_stop.cc',
+  'share_state_router.cc',
   'transaction_recovery.cc',
 )

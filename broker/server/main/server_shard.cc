@@ -4,16 +4,20 @@
 
 #include "broker/api/dispatch/dispatch.h"
 #include "broker/api/services/services.h"
+#include "broker/api/share_group/lag_reader.h"
 #include "broker/control/local/local_controller.h"
 #include "broker/control/remote/remote_controller.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
+#include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/resources.h"
 #include "broker/core/metadata/well_known.h"
+#include "broker/data/dead_letter/dead_letter_queue.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/produce/produce_shard.h"
+#include "broker/data/share/share_shard.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/network/peer/peer_shard.h"
 #include "broker/replica/directories/directory_shard.h"
@@ -26,6 +30,7 @@
 #include "broker/security/sasl/sasl_shard.h"
 #include "broker/server/main/cluster_transaction_channel.h"
 #include "broker/server/main/local_transaction_channel.h"
+#include "broker/server/main/share_state_router.h"
 #include "broker/server/main/transaction_recovery.h"
 
 namespace pelton::broker {
@@ -113,14 +118,28 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   links.connections.add(*connections_);
   fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options());
   links.fetch.add(*fetch_);
-  groups_ = std::make_unique<group::GroupShard>(*this);
+  create_share_services(links);
+  groups_ = std::make_unique<group::GroupShard>(*this, *share_router_);
   metadata_listeners.push_back(groups_.get());
   transactions_ = std::make_unique<transaction::TransactionShard>(*this, channel);
   metadata_listeners.push_back(transactions_.get());
-  services_ =
-      std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *isr_, *followers_, *directories_,
-                                 *sessions_, *produce_, *groups_, *transactions_, channel, links.fetch, links.produce);
+  services_ = std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_,
+                                         *followers_, *directories_, *sessions_, *produce_, *groups_, *transactions_,
+                                         channel, *shares_, *share_states_, *share_router_, *share_lag_, links.fetch,
+                                         links.produce, links.shares);
   services = services_.get();
+}
+
+void ServerShard::create_share_services(ShardLinks& links) {
+  share_router_ = std::make_unique<ShareStateRouter>(*this, *peer_shard_);
+  share_states_ = std::make_unique<share_state::ShareStateShard>(*this);
+  metadata_listeners.push_back(share_states_.get());
+  share_lag_ = std::make_unique<share_group::LagReader>(*this, *share_router_, *peer_shard_);
+  dead_letters_ = std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.batch_producers);
+  links.batch_producers.add(dead_letters_->producer());
+  shares_ = std::make_unique<share::ShareShard>(*this, links.shares, *share_router_, *dead_letters_, *produce_,
+                                                connections_->send_options());
+  links.shares.add(*shares_);
 }
 
 void ServerShard::start(ClusterService& service) {
@@ -129,6 +148,9 @@ void ServerShard::start(ClusterService& service) {
   service.start();
 }
 
-ServerShard::~ServerShard() { channel_->close(); }
+ServerShard::~ServerShard() {
+  channel_->close();
+  share_router_->close();
+}
 
 }  // namespace pelton::broker

@@ -15,7 +15,12 @@ namespace pelton::broker {
 class ClusterService;
 class LocalTransactionChannel;
 class PeerShard;
+class ShareStateRouter;
 class TransactionRecovery;
+namespace share {
+class BatchProducer;
+class DeadLetterQueue;
+}
 
 // The links between the shards of a server. Each ServerShard adds its subsystems, and passes on the parts they need.
 struct ShardLinks {
@@ -25,6 +30,8 @@ struct ShardLinks {
   Sharded<ControllerClient> controllers;
   Sharded<const FetchShard> fetch;
   Sharded<ProduceShard> produce;
+  Sharded<share::BatchProducer> batch_producers;
+  Sharded<share::ShareShard> shares;
   ThrottleClock leader_clock;
   ThrottleClock follower_clock;
   ThrottleClock move_clock;
@@ -46,6 +53,7 @@ class ServerShard final : public BrokerShard {
   void create_security(ShardLinks& links);
   void create_replication(ShardLinks& links);
   void create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel);
+  void create_share_services(ShardLinks& links);
   void start(ClusterService& service);
 
   std::vector<ClusterService*> cluster_services_;
@@ -58,6 +66,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<sasl::SaslShard> sasl_;
   std::unique_ptr<PeerShard> peer_shard_;
   std::unique_ptr<LocalTransactionChannel> channel_;
+  std::unique_ptr<ShareStateRouter> share_router_;
   std::unique_ptr<quota::QuotaShard> quotas_;
   std::unique_ptr<PartitionSet> partitions_;
   std::unique_ptr<IsrShard> isr_;
@@ -70,6 +79,10 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<transaction::TransactionShard> transactions_;
   std::unique_ptr<TransactionRecovery> recovery_;
   std::unique_ptr<ConnectionSet> connections_;
+  std::unique_ptr<share_state::ShareStateShard> share_states_;
+  std::unique_ptr<share_group::LagReader> share_lag_;
+  std::unique_ptr<share::DeadLetterQueue> dead_letters_;
+  std::unique_ptr<share::ShareShard> shares_;
 };
 
 }  // namespace pelton::broker

@@ -6,6 +6,7 @@
 
 #include "broker/control/controller/writer.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/common/shutdown_progress.h"
 #include "broker/core/shard/cluster_service.h"
@@ -87,6 +88,7 @@ void ServerStop::OneShard::enter(Shard& shard) {
       if (all.in_cluster()) here.services->isr.stop();
       here.services->transactions.stop();
       here.services->groups.stop();
+      here.services->share_states.stop();
       here.partitions->for_each([](Partition& partition) { partition.end_waits(); });
       here.services->connections.drain();
       return wait(kDrainNs);
