@@ -1,29 +1,31 @@
-// The admin client's operations on consumer groups.
+// The admin client's operations on groups, except for the offsets of share groups.
 #include <algorithm>
+#include <map>
 #include <span>
 #include <string_view>
 #include <utility>
 
 #include "client/admin/admin_core.h"
+#include "client/admin/admin_results.h"
 #include "client/call/queries.h"
 #include "client/config/errors.h"
 #include "pelton/admin.h"
 #include "proto/messages/consumer_group_describe.h"
 #include "proto/messages/consumer_protocol.h"
+#include "proto/messages/delete_groups.h"
 #include "proto/messages/describe_groups.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/list_groups.h"
+#include "proto/messages/share_group_describe.h"
+#include "proto/messages/streams_group_describe.h"
 #include "proto/wire/arena.h"
 #include "proto/wire/wire.h"
 
 namespace pelton::client {
 namespace {
 
-// Each partition gets a copy of its topic's name, so this limit keeps a response from multiplying its size.
-constexpr size_t kMaxTopicNameBytes = 249;
-
 void add_assigned(std::vector<TopicPartition>& assignment, std::string_view topic, std::span<const int32_t> indexes) {
-  if (topic.size() > kMaxTopicNameBytes) return;
+  if (topic.size() > detail::kMaxTopicNameBytes) return;
   for (int32_t index : indexes) assignment.push_back({std::string(topic), index});
 }
 
@@ -52,31 +54,59 @@ Error group_not_found(const std::string& id) {
   return detail::broker_error(proto::wire(proto::ErrorCode::kGroupIdNotFound), "group " + id);
 }
 
-// Describes a group that uses the protocol of KIP-848.
-void describe_consumer_group(detail::Call& call, GroupDescription& result) {
-  using Request = proto::ConsumerGroupDescribeRequest;
+template <class Group>
+void add_members(GroupDescription& result, const Group& group) {
+  for (const auto& member : group.members) {
+    GroupMember& added = add_member(result, member);
+    for (const auto& topic : member.assignment.topic_partitions) {
+      add_assigned(added.assignment, topic.topic_name, topic.partitions);
+    }
+  }
+}
+
+// A task reads one partition of each source topic of its subtopology.
+void add_members(GroupDescription& result, const proto::StreamsGroupDescribeResponse::DescribedGroup& group) {
+  // The product of topics and tasks is not bounded by the size of the response.
+  constexpr size_t kMaxTaskInputs = 1'000'000;
+  std::map<std::string_view, std::vector<std::string_view>> sources;
+  if (group.topology != nullptr && group.topology->subtopologies) {
+    for (const auto& subtopology : *group.topology->subtopologies) {
+      std::vector<std::string_view>& topics = sources[subtopology.subtopology_id];
+      topics.assign(subtopology.source_topics.begin(), subtopology.source_topics.end());
+      for (const auto& topic : subtopology.repartition_source_topics) topics.push_back(topic.name);
+    }
+  }
+  size_t inputs = 0;
+  for (const auto& member : group.members) {
+    GroupMember& added = add_member(result, member);
+    for (const auto& tasks : member.assignment.active_tasks) {
+      for (std::string_view topic : sources[tasks.subtopology_id]) {
+        inputs += std::max<size_t>(tasks.partitions.size(), 1);
+        if (inputs > kMaxTaskInputs) break;
+        add_assigned(added.assignment, topic, tasks.partitions);
+      }
+    }
+  }
+}
+
+// Describes a consumer, share or streams group. Their requests and responses have the same shape.
+template <class Request, class Reply>
+void describe_modern_group(detail::Call& call, GroupDescription& result) {
   auto write = [&](int16_t, auto send) {
     std::string_view id = result.id;
     send(Request{.group_ids = {&id, 1}});
   };
-  auto read = [&](const proto::ConsumerGroupDescribeResponse& reply, int16_t) {
-    if (reply.groups.size() != 1) return call.fail(detail::incomplete_response("ConsumerGroupDescribe"));
-    const auto& group = reply.groups[0];
-    if (group.error_code != 0) {
-      return call.fail(detail::broker_error(group.error_code, "group " + result.id, group.error_message.value_or("")));
+  auto read = [&](const Reply& reply, int16_t) {
+    if (Error error = detail::only_result_error(reply.groups, "group description", "group " + result.id)) {
+      return call.fail(error);
     }
-    result.state = group.group_state;
-    for (const auto& member : group.members) {
-      GroupMember& added = add_member(result, member);
-      for (const auto& topic : member.assignment.topic_partitions) {
-        add_assigned(added.assignment, topic.topic_name, topic.partitions);
-      }
-    }
+    result.state = reply.groups[0].group_state;
+    add_members(result, reply.groups[0]);
   };
-  call.request<Request, proto::ConsumerGroupDescribeResponse>(result.coordinator, Request::kMaxVersion, write, read);
+  call.request<Request, Reply>(result.coordinator, Request::kMaxVersion, write, read);
 }
 
-void describe_any_group(detail::Call& call, GroupDescription& result) {
+void describe_classic_group(detail::Call& call, GroupDescription& result) {
   using Request = proto::DescribeGroupsRequest;
   auto write = [&](int16_t, auto send) {
     std::string_view id = result.id;
@@ -88,7 +118,7 @@ void describe_any_group(detail::Call& call, GroupDescription& result) {
     // Before version 6, a group that is not a classic group is reported as dead.
     if (group.error_code == proto::wire(proto::ErrorCode::kGroupIdNotFound) ||
         (group.error_code == 0 && group.group_state == "Dead")) {
-      return describe_consumer_group(call, result);
+      return call.fail(group_not_found(result.id));
     }
     if (group.error_code != 0) {
       return call.fail(detail::broker_error(group.error_code, "group " + result.id, group.error_message.value_or("")));
@@ -130,16 +160,46 @@ Expected<std::vector<GroupListing>> Admin::list_groups() {
 
 Expected<GroupDescription> Admin::describe_group(const std::string& id) {
   if (Error error = detail::check_name("group id", id)) return error;
-  auto group = core_->query<GroupDescription>([&](detail::Call& call, GroupDescription& result) {
-    result.id = id;
-    detail::with_coordinator(call, id, [&](int32_t broker) {
-      result.coordinator = broker;
-      describe_any_group(call, result);
+  using Describe = void (*)(detail::Call&, GroupDescription&);
+  const std::pair<std::string_view, Describe> types[] = {
+      {"classic", describe_classic_group},
+      {"consumer", describe_modern_group<proto::ConsumerGroupDescribeRequest, proto::ConsumerGroupDescribeResponse>},
+      {"share", describe_modern_group<proto::ShareGroupDescribeRequest, proto::ShareGroupDescribeResponse>},
+      {"streams", describe_modern_group<proto::StreamsGroupDescribeRequest, proto::StreamsGroupDescribeResponse>},
+  };
+  for (const auto& type : types) {
+    auto group = core_->query<GroupDescription>([&](detail::Call& call, GroupDescription& result) {
+      result.id = id;
+      result.type = type.first;
+      detail::with_coordinator(call, id, [&](int32_t broker) {
+        result.coordinator = broker;
+        type.second(call, result);
+      });
+    });
+    // A broker that lacks an API, or has its feature turned off, has no group of that type.
+    ErrorCode code = group.error().code();
+    if (code != ErrorCode::kGroupIdNotFound && code != ErrorCode::kUnsupportedVersion) return group;
+  }
+  return group_not_found(id);
+}
+
+Error Admin::delete_group(const std::string& id) {
+  using Request = proto::DeleteGroupsRequest;
+  if (Error error = detail::check_name("group id", id)) return error;
+  return core_->change([&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      std::string_view name = id;
+      send(Request{.groups_names = {&name, 1}});
+    };
+    auto read = [&](const proto::DeleteGroupsResponse& reply, int16_t) {
+      Error error = detail::only_result_error(reply.results, "DeleteGroups", "deleting group " + id);
+      // An earlier attempt whose response was lost may be the reason why the group is gone.
+      if (error && !(error.code() == ErrorCode::kGroupIdNotFound && call.outcome_unknown())) call.fail(error);
+    };
+    detail::with_coordinator(call, id, [&call, write, read](int32_t broker) {
+      call.request<Request, proto::DeleteGroupsResponse>(broker, Request::kMaxVersion, write, read);
     });
   });
-  // A broker without ConsumerGroupDescribe has only classic groups.
-  if (group.error().code() == ErrorCode::kUnsupportedVersion) return group_not_found(id);
-  return group;
 }
 
 Expected<std::map<TopicPartition, CommittedOffset>> Admin::group_offsets(const std::string& id) {

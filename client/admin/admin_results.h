@@ -1,6 +1,7 @@
 // Converts the results in the responses to admin requests into errors.
 #pragma once
 
+#include <cstddef>
 #include <string_view>
 
 #include "client/call/queries.h"
@@ -8,6 +9,9 @@
 #include "pelton/error.h"
 
 namespace pelton::client::detail {
+
+// Each partition gets a copy of its topic's name, so this limit keeps a response from multiplying its size.
+inline constexpr size_t kMaxTopicNameBytes = 249;
 
 template <class Result>
 Error result_error(const Result& result, std::string_view context) {

@@ -3,5 +3,6 @@ sources = files(
   'admin_acls.cc',
   'admin_configs.cc',
   'admin_groups.cc',
+  'admin_share_offsets.cc',
   'admin_users.cc',
 )

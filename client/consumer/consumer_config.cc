@@ -80,44 +80,48 @@ Error read_membership(PropertyReader& all, ConsumerConfig& config) {
 
 }  // namespace
 
-Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log, TokenCallback token_callback) {
-  PropertyReader reader(properties);
-  ConsumerConfig config;
+void read_common_consumer_config(PropertyReader& reader, ConsumerConfig& config, LogSink log,
+                                 TokenCallback token_callback) {
   config.client = read_client_config(reader, "consumer", std::move(log), std::move(token_callback));
   config.client.allow_auto_create_topics = reader.flag("allow.auto.create.topics", true);
   read_consumer_number(reader, "default.api.timeout.ms", config.api_timeout_ms);
-
   config.group_id = reader.text("group.id");
   if (reader.is_set("group.id") && (config.group_id.empty() || config.group_id.size() > INT16_MAX)) {
     reader.fail("group.id must have between 1 and 32767 bytes");
   }
-  config.auto_commit = reader.flag("enable.auto.commit", !config.group_id.empty());
-  if (config.auto_commit && config.group_id.empty()) reader.fail("enable.auto.commit=true needs a group.id");
-  read_consumer_number(reader, "auto.commit.interval.ms", config.auto_commit_interval_ms);
-  read_offset_reset(reader, config);
 
   read_consumer_number(reader, "fetch.min.bytes", config.fetch_min_bytes);
   read_consumer_number(reader, "fetch.max.bytes", config.fetch_max_bytes);
   read_consumer_number(reader, "fetch.max.wait.ms", config.fetch_max_wait_ms);
-  read_consumer_number(reader, "max.partition.fetch.bytes", config.partition_fetch_bytes);
-  read_consumer_number(reader, "pelton.prefetch.bytes", config.prefetch_bytes);
   read_consumer_number(reader, "max.poll.records", config.max_poll_records, 1);
   read_consumer_number(reader, "pelton.max.decompressed.batch.bytes", config.max_decompressed_bytes, 1);
-  config.read_committed = reader.choice("isolation.level", {"read_uncommitted", "read_committed"}, 0) == 1;
   config.check_crcs = reader.flag("check.crcs", true);
-
-  config.membership_error = read_membership(reader, config);
-  // With the protocol of KIP-848, the broker decides these.
-  reader.ignore(
-      {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
   reader.refuse("key.deserializer", "keys are returned as bytes");
   reader.refuse("value.deserializer", "values are returned as bytes");
-  if (Error error = reader.finish()) return error;
 
   // A response also contains a header for each partition.
   constexpr int64_t kHeaderRoom = 16 * 1024 * 1024;
   int64_t needed = std::min<int64_t>(config.fetch_max_bytes + kHeaderRoom, INT32_MAX);
   config.client.max_response_bytes = std::max(config.client.max_response_bytes, static_cast<int32_t>(needed));
+}
+
+Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log, TokenCallback token_callback) {
+  PropertyReader reader(properties);
+  ConsumerConfig config;
+  read_common_consumer_config(reader, config, std::move(log), std::move(token_callback));
+  config.auto_commit = reader.flag("enable.auto.commit", !config.group_id.empty());
+  if (config.auto_commit && config.group_id.empty()) reader.fail("enable.auto.commit=true needs a group.id");
+  read_consumer_number(reader, "auto.commit.interval.ms", config.auto_commit_interval_ms);
+  read_offset_reset(reader, config);
+  read_consumer_number(reader, "max.partition.fetch.bytes", config.partition_fetch_bytes);
+  read_consumer_number(reader, "pelton.prefetch.bytes", config.prefetch_bytes);
+  config.read_committed = reader.choice("isolation.level", {"read_uncommitted", "read_committed"}, 0) == 1;
+
+  config.membership_error = read_membership(reader, config);
+  // With the protocol of KIP-848, the broker decides these.
+  reader.ignore(
+      {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
+  if (Error error = reader.finish()) return error;
   return config;
 }
 

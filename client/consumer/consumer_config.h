@@ -41,6 +41,9 @@ struct ConsumerConfig {
   size_t max_decompressed_bytes = 134'217'728;
 };
 
+// Reads the properties that the consumer and the share consumer have in common.
+void read_common_consumer_config(PropertyReader& reader, ConsumerConfig& config, LogSink log,
+                                 TokenCallback token_callback);
 Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogSink log,
                                               TokenCallback token_callback = {});
 

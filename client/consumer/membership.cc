@@ -16,9 +16,7 @@ constexpr int32_t kJoinEpoch = 0;
 constexpr int32_t kLeaveEpoch = -1;
 constexpr int32_t kStaticLeaveEpoch = -2;  // The coordinator keeps the partitions for the instance's next member.
 
-// These limits bound the load and the memory that a response can cause.
-constexpr int32_t kMinHeartbeatIntervalMs = 10;
-constexpr size_t kMaxAssignedPartitions = 1'000'000;
+// This limit bounds the memory that a response can cause.
 constexpr size_t kMaxAssignedNameBytes = 249;
 
 Error invalid_heartbeat_response() {
@@ -199,16 +197,12 @@ void Membership::on_heartbeat_failure(const Error& error) {
   failures_ = std::min(failures_ + 1, 64);
   // The response may have been lost, and only a complete request makes the coordinator repeat the assignment.
   group_.report_due = true;
-  // A coordinator that is being created or loaded fails the first attempts.
-  constexpr int32_t kFailuresBeforeWarning = 5;
   if (is_transient(error)) {
-    return client.log(failures_ == kFailuresBeforeWarning ? LogLevel::kWarn : LogLevel::kDebug,
+    return client.log(failures_ == kHeartbeatFailuresBeforeWarning ? LogLevel::kWarn : LogLevel::kDebug,
                       error.message() + "; the consumer keeps trying");
   }
 
-  bool fenced = error.code() == ErrorCode::kFencedMemberEpoch || error.code() == ErrorCode::kUnknownMemberId ||
-                error.code() == ErrorCode::kGroupIdNotFound;
-  if (fenced && group_.joined) {
+  if (is_fenced(error) && group_.joined) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
     // The coordinator may still have the static member, and would then refuse its instance id.
     if (config_.instance_id) group_.must_leave = true;

@@ -2,6 +2,7 @@
 // assignment into named partitions, enforces max.poll.interval.ms and leaves. One heartbeat is in flight at a time.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -21,6 +22,17 @@ namespace pelton::client::detail {
 
 // The coordinator removes a silent member by itself, so leaving is not worth a longer wait.
 inline constexpr int64_t kLeaveTimeoutMs = 5000;
+// These limits bound the load and the memory that a response can cause.
+inline constexpr int32_t kMinHeartbeatIntervalMs = 10;
+inline constexpr size_t kMaxAssignedPartitions = 1'000'000;
+// A coordinator that is being created or loaded fails the first attempts.
+inline constexpr int32_t kHeartbeatFailuresBeforeWarning = 5;
+
+// Returns whether the error of a heartbeat means that the member must join again.
+inline bool is_fenced(const Error& error) {
+  return error.code() == ErrorCode::kFencedMemberEpoch || error.code() == ErrorCode::kUnknownMemberId ||
+         error.code() == ErrorCode::kGroupIdNotFound;
+}
 
 class Membership {
  public:

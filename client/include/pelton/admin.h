@@ -1,4 +1,4 @@
-// An admin client for topics, consumer groups, configuration, SCRAM users and ACLs. Each call waits up to
+// An admin client for topics, groups, configuration, SCRAM users and ACLs. Each call waits up to
 // default.api.timeout.ms, and any number of threads may make calls at once.
 #pragma once
 
@@ -35,14 +35,14 @@ struct TopicDescription {
 struct GroupListing {
   std::string id;
   std::string state;
-  std::string type;  // For example "classic" or "consumer". Older brokers leave it empty.
+  std::string type;  // It is "classic", "consumer", "share" or "streams". Older brokers leave it empty.
 };
 
 struct GroupMember {
   std::string id;
   std::string client_id;
   std::string host;
-  std::vector<TopicPartition> assignment;
+  std::vector<TopicPartition> assignment;  // In a streams group, these are the inputs of the active tasks.
 };
 
 struct GroupDescription {
@@ -50,6 +50,13 @@ struct GroupDescription {
   std::string state;
   int32_t coordinator = -1;
   std::vector<GroupMember> members;
+  std::string type{};  // It has the values of GroupListing::type.
+};
+
+// The progress of a share group in one partition. A value is -1 if it is not known.
+struct ShareOffset {
+  int64_t start_offset = -1;  // The group has finished all earlier records.
+  int64_t lag = -1;           // The group has not finished this many offsets.
 };
 
 enum class ConfigResourceType : int8_t { kTopic = 2, kBroker = 4, kBrokerLogger = 8, kGroup = 32 };
@@ -125,10 +132,18 @@ class Admin {
 
   Expected<std::vector<GroupListing>> list_groups();
   Expected<GroupDescription> describe_group(const std::string& id);
+  // Deletes a group of any type with its offsets. It fails with kNonEmptyGroup if the group has members.
+  [[nodiscard]] Error delete_group(const std::string& id);
+  // Returns the committed offsets of a classic, consumer or streams group.
   Expected<std::map<TopicPartition, CommittedOffset>> group_offsets(const std::string& id);
   // Commits offsets for a group without members. It fails with kNonEmptyGroup if the group has members.
   [[nodiscard]] Error alter_group_offsets(const std::string& id,
                                           const std::map<TopicPartition, CommittedOffset>& offsets);
+  // Both values are -1 for a partition that the broker cannot describe, for example because it is offline.
+  Expected<std::map<TopicPartition, ShareOffset>> share_group_offsets(const std::string& id);
+  // Sets the start offsets of a share group without members, which discards the partitions' delivery state.
+  [[nodiscard]] Error alter_share_group_offsets(const std::string& id,
+                                                const std::map<TopicPartition, int64_t>& start_offsets);
 
   // Returns the effective settings, sorted by name.
   Expected<std::vector<ConfigEntry>> describe_configs(const ConfigResource& resource);

@@ -50,7 +50,10 @@ enum class ErrorCode : int32_t {
   kUnsupportedAssignor = 112,
   kStaleMemberEpoch = 113,
   kTransactionAbortable = 120,
+  kInvalidRecordState = 121,
+  kShareSessionNotFound = 122,
   kInvalidRegularExpression = 128,
+  kShareSessionLimitReached = 133,
 
   // The library itself produces the following codes.
   kInvalidProperty = -100,    // A property is unknown, has a bad value or contradicts another.

@@ -1,4 +1,4 @@
-// Runs the consumer and the admin client for tests/e2e/cases/library/client_consumer.py. It reads one command per line
+// Runs the consumers and the admin client for the cases in tests/e2e/cases/library. It reads one command per line
 // and prints one JSON value for each. A failed call prints {"error": NAME, "message": TEXT}.
 //
 // Partitions are written as TOPIC:NUMBER, and properties and offsets as NAME=VALUE.
@@ -20,6 +20,7 @@
 
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
+#include "pelton/share_consumer.h"
 
 namespace {
 
@@ -128,6 +129,8 @@ class Driver {
   Json run(const std::string& command, const Words& words) {
     if (command == "consumer") return open(consumer_, words);
     if (command == "admin") return open(admin_, words);
+    if (command == "share") return open(share_, words);
+    if (command.starts_with("share.")) return run_share(*share_, command.substr(6), words);
     if (command.starts_with("admin.")) return run_admin(*admin_, command.substr(6), words);
     return run_consumer(*consumer_, command, words);
   }
@@ -158,6 +161,39 @@ class Driver {
     NewTopic topic{words.at(0), std::stoi(words.at(1))};
     for (size_t i = 2; i < words.size(); ++i) topic.configs.insert(split(words[i], '='));
     return json(admin.create_topic(topic));
+  }
+
+  static Json run_share(ShareConsumer& consumer, const std::string& command, const Words& words) {
+    if (command == "subscribe") return json(consumer.subscribe(words));
+    if (command == "unsubscribe") return json(consumer.unsubscribe());
+    if (command == "metrics") return json(consumer.metrics());
+    if (command == "close") return json(consumer.close());
+    if (command == "poll") return poll_share(consumer, std::stoi(words.at(0)));
+    if (command == "acknowledge") {
+      ShareRecord record;
+      TopicPartition partition = partition_of(words.at(1));
+      record.topic = partition.topic;
+      record.partition = partition.partition;
+      record.offset = std::stoll(words.at(2));
+      return json(consumer.acknowledge(record, static_cast<AcknowledgeType>(std::stoi(words.at(0)))));
+    }
+    if (command != "commit") return json(Error(ErrorCode::kInvalidArgument, "unknown command " + command));
+    auto results = consumer.commit();
+    if (!results) return json(results.error());
+    std::map<TopicPartition, std::string> names;
+    for (const auto& [partition, error] : *results) names[partition] = to_string(error.code());
+    return json(names);
+  }
+
+  static Json poll_share(ShareConsumer& consumer, int timeout_ms) {
+    auto records = consumer.poll(std::chrono::milliseconds(timeout_ms));
+    if (!records) return json(records.error());
+    std::vector<Json> rows;
+    for (const ShareRecord& record : *records) {
+      rows.push_back(row(TopicPartition{std::string(record.topic), record.partition}, record.offset,
+                         record.delivery_count, record.value));
+    }
+    return json(rows);
   }
 
   Json run_consumer(Consumer& consumer, const std::string& command, const Words& words) {
@@ -295,6 +331,7 @@ class Driver {
   std::map<std::string, Words> actions_;
   std::vector<Json> events_;
   std::optional<Consumer> consumer_;
+  std::optional<ShareConsumer> share_;
   std::optional<Admin> admin_;
   ConsumerRecords held_;
   std::optional<TopicPartition> failed_;

@@ -1,0 +1,9 @@
+sources = files(
+  'acquired_reader.cc',
+  'share_config.cc',
+  'share_consumer.cc',
+  'share_core.cc',
+  'share_fetcher.cc',
+  'share_membership.cc',
+  'share_session.cc',
+)

@@ -1,0 +1,56 @@
+// ShareState: what the application's threads and the loop thread of a share consumer exchange. Every use requires the
+// mutex.
+#pragma once
+
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/net/connection.h"
+#include "client/share/acquired_reader.h"
+#include "client/share/acquisition.h"
+#include "pelton/share_consumer.h"
+
+namespace pelton::client::detail {
+
+struct ShareState {
+  std::mutex mutex;
+  std::condition_variable progress;
+  Error error;  // The next poll() returns it.
+
+  // These fields describe the membership.
+  std::string member_id;  // It stays the same for the life of the consumer.
+  std::vector<std::string> topics;
+  bool report_due = false;  // The next heartbeat is sent at once and contains the topics.
+  bool active = false;      // The application polls, so the consumer should be a member.
+  bool must_leave = false;  // The loop thread clears it when the attempt to leave has ended.
+  bool polling = false;
+  uint64_t last_progress_ns = 0;  // This is the end of the latest poll(), or the latest renewal.
+  std::set<SharePartitionId> assigned;
+  bool routes_outdated = false;  // The topics or the assignment have changed.
+
+  // A lock runs from the moment of the fetch, so records are fetched only on demand. Each poll() that finds none starts
+  // a round, in which a broker gets one request, or further ones while that poll() waits.
+  uint64_t fetch_round = 0;
+  size_t wanted_records = 0;  // It becomes 0 when records arrive.
+  std::deque<AcquiredReader> fetched;
+  int32_t lock_timeout_ms = 0;
+
+  Acknowledgements outbox;  // The loop thread has not seen these yet.
+  size_t unconfirmed = 0;   // It counts the acknowledgements that have entered the outbox and have no result.
+  int32_t waiting_commits = 0;
+  ShareConsumer::CommitResults results;
+  Error latest_failure;
+  bool must_close_sessions = false;  // The loop thread clears it when no session is left.
+
+  uint64_t fetches = 0;
+  uint64_t failed_acknowledgements = 0;
+  NetworkCounters network;
+};
+
+}  // namespace pelton::client::detail
