@@ -9,6 +9,7 @@ sources = files(
   'resource_metrics.cc',
   'scrape.cc',
   'shard_sample.cc',
+  'share_metrics.cc',
   'throttle_metrics.cc',
   'topic_metrics.cc',
 )

@@ -12,6 +12,7 @@
 #include "broker/monitoring/metrics/metric_text.h"
 #include "broker/monitoring/metrics/process_stats.h"
 #include "broker/monitoring/metrics/resource_metrics.h"
+#include "broker/monitoring/metrics/share_metrics.h"
 #include "broker/monitoring/metrics/throttle_metrics.h"
 #include "broker/monitoring/metrics/topic_metrics.h"
 #include "proto/messages/api.h"
@@ -279,17 +280,21 @@ void write_group_counts(MetricText& out, Shards shards) {
       all[status].members += count.members;
     }
   }
-  out.gauge("kafka_groups_by_state", "Groups, by type (classic or consumer) and state.");
+  out.gauge("kafka_groups_by_state", "Groups, by type (classic, consumer, share or streams) and state.");
   for (const auto& [status, count] : all) out.sample({{"type", status.first}, {"state", status.second}}, count.groups);
   out.gauge("kafka_group_members", "Members of groups, by the type and the state of their group.");
   for (const auto& [status, count] : all) out.sample({{"type", status.first}, {"state", status.second}}, count.members);
 }
 
-void write_groups(MetricText& out, Shards shards) {
-  std::map<std::pair<std::string_view, int32_t>, int64_t> ends;
+HighWatermarks current_high_watermarks(Shards shards) {
+  HighWatermarks ends;
   for (const ShardSample* shard : shards)
     for (const PartitionSample& each : shard->partitions)
       if (each.current) ends[{each.topic, each.index}] = each.high_watermark;
+  return ends;
+}
+
+void write_groups(MetricText& out, Shards shards, const HighWatermarks& ends) {
   auto per_offset = [&](auto&& value) {
     for (const ShardSample* shard : shards) {
       for (const OffsetSample& each : shard->offsets) {
@@ -321,7 +326,7 @@ void write_groups(MetricText& out, Shards shards) {
     return std::max<int64_t>(end->second - each.offset, 0);
   });
   out.gauge("pelton_metrics_left_out",
-            "Partitions and committed offsets omitted from this scrape because of its size limits.");
+            "Partitions, committed offsets and share partitions omitted from this scrape because of its size limits.");
   per_shard(out, shards, [](const ShardSample& s) { return s.left_out; });
 }
 
@@ -411,7 +416,9 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_partitions(out, shards);
   write_cluster_metrics(out, shards);
   write_group_counts(out, shards);
-  write_groups(out, shards);
+  const HighWatermarks ends = current_high_watermarks(shards);
+  write_groups(out, shards, ends);
+  write_share_metrics(out, shards, ends);
   write_transactions(out, shards);
   return out.take();
 }

@@ -6,10 +6,12 @@
 
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/resources.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/data/share/share_shard.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/security/quota/quota_shard.h"
@@ -22,6 +24,7 @@ constexpr size_t kPartitionsPerSlice = 1'000;
 constexpr size_t kGroupsPerSlice = 50;
 constexpr size_t kTopicsPerSlice = 1'000;
 constexpr size_t kTransactionsPerSlice = 2'000;
+constexpr size_t kSharePartitionsPerSlice = 1'000;
 
 }  // namespace
 
@@ -63,6 +66,11 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.transaction_memory_used = memory.used();
   sample_.transaction_memory_limit = memory.limit();
   sample_.transaction_requests_rejected = memory.turned_away();
+  sample_.shares = here.services->shares.counters();
+  const MemoryGauge& share_memory = here.services->share_states.memory();
+  sample_.share_state_memory_used = share_memory.used();
+  sample_.share_state_memory_limit = share_memory.limit();
+  sample_.share_state_requests_rejected = share_memory.turned_away();
   if (sample_.shard == kCatalogShard) take_process(here);
   sample_.delayed_fetches = here.delayed_fetches;
   sample_.delayed_produces = here.delayed_produces;
@@ -98,7 +106,8 @@ void ShardSampler::take_process(BrokerShard& here) {
 }
 
 bool ShardSampler::take_slice(BrokerShard& here) {
-  return take_topics(here) && take_transactions(here) && take_partitions(here) && take_offsets(here);
+  return take_topics(here) && take_transactions(here) && take_partitions(here) && take_offsets(here) &&
+         take_share_partitions(here);
 }
 
 bool ShardSampler::take_topics(BrokerShard& here) {
@@ -187,6 +196,38 @@ bool ShardSampler::take_offsets(BrokerShard& here) {
     ++coordinator_;
   }
   return false;
+}
+
+bool ShardSampler::take_share_partitions(BrokerShard& here) {
+  const auto listed = here.services->share_states.list_from(share_coordinator_);
+  if (listed.index < 0) return true;
+  if (listed.index != std::exchange(share_coordinator_, listed.index)) next_share_key_ = {};
+  if (listed.coordinator != nullptr) {
+    const auto& states = listed.coordinator->table().states();
+    size_t visited = 0;
+    for (const auto& [key, state] : std::ranges::subrange(states.lower_bound(next_share_key_), states.end())) {
+      if (visited++ == kSharePartitionsPerSlice) {
+        next_share_key_ = key;
+        return false;
+      }
+      take_share_partition(key, {state.start_offset, state.delivery_complete_count});
+    }
+  }
+  next_share_key_ = {};
+  ++share_coordinator_;
+  return false;
+}
+
+void ShardSampler::take_share_partition(const share::ShareKey& key, share::ShareProgress progress) {
+  // The state of a deleted topic stays until its coordinator has cleaned up.
+  const TopicInfo* topic = sample_.catalog->find(key.topic_id);
+  if (topic == nullptr || !progress.known()) return;
+  if (sample_.share_partitions.size() == limits_.offsets || key.group_id.size() > limits_.group_name_bytes) {
+    ++sample_.left_out;
+    return;
+  }
+  limits_.group_name_bytes -= key.group_id.size();
+  sample_.share_partitions.push_back({key.group_id, topic->name, key.partition, progress});
 }
 
 }  // namespace pelton::broker

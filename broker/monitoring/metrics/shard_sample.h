@@ -19,6 +19,9 @@
 #include "broker/core/common/request_metrics.h"
 #include "broker/core/config/config_size.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/share_progress.h"
+#include "broker/core/shard/share_state_channel.h"
+#include "broker/data/share/share_counters.h"
 #include "broker/monitoring/metrics/replication_summary.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_limits.h"
@@ -49,6 +52,16 @@ struct OffsetSample {
   int32_t partition = 0;
   int64_t offset = 0;
 };
+
+struct SharePartitionSample {
+  std::string group;
+  std::string_view topic;  // It points into the sample's catalog.
+  int32_t partition = 0;
+  share::ShareProgress progress;
+};
+
+// The key is a topic and a partition. It points into the samples of a scrape.
+using HighWatermarks = std::map<std::pair<std::string_view, int32_t>, int64_t>;
 
 struct GroupCount {
   uint64_t groups = 0;
@@ -102,6 +115,10 @@ struct ShardSample {
   uint64_t transaction_memory_used = 0;
   uint64_t transaction_memory_limit = 0;
   uint64_t transaction_requests_rejected = 0;
+  share::ShareCounters shares;
+  uint64_t share_state_memory_used = 0;
+  uint64_t share_state_memory_limit = 0;
+  uint64_t share_state_requests_rejected = 0;
   std::optional<ProcessSample> process;  // told by the catalog's shard
   uint64_t fetch_sessions = 0;
   uint64_t fetch_session_partitions = 0;
@@ -126,6 +143,7 @@ struct ShardSample {
   std::vector<std::optional<TopicTraffic>> topics;
   std::vector<PartitionSample> partitions;
   std::vector<OffsetSample> offsets;
+  std::vector<SharePartitionSample> share_partitions;
   uint64_t groups = 0;
   GroupCounts groups_by_status;
   uint64_t left_out = 0;  // partitions and offsets beyond the limits
@@ -134,7 +152,7 @@ struct ShardSample {
 // How many series of one shard a scrape may hold.
 struct SampleLimits {
   size_t partitions = 0;
-  size_t offsets = 0;
+  size_t offsets = 0;  // It applies to committed offsets, and separately to share partitions.
   size_t topics = 10'000;
   size_t group_name_bytes = 4 << 20;  // Each offset repeats the name of its group, which may have 32 KiB.
 };
@@ -155,6 +173,8 @@ class ShardSampler {
   bool take_partitions(BrokerShard& here);
   void take_partition(const BrokerShard& here, Partition& partition);
   bool take_offsets(BrokerShard& here);
+  bool take_share_partitions(BrokerShard& here);
+  void take_share_partition(const share::ShareKey& key, share::ShareProgress progress);
 
   SampleLimits limits_;
   ShardSample sample_;
@@ -165,6 +185,8 @@ class ShardSampler {
   PartitionWalk partitions_;
   int32_t coordinator_ = 0;
   std::optional<std::string> after_group_;
+  int32_t share_coordinator_ = 0;
+  share::ShareKey next_share_key_;
 };
 
 }  // namespace pelton::broker

@@ -195,8 +195,10 @@ class OffsetsQuery final : public OneGroupQuery {
       Json& item = items.emplace_back();
       item["topic"] = entry.topic->name;
       item["partition"] = entry.partition->index;
-      item["committed_offset"] = entry.committed;
-      item["commit_time_ms"] = entry.commit_time_ms;
+      item["committed_offset"] = or_null(entry.committed);
+      item["commit_time_ms"] = or_null(entry.commit_time_ms);
+      item["start_offset"] = entry.progress ? Json(entry.progress->start_offset) : Json();
+      item["delivery_complete_count"] = entry.progress ? Json(entry.progress->delivery_complete_count) : Json();
       item["high_watermark"] = or_null(entry.high_watermark);
       item["lag"] = or_null(entry.lag());
     }
@@ -205,9 +207,9 @@ class OffsetsQuery final : public OneGroupQuery {
 
  private:
   bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, Slice& slice) override {
-    return offsets_.copy(coordinator.offsets().find(found.id()), *catalog_, 0, limit_ + 1, position_, slice);
+    return offsets_.copy(coordinator, found, *catalog_, 0, limit_ + 1, position_, slice);
   }
-  bool visit_partitions(BrokerShard& here, Slice& slice) override { return offsets_.read_high_watermarks(here, slice); }
+  bool visit_partitions(BrokerShard& here, Slice& slice) override { return offsets_.read_partitions(here, slice); }
 
   OffsetPosition position_;
   OffsetList offsets_;

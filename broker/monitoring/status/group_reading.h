@@ -1,8 +1,9 @@
-// The parts that the routes about groups share: a walk over a shard's coordinators, and committed offsets with lag.
+// The parts that the routes about groups share: a walk over a shard's coordinators, and offsets with lag.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,6 +11,8 @@
 
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/core/shard/share_progress.h"
+#include "broker/core/shard/share_state_channel.h"
 #include "broker/monitoring/status/query.h"
 
 namespace pelton::broker::status {
@@ -52,33 +55,53 @@ bool search_group(BrokerShard& here, Slice& slice, CoordinatorWalk& walk, NameKe
 struct OffsetPosition {
   std::string topic;
   int32_t partition = INT32_MIN;
+  // A share group keeps its topics in the order of their ids, so OffsetList sorts them by name here first.
+  std::map<std::string_view, const TopicInfo*> share_topics;
+  std::optional<Uuid> last_share_topic;
 };
 
-// OffsetList copies committed offsets on the coordinators' shards, and then adds the high watermarks in another round.
+// Counts the partitions that OffsetList would list for the group, and stops once it has reached `enough`.
+size_t count_offsets(const group::GroupCoordinator& coordinator, const group::Group& found, size_t enough,
+                     Slice& slice);
+
+// OffsetList copies committed offsets, or the partitions of share groups, on the group coordinators' shards. Another
+// round adds the high watermarks, and the progress that this broker's share coordinators have stored.
 class OffsetList {
  public:
   struct Entry {
-    // Returns no value if the partition's log is unopened or offline, or this broker has no in-sync replica.
+    // Returns no value if the partition's log is unopened or offline, or this broker has no in-sync replica. A share
+    // partition also needs its progress.
     std::optional<int64_t> lag() const;
 
     size_t owner = 0;  // The caller of copy() chooses it.
     const TopicInfo* topic = nullptr;
     const PartitionInfo* partition = nullptr;
-    int64_t committed = 0;
-    int64_t commit_time_ms = 0;
     std::optional<int64_t> high_watermark;
+    // A share partition has neither of these two.
+    std::optional<int64_t> committed;
+    std::optional<int64_t> commit_time_ms;
+    // Only a share partition has these two. The progress is empty if it is unknown or another broker stores it.
+    std::optional<coordinator::Place> share_coordinator;
+    std::optional<share::ShareProgress> progress;
   };
 
   // Appends the offsets from `position` on, until the list has `max_entries`, and advances the position. It skips
   // partitions that the catalog lacks. Returns false if the slice ended first.
-  bool copy(const group::TopicOffsets* offsets, const CatalogSnapshot& catalog, size_t owner, size_t max_entries,
-            OffsetPosition& position, Slice& slice);
+  bool copy(const group::GroupCoordinator& coordinator, const group::Group& found, const CatalogSnapshot& catalog,
+            size_t owner, size_t max_entries, OffsetPosition& position, Slice& slice);
   // Returns true when it is done with the shard.
-  bool read_high_watermarks(BrokerShard& here, Slice& slice);
+  bool read_partitions(BrokerShard& here, Slice& slice);
   const std::vector<Entry>& entries() const { return entries_; }
 
  private:
+  bool copy_committed(const group::TopicOffsets* offsets, const CatalogSnapshot& catalog, size_t owner,
+                      size_t max_entries, OffsetPosition& position, Slice& slice);
+  bool copy_share_partitions(const group::Group& found, const CatalogSnapshot& catalog, size_t owner,
+                             size_t max_entries, OffsetPosition& position, Slice& slice);
+  void read_progress(BrokerShard& here, Entry& entry, Slice& slice);
+
   std::vector<Entry> entries_;
+  std::map<size_t, share::ShareKey> share_keys_;  // Each owner has one, so that a lookup does not copy the group id.
   size_t next_ = 0;
 };
 

@@ -29,7 +29,7 @@ class GroupsQuery final : public Query {
       case Round::kOffsets:
         return copy_offsets(here, slice);
       case Round::kHighWatermarks:
-        return offsets_.read_high_watermarks(here, slice);
+        return offsets_.read_partitions(here, slice);
     }
     return true;
   }
@@ -87,13 +87,8 @@ class GroupsQuery final : public Query {
     walk_.after = found->id();
     if (!filter_.matches(found->id())) return false;
     slice.spend(4);
-    Row row{found->status(), shortened(found->listed_protocol_type()), found->member_count(), 0, here.shard.id()};
-    if (const group::TopicOffsets* topics = coordinator.offsets().find(found->id())) {
-      for (auto topic = topics->begin(); topic != topics->end() && row.offsets < kMaxPartitionsPerPage; ++topic) {
-        row.offsets += topic->second.size();
-        slice.spend(1);
-      }
-    }
+    Row row{found->status(), shortened(found->listed_protocol_type()), found->member_count(),
+            count_offsets(coordinator, *found, kMaxPartitionsPerPage, slice), here.shard.id()};
     smallest_.emplace(found->id(), std::move(row));
     if (smallest_.size() > limit_ + 1) smallest_.erase(std::prev(smallest_.end()));
     return false;
@@ -113,9 +108,10 @@ class GroupsQuery final : public Query {
       const auto& [id, row] = rows_[row_];
       if (row.shard != here.shard.id()) continue;
       if (!slice.has_room()) return false;
-      const group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator;
-      if (coordinator == nullptr) continue;
-      if (!offsets_.copy(coordinator->offsets().find(id), *catalog_, row_, SIZE_MAX, position_, slice)) return false;
+      group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator;
+      const group::Group* found = coordinator != nullptr ? coordinator->find_group(id) : nullptr;
+      if (found == nullptr) continue;
+      if (!offsets_.copy(*coordinator, *found, *catalog_, row_, SIZE_MAX, position_, slice)) return false;
       slice.spend_on_text(2 * id.size());
     }
     row_ = 0;

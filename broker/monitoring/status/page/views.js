@@ -147,6 +147,11 @@ function groupLag(group) {
   return (isLowerBound ? "≥ " : "") + format.count(group.lag);
 }
 
+// The link to a share group names its type, because the group's page has other columns.
+function groupLink({ id, key, type }) {
+  return link(visible(id), "groups", type === "share" ? { key, type } : { key });
+}
+
 function groupsTable(inCluster) {
   return new Table({
     title: inCluster ? "Groups that this broker coordinates" : "Groups",
@@ -154,7 +159,7 @@ function groupsTable(inCluster) {
     filter: "Filter by id",
     empty: "There are no groups yet.",
     columns: [
-      column("Group", (group) => link(visible(group.id), "groups", { key: group.key }), "name"),
+      column("Group", groupLink, "name"),
       column("State", (group) => stateBadge(group.state)),
       column("Protocol", (group) => group.type),
       number("Members", "members"),
@@ -174,7 +179,23 @@ function assignment(member) {
   return element("div", {}, ...lines, more > 0 ? muted(`and ${format.count(more)} more`) : null);
 }
 
-function groupParts(key) {
+function offsetsTable(key, title, empty, columns) {
+  return new Table({
+    title,
+    route: "offsets",
+    parameters: { key },
+    empty,
+    columns: [
+      column("Topic", (item) => topicLink(item.topic), "name"),
+      number("Partition", "partition"),
+      ...columns,
+      number("High watermark", "high_watermark"),
+      number("Lag", "lag"),
+    ],
+  });
+}
+
+function groupParts(key, type) {
   const name = element("span");
   const members = new Table({
     title: "Members",
@@ -189,19 +210,15 @@ function groupParts(key) {
       column("Assignment", assignment, "wide"),
     ],
   });
-  const offsets = new Table({
-    title: "Committed offsets",
-    route: "offsets",
-    parameters: { key },
-    empty: "The group has not committed any offsets.",
-    columns: [
-      column("Topic", (item) => topicLink(item.topic), "name"),
-      number("Partition", "partition"),
-      number("Committed", "committed_offset"),
-      number("High watermark", "high_watermark"),
-      number("Lag", "lag"),
-    ],
-  });
+  const offsets =
+    type === "share"
+      ? offsetsTable(key, "Share partitions", "The group has no share partitions.", [
+          number("Start offset", "start_offset"),
+          number("Finished above it", "delivery_complete_count"),
+        ])
+      : offsetsTable(key, "Committed offsets", "The group has not committed any offsets.", [
+          number("Committed", "committed_offset"),
+        ]);
   return [breadcrumb("groups", "Groups", name), members, offsets];
 }
 
@@ -278,7 +295,7 @@ export const views = new Map(
       return [breadcrumb("topics", "Topics", visible(topic)), partitionsTable(topic, inCluster)];
     },
     groups: (parameters, inCluster) =>
-      parameters.has("key") ? groupParts(parameters.get("key")) : [groupsTable(inCluster)],
+      parameters.has("key") ? groupParts(parameters.get("key"), parameters.get("type")) : [groupsTable(inCluster)],
     connections: () => [connectionsTable()],
     disks: () => [disksTable()],
     config: () => [configTable()],
