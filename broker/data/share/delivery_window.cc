@@ -47,7 +47,8 @@ DeliveryWindow::DeliveryWindow(int64_t start_offset, std::vector<StateBatch> sto
 // ---------------------------------------------------------------- ranges
 
 DeliveryWindow::Ranges::const_iterator DeliveryWindow::find(int64_t offset) const {
-  return offset >= end_ ? ranges_.end() : std::prev(ranges_.upper_bound(std::max(offset, start_)));
+  offset = std::max(offset, start_);
+  return offset >= end_ ? ranges_.end() : std::prev(ranges_.upper_bound(offset));
 }
 
 // Returns the range that begins at `offset`.

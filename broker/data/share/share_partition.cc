@@ -18,6 +18,7 @@ namespace {
 constexpr uint64_t kShareIdleNs = 60'000'000'000;
 constexpr uint64_t kStateRetryNs = 100'000'000;
 constexpr uint64_t kLettersRetryNs = 1'000'000'000;
+constexpr uint64_t kConfirmedForNs = 1'000'000'000;
 constexpr size_t kMaxLetterRanges = 32;
 
 // Returns the error for clients if the coordinator's error means that the cached state is obsolete.
@@ -109,7 +110,10 @@ ErrorCode SharePartition::prepare(bool new_session) {
     load_error_ = ErrorCode::kNone;
     retry_ns_ = 0;
   }
-  if (new_session || !window_) wants_read_ = true;
+  // A group whose members are at work is not empty, so its offsets cannot have been reset. Without this exception, a
+  // client that keeps opening sessions would keep pausing the delivery to the others.
+  if (!window_ || (new_session && (now_ns() >= confirmed_ns_ + kConfirmedForNs || !window_->has_locks())))
+    wants_read_ = true;
   if (wants_read_ || is_dirty()) schedule();
   return ErrorCode::kNone;
 }
@@ -251,6 +255,7 @@ void SharePartition::start_call() {
   auto done = [this, generation = generation_, reads = wants_read_, version = window_ ? window_->version() : 0,
                start = call.state.start_offset](StateResult result) {
     call_in_flight_ = false;
+    if (result.error == ErrorCode::kNone) confirmed_ns_ = now_ns();
     schedule();
     // A write that is committed stays valid for the next leader, so its acknowledgements are confirmed first.
     if (!reads && generation == generation_) return on_written(result, version, start);

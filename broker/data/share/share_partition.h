@@ -123,6 +123,7 @@ class SharePartition {
   bool write_failed_ = false;
   proto::ErrorCode load_error_ = proto::ErrorCode::kNone;
   uint64_t retry_ns_ = 0;
+  uint64_t confirmed_ns_ = 0;  // It is the time of the last successful call.
   std::unique_ptr<TimestampLookup> lookup_;
   uint64_t lookup_generation_ = 0;
   int64_t lookup_end_ = 0;
