@@ -4,6 +4,7 @@
 #include <random>
 
 #include "tests/unit/broker/consumer_group/fixture.h"
+#include "tests/unit/broker/coordinator/compaction.h"
 
 namespace pelton::broker::consumer_group::convergence_test {
 namespace {
@@ -67,36 +68,6 @@ class ConvergenceTest : public ConsumerGroupTest {
     grow_topic(name, static_cast<int32_t>((topic != nullptr ? topic->partitions.size() : 0) + added));
   }
 
-  // Keeps only the last record of each key, and drops the tombstones if `drop_tombstones` is set.
-  void compact(bool drop_tombstones) {
-    using Blob = std::vector<uint8_t>;
-    struct Collector final : coordinator::StateMachine {
-      bool replay(const coordinator::ReplayedRecord& record) override {
-        Blob key(record.key.begin(), record.key.end());
-        std::erase_if(records, [&](const auto& earlier) { return earlier.first == key; });
-        records.emplace_back(key, record.value.transform([](Bytes value) { return Blob(value.begin(), value.end()); }));
-        return true;
-      }
-      void replay_transaction_end(int64_t, bool) override {}
-      void loaded() override {}
-      void unloaded(ErrorCode) override {}
-      std::vector<std::pair<Blob, std::optional<Blob>>> records;
-    } collector;
-    size_t budget = SIZE_MAX;
-    coordinator::LogReplay replay(*log, collector);
-    while (replay.step(budget) == coordinator::LogReplay::Step::kMore) {
-    }
-    proto::BatchBuilder batch(proto::BatchOptions{});
-    for (const auto& [key, value] : collector.records) {
-      if (value || !drop_tombstones) batch.append(0, Bytes(key), std::optional<Bytes>(value));
-    }
-    disk = {};
-    disk.next_offset = batch.count();
-    if (batch.count() > 0) {
-      ASSERT_TRUE(batch.build(disk.batches.emplace_back()));
-    }
-  }
-
   std::map<std::string, std::pair<MemberMetadata, CurrentAssignment>> stored_members() {
     std::map<std::string, std::pair<MemberMetadata, CurrentAssignment>> members;
     if (groups().find("g") == nullptr) return members;
@@ -106,7 +77,7 @@ class ConvergenceTest : public ConsumerGroupTest {
 
   void compact_and_restart() {
     auto before = stored_members();
-    compact(below(2) == 0);
+    coordinator::compact(*log, disk, below(2) == 0);
     restart();
     ASSERT_TRUE(stored_members() == before);
   }

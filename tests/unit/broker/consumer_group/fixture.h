@@ -12,9 +12,7 @@
 
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/runtime/coordinator_partition.h"
-#include "broker/core/metadata/metadata_record.h"
-#include "broker/core/metadata/replay.h"
-#include "proto/messages/metadata_records.h"
+#include "tests/unit/broker/coordinator/catalog_editor.h"
 #include "tests/unit/broker/coordinator/fakes.h"
 #include "tests/unit/broker/group/fake_group.h"
 
@@ -46,6 +44,7 @@ struct Heartbeat {
 class ConsumerGroupTest : public testing::Test,
                           public coordinator::CoordinatorHost,
                           public coordinator::StateMachineFactory,
+                          public coordinator::CatalogEditor,
                           public Host {
  protected:
   static constexpr int32_t kRebalanceTimeoutMs = 10'000;
@@ -78,9 +77,7 @@ class ConsumerGroupTest : public testing::Test,
     runtime.reset();
     disk = {};
     memory.emplace(memory_limit);
-    metadata = std::make_unique<CatalogReplay>(1, config);
-    snapshot = metadata->snapshot();
-    topic_count = 0;
+    snapshot = reset_catalog(config);
     restart();
   }
 
@@ -110,35 +107,9 @@ class ConsumerGroupTest : public testing::Test,
     commit();
   }
 
-  // Creates the topic, or adds partitions to it.
-  Uuid grow_topic(std::string_view name, int32_t partitions) {
-    MetadataRecords records;
-    const TopicInfo* topic = snapshot->find(name);
-    Uuid id = topic != nullptr ? topic->id : Uuid{{1}};
-    if (topic == nullptr) {
-      store_be<uint32_t>(id.bytes.data() + 12, ++topic_count);
-      records.add(proto::TopicRecord{name, id});
-    }
-    proto::BrokerId node{1};
-    for (auto i = static_cast<int32_t>(topic != nullptr ? topic->partitions.size() : 0); i < partitions; ++i)
-      records.add(proto::PartitionRecord{.partition_id = i, .topic_id = id, .replicas = {&node, 1}, .leader = node}, 0);
-    publish(records);
-    return id;
-  }
-  void delete_topic(std::string_view name) {
-    MetadataRecords records;
-    records.add(proto::RemoveTopicRecord{snapshot->find(name)->id});
-    publish(records);
-  }
-  void set_group_config(std::string_view name, std::string_view value) {
-    MetadataRecords records;
-    records.add(proto::ConfigRecord{static_cast<int8_t>(ConfigResourceType::kGroup), "g", name, value});
-    publish(records);
-  }
-  void publish(const MetadataRecords& records) {
-    for (size_t i = 0; i < records.count(); ++i) ASSERT_TRUE(metadata->apply(records.value(i), 0));
-    auto before = std::exchange(snapshot, metadata->snapshot());
-    groups().topics_changed(snapshot->changes_since(before.get()));
+  void catalog_changed(std::shared_ptr<const CatalogSnapshot> catalog, const TopicChanges& changes) override {
+    snapshot = std::move(catalog);
+    groups().topics_changed(changes);
   }
 
   HeartbeatResult send(Heartbeat beat) {
@@ -190,9 +161,7 @@ class ConsumerGroupTest : public testing::Test,
   size_t memory_limit = size_t{1} << 30;
   Client client{.id = "client", .host = "/127.0.0.1"};
   std::optional<MemoryGauge> memory;
-  std::unique_ptr<CatalogReplay> metadata;
   std::shared_ptr<const CatalogSnapshot> snapshot;
-  uint32_t topic_count = 0;
   coordinator::ManualEnvironment environment;
   coordinator::Disk disk;
   coordinator::FakeLog* log = nullptr;
