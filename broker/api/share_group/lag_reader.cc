@@ -1,12 +1,10 @@
 #include "broker/api/share_group/lag_reader.h"
 
-#include <algorithm>
-#include <optional>
-#include <string_view>
 #include <utility>
 
 #include "broker/coordinator/share_group/state_calls.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/share_progress.h"
 #include "broker/network/peer/peer.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/log_opener.h"
@@ -18,9 +16,9 @@ namespace {
 
 constexpr int32_t kListOffsetsTimeoutMs = 10'000;
 
-bool has_known_lag(const share::StateResult& summary) {
-  return summary.error == proto::ErrorCode::kNone && summary.state.start_offset >= 0 &&
-         summary.state.delivery_complete_count >= 0;
+share::ShareProgress progress_of(const share::StateResult& summary) {
+  if (summary.error != proto::ErrorCode::kNone) return {};
+  return {summary.state.start_offset, summary.state.delivery_complete_count};
 }
 
 std::vector<PartitionCall> summary_calls(const std::vector<PartitionLag>& partitions) {
@@ -101,7 +99,7 @@ class LagReader::Read {
     BrokerShard& here = reader_.here_;
     catalog_ = here.catalog;
     for (const PartitionCall& call : summaries_.calls()) {
-      if (has_known_lag(call.result)) ends_.try_emplace({call.topic_id, call.partition});
+      if (progress_of(call.result).known()) ends_.try_emplace({call.topic_id, call.partition});
     }
     constexpr int64_t kLatest = -1;
     std::map<int32_t, RemoteTopics> remote;
@@ -159,14 +157,11 @@ class LagReader::Read {
     if (summary.error != proto::ErrorCode::kNone) return;
     partition.start_offset = summary.state.start_offset;
     partition.leader_epoch = summary.state.leader_epoch;
-    if (!has_known_lag(summary)) return;
+    if (!progress_of(summary).known()) return;
     const EndOffset& end = ends_.at({partition.topic_id, partition.partition});
     partition.error = end.error;
     if (end.error != proto::ErrorCode::kNone || end.offset < 0) return;
-    partition.end_offset = end.offset;
-    // An administrator can set a start offset beyond the end.
-    const int64_t window = std::max<int64_t>(end.offset - partition.start_offset, 0);
-    partition.lag = std::max<int64_t>(window - summary.state.delivery_complete_count, 0);
+    partition.lag = progress_of(summary).lag(end.offset);
   }
 
   LagReader& reader_;

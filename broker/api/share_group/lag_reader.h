@@ -1,4 +1,4 @@
-// Reads the start offsets and the lag (KIP-1226) of share partitions, for DescribeShareGroupOffsets and monitoring.
+// Reads the start offsets and the lag (KIP-1226) of share partitions, for DescribeShareGroupOffsets.
 // It asks the share coordinators for their summaries, and then the partition leaders for their high watermarks. Both
 // may be on any shard or broker.
 //
@@ -35,7 +35,6 @@ struct PartitionLag {
 
   int64_t start_offset = -1;  // It is -1 if the partition has not been consumed, or its state could not be read.
   int32_t leader_epoch = 0;
-  int64_t end_offset = -1;                           // It is -1 if the lag is unknown.
   int64_t lag = -1;                                  // It is -1 if it is unknown.
   proto::ErrorCode error = proto::ErrorCode::kNone;  // It says why the end offset could not be read.
 };

@@ -4,30 +4,23 @@
 
 #include <algorithm>
 #include <map>
-#include <span>
+#include <string_view>
 
-#include "broker/api/services/authorized_operations.h"
+#include "broker/api/group/describe_walk.h"
 #include "broker/api/services/handlers.h"
-#include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_shard.h"
-#include "broker/coordinator/group/group_walk.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/coordinator/share_group/simple_assignor.h"
-#include "broker/core/common/answer_limit.h"
 #include "broker/core/metadata/group_settings.h"
-#include "broker/core/shard/broker_shard.h"
 #include "broker/security/auth/authorize.h"
 
 namespace pelton::broker::share_group_describe_api {
 namespace {
 
-using proto::ErrorCode;
 using Response = proto::ShareGroupDescribeResponse;
 using DescribedGroup = Response::DescribedGroup;
 
 // It covers the arena's alignment of the arrays of one member or topic.
 constexpr size_t kPaddingBytes = 32;
-constexpr size_t kMaxMessageBytes = 2048;
 
 // Returns an upper bound of the memory that the description takes in the arena.
 size_t described_bytes(const share_group::Group& group, const CatalogSnapshot& catalog) {
@@ -86,103 +79,35 @@ void describe_group(const share_group::Group& group, const CatalogSnapshot& cata
     described.members[index++] = describe_member(*member, catalog, arena);
 }
 
-bool may_describe_topics(const Request& request, const DescribedGroup& group) {
-  for (const Response::Member& member : group.members) {
-    for (const Response::TopicPartitions& topic : member.assignment.topic_partitions) {
-      if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name)) return false;
+struct Describer {
+  using Body = proto::ShareGroupDescribeRequest;
+  using Response = proto::ShareGroupDescribeResponse;
+
+  static constexpr std::string_view kTopicsDenied =
+      "The group has topics that the client is not authorized to describe.";
+
+  static bool enabled(const CatalogSnapshot& catalog) { return share_groups_enabled(catalog); }
+  static auto& protocol(group::GroupCoordinator& coordinator) { return coordinator.share_groups(); }
+  static size_t bytes(const share_group::Group& group, const CatalogSnapshot& catalog) {
+    return described_bytes(group, catalog);
+  }
+  static void describe(const share_group::Group& group, const CatalogSnapshot& catalog, const Body& /*body*/,
+                       proto::Arena& arena, DescribedGroup& described) {
+    describe_group(group, catalog, arena, described);
+  }
+
+  static bool may_describe_topics(const Request& request, const DescribedGroup& group) {
+    for (const Response::Member& member : group.members) {
+      for (const Response::TopicPartitions& topic : member.assignment.topic_partitions) {
+        if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name)) return false;
+      }
     }
+    return true;
   }
-  return true;
-}
-
-void fail(DescribedGroup& group, ErrorCode error) {
-  group = {.error_code = proto::wire(error), .group_id = group.group_id};
-}
-
-class DescribeWalk final : public group::GroupWalk {
- public:
-  DescribeWalk(Request& its_request, std::span<DescribedGroup> groups, bool include_operations)
-      : GroupWalk(its_request), groups_(groups), include_operations_(include_operations) {
-    may_be_large();
-  }
-
- private:
-  Step visit(BrokerShard& here, Item& item) override {
-    DescribedGroup& described = groups_[item.index()];
-    auto found = here.services->groups.find_loaded(described.group_id);
-    if (found.error != ErrorCode::kNone || full_) {
-      fail(described, full_ ? ErrorCode::kInvalidRequest : found.error);
-      return Step::kDone;
-    }
-    const share_group::ShareGroups& groups = found.coordinator->share_groups();
-    const share_group::Group* group = groups.find(described.group_id);
-    const size_t bytes = group != nullptr ? described_bytes(*group, *here.catalog) : kMaxMessageBytes;
-    if (its_answer().must_begin(bytes)) return Step::kTooLarge;
-    full_ = !its_answer().has_room(bytes);
-    if (full_) {
-      fail(described, ErrorCode::kInvalidRequest);
-    } else if (group == nullptr) {
-      const share_group::Status status = groups.group_not_found(described.group_id);
-      fail(described, status.error);
-      described.error_message = request().arena().copy(std::string_view(status.message));
-      grow(status.message.size());
-      if (!found.coordinator->type_is_committed(described.group_id))
-        found.coordinator->confirm_description(described.group_id, item.wait());
-    } else {
-      spend(2 * group->member_count());
-      grow(bytes);
-      describe_group(*group, *here.catalog, request().arena(), described);
-      add_permissions(described);
-      found.coordinator->confirm_description(described.group_id, item.wait());
-    }
-    return Step::kDone;
-  }
-
-  void add_permissions(DescribedGroup& described) {
-    if (!may_describe_topics(request(), described)) {
-      fail(described, ErrorCode::kTopicAuthorizationFailed);
-      described.error_message = "The group has topics that the client is not authorized to describe.";
-    } else if (include_operations_) {
-      described.authorized_operations = authorized_operations(request(), ResourceType::kGroup, described.group_id);
-    }
-  }
-
-  void committed(size_t index, ErrorCode error) override {
-    if (error != ErrorCode::kNone) fail(groups_[index], error);
-  }
-
-  void finish() override { request().respond(Response{.groups = groups_}); }
-
-  std::span<DescribedGroup> groups_;
-  bool include_operations_;
-  bool full_ = false;  // The response has no room for another group.
 };
 
 }  // namespace
 
-void handle(BrokerShard& here, Request& request) {
-  auto* body = request.decode<proto::ShareGroupDescribeRequest>();
-  if (body == nullptr) return;
-  if (!answer_has_room(request.arena(), body->group_ids.size() * sizeof(DescribedGroup)))
-    return request.close_connection("too many groups in one request");
-  auto groups = request.arena().array<DescribedGroup>(body->group_ids.size());
-  auto& walk = request.make_state<DescribeWalk>(request, groups, body->include_authorized_operations);
-  walk.expect(groups.size());
-  const bool enabled = share_groups_enabled(*here.catalog);
-  for (size_t i = 0; i < groups.size(); ++i) {
-    DescribedGroup& group = groups[i];
-    group.group_id = body->group_ids[i];
-    if (!enabled) {
-      fail(group, ErrorCode::kUnsupportedVersion);
-    } else if (!authorize(request, Operation::kDescribe, ResourceType::kGroup, group.group_id)) {
-      fail(group, ErrorCode::kGroupAuthorizationFailed);
-    } else if (group.group_id.empty()) {
-      fail(group, ErrorCode::kInvalidGroupId);
-    } else if (!walk.add(here, i, group.group_id)) {
-      fail(group, ErrorCode::kNotCoordinator);
-    }
-  }
-  walk.start(here);
-}
+void handle(BrokerShard& here, Request& request) { group::DescribeWalk<Describer>::handle(here, request); }
 
 }  // namespace pelton::broker::share_group_describe_api
