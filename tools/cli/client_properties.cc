@@ -63,13 +63,29 @@ constexpr std::string_view kGroupProperties[] = {
     "max.poll.interval.ms",    "session.timeout.ms", "partition.assignment.strategy",
     "group.remote.assignor",
 };
+// The share consumer has these properties, some of which are in the lists above too.
+constexpr std::string_view kShareProperties[] = {
+    "allow.auto.create.topics",
+    "check.crcs",
+    "fetch.max.bytes",
+    "fetch.max.wait.ms",
+    "fetch.min.bytes",
+    "group.id",
+    "max.poll.interval.ms",
+    "max.poll.records",
+    "pelton.max.decompressed.batch.bytes",
+    "share.acknowledgement.mode",
+    "share.acquire.mode",
+};
 
 bool applies_to(ClientKind kind, std::string_view name) {
   auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
+  if (kind == ClientKind::kShareMember && is_in(kShareProperties)) return true;
   if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
   if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer || kind == ClientKind::kGroupMember;
   if (name == "default.api.timeout.ms") return kind != ClientKind::kProducer;
-  return kind == ClientKind::kGroupMember || !is_in(kGroupProperties);
+  if (is_in(kGroupProperties)) return kind == ClientKind::kGroupMember;
+  return !is_in(kShareProperties);
 }
 
 using PropertyNames = std::set<std::string, std::less<>>;
@@ -84,6 +100,7 @@ PropertyNames known_properties(const client::Properties& file) {
   for (std::string_view name : kProducerProperties) names.emplace(name);
   for (std::string_view name : kConsumerProperties) names.emplace(name);
   for (std::string_view name : kGroupProperties) names.emplace(name);
+  for (std::string_view name : kShareProperties) names.emplace(name);
   names.emplace("default.api.timeout.ms");
   return names;
 }

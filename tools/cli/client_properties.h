@@ -9,7 +9,7 @@
 
 namespace pelton::cli {
 
-enum class ClientKind { kProducer, kConsumer, kGroupMember, kAdmin };
+enum class ClientKind { kProducer, kConsumer, kGroupMember, kShareMember, kAdmin };
 
 // Omits the properties of the other kinds of client. An unknown name is passed on, so that the client reports it.
 client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all);

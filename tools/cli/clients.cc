@@ -94,6 +94,11 @@ Expected<client::Consumer> Clients::group_member() {
   return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kGroupMember, properties_));
 }
 
+Expected<client::ShareConsumer> Clients::share_consumer() {
+  warn_of_classes({"interceptor.classes"});
+  return create<client::ShareConsumer, client::ConsumerOptions>(properties_for(ClientKind::kShareMember, properties_));
+}
+
 Expected<client::Admin> Clients::admin() {
   return create<client::Admin, client::AdminOptions>(properties_for(ClientKind::kAdmin, properties_));
 }

@@ -10,6 +10,7 @@
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
 #include "pelton/producer.h"
+#include "pelton/share_consumer.h"
 #include "tools/cli/command.h"
 
 namespace pelton::cli {
@@ -30,6 +31,7 @@ class Clients {
   Expected<client::Consumer> consumer();
   // Unlike consumer(), this passes on group.id and the other group properties.
   Expected<client::Consumer> group_member();
+  Expected<client::ShareConsumer> share_consumer();
   Expected<client::Admin> admin();
 
  private:

@@ -44,6 +44,7 @@ Command topic_describe_command();
 Command topic_delete_command();
 Command group_list_command();
 Command group_describe_command();
+Command group_delete_command();
 Command group_reset_offsets_command();
 Command config_get_command();
 Command config_set_command();

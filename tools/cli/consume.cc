@@ -1,4 +1,5 @@
 // The consume command prints the records of a topic. It joins a group and commits offsets only with --group.
+// consume_share.cc implements --share-group.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -9,6 +10,7 @@
 #include <string_view>
 
 #include "tools/cli/clients.h"
+#include "tools/cli/consume_share.h"
 #include "tools/cli/record_printer.h"
 #include "tools/cli/terminal.h"
 #include "tools/cli/times.h"
@@ -234,6 +236,7 @@ Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) 
 }
 
 Error run_consume(Arguments& arguments) {
+  if (arguments.has("--share-group")) return consume_in_share_group(arguments);
   ConsumeRun run(arguments);
   Clients clients(arguments);
   clients.set_from_option("isolation.level", "--isolation-level");
@@ -258,6 +261,7 @@ Command consume_command() {
           {
               {"--topic", "TOPIC", "The topic to read."},
               {"--group", "GROUP", "Join this consumer group, start at its offsets, and commit what was printed."},
+              {"--share-group", "GROUP", "Join this share group, and accept each record after it has been printed."},
               {"--partition", "N", "Read only this partition."},
               {"--from-beginning", "", "Start at the oldest record. The default is to wait for new records."},
               {"--offset", "OFFSET", "Start at this offset, or at 'earliest' or 'latest'."},
@@ -272,6 +276,10 @@ Command consume_command() {
       .notes = R"(Formatter properties, with their defaults:
   print.timestamp=false   print.partition=false   print.offset=false   print.headers=false   print.key=false
   print.value=true   key.separator=<tab>   headers.separator=,   line.separator=<newline>   null.literal=null
+  print.delivery=false (the delivery count, with --share-group)
+
+A new share group starts at the end of the topic. To start at the oldest record, first run:
+  pelton-cli config set --group GROUP share.auto.offset.reset=earliest
 
 Example:
   pelton-cli consume chat --from-beginning --formatter-property print.key=true)",

@@ -1,4 +1,4 @@
-// The consumer group commands: list, and describe with lag.
+// The group commands: list, describe with lag, and delete.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -6,8 +6,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
 #include "tools/cli/format.h"
 #include "tools/cli/terminal.h"
@@ -17,13 +19,10 @@ namespace {
 
 // The state of a partition that a group has committed an offset for, or has assigned to a member.
 struct PartitionLag {
-  std::optional<int64_t> committed;
+  std::optional<int64_t> committed;  // In a share group, this is the start offset.
   std::optional<int64_t> end;
-  const client::GroupMember* member = nullptr;
-
-  [[nodiscard]] std::optional<int64_t> lag() const {
-    return committed && end ? std::optional(*end - *committed) : std::nullopt;
-  }
+  std::optional<int64_t> lag;
+  std::vector<const client::GroupMember*> members;  // Only a share group has several.
 };
 using GroupLags = std::map<client::TopicPartition, PartitionLag>;
 
@@ -31,15 +30,35 @@ std::string number_or(std::optional<int64_t> number, const char* absent) {
   return number ? std::to_string(*number) : absent;
 }
 
-Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescription& group) {
+bool is_share_group(const client::GroupDescription& group) { return group.type == "share"; }
+
+// Only the broker knows the lag of a share group, because records above the start offset may be finished.
+Expected<GroupLags> query_progress(client::Admin& admin, const client::GroupDescription& group) {
+  GroupLags lags;
+  if (is_share_group(group)) {
+    auto offsets = admin.share_group_offsets(group.id);
+    if (!offsets) return offsets.error();
+    for (const auto& [partition, offset] : *offsets) {
+      PartitionLag& state = lags[partition];
+      if (offset.start_offset >= 0) state.committed = offset.start_offset;
+      if (offset.lag >= 0) state.lag = offset.lag;
+    }
+    return lags;
+  }
   auto commits = admin.group_offsets(group.id);
   if (!commits) return commits.error();
-  GroupLags lags;
   for (const auto& [partition, commit] : *commits) {
     if (commit.offset >= 0) lags[partition].committed = commit.offset;
   }
+  return lags;
+}
+
+Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescription& group) {
+  auto progress = query_progress(admin, group);
+  if (!progress) return progress;
+  GroupLags lags = *std::move(progress);
   for (const client::GroupMember& member : group.members) {
-    for (const client::TopicPartition& partition : member.assignment) lags[partition].member = &member;
+    for (const client::TopicPartition& partition : member.assignment) lags[partition].members.push_back(&member);
   }
   if (lags.empty()) return lags;
 
@@ -56,7 +75,10 @@ Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescript
   auto ends = admin.end_offsets(online);
   if (!ends) return ends.error();
   for (const auto& [partition, end] : *ends) {
-    if (end >= 0) lags[partition].end = end;
+    if (end < 0) continue;
+    PartitionLag& state = lags[partition];
+    state.end = end;
+    if (state.committed && !is_share_group(group)) state.lag = end - *state.committed;
   }
   return lags;
 }
@@ -70,14 +92,21 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
   }
   std::vector<std::string> partitions;
   for (const auto& [partition, state] : lags) {
-    partitions.push_back(JsonObject()
-                             .bytes("topic", partition.topic)
-                             .integer("partition", partition.partition)
-                             .raw("current_offset", number_or(state.committed, "null"))
-                             .raw("log_end_offset", number_or(state.end, "null"))
-                             .raw("lag", number_or(state.lag(), "null"))
-                             .raw("member", state.member != nullptr ? json_bytes(state.member->id) : "null")
-                             .text());
+    JsonObject object;
+    object.bytes("topic", partition.topic)
+        .integer("partition", partition.partition)
+        .raw(is_share_group(group) ? "start_offset" : "current_offset", number_or(state.committed, "null"))
+        .raw("log_end_offset", number_or(state.end, "null"))
+        .raw("lag", number_or(state.lag, "null"));
+    std::vector<std::string> ids;
+    ids.reserve(state.members.size());
+    for (const client::GroupMember* member : state.members) ids.push_back(json_bytes(member->id));
+    if (is_share_group(group)) {
+      object.raw("members", json_array(ids));
+    } else {
+      object.raw("member", ids.empty() ? "null" : ids.back());
+    }
+    partitions.push_back(object.text());
   }
   return JsonObject()
       .bytes("group", group.id)
@@ -85,21 +114,46 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
       .integer("coordinator", group.coordinator)
       .raw("members", json_array(members))
       .raw("partitions", json_array(partitions))
+      .bytes("type", group.type)
       .line();
 }
 
-std::string group_text(const client::GroupDescription& group, const GroupLags& lags) {
+std::string share_tables(const client::GroupDescription& group, const GroupLags& lags) {
+  TableRows rows = {{"TOPIC", "PARTITION", "START-OFFSET", "LOG-END-OFFSET", "LAG", "MEMBERS"}};
+  for (const auto& [partition, state] : lags) {
+    rows.push_back({partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
+                    number_or(state.end, ""), number_or(state.lag, ""), std::to_string(state.members.size())});
+  }
+  if (group.members.empty()) return table(rows);
+  TableRows members = {{"CONSUMER-ID", "HOST", "CLIENT-ID", "PARTITIONS"}};
+  for (const client::GroupMember& member : group.members) {
+    members.push_back({member.id, member.host, member.client_id, std::to_string(member.assignment.size())});
+  }
+  return table(rows) + '\n' + table(members);
+}
+
+std::string offset_table(const GroupLags& lags) {
   TableRows rows = {
       {"TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}};
   const client::GroupMember no_member;
   for (const auto& [partition, state] : lags) {
-    const client::GroupMember& member = state.member != nullptr ? *state.member : no_member;
+    const client::GroupMember& member = state.members.empty() ? no_member : *state.members.back();
     rows.push_back({partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
-                    number_or(state.end, ""), number_or(state.lag(), ""), member.id, member.host, member.client_id});
+                    number_or(state.end, ""), number_or(state.lag, ""), member.id, member.host, member.client_id});
   }
+  return table(rows);
+}
+
+std::string group_text(const client::GroupDescription& group, const GroupLags& lags) {
   TableRows summary = {
       {"Group:", group.id}, {"State:", group.state}, {"Members:", std::to_string(group.members.size())}};
-  return table(summary) + '\n' + table(rows);
+  // Scripts may depend on the lines that a consumer group has.
+  if (is_share_group(group) || group.type == "streams") summary.push_back({"Type:", group.type});
+  return table(summary) + '\n' + (is_share_group(group) ? share_tables(group, lags) : offset_table(lags));
+}
+
+Error no_such_group(const std::string& id) {
+  return {ErrorCode::kGroupIdNotFound, fmt::format("group '{}' does not exist", id)};
 }
 
 Error run_group_list(Arguments& arguments) {
@@ -122,14 +176,24 @@ Error run_group_describe(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   auto group = admin->describe_group(id);
-  // Brokers before Apache Kafka 4.0 describe a group that does not exist as dead.
-  if (group ? group->state == "Dead" : group.error().code() == ErrorCode::kGroupIdNotFound) {
-    return {ErrorCode::kGroupIdNotFound, fmt::format("group '{}' does not exist", id)};
-  }
+  if (group.error().code() == ErrorCode::kGroupIdNotFound) return no_such_group(id);
   if (!group) return group.error();
   auto lags = query_lags(*admin, *group);
   if (!lags) return lags.error();
   return print(arguments.has("--json") ? group_json(*group, *lags) : group_text(*group, *lags));
+}
+
+Error run_group_delete(Arguments& arguments) {
+  std::string id = arguments.required_text("--group");
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  Error error = admin->delete_group(id);
+  if (error.code() == ErrorCode::kGroupIdNotFound) return arguments.has("--if-exists") ? Error() : no_such_group(id);
+  if (error.code() == ErrorCode::kNonEmptyGroup) {
+    return {error.code(), fmt::format("group '{}' has members; stop them, and try again when it is Empty", id)};
+  }
+  if (error) return explain_denial(error, "Delete on the group");
+  return print(fmt::format("Deleted group {}.\n", printable(id)));
 }
 
 }  // namespace
@@ -137,7 +201,7 @@ Error run_group_describe(Arguments& arguments) {
 Command group_list_command() {
   return {
       .name = "group list",
-      .summary = "List the consumer groups.",
+      .summary = "List the consumer, share and streams groups.",
       .options = {{"--json", "", "Print each group as a JSON object on one line."}},
       .run = run_group_list,
   };
@@ -146,10 +210,21 @@ Command group_list_command() {
 Command group_describe_command() {
   return {
       .name = "group describe",
-      .summary = "Show the members, the committed offsets and the lag of a consumer group.",
+      .summary = "Show the members, the offsets and the lag of a group.",
       .positional = "--group",
       .options = {{"--group", "GROUP", "The group to describe."}, {"--json", "", "Print a JSON object."}},
       .run = run_group_describe,
+  };
+}
+
+Command group_delete_command() {
+  return {
+      .name = "group delete",
+      .summary = "Delete a group that has no members, with its offsets.",
+      .positional = "--group",
+      .options = {{"--group", "GROUP", "The group to delete."},
+                  {"--if-exists", "", "Succeed if the group does not exist."}},
+      .run = run_group_delete,
   };
 }
 

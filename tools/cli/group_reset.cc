@@ -98,15 +98,47 @@ Error group_is_active(const std::string& id, std::string_view detail) {
           fmt::format("group '{}' is active ({}); stop its consumers, and try again when it is Empty", id, detail)};
 }
 
-Error check_group_is_inactive(client::Admin& admin, const std::string& id) {
+// Reads and writes the committed offsets of a group, or the start offsets of a share group.
+struct GroupOffsets {
+  client::Admin& admin;
+  std::string id;
+  bool share = false;
+
+  // A share group's offset is -1 for a partition that it has not read yet.
+  [[nodiscard]] Expected<GroupCommits> read() const {
+    if (!share) return admin.group_offsets(id);
+    auto starts = admin.share_group_offsets(id);
+    if (!starts) return starts.error();
+    GroupCommits commits;
+    for (const auto& [partition, start] : *starts) commits[partition].offset = start.start_offset;
+    return commits;
+  }
+
+  [[nodiscard]] Error write(const ResetPlan& plan) const {
+    if (share) {
+      std::map<TopicPartition, int64_t> starts;
+      for (const PlannedReset& step : plan) starts[step.partition] = step.offset;
+      return admin.alter_share_group_offsets(id, starts);
+    }
+    GroupCommits commits;
+    for (const PlannedReset& step : plan) commits[step.partition].offset = step.offset;
+    return admin.alter_group_offsets(id, commits);
+  }
+};
+
+// `share` decides the type of a group that does not exist.
+Expected<GroupOffsets> open_inactive_group(client::Admin& admin, const std::string& id, bool share) {
   auto group = admin.describe_group(id);
   if (group.error().code() == ErrorCode::kGroupIdNotFound) {
     report(fmt::format("warning: group '{}' does not exist", id));
-    return {};
+    return GroupOffsets{admin, id, share};
   }
   if (!group) return group.error();
+  if (share && group->type != "share") {
+    return Error(ErrorCode::kGroupIdNotFound, fmt::format("group '{}' is a {} group; remove --share", id, group->type));
+  }
   size_t members = group->members.size();
-  if (members == 0) return {};
+  if (members == 0) return GroupOffsets{admin, id, group->type == "share"};
   return group_is_active(id, fmt::format("{}, with {} member{}", group->state, members, members == 1 ? "" : "s"));
 }
 
@@ -142,7 +174,9 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPart
   ResetPlan plan;
   for (const TopicPartition& partition : partitions) {
     PlannedReset step{.partition = partition, .start = (*starts)[partition], .end = (*ends)[partition]};
-    if (auto commit = commits.find(partition); commit != commits.end()) step.current = commit->second.offset;
+    if (auto commit = commits.find(partition); commit != commits.end() && commit->second.offset >= 0) {
+      step.current = commit->second.offset;
+    }
     int64_t wanted = target.value;
     if (target.kind == ResetTarget::kTime) wanted = timed->contains(partition) ? timed->at(partition) : step.end;
     if (target.kind == ResetTarget::kShift) {
@@ -160,13 +194,11 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPart
 }
 
 // The plan has absolute offsets, so a repeated commit cannot shift them twice.
-Error commit_reset(client::Admin& admin, const std::string& id, const ResetPlan& plan) {
-  GroupCommits offsets;
-  for (const PlannedReset& step : plan) offsets[step.partition].offset = step.offset;
-  Error error = admin.alter_group_offsets(id, offsets);
+Error commit_reset(const GroupOffsets& group, const ResetPlan& plan) {
+  Error error = group.write(plan);
   if (!error || error.code() < ErrorCode::kUnknownServerError) return error;
   // A broker commits the partitions that it accepts even if it rejects others.
-  auto commits = admin.group_offsets(id);
+  auto commits = group.read();
   if (!commits) return error;
   auto changed = std::ranges::count_if(plan, [&](const PlannedReset& step) {
     return step.current != step.offset && (*commits)[step.partition].offset == step.offset;
@@ -210,8 +242,9 @@ Error reset_group_offsets(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
 
-  if (Error error = check_group_is_inactive(*admin, id)) return error;
-  auto commits = admin->group_offsets(id);
+  auto group = open_inactive_group(*admin, id, arguments.has("--share"));
+  if (!group) return group.error();
+  auto commits = group->read();
   if (!commits) return commits.error();
   auto partitions = selected_partitions(*admin, topics);
   if (!partitions) return partitions.error();
@@ -229,7 +262,7 @@ Error reset_group_offsets(Arguments& arguments) {
                        clamped, plan->size()));
   }
   bool execute = arguments.has("--execute");
-  if (Error error = execute ? commit_reset(*admin, id, *plan) : Error()) return error;
+  if (Error error = execute ? commit_reset(*group, *plan) : Error()) return error;
   return print(arguments.has("--json") ? reset_json(*plan, execute) : reset_text(*plan, execute, id));
 }
 
@@ -238,7 +271,7 @@ Error reset_group_offsets(Arguments& arguments) {
 Command group_reset_offsets_command() {
   return {
       .name = "group reset-offsets",
-      .summary = "Move the committed offsets of a consumer group that has no members.",
+      .summary = "Move the offsets of a group that has no members.",
       .positional = "--group",
       .options =
           {
@@ -252,6 +285,7 @@ Command group_reset_offsets_command() {
               {"--to-datetime", "TIME", "Move to the first record at or after a time, such as 2026-01-31T12:00:00Z."},
               {"--by-duration", "DURATION",
                "Move to the first record at or after now minus a duration, such as PT15M."},
+              {"--share", "", "If the group does not exist, create a share group instead of a consumer group."},
               {"--execute", "", "Commit the new offsets."},
               {"--dry-run", "", "Only show the new offsets. This is the default."},
               {"--json", "", "Print each partition as a JSON object on one line."},

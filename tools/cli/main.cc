@@ -56,12 +56,12 @@ int run_tool(std::span<const std::string_view> words) {
       produce_command(),      consume_command(),        topic_list_command(),
       topic_create_command(), topic_describe_command(), topic_delete_command(),
       group_list_command(),   group_describe_command(), group_reset_offsets_command(),
-      config_get_command(),   config_set_command(),     user_list_command(),
-      user_create_command(),  user_set_command(),       user_delete_command(),
-      acl_list_command(),     acl_add_command(),        acl_delete_command(),
-      perf_produce_command(), perf_consume_command(),   perf_latency_command(),
-      log_dump_command(),     log_verify_command(),     log_repair_command(),
-      log_adopt_command(),
+      group_delete_command(), config_get_command(),     config_set_command(),
+      user_list_command(),    user_create_command(),    user_set_command(),
+      user_delete_command(),  acl_list_command(),       acl_add_command(),
+      acl_delete_command(),   perf_produce_command(),   perf_consume_command(),
+      perf_latency_command(), log_dump_command(),       log_verify_command(),
+      log_repair_command(),   log_adopt_command(),
   };
   if (words.empty()) {
     print_to_stderr(overview(commands));

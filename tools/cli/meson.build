@@ -6,6 +6,7 @@ sources = files(
   'command.cc',
   'config.cc',
   'consume.cc',
+  'consume_share.cc',
   'deliveries.cc',
   'format.cc',
   'group.cc',

@@ -15,21 +15,22 @@ std::string_view timestamp_type(const client::ConsumerRecord& record) {
   return record.log_append_time ? "LogAppendTime" : "CreateTime";
 }
 
-std::string record_json(const client::ConsumerRecord& record) {
+std::string record_json(const client::ConsumerRecord& record, std::optional<int32_t> delivery_count) {
   std::vector<std::string> headers;
   for (const client::Header& header : record.headers()) {
     headers.push_back(JsonObject().bytes("key", header.key).bytes("value", header.value).text());
   }
-  return JsonObject()
-      .bytes("topic", record.topic)
+  JsonObject object;
+  object.bytes("topic", record.topic)
       .integer("partition", record.partition)
       .integer("offset", record.offset)
       .integer("timestamp", record.timestamp)
       .bytes("timestamp_type", timestamp_type(record))
       .raw("headers", json_array(headers))
       .bytes("key", record.key)
-      .bytes("value", record.value)
-      .line();
+      .bytes("value", record.value);
+  if (delivery_count) object.integer("delivery_count", *delivery_count);
+  return object.line();
 }
 
 }  // namespace
@@ -40,6 +41,7 @@ RecordPrinter::RecordPrinter(Arguments& arguments) : json_(arguments.has("--json
   print_timestamp_ = settings.flag("print.timestamp", false);
   print_partition_ = settings.flag("print.partition", false);
   print_offset_ = settings.flag("print.offset", false);
+  print_delivery_ = settings.flag("print.delivery", false);
   print_headers_ = settings.flag("print.headers", false);
   print_key_ = settings.flag("print.key", false);
   print_value_ = settings.flag("print.value", true);
@@ -50,9 +52,10 @@ RecordPrinter::RecordPrinter(Arguments& arguments) : json_(arguments.has("--json
   settings.finish();
 }
 
-void RecordPrinter::append(const client::ConsumerRecord& record, std::string& out) const {
+void RecordPrinter::append(const client::ConsumerRecord& record, std::string& out,
+                           std::optional<int32_t> delivery_count) const {
   if (json_) {
-    out += record_json(record);
+    out += record_json(record, delivery_count);
     return;
   }
   bool first = true;
@@ -63,6 +66,7 @@ void RecordPrinter::append(const client::ConsumerRecord& record, std::string& ou
   if (print_timestamp_) add(fmt::format("{}:{}", timestamp_type(record), record.timestamp));
   if (print_partition_) add(fmt::format("Partition:{}", record.partition));
   if (print_offset_) add(fmt::format("Offset:{}", record.offset));
+  if (print_delivery_) add(delivery_count ? fmt::format("Delivery:{}", *delivery_count) : "Delivery:NOT_PRESENT");
   if (print_headers_) add(headers_text(record));
   if (print_key_) add(record.key.value_or(null_literal_));
   if (print_value_) add(record.value.value_or(null_literal_));

@@ -1,6 +1,8 @@
 // Formats consumed records as JSON, or as text in the layout of Apache Kafka's DefaultMessageFormatter.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "pelton/consumer.h"
@@ -13,7 +15,8 @@ class RecordPrinter {
   // Reads --json and --formatter-property.
   explicit RecordPrinter(Arguments& arguments);
 
-  void append(const client::ConsumerRecord& record, std::string& out) const;
+  // Only the records of a share group have a delivery count.
+  void append(const client::ConsumerRecord& record, std::string& out, std::optional<int32_t> delivery_count = {}) const;
 
  private:
   [[nodiscard]] std::string headers_text(const client::ConsumerRecord& record) const;
@@ -22,6 +25,7 @@ class RecordPrinter {
   bool print_timestamp_;
   bool print_partition_;
   bool print_offset_;
+  bool print_delivery_;
   bool print_headers_;
   bool print_key_;
   bool print_value_;
