@@ -120,6 +120,11 @@ StateResult ShareCoordinator::admit(const StateCall& call, const StoredState* st
   if (has_state_epoch(call) && stored != nullptr && call.state.state_epoch < stored->state_epoch) {
     return {ErrorCode::kFencedStateEpoch, "The state has been initialized with a later epoch."};
   }
+  // Apache Kafka accepts this write. It comes from a deleted group of the same id, and could make the new one skip
+  // records.
+  if (call.operation == StateOperation::kWrite && call.state.state_epoch > stored->state_epoch) {
+    return {ErrorCode::kFencedStateEpoch, "The state has been initialized with another epoch."};
+  }
   if (call.key.partition >= context_.partition_count(call.key.topic_id)) {
     return {ErrorCode::kUnknownTopicOrPartition, "This server does not host this topic-partition."};
   }
