@@ -22,6 +22,7 @@ using proto::ErrorCode;
 struct Disk {
   std::vector<std::vector<uint8_t>> batches;
   int64_t next_offset = 0;
+  int64_t start_offset = 0;
 };
 
 class FakeLog final : public CoordinatorLog {
@@ -30,7 +31,7 @@ class FakeLog final : public CoordinatorLog {
 
   int32_t partition_index() const override { return 0; }
   int32_t leader_epoch() const override { return epoch; }
-  int64_t start_offset() const override { return 0; }
+  int64_t start_offset() const override { return disk_.start_offset; }
   int64_t next_offset() const override { return next_; }
   size_t max_batch_bytes() const override { return max_batch; }
   bool under_min_isr() const override { return too_few_replicas; }
