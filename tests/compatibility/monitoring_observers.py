@@ -4,7 +4,7 @@ import re
 
 from tests.compatibility.interface import json_fields
 from tests.compatibility.stored_state import RecordingClient, StoredState
-from tests.support import metrics, status
+from tests.support import metrics, status, transactional
 
 # Dashboards and alerts select on the values of these labels, and the broker defines those values.
 _ENUMERATED_LABELS = ("covers", "operation", "reason", "result", "stage", "state", "type")
@@ -20,6 +20,9 @@ def create_samples(connection):
     for group_id in ("group", "other group"):
         for partition in range(2):
             client.commit(group_id, "topic", partition, 0)
+    # This creates a share group whose partitions have start offsets, and therefore lag.
+    topics = [{"TopicName": "topic", "Partitions": [{"PartitionIndex": index, "StartOffset": 0} for index in range(2)]}]
+    transactional.checked_calls(connection)("AlterShareGroupOffsets", 0, {"GroupId": "share group", "Topics": topics})
 
 
 def metric_families(broker):

@@ -59,6 +59,22 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} lags in {{ $labels.topic }} and commits no progress."
 
+      - alert: PeltonShareGroupStalled
+        # A share coordinator reports no lag for a partition of which it has no replica, so the leader supplies the end.
+        expr: |
+          count without (partition) (
+            (
+              min_over_time(kafka_sharegroup_lag[10m]) > 0
+              or (kafka_sharegroup_start_offset + kafka_sharegroup_delivery_complete_records
+                  unless kafka_sharegroup_lag) < on (job, topic, partition) group_left ()
+                 max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
+            ) and changes(kafka_sharegroup_start_offset[10m]) == 0
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} lags in {{ $labels.topic }}, and its start offset does not move."
+
       - alert: PeltonTransactionOpenTooLong
         # The default of transaction.max.timeout.ms is 15 minutes.
         expr: max without (shard) (pelton_transaction_oldest_open_seconds) > 20 * 60
@@ -84,6 +100,7 @@ groups:
         expr: |
           sum without (shard) (increase(pelton_group_requests_turned_away_total[5m])) > 0
           or sum without (shard) (increase(pelton_transaction_requests_rejected_total[5m])) > 0
+          or sum without (shard) (increase(pelton_share_state_requests_rejected_total[5m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects group or transaction requests because of their memory limit."

@@ -81,6 +81,34 @@ tests:
           - exp_labels: {consumergroup: stuck, topic: t, severity: warning}
             exp_annotations: {summary: "Group stuck lags in t and commits no progress."}
 
+  - name: A stalled share group is found whether or not its share coordinator has a replica of the partition.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_current_offset{instance="b",topic="t",partition="0"}', values: 900x30}
+      - {series: 'kafka_sharegroup_start_offset{group="stuck",topic="t",partition="0"}', values: 7x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="stuck",topic="t",partition="0"}', values: 3x30}
+      - {series: 'kafka_sharegroup_lag{group="stuck",topic="t",partition="0"}', values: 890x30}
+      - {series: 'kafka_sharegroup_start_offset{group="busy",topic="t",partition="0"}', values: 0+9x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="busy",topic="t",partition="0"}', values: 0x30}
+      - {series: 'kafka_sharegroup_lag{group="busy",topic="t",partition="0"}', values: 900-9x30}
+      - {series: 'kafka_sharegroup_start_offset{group="idle",topic="t",partition="0"}', values: 900x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="idle",topic="t",partition="0"}', values: 0x30}
+      - {series: 'kafka_sharegroup_lag{group="idle",topic="t",partition="0"}', values: 0x30}
+      - {series: 'kafka_sharegroup_start_offset{group="far-stuck",topic="t",partition="0"}', values: 7x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="far-stuck",topic="t",partition="0"}', values: 3x30}
+      - {series: 'kafka_sharegroup_start_offset{group="far-busy",topic="t",partition="0"}', values: 0+9x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="far-busy",topic="t",partition="0"}', values: 0x30}
+      - {series: 'kafka_sharegroup_start_offset{group="far-idle",topic="t",partition="0"}', values: 890x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="far-idle",topic="t",partition="0"}', values: 10x30}
+    alert_rule_test:
+      - alertname: PeltonShareGroupStalled
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {group: stuck, topic: t, severity: warning}
+            exp_annotations: {summary: "Share group stuck lags in t, and its start offset does not move."}
+          - exp_labels: {group: far-stuck, topic: t, severity: warning}
+            exp_annotations: {summary: "Share group far-stuck lags in t, and its start offset does not move."}
+
   - name: Memory, open transactions and certificates fire at their thresholds.
     interval: 1m
     input_series:

@@ -336,14 +336,14 @@ def hostile_names_in_text(context):
 @case(smoke=True, brokers=_PELTON)
 def every_line_is_json(context):
     broker = context.own_unstarted()
-    broker.start(context.overrides | _JSON, environment={"TZ": "XXX-5"})
+    broker.start(context.overrides | _JSON | {"num.io.threads": 4}, environment={"TZ": "XXX-5"})
     _send_hostile_names(broker)
     group = r'a" x="\\x0a[2026-01-01 00:00:00,000] E forged\x1b[2J\xc2\x9b\xe2\x80\xa8'
     _await_event(broker, "rebalance_completed", group=group)
     _await_event(broker, "unsupported_request", client_id=r"\xff\xc0\x00")
     lines = _lines(broker)
     for level, text in (
-        ("warn", "these keys are ignored: share.coordinator"),
+        ("warn", "these keys are ignored: num.io.threads"),
         ("info", "kafka.authorizer.logger: changed"),
         ("info", 'Completed request:{"requestHeader"'),
         ("info", "Stopped"),

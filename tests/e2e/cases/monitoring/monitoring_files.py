@@ -5,7 +5,8 @@ import re
 import shutil
 
 from tests.e2e.case import Skip, case, expect, expect_equal
-from tests.support import certificates, kafka_codec, metrics, processes, sasl, transactional
+from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
+from tests.support import certificates, kafka_codec, metrics, processes, sasl, share_member, transactional
 from tests.support.secured import Secured
 
 _FOLDER = processes.ROOT / "tools/monitoring"
@@ -60,7 +61,7 @@ def _live_page(context):
     site = Secured(
         context.own_unstarted(), mechanisms=[sasl.PLAIN], tls=certificates.Authority(context.folder("tls")).issue("a")
     )
-    site.start(metrics.listener() | {"offsets.topic.num.partitions": 1})
+    site.start(metrics.listener() | share_member.QUICK_ASSIGNMENT | {"offsets.topic.num.partitions": 1})
     record = kafka_codec.batch([(b"k", b"v")])
     with site.admin() as connection:
         broken = connection.create_topic("broken")
@@ -75,6 +76,7 @@ def _live_page(context):
         call("FindCoordinator", 4, {"KeyType": 0, "CoordinatorKeys": ["group"]})
         topics = [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 0}]}]
         call("OffsetCommit", 8, {"GroupId": "group", "GenerationIdOrMemberEpoch": -1, "Topics": topics})
+        consume_as_share_group(connection, "workers", "jobs")
     return metrics.text(site.broker)
 
 

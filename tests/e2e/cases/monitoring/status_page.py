@@ -11,7 +11,8 @@ import subprocess
 import time
 
 from tests.e2e.case import Skip, await_equal, await_that, case, expect, expect_equal
-from tests.support import browser, certificates, metrics, processes, sasl, secured, status
+from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
+from tests.support import browser, certificates, metrics, processes, sasl, secured, share_member, status
 from tests.support.built import built
 from tests.support.connection import Connection
 
@@ -82,6 +83,7 @@ def _start_load(stack, broker):
             start(f"{topic}-producer", "perf", "produce", topic, *amount)
             for group in groups:
                 start(f"{group}-1", "consume", topic, "--group", group)
+        consume_as_share_group(connection, "workers", "jobs")
 
 
 def _check_views(page):
@@ -95,10 +97,15 @@ def _check_views(page):
     page.click("orders")
     page.check("partitions", "High watermark", "online")
     page.click("Groups")
-    page.check("groups", "analytics", "billing", "Stable")
+    page.check("groups", "analytics", "billing", "Stable", "workers", "share")
     page.click("billing")
     page.await_texts("orders", selector="section + section tbody")  # These are the committed offsets.
     page.check("group", "billing-1", "orders 0–5")
+    page.click("Groups")
+    page.await_texts("workers")
+    page.click("workers")
+    page.await_texts("6", selector="section + section td[data-title=Lag]")
+    page.check("share-group", "Share partitions", "Start offset", "jobs")
     page.click("Connections")
     page.check("connections", "orders-producer", "Plaintext", "apache-kafka-java", "User:alice", " TLS")
     page.click("Disks")
@@ -146,7 +153,7 @@ def in_a_browser(context):
     identity = certificates.Authority(context.folder("tls")).issue("broker")
     server = secured.Secured(broker, mechanisms=(sasl.PLAIN,), tls=identity)
     groups = {"group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 4}
-    server.start(context.overrides | metrics.listener() | groups)
+    server.start(context.overrides | metrics.listener() | share_member.QUICK_ASSIGNMENT | groups)
     origin = f"http://{processes.LOOPBACK}:{metrics.port(broker)}/"
     with contextlib.closing(browser.Browser(context.folder("browser"))) as tab:
         page = Page(tab)
