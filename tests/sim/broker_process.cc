@@ -13,6 +13,7 @@
 #include "reactor/base/check.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"
+#include "tests/sim/share_workload.h"
 
 namespace pelton::sim {
 namespace {
@@ -73,6 +74,7 @@ broker::BrokerConfig sim_config(World& world, int shards, int transaction_versio
       "log.cleaner.min.cleanable.ratio=0.1",
       "log.cleaner.delete.retention.ms=" + std::to_string(world.between(0, 3000)),
   };
+  add_share_overrides(sources.overrides);
   std::vector<std::string> notices;
   auto config = broker::load_config(sources, notices);
   CHECK(config.has_value(), "the simulation's configuration is valid");

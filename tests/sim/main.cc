@@ -43,6 +43,7 @@ int main(int count, char** arguments) {
   SeedProgram program{.command = arguments[0], .run = run_with({}), .end_fault = kFirstClusterFault};
   program.planted = {{"a disk whose syncs lie", run_with({.sync_lies = true})},
                      {"a disk whose journal writes lie", run_with({.durable_write_lies = true})},
-                     {"a producer without idempotence", run_with({.library_is_idempotent = false})}};
+                     {"a producer without idempotence", run_with({.library_is_idempotent = false})},
+                     {"a share group that loses accepts", run_with({.share_fault = ShareFault::kLostAccepts})}};
   return run_seed_program(program, {arguments + 1, arguments + count});
 }

@@ -41,6 +41,15 @@ sim_sources = {
     'seed_runner.cc',
     'transaction_model.cc',
   ),
+  'share' : files(
+    'client/share_admin.cc',
+    'client/share_consumer.cc',
+    'client/share_member.cc',
+    'client/share_topics.cc',
+    'client/share_verifier.cc',
+    'share_model.cc',
+    'share_workload.cc',
+  ),
 }
 sim_libs = []
 foreach name, sources : sim_sources

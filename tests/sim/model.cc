@@ -117,6 +117,7 @@ void Model::crashed(CrashKind kind) {
   groups_.crashed();
   if (kind != CrashKind::kPowerLoss) return;
   ++power_losses_;
+  shares_.power_lost();
   for (size_t topic = 0; topic < topics_.size(); ++topic)
     for (auto& [index, partition] : partitions_[topic]) lose(partition, topics_[topic].synced);
 }

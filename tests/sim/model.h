@@ -19,6 +19,7 @@
 #include "tests/sim/group_model.h"
 #include "tests/sim/ownership_model.h"
 #include "tests/sim/record_id.h"
+#include "tests/sim/share_model.h"
 #include "tests/sim/transaction_model.h"
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/world.h"
@@ -73,6 +74,7 @@ class Model {
   GroupModel& groups() { return groups_; }
   OwnershipModel& owners() { return owners_; }
   TransactionModel& transactions() { return transactions_; }
+  ShareModel& shares() { return shares_; }
   std::vector<PartitionId> transactional_partitions() const;
 
   // The whole partition as read at the end.
@@ -135,6 +137,7 @@ class Model {
   GroupModel groups_{[this](const std::string& what) { breach(what); }};
   OwnershipModel owners_{world_, [this](const std::string& what) { breach(what); }};
   TransactionModel transactions_{[this](const std::string& what) { breach(what); }};
+  ShareModel shares_{world_, transactions_, [this](const std::string& what) { breach(what); }};
   std::set<RecordId> never_written_;
   std::vector<uint64_t> synced_periods_ = std::vector<uint64_t>(topics_.size());  // 0 means that there is none now.
   uint64_t last_synced_period_ = 0;

@@ -4,6 +4,8 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 
 namespace pelton::sim {
@@ -22,5 +24,14 @@ struct RecordId {
   friend auto operator<=>(const RecordId&, const RecordId&) = default;
 };
 std::string to_string(const RecordId& id);
+
+struct LogRecord {
+  int64_t offset = 0;
+  int64_t timestamp_ms = 0;
+  bool control = false;
+  bool transactional = false;
+  std::optional<RecordId> id;  // It is empty for a control record and for a null value.
+  std::map<std::string, std::string> headers;
+};
 
 }  // namespace pelton::sim

@@ -16,6 +16,7 @@
 #include "tests/sim/client/plain_producer.h"
 #include "tests/sim/client/producer.h"
 #include "tests/sim/client/recreator.h"
+#include "tests/sim/client/share_admin.h"
 #include "tests/sim/client/transactional_producer.h"
 #include "tests/sim/client/verifier.h"
 
@@ -53,6 +54,7 @@ Simulation::Simulation(const SimulationOptions& options)
   if (trouble_.possible()) model_.groups().writes_may_fail();
   disk_.vary_sharing(options.seed);
   add_clients();
+  if (has_share_groups(options.seed, options.share_fault)) add_share_groups();
 }
 
 void Simulation::violate(const std::string& what) {
@@ -95,6 +97,16 @@ void Simulation::add_clients() {
   add<CommittedReader>(false);
   for (const char* name : {"heartbeat-a", "heartbeat-b", "heartbeat-c"}) add<HeartbeatMember>(name, false);
   add<HeartbeatMember>("heartbeat-static", true);
+}
+
+void Simulation::add_share_groups() {
+  const ShareTopicSpec transactional{.name = "transactional"};
+  const ShareWorkload::Topics topics{
+      .uncommitted = {{.name = "synced"}, {.name = "trimmed-a", .shrinks = true}, transactional},
+      .committed = {transactional, {.name = "page-cache", .synced = false}}};
+  auto leader_term = [this](uint16_t, const SharePartition&) { return broker_.running() ? broker_.starts() : 0; };
+  shares_.emplace(context_, topics, leader_term, options_.share_fault);
+  add<ShareAdmin>(shares_->group_configs(), [this] { shares_->start(); });
 }
 
 // ---------------------------------------------------------------- the machine
@@ -325,6 +337,7 @@ void Simulation::verify() {
     trimmer->check_again();
     verifiers.push_back(trimmer);
   }
+  if (shares_) verifiers.push_back(&shares_->verifier());
   for (Client* verifier : verifiers) {
     verifier->start();
     if (!run_until(300 * kSecond, [&] { return verifier->settled(); }) && !failed())
@@ -345,10 +358,11 @@ void Simulation::check_nothing_was_set_aside() {
 std::string Simulation::summary() const {
   return fmt::format(
       "{:.0f} s; {}; {} records acknowledged ({} to the library), {} seen, {} commits, {} assignments, {} refused, "
-      "{} transactions, {} hops, {} events, trace {:016x}",
+      "{} transactions, {}{} hops, {} events, trace {:016x}",
       static_cast<double>(world_.now_ns()) / 1e9, world_.tally().to_string(), model_.records_acked(),
       library_.acknowledged(), model_.records_seen(), model_.commits_acked(), model_.assignments(), model_.refusals(),
-      model_.transactions_committed(), broker_.requests_hopped(), world_.trace_length(), world_.trace_hash());
+      model_.transactions_committed(), shares_ ? shares_->summary() + ", " : "", broker_.requests_hopped(),
+      world_.trace_length(), world_.trace_hash());
 }
 
 }  // namespace pelton::sim

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "tests/sim/client/trimmer.h"
 #include "tests/sim/disk_trouble.h"
 #include "tests/sim/model.h"
+#include "tests/sim/share_workload.h"
 #include "tests/sim/world/world.h"
 
 namespace pelton::sim {
@@ -25,6 +27,7 @@ struct SimulationOptions {
   bool sync_lies = false;  // the planted fault: once the topics exist, asynchronous syncs do nothing
   bool durable_write_lies = false;  // This planted fault makes the broker acknowledge what no journal holds yet.
   bool library_is_idempotent = true;  // Turning it off is another planted fault.
+  ShareFault share_fault = ShareFault::kNone;
   int shards = 2;
 };
 
@@ -42,6 +45,7 @@ class Simulation {
 
  private:
   void add_clients();
+  void add_share_groups();
   template <class Kind, class... Args>
   Kind& add(Args&&... args);
 
@@ -83,6 +87,7 @@ class Simulation {
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<Trimmer*> trimmers_;
   LibraryProducer library_;
+  std::optional<ShareWorkload> shares_;
   std::string violation_;
 };
 

@@ -42,6 +42,7 @@ class TransactionModel {
   // OffsetFetch with RequireStable has returned this offset while the group's producer had no open transaction.
   void saw_stable_offset(const std::string& group, int64_t offset);
 
+  bool is_committed(uint32_t number) const { return transactions_.at(number).committed.value_or(false); }
   std::set<std::string> groups() const;
   // Checks everything that a read_committed consumer has read after the last transaction has ended.
   void compare(const std::vector<RecordId>& records);

@@ -32,8 +32,11 @@ void Client::restart() {
 void Client::go_to(Route route) {
   if (context_.routes == nullptr) return;
   route_ = std::move(route);
-  uint16_t port = context_.routes->port(route_);
-  if (port == link_.port()) return;
+  go_to_port(context_.routes->port(route_));
+}
+
+void Client::go_to_port(uint16_t port) {
+  if (context_.routes == nullptr || port == link_.port()) return;
   link_.set_plain_port(port);
   link_.connect();
 }

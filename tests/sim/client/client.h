@@ -59,6 +59,8 @@ class Client {
   void restart();
   // In a cluster, connects at once to the leader of this partition. Responses from another broker are lost.
   void go_to(Route route);
+  // It does the same for a broker's port. A later connection follows the route again.
+  void go_to_port(uint16_t port);
   // Runs `act` later, unless the connection is lost before.
   void later(uint64_t delay_ns, std::function<void()> act);
   void bug(const std::string& what) { context_.model.violation(name_ + ": " + what); }

@@ -12,6 +12,48 @@ uint8_t filler_byte(const RecordId& id, size_t index) {
   return static_cast<uint8_t>(id.producer * 31 + id.partition * 7 + id.number + index * index);
 }
 
+Result<std::vector<LogRecord>, std::string_view> records_of(const proto::BatchView& batch) {
+  std::vector<LogRecord> all;
+  std::vector<uint8_t> plain;
+  if (batch.count() == 0) return all;
+  if (!proto::decompress(batch.codec(), batch.records_bytes(), kLargestBatch, plain))
+    return std::unexpected("records that cannot be decompressed");
+  proto::RecordIterator records(plain, batch.count());
+  for (proto::RecordView view; records.next(view);) {
+    LogRecord& record = all.emplace_back(batch.offset_of(view), batch.timestamp_of(view), batch.control(),
+                                         batch.transactional());
+    if (view.value && !batch.control()) {
+      record.id = read_record_value(*view.value);
+      if (!record.id) return std::unexpected("a value that nobody sent");
+    }
+    proto::RecordHeaderIterator headers = view.headers();
+    for (proto::RecordHeader header; headers.next(header);)
+      record.headers.emplace(as_text(header.key), as_text(header.value.value_or(Bytes())));
+  }
+  if (!records.status()) return std::unexpected(to_string(records.status().error()));
+  return all;
+}
+
+// `take` returns what is wrong with a batch, or an empty text.
+template <class Take>
+Result<void, std::string> for_each_batch(Bytes bytes, Take take) {
+  proto::BatchIterator walk(bytes);
+  while (auto view = walk.next()) {
+    auto wrong = [&](std::string_view what) {
+      return std::unexpected(fmt::format("{} in the batch of {} bytes at byte {} of {}, base offset {}", what,
+                                         view->size(), walk.position() - view->size(), bytes.size(),
+                                         view->base_offset()));
+    };
+    auto batch = proto::validate(view->bytes().first(view->size()), {.origin = proto::BatchOrigin::kLog});
+    if (!batch) return wrong(to_string(batch.error()));
+    auto records = records_of(*batch);
+    if (!records) return wrong(records.error());
+    if (std::string_view mistake = take(*batch, *records); !mistake.empty()) return wrong(mistake);
+  }
+  if (!walk.error()) return {};
+  return std::unexpected(fmt::format("{} at byte {} of {}", to_string(*walk.error()), walk.position(), bytes.size()));
+}
+
 }  // namespace
 
 proto::Codec any_codec(World& world) {
@@ -40,37 +82,29 @@ std::optional<RecordId> read_record_value(Bytes value) {
 
 Result<std::vector<FetchedBatch>, std::string> read_batches(Bytes bytes) {
   std::vector<FetchedBatch> batches;
-  proto::BatchIterator walk(bytes);
-  while (auto view = walk.next()) {
-    auto wrong = [&](std::string_view what) {
-      return std::unexpected(fmt::format("{} in the batch of {} bytes at byte {} of {}, base offset {}", what,
-                                         view->size(), walk.position() - view->size(), bytes.size(),
-                                         view->base_offset()));
-    };
-    auto batch = proto::validate(view->bytes().first(view->size()), {.origin = proto::BatchOrigin::kLog});
-    if (!batch) return wrong(to_string(batch.error()));
+  auto read = for_each_batch(bytes, [&](const proto::BatchView& batch, const std::vector<LogRecord>& records) {
     FetchedBatch& fetched = batches.emplace_back();
-    fetched.base_offset = batch->base_offset();
-    fetched.next_offset = batch->next_offset();
-    fetched.leader_epoch = batch->partition_leader_epoch();
-    std::vector<uint8_t> plain;
-    if (!proto::decompress(batch->codec(), batch->records_bytes(), kLargestBatch, plain))
-      return wrong("records that cannot be decompressed");
-    proto::RecordIterator records(plain, batch->count());
-    proto::RecordView record;
-    while (records.next(record)) {
-      auto id = record.value ? read_record_value(*record.value) : std::nullopt;
-      if (!id) return wrong("a value that nobody sent");
-      fetched.records.push_back(*id);
+    fetched.base_offset = batch.base_offset();
+    fetched.next_offset = batch.next_offset();
+    fetched.leader_epoch = batch.partition_leader_epoch();
+    for (const LogRecord& record : records) {
+      if (!record.id) return "a value that nobody sent";
+      fetched.records.push_back(*record.id);
     }
-    if (!records.status()) return wrong(to_string(records.status().error()));
-    if (fetched.next_offset - fetched.base_offset != static_cast<int64_t>(fetched.records.size()))
-      return wrong("fewer records than offsets");
-  }
-  if (walk.error())
-    return std::unexpected(fmt::format("{} at byte {} of {}", to_string(*walk.error()), walk.position(),
-                                       bytes.size()));
+    return fetched.next_offset - fetched.base_offset == std::ssize(records) ? "" : "fewer records than offsets";
+  });
+  if (!read) return std::unexpected(read.error());
   return batches;
+}
+
+Result<std::vector<LogRecord>, std::string> read_records(Bytes bytes) {
+  std::vector<LogRecord> all;
+  auto read = for_each_batch(bytes, [&](const proto::BatchView&, const std::vector<LogRecord>& records) {
+    all.insert(all.end(), records.begin(), records.end());
+    return "";
+  });
+  if (!read) return std::unexpected(read.error());
+  return all;
 }
 
 }  // namespace pelton::sim

@@ -28,5 +28,7 @@ struct FetchedBatch {
 };
 // The error says what no broker may hand out. A batch cut at the end is left out.
 Result<std::vector<FetchedBatch>, std::string> read_batches(Bytes bytes);
+// Unlike read_batches(), it accepts control batches, null values and gaps.
+Result<std::vector<LogRecord>, std::string> read_records(Bytes bytes);
 
 }  // namespace pelton::sim

@@ -10,6 +10,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
+#include "tests/sim/share_workload.h"
 
 namespace pelton::sim {
 namespace {
@@ -49,6 +50,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
       "log.cleaner.backoff.ms=900",
       "log.cleaner.min.cleanable.ratio=0.1",
   };
+  add_share_overrides(sources.overrides);
   if (world.chance(0.2)) {
     sources.overrides.emplace_back("replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector");
   }

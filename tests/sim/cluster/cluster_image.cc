@@ -72,6 +72,7 @@ broker::MetadataRecords ClusterImage::to_records() const {
   for (const auto& [id, registration] : brokers) out.add(registration.record);
   for (const auto& [name, topic] : topics) add_topic_records(out, topic);
   for (const auto& [name, configs] : broker_configs) add_config_records(out, ConfigOwner::kBroker, name, configs);
+  for (const auto& [name, configs] : group_configs) add_config_records(out, ConfigOwner::kGroup, name, configs);
   if (next_producer_id > 0) out.add(proto::ProducerIdsRecord{proto::BrokerId{-1}, -1, next_producer_id});
   return out;
 }

@@ -42,6 +42,7 @@ struct ClusterImage {
 
   std::map<std::string, int16_t> features;
   std::map<std::string, Configs> broker_configs;  // The key is a broker id, or empty for the cluster's defaults.
+  std::map<std::string, Configs> group_configs;
   std::map<int32_t, Registration> brokers;
   std::map<std::string, TopicState> topics;
   int64_t next_producer_id = 0;
@@ -49,7 +50,7 @@ struct ClusterImage {
   broker::MetadataRecords to_records() const;
 };
 
-enum class ConfigOwner : int8_t { kTopic = 2, kBroker = 4 };
+enum class ConfigOwner : int8_t { kTopic = 2, kBroker = 4, kGroup = 32 };
 
 std::span<proto::BrokerId> wire_ids(const BrokerIds& ids, proto::Arena& arena);
 void add_config_records(broker::MetadataRecords& out, ConfigOwner owner, const std::string& name,

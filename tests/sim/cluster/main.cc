@@ -11,9 +11,11 @@
 namespace pelton::sim {
 namespace {
 
+template <ShareFault kShareFault>
 int run_random_faults(uint64_t seed, bool verbose) {
   Cluster cluster(seed, verbose);
   Workload workload(cluster);
+  if (has_share_groups(seed, kShareFault)) workload.add_share_groups(kShareFault);
   FaultSchedule faults(cluster, workload);
   faults.run(10 * kSecond);
   cluster.report.pass(workload.finish());
@@ -67,12 +69,15 @@ int run_directed_case(std::span<char*> arguments) {
 int run_program(std::span<char*> arguments) {
   if (arguments.size() > 2 && std::string_view(arguments[1]) == "--case") return run_directed_case(arguments);
   SeedProgram program{.command = arguments[0],
-                      .run = run_random_faults,
+                      .run = run_random_faults<ShareFault::kNone>,
                       .default_seeds = 50,
-                      .first_fault = kFirstClusterFault,
+                      .first_fault = kFirstShareFault,
                       .end_fault = Fault::kCount};
   program.planted = {{"the election of a stale replica", run_with_stale_leader},
-                     {"a damaged follower", run_with_damaged_follower}};
+                     {"a damaged follower", run_with_damaged_follower},
+                     {"a share group that skips records", run_random_faults<ShareFault::kSkippedRecords>},
+                     {"a share group that gets aborted records", run_random_faults<ShareFault::kAbortedRecords>},
+                     {"a share group without dead letters", run_random_faults<ShareFault::kNoDeadLetters>}};
   return run_seed_program(program, arguments.subspan(1));
 }
 

@@ -25,6 +25,8 @@ ModelController::ModelController(World& world, const Report& report, QuorumLog& 
     : world_(world), report_(report), log_(log) {
   image_.features = {{"metadata.version", 33},
                      {"group.version", 1},
+                     {"share.version", 2},
+                     {"streams.version", 1},
                      {"transaction.version", 2},
                      {"eligible.leader.replicas.version", 1}};
   image_.broker_configs[""]["min.insync.replicas"] = std::to_string(ClusterImage::kDefaultMinIsr);
@@ -385,7 +387,8 @@ void ModelController::delete_topic(const std::string& name) {
 }
 
 void ModelController::configure(ConfigOwner owner, const std::string& name, const Configs& configs) {
-  Configs& stored = owner == ConfigOwner::kTopic ? image_.topics.at(name).configs : image_.broker_configs[name];
+  auto& others = owner == ConfigOwner::kGroup ? image_.group_configs : image_.broker_configs;
+  Configs& stored = owner == ConfigOwner::kTopic ? image_.topics.at(name).configs : others[name];
   for (const auto& [key, value] : configs) stored[key] = value;
   add_config_records(records_, owner, name, configs);
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -115,6 +116,32 @@ void Workload::add_clients() {
   eager_clients_.push_back(&add<CommittedReader>({}, false));
 }
 
+void Workload::add_share_groups(ShareFault fault) {
+  const ShareTopicSpec transactional{.name = "transactional"};
+  ShareWorkload::Topics topics{.uncommitted = {{.name = "synced-a"},
+                                               {.name = "compacted", .shrinks = true},
+                                               {.name = "scratch", .synced = false, .shrinks = true},
+                                               transactional},
+                               .committed = {transactional, {.name = "page-cache", .synced = false}}};
+  shares_.emplace(context_, topics, std::bind_front(&Workload::leader_term, this), fault);
+  for (const auto& [group, configs] : shares_->group_configs()) {
+    cluster_.controller.configure(ConfigOwner::kGroup, group, configs);
+  }
+  create_topic(kDeadLetterTopic, kDeadLetterPartitions, true, {{"errors.deadletterqueue.group.enable", "true"}});
+  cluster_.await_healthy();
+  shares_->start();
+}
+
+uint64_t Workload::leader_term(uint16_t port, const SharePartition& partition) {
+  const Route route{partition.topic->name, partition.index};
+  const int32_t id = port - broker_port(0);
+  if (cluster_.controller.image().topics.at(route.topic).id != partition.topic_id) return 0;
+  const int32_t epoch = cluster_.controller.partition(route).leader_epoch;
+  const broker::Partition* replica = cluster_.replica(id, route);
+  if (replica == nullptr || !replica->is_leader() || replica->leader_epoch() != epoch) return 0;
+  return static_cast<uint64_t>(epoch) * 1'000 + cluster_.machine(id).process.starts();
+}
+
 bool Workload::explains(ErrorCode error) const {
   switch (error) {
     case ErrorCode::kNotLeaderOrFollower:
@@ -174,7 +201,7 @@ int32_t Workload::known_leader(const Route& route) const { return routes_.port(r
 void Workload::on_unclean_election(const Route& route) {
   if (cluster_.controller.image().topics.at(route.topic).always_synced()) return;
   commits_.allow_loss(route);
-  if (route.topic == "scratch") return;
+  if (route.topic == "scratch") return model_.shares().power_lost();
   model_.crashed(CrashKind::kPowerLoss);
   const PartitionState& state = cluster_.controller.partition(route);
   learn(route, state.leader_epoch, state.leader);
@@ -248,9 +275,13 @@ std::string Workload::finish() {
   Client& plain = add<Verifier>({});
   Client& committed = add<CommittedReader>({}, true);
   cluster_.await("the final readers", [&] { return plain.settled() && committed.settled(); });
-  return fmt::format("{} records acknowledged, {} seen, {} commits, {} assignments, {} transactions",
+  if (shares_) {
+    shares_->verifier().start();
+    cluster_.await("the share verifier", [&] { return shares_->verifier().settled(); });
+  }
+  return fmt::format("{} records acknowledged, {} seen, {} commits, {} assignments, {} transactions{}",
                      model_.records_acked(), model_.records_seen(), model_.commits_acked(), model_.assignments(),
-                     model_.transactions_committed());
+                     model_.transactions_committed(), shares_ ? ", " + shares_->summary() : "");
 }
 
 }  // namespace pelton::sim

@@ -7,12 +7,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "tests/sim/client/client.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/requests.h"
+#include "tests/sim/share_workload.h"
 
 namespace pelton::sim {
 
@@ -23,6 +25,8 @@ class Workload final : private ExpectedErrors {
  public:
   // Creates the topics and starts the clients.
   explicit Workload(Cluster& cluster);
+
+  void add_share_groups(ShareFault fault);
 
   bool clocks_jumped = false;
   bool disks_failed = false;
@@ -42,6 +46,7 @@ class Workload final : private ExpectedErrors {
   Kind& add(const Route& route, Args&&... args);
   void add_clients();
   void create_topic(const std::string& name, int32_t partitions, bool synced, Configs configs = {});
+  uint64_t leader_term(uint16_t port, const SharePartition& partition);
   void tick();
   void refresh_routes();
   void learn(const Route& route, int32_t leader_epoch, int32_t leader);
@@ -61,6 +66,7 @@ class Workload final : private ExpectedErrors {
   std::vector<std::unique_ptr<Client>> clients_;
   // These clients leave a deposed leader as soon as any client knows its successor. The others stay until an error.
   std::vector<Client*> eager_clients_;
+  std::optional<ShareWorkload> shares_;
 };
 
 }  // namespace pelton::sim

@@ -69,6 +69,13 @@ enum class Fault : size_t {
   kEndWithUnopenedLogs,
   kWritebackPressure,
   kSharedSync,
+  // Both simulations must have the kinds of share groups.
+  kExpiredLock,           // A member holds its records for about the lock duration.
+  kRenewedLock,
+  kStaleAcknowledgement,  // The broker refuses an acknowledgement.
+  kDroppedShareSession,
+  kRejectedRecord,        // This kind and the next count dead letters.
+  kExhaustedRecord,
   // Only the cluster simulation has the remaining kinds.
   kBrokerCrash,
   kBlackout,
@@ -98,6 +105,7 @@ enum class Fault : size_t {
   kCount
 };
 
+inline constexpr Fault kFirstShareFault = Fault::kExpiredLock;
 inline constexpr Fault kFirstClusterFault = Fault::kBrokerCrash;
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)> kFaultNames = {
@@ -115,6 +123,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps", "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
     "shared syncs",
+    "expired locks", "renewed locks", "stale acknowledgements", "dropped share sessions", "rejected records",
+    "records at the delivery limit",
     "broker crashes", "power losses of all brokers", "controlled shutdowns", "pauses", "network partitions",
     "lost controller responses", "bad disks", "wiped brokers", "clock jumps", "controller outages",
     "metadata divergences", "fetched snapshots", "ISR shrinks", "rejected ISR changes", "elections from the ELR",

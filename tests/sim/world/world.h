@@ -32,6 +32,7 @@ class World {
   // --- clock ---
   uint64_t now_ns() const { return now_ns_; }
   int64_t wall_ms() const { return kEpochMs + static_cast<int64_t>(now_ns_ / kMilli); }
+  static uint64_t time_ns_of(int64_t wall_ms) { return static_cast<uint64_t>(wall_ms - kEpochMs) * kMilli; }
   // Time goes by without an event: a turn of a loop, a call that blocks.
   void spend(uint64_t ns) { now_ns_ += ns; }
 
