@@ -34,7 +34,7 @@ def _finish(member, topic_id, acknowledgements, partition=0):
 
 def consume_as_share_group(connection, group, topic):
     """Creates a topic of 10 records, and leaves a share group with one member and a lag of 6 in it."""
-    topic_id = connection.create_topic(topic)
+    topic_id = connection.create_topic(topic, 1, {"retention.ms": -1})  # The records have timestamp 0.
     connection.produce(topic_id, 0, _BATCH)
     _finish(_join(connection, group, topic), topic_id, [(0, 1, ACCEPT), (5, 6, ACCEPT)])
 
