@@ -8,6 +8,7 @@
 #include "broker/coordinator/classic/group_records.h"
 #include "broker/coordinator/group/group_coordinator.h"
 #include "broker/core/metadata/replay.h"
+#include "broker/core/shard/share_state_channel.h"
 #include "reactor/base/check.h"
 #include "storage/log/log.h"
 
@@ -17,7 +18,8 @@ namespace {
 using coordinator::Continuation;
 using coordinator::ReplayedRecord;
 
-struct Surroundings final : coordinator::Environment, coordinator::RecordWriter, TopicDirectory {
+struct Surroundings final : coordinator::Environment, coordinator::RecordWriter, TopicDirectory,
+                            share::ShareStateChannel {
   TimerWheel& timers() override { return wheel; }
   uint64_t now_ns() override { return kNow; }
   int64_t wall_ms() override { return 1'800'000'000'000; }
@@ -49,6 +51,8 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
     return empty;
   }
 
+  void call(share::StateCall, Callback) override {}
+
   static constexpr uint64_t kNow = 1'000'000'000;
   TimerWheel wheel{kNow};
   std::vector<Continuation*> waiting;
@@ -70,7 +74,7 @@ class Coordinator {
   GroupConfig config_;
   Surroundings around_;
   MemoryGauge memory_{size_t{1} << 20};
-  std::optional<GroupCoordinator> machine_{std::in_place, config_, around_, around_, memory_, around_};
+  std::optional<GroupCoordinator> machine_{std::in_place, config_, around_, around_, memory_, around_, around_};
 };
 
 std::optional<ReplayedRecord> take(Bytes& input, int64_t offset) {

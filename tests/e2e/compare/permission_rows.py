@@ -16,6 +16,7 @@ UNKNOWN_PRODUCER = {"ProducerId": 999_999, "ProducerEpoch": 0}
 GROUPS = ("m-classic", "m-missing", "x-classic", "x-missing")
 TRANSACTIONS = ("m-open", "m-missing", "x-open", "x-missing")
 _TOPIC, _BROKER, _LOGGER, _METRICS, _GROUP = 2, 4, 8, 16, 32
+_TOPIC_AUTHORIZATION_FAILED = 29
 
 
 @dataclasses.dataclass
@@ -162,6 +163,14 @@ def _group_outcomes(response):
     return {"Groups": rows}
 
 
+def _without_denied_ids(response):
+    """Apache Kafka reveals the id of a topic that the user may not read."""
+    for topic in response["Responses"]:
+        if topic["Partitions"][0]["ErrorCode"] == _TOPIC_AUTHORIZATION_FAILED:
+            del topic["TopicId"]
+    return response
+
+
 def _share_group_rows(ids):
     for group, topic in (("m-share", "m-read"), ("m-share", "x-read"), ("x-share", "m-read")):
         member = {"GroupId": group, "MemberId": "unknown", "MemberEpoch": 5, "SubscribedTopicNames": [topic]}
@@ -174,19 +183,21 @@ def _share_group_rows(ids):
         yield Row("DescribeShareGroupOffsets", variant, {"Groups": groups})
     offsets = [topic | {"Partitions": [{"PartitionIndex": 0, "StartOffset": 0}]} for topic in named]
     for group in ("m-share-idle", "x-share-idle"):
-        yield Row("AlterShareGroupOffsets", group, {"GroupId": group, "Topics": offsets})
+        yield Row("AlterShareGroupOffsets", group, {"GroupId": group, "Topics": offsets}, scrub=_without_denied_ids)
         yield Row("DeleteShareGroupOffsets", group, {"GroupId": group, "Topics": named})
 
 
 def _share_delivery_rows(ids):
-    # The partition does not exist, so no response depends on how fast a share partition is loaded.
+    def existing(**fields):
+        """Apache Kafka's authorizer fails on an unknown topic id. The partition does not exist, so no response depends
+        on how fast a share partition is loaded."""
+        return topics(ids, "read", Partitions=[{"PartitionIndex": 7} | fields])[::2]
+
     accepted = [{"FirstOffset": 0, "LastOffset": 0, "AcknowledgeTypes": [1]}]
     for group in ("m-share", "x-share"):
         member = {"GroupId": group, "MemberId": "member"}
-        opening = member | {"MaxRecords": 1, "Topics": topics(ids, "read", Partitions=[{"PartitionIndex": 7}])}
-        yield Row("ShareFetch", group, opening)
-        acknowledged = topics(ids, "read", Partitions=[{"PartitionIndex": 7, "AcknowledgementBatches": accepted}])
-        body = member | {"ShareSessionEpoch": 1, "Topics": acknowledged}
+        yield Row("ShareFetch", group, member | {"MaxRecords": 1, "Topics": existing()})
+        body = member | {"ShareSessionEpoch": 1, "Topics": existing(AcknowledgementBatches=accepted)}
         for api in ("ShareFetch", "ShareAcknowledge"):
             yield Row(api, f"{group} acknowledging", body, before=("ShareFetch", 2, member))
 

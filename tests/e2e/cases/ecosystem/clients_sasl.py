@@ -125,10 +125,11 @@ def _reauthentication(context, client):
 
 @case()
 def franz_guesses_the_version(context):
-    """franz-go infers the broker's release from its APIs."""
+    """franz-go infers the broker's release from its APIs. A single node lacks the APIs that change a quorum."""
     command = clients.ALL["franz"].command(context.shared().bootstrap)
     guess = processes.run(command, timeout=120, input='{"op": "version"}\n').stdout.splitlines()[0]
-    expect("v4." in guess, f"franz-go guesses: {guess}")
+    wanted = "at least v3.9" if context.kind == "pelton" else "v4."
+    expect(wanted in guess, f"franz-go guesses: {guess}")
 
 
 def _cases():
