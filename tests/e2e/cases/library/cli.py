@@ -20,8 +20,8 @@ _PELTON = ("pelton",)
 _TIME = 1_700_000_000_000  # 2023-11-14T22:13:20Z
 _COMMANDS = [
     "produce", "consume", "topic list", "topic create", "topic describe", "topic delete", "group list",
-    "group describe", "group reset-offsets", "config get", "config set", "user list", "user create", "user set",
-    "user delete", "acl list", "acl add", "acl delete", "perf produce", "perf consume", "perf latency",
+    "group describe", "group reset-offsets", "group delete", "config get", "config set", "user list", "user create",
+    "user set", "user delete", "acl list", "acl add", "acl delete", "perf produce", "perf consume", "perf latency",
 ]  # fmt: skip
 
 

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <future>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -82,6 +83,7 @@ class ScriptedShareGroup : public testing::Test {
     using Reply = proto::ShareGroupHeartbeatResponse;
     int32_t epoch = exchange.decode<proto::ShareGroupHeartbeatRequest>().member_epoch;
     if (epoch <= 0) membership_.emplace_back(epoch == 0 ? "join" : "leave");
+    if (epoch < 0 && left_) std::exchange(left_, std::nullopt)->set_value();
     Reply::TopicPartitions topic{kTopicId, assigned_};
     Reply::Assignment assignment{{&topic, 1}};
     exchange.respond(Reply{.error_code = next_error(heartbeat_errors_),
@@ -174,6 +176,7 @@ class ScriptedShareGroup : public testing::Test {
   std::deque<WireError> heartbeat_errors_, session_errors_, acknowledge_errors_;
   std::map<int32_t, int32_t> max_records_;
   Events events_, membership_;
+  std::optional<std::promise<void>> left_;
   FakeBroker first_{0}, second_{1};
   std::optional<ShareConsumer> consumer_;
   ShareRecords held_;
@@ -271,6 +274,16 @@ TEST_F(ScriptedShareGroup, DividesTheRecordLimitAmongTheLeaders) {
       if (max_records_[0] == share && max_records_[1] == share) break;
     }
   }
+}
+
+TEST_F(ScriptedShareGroup, LeavesWhenTheApplicationStallsButStillAcknowledges) {
+  deliveries_[0] = {{batches_of({{0, 2}}), {{0, 1, 1}}}};
+  std::future<void> left = left_.emplace().get_future();
+  open({{"max.poll.interval.ms", "50"}});
+  EXPECT_EQ(poll(), offset_range(0, 2));
+  ASSERT_EQ(left.wait_for(30s), std::future_status::ready);
+  EXPECT_EQ(commit(), ErrorCode::kNone);
+  EXPECT_EQ(take(events_), Events{"accept 0-1"});
 }
 
 TEST_F(ScriptedShareGroup, ExplainsThatTheFeatureIsOff) {
