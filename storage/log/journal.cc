@@ -249,13 +249,15 @@ bool Journal::sync_members() {
   };
   do {
     std::erase_if(syncing_, is_settled);
+    const size_t already_syncing = syncing_.size();
     for (; next_member_ < cut_members_ && syncing_.size() < kMaxCheckpointSyncs; ++next_member_) {
       if (next_member_ % kOfferedLogs == 0) offer_next();
       if (is_settled(next_member_)) continue;
       directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
       syncing_.push_back(next_member_);
     }
-    directory_.queue.start();
+    // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
+    if (syncing_.size() > already_syncing) directory_.queue.start();
   } while (std::ranges::any_of(syncing_, is_settled));
   return syncing_.empty();
 }

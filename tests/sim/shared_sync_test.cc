@@ -295,5 +295,19 @@ TEST(SharedSyncs, APowerLossAfterAnyChangeLosesNothingDurable) {
   }
 }
 
+TEST(SharedSyncs, TheShardSleepsWhileTwoJournalsWaitForTheirCheckpoints) {
+  Logs logs(1);
+  const auto second = storage::LogDir::open(logs.io, {.path = "/more"}).value();
+  logs.all.push_back(second->create_log(*logs.shard, logs, {"u", 0}, logs.topic_id, logs.config).value());
+  for (int i = 0; i < 3; ++i) logs.append();
+  logs.disk.faults.syncs_hang_until_ns = logs.world.now_ns() + kSecond;
+  logs.shard->syncs->close_journals();
+  for (int turn = 0; turn < 10; ++turn) logs.loop->run_turn(false);
+  EXPECT_FALSE(logs.shard->syncs->idle());
+  EXPECT_FALSE(logs.loop->run_turn(false));
+  logs.settle();
+  logs.all.pop_back();
+}
+
 }  // namespace
 }  // namespace pelton::sim::shared_sync_test
