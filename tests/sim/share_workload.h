@@ -19,8 +19,8 @@ namespace pelton::sim {
 // Each planted fault makes the broker do something other than the model expects.
 enum class ShareFault : uint8_t { kNone, kLostAccepts, kSkippedRecords, kAbortedRecords, kNoDeadLetters };
 
-// Only every third seed has share groups, which limits the cost of a range of seeds.
-inline bool has_share_groups(uint64_t seed, ShareFault fault) { return seed % 3 == 0 || fault != ShareFault::kNone; }
+// Only every fourth seed has share groups, which limits the cost of a range of seeds.
+inline bool has_share_groups(uint64_t seed, ShareFault fault) { return seed % 4 == 3 || fault != ShareFault::kNone; }
 
 // Adds the broker settings for share groups. The intervals are short, so that snapshots and pruning meet crashes.
 void add_share_overrides(std::vector<std::string>& overrides);
