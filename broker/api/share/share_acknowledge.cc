@@ -2,6 +2,8 @@
 
 #include "proto/messages/share_acknowledge.h"
 
+#include <algorithm>
+
 #include "broker/api/services/handlers.h"
 #include "broker/api/share/share_request.h"
 
@@ -16,7 +18,10 @@ void respond(BrokerShard& here, Request& request) {
   share::finish_closing(here, request);
   const auto slots = ShareRequest::of(request).acknowledged;
   share::ResponseTopics<ShareAcknowledgeResponse> topics(here, request, slots.size());
+  // As in Apache Kafka, partitions without acknowledgements are listed only beside others that reached their shard.
+  const bool lists_all = std::ranges::any_of(slots, [](const auto& slot) { return slot.shard != kNoShard; });
   for (const share::AcknowledgeSlot& slot : slots) {
+    if (!lists_all && slot.error == ErrorCode::kNone) continue;
     auto& data = topics.add(slot.id());
     data.error_code = proto::wire(slot.error);
     data.error_message = share::acknowledge_error_message(slot.error);

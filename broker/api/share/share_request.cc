@@ -125,6 +125,7 @@ void finish_closing(BrokerShard& here, Request& request) {
 }
 
 std::optional<std::string_view> acknowledge_error_message(ErrorCode error) {
+  if (error == ErrorCode::kInvalidRequest) return "The acknowledgements are malformed or name undelivered records.";
   if (error != ErrorCode::kInvalidRecordState) return std::nullopt;
   return "The member holds no lock on some of the records, or the group does not allow renewing locks.";
 }

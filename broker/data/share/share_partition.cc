@@ -20,6 +20,9 @@ constexpr uint64_t kStateRetryNs = 100'000'000;
 constexpr uint64_t kLettersRetryNs = 1'000'000'000;
 constexpr uint64_t kConfirmedForNs = 1'000'000'000;
 constexpr size_t kMaxLetterRanges = 32;
+// Requests can name any group, so this bounds the memory of their loads while the coordinator is unavailable.
+constexpr size_t kMaxLoadsInFlight = 1'024;
+constexpr uint64_t kLoadDelayNs = 10'000'000;
 
 // Returns the error for clients if the coordinator's error means that the cached state is obsolete.
 std::optional<ErrorCode> obsolete_state_error(ErrorCode error) {
@@ -195,7 +198,7 @@ void SharePartition::settle() {
   wake_waiters(partition);
   if (partition == nullptr) return;
   if (!waiters_.empty() && !watch_.is_linked()) partition->watch(watch_);
-  if (!call_in_flight_) start_call();
+  if (!call_in_flight_) start_call(*partition);
   if (!window_) return;
   send_dead_letters();
   start_timer(window_->next_expiry_ns());
@@ -223,14 +226,20 @@ void SharePartition::start_timer(uint64_t deadline_ns) {
   here_.shard.loop().timers().start(timer_, deadline_ns);
 }
 
+// Dead letters are retried even without members, because nothing else would resume them.
+bool SharePartition::has_unfinished_work() const {
+  return window_ && (window_->has_locks() || !window_->archiving(UINT64_MAX, 1).empty());
+}
+
 void SharePartition::on_timer() {
   refresh();
+  if (!window_ && waiters_.empty() && !call_in_flight_ && letters_in_flight_ == 0) return shard_.drop(*this);
   const uint64_t version = window_ ? window_->version() : 0;
   if (window_) window_->expire(now_ns());
   if (!waiters_.empty() || !pending_.empty() || (window_ && window_->version() != version)) used_ns_ = now_ns();
   if (now_ns() < used_ns_ + kShareIdleNs) {
     start_timer(used_ns_ + kShareIdleNs);
-  } else if (call_in_flight_ || letters_in_flight_ > 0 || (window_ && window_->has_locks())) {
+  } else if (call_in_flight_ || letters_in_flight_ > 0 || has_unfinished_work()) {
     start_timer(now_ns() + kShareIdleNs);
   } else {
     // This also ends the retries of a write. Its changes were not confirmed to any member.
@@ -241,20 +250,26 @@ void SharePartition::on_timer() {
 
 // ---------------------------------------------------------------- the share coordinator
 
-void SharePartition::start_call() {
+void SharePartition::start_call(const Partition& partition) {
   if (!window_ && !waiters_.empty() && load_error_ == ErrorCode::kNone) wants_read_ = true;
   if (!wants_read_ && !is_dirty()) return;
   if (pending_.empty()) {
     if (here_.stopping) return;
     if (now_ns() < retry_ns_) return start_timer(retry_ns_);
   }
+  const bool loads = !window_;
+  if (loads && shard_.loads_in_flight() >= kMaxLoadsInFlight) return start_timer(now_ns() + kLoadDelayNs);
+  if (loads) ++shard_.loads_in_flight();
   StateCall call{.operation = wants_read_ ? StateOperation::kRead : StateOperation::kWrite, .key = key_, .state = {}};
   if (!wants_read_) call.state = window_->changes_after(stored_version_);
+  // Apache Kafka shows no offset for a partition that has never had a record. An unknown count has that effect.
+  if (stored_start_ < 0 && partition.high_watermark().offset == 0) call.state.delivery_complete_count = -1;
   call.state.state_epoch = state_epoch_;
   call.state.leader_epoch = leader_epoch_;
-  auto done = [this, generation = generation_, reads = wants_read_, version = window_ ? window_->version() : 0,
+  auto done = [this, loads, generation = generation_, reads = wants_read_, version = window_ ? window_->version() : 0,
                start = call.state.start_offset](StateResult result) {
     call_in_flight_ = false;
+    if (loads) --shard_.loads_in_flight();
     if (result.error == ErrorCode::kNone) confirmed_ns_ = now_ns();
     schedule();
     // A write that is committed stays valid for the next leader, so its acknowledgements are confirmed first.
@@ -270,7 +285,8 @@ void SharePartition::on_read(StateResult result) {
   if (result.error != ErrorCode::kNone) {
     on_failed(result);
     if (auto error = obsolete_state_error(result.error)) load_error_ = *error;
-    return;
+    // The timer drops the object, so that requests for groups that do not exist cannot accumulate memory.
+    return start_timer(now_ns());
   }
   wants_read_ = false;
   if (continues(result.state)) return;

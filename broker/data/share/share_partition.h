@@ -91,9 +91,10 @@ class SharePartition {
   void settle();
   void wake_waiters(Partition* partition);
   void start_timer(uint64_t deadline_ns);
+  [[nodiscard]] bool has_unfinished_work() const;
   void on_timer();
 
-  void start_call();
+  void start_call(const Partition& partition);
   void on_read(StateResult result);
   [[nodiscard]] bool continues(const ShareState& stored) const;
   void reset_offset(Partition& partition);

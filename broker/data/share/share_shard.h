@@ -4,6 +4,7 @@
 // ServerShard owns it until the event loop has stopped. Without share consumers it allocates nothing and runs no timer.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -63,6 +64,7 @@ class ShareShard {
   [[nodiscard]] const SendOptions& send_options() const { return send_options_; }
   [[nodiscard]] SessionUsage& session_usage() const { return all_[0].session_usage_; }
   BatchScan& scan() { return scan_; }
+  size_t& loads_in_flight() { return loads_in_flight_; }
   // Logs a problem with the state of a share partition, at a limited rate.
   void warn(const ShareKey& key, std::string_view problem, proto::ErrorCode error);
 
@@ -93,6 +95,7 @@ class ShareShard {
   SessionUsage session_usage_;  // Only that of shard 0 is used.
   ShareSessions sessions_{*this};
   std::map<Key, std::unique_ptr<SharePartition>> partitions_;
+  size_t loads_in_flight_ = 0;
   BatchScan scan_;
   std::list<RemoteTask> remote_tasks_;
   LogLimiter warnings_;
