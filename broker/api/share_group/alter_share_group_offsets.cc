@@ -114,8 +114,9 @@ void handle(BrokerShard& here, Request& request) {
   if (body == nullptr) return;
   if (!share_groups_enabled(*here.catalog)) return respond_error<Response>(request, ErrorCode::kUnsupportedVersion);
   if (!authorize(request, Operation::kRead, ResourceType::kGroup, body->group_id))
-    return respond_error<Response>(request, ErrorCode::kGroupAuthorizationFailed);
-  if (body->group_id.empty()) return respond_error<Response>(request, ErrorCode::kInvalidGroupId);
+    return respond_error<Response>(request, ErrorCode::kGroupAuthorizationFailed, "Group authorization failed.");
+  if (body->group_id.empty())
+    return respond_error<Response>(request, ErrorCode::kInvalidGroupId, "The group id is empty.");
   request.state = &request.make_state<Alteration>(request, *body);
   auto run = [](BrokerShard& there, Request& routed) { static_cast<Alteration*>(routed.state)->run(there); };
   if (!group::go_to_coordinator(here, request, body->group_id, run))

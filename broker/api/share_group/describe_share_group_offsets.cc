@@ -61,6 +61,11 @@ class OffsetsWalk final : public group::GroupWalk {
     may_be_large();
   }
 
+  // Counts the topics that the request lists. No visit covers their memory.
+  void add_listed(std::span<const TopicResult> topics) {
+    for (const TopicResult& topic : topics) listed_bytes_ += topic.partitions.size() * kPartitionBytes;
+  }
+
  private:
   Step visit(BrokerShard& here, Item& item) override {
     GroupResult& result = groups_[item.index()];
@@ -100,6 +105,7 @@ class OffsetsWalk final : public group::GroupWalk {
   }
 
   void finish() override {
+    if (queues_for(listed_bytes_)) return;
     BrokerShard& here = request().here();
     std::vector<std::string> group_ids;
     std::vector<share_group::PartitionLag> queries;
@@ -131,6 +137,7 @@ class OffsetsWalk final : public group::GroupWalk {
 
   std::span<GroupResult> groups_;
   std::vector<PartitionResult*> queried_;
+  size_t listed_bytes_ = 0;
   bool full_ = false;  // The response has no room for another group.
 };
 
@@ -152,6 +159,7 @@ void handle(BrokerShard& here, Request& request) {
       set_error(group, ErrorCode::kGroupAuthorizationFailed);
     } else if (const auto& topics = body->groups[i].topics) {
       group.topics = requested_topics(here, request, *topics);
+      walk.add_listed(group.topics);
     } else if (!walk.add(here, i, group.group_id)) {
       set_error(group, ErrorCode::kNotCoordinator);
     }

@@ -155,6 +155,9 @@ class LagReader::Read {
   // As in Apache Kafka, a summary that cannot be read counts as missing data and not as an error.
   void fill(PartitionLag& partition, const share::StateResult& summary) const {
     if (summary.error != proto::ErrorCode::kNone) return;
+    // A leader stores offset 0 without a count for a log that has never had a record. Apache Kafka's leaders store
+    // nothing then, and clients expect no offset.
+    if (summary.state.start_offset == 0 && summary.state.delivery_complete_count < 0) return;
     partition.start_offset = summary.state.start_offset;
     partition.leader_epoch = summary.state.leader_epoch;
     if (!progress_of(summary).known()) return;

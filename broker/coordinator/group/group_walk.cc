@@ -35,6 +35,12 @@ void GroupWalk::grow(size_t bytes) {
   spend(bytes / kBytesPerLook);
 }
 
+bool GroupWalk::queues_for(size_t bytes) {
+  if (!large_->must_begin(bytes)) return false;
+  large_->begin(&walk_on);
+  return true;
+}
+
 void GroupWalk::expect(size_t groups) { items_ = request_.make_states<Item>(groups); }
 
 bool GroupWalk::add(const BrokerShard& here, size_t index, std::string_view group_id) {

@@ -60,6 +60,9 @@ class GroupWalk {
   const LargeAnswer& its_answer() const { return *large_; }
   // So many bytes are copied, which takes time too.
   void grow(size_t bytes);
+  // finish() calls it before it takes this much more memory. If it returns true, the request has entered the queue of
+  // large responses, and finish() must return. It is then called again.
+  bool queues_for(size_t bytes);
   // What item.wait() was given to has ended.
   virtual void committed(size_t index, proto::ErrorCode error);
   // All have been visited, and nothing is waited for: answers the request.

@@ -50,6 +50,7 @@ class ShareRecords : public ShareGroupTest {
   }
   void load_log(const RecordBuffer& buffer) {
     std::vector<Record> records;
+    records.reserve(buffer.count());
     for (size_t i = 0; i < buffer.count(); ++i) {
       records.push_back(
           {std::string(as_text(buffer.key(i))), std::optional<std::string>(buffer.value(i).transform(as_text))});
