@@ -1,4 +1,4 @@
-"""What the scripts about transactions and about groups of the consumer protocol (KIP-848) share."""
+"""What the scripts about transactions and about the groups with server-side assignors share."""
 
 from tests.e2e.compare.session import fetch_body
 from tests.support import transactional
@@ -8,6 +8,8 @@ OVERRIDES = {
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.assignor.offload.enable": "false",
     "group.consumer.max.size": "4",
+    "group.share.assignment.interval.ms": "0",
+    "group.share.assignor.offload.enable": "false",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "100",
 }
 
