@@ -39,7 +39,11 @@ std::string_view trimmed(std::string_view text) {
 // An empty filter lets everything through.
 bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
   auto is_type = [&](std::string_view name) { return equals_ignoring_case(name, to_string(status.type)); };
-  auto is_state = [&](std::string_view name) { return equals_ignoring_case(trimmed(name), status.state); };
+  auto is_state = [&](std::string_view name) {
+    // Apache Kafka lists this state of a streams group as "NotReady", but filters it as "not_ready".
+    if (equals_ignoring_case(trimmed(name), "not_ready")) return status.state == "NotReady";
+    return equals_ignoring_case(trimmed(name), status.state);
+  };
   return (asked.types_filter.empty() || std::ranges::any_of(asked.types_filter, is_type)) &&
          (asked.states_filter.empty() || std::ranges::any_of(asked.states_filter, is_state));
 }

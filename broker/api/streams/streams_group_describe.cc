@@ -3,13 +3,11 @@
 #include "proto/messages/streams_group_describe.h"
 
 #include <algorithm>
-#include <map>
 #include <span>
 #include <string_view>
 
 #include "broker/api/group/describe_walk.h"
 #include "broker/api/services/handlers.h"
-#include "broker/coordinator/runtime/java_string.h"
 #include "broker/coordinator/streams/arena_copy.h"
 #include "broker/coordinator/streams/sticky_assignor.h"
 #include "broker/coordinator/streams/streams_groups.h"
@@ -112,10 +110,8 @@ struct Describer {
     described.topology = arena.make<Described::Topology>();
     *described.topology = describe_topology(group, arena);
     if (body.include_topology_description) described.topology_description_status = kDescriptionNotStored;
-    std::multimap<uint64_t, const streams_group::Member*> in_kafka_order;
-    for (const auto& [id, member] : group.members()) in_kafka_order.emplace(kafka_hash_order(id), member.get());
     described.members = copy_array<Described::Member>(
-        arena, in_kafka_order, [&](const auto& entry) { return describe_member(*entry.second, arena); });
+        arena, group.members(), [&](const auto& entry) { return describe_member(*entry.second, arena); });
   }
 
   static bool may_describe_topics(const Request& request, const Described::DescribedGroup& described) {

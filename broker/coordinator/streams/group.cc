@@ -73,6 +73,15 @@ bool Group::is_free_for(const Member& member, const Task& task, Role role) const
   });
 }
 
+void Group::set_admitted_tasks(size_t tasks) {
+  admitted_tasks_ = tasks;
+  update_reservation();
+}
+
+void Group::update_reservation() {
+  reservation_.set((admitted_tasks_ - std::min(admitted_tasks_, held_active_tasks_)) * Member::kHeldTaskBytes);
+}
+
 std::shared_ptr<const EndpointList> Group::endpoints() {
   if (endpoints_) return *endpoints_;
   std::shared_ptr<const EndpointList> list = list_endpoints(*this, listener_.catalog());
@@ -241,6 +250,9 @@ void Group::index_current(const Member& member, bool add) {
       for (const TaskSet::Entry& entry : (*tasks)[role].entries()) index(entry, {&member, role});
     }
   }
+  const size_t active = current.assigned[kActive].size() + current.revoking[kActive].size();
+  held_active_tasks_ = add ? held_active_tasks_ + active : held_active_tasks_ - active;
+  update_reservation();
 }
 
 }  // namespace pelton::broker::streams_group

@@ -81,6 +81,11 @@ class Group final : public group::Group {
   // same process holds the task in any role. A member holds a task until it has confirmed the revocation.
   bool is_free_for(const Member& member, const Task& task, Role role) const;
 
+  // The memory limit has admitted a target with this many active tasks. Their memory is reserved until members hold
+  // them, because otherwise the same free memory would admit the targets of many groups.
+  size_t admitted_tasks() const { return admitted_tasks_; }
+  void set_admitted_tasks(size_t tasks);
+
   // Returns the endpoints of all members with their partitions, or null if the list is too large for a response.
   std::shared_ptr<const EndpointList> endpoints();
   // Members whose endpoint information has another epoch receive the list again.
@@ -120,7 +125,6 @@ class Group final : public group::Group {
     bool hash_is_stale = true;  // The required topics may have changed since `configured` was computed.
     std::optional<std::string> shutdown_requester;
     int32_t endpoint_epoch = 0;
-    size_t admitted_tasks = 0;     // The memory limit has admitted a target with this many active tasks.
     uint64_t delay_until_ns = 0;   // It is the end of the initial rebalance delay.
     uint64_t assign_after_ns = 0;  // It delays the next attempt after a target was too large to be stored.
     uint64_t create_after_ns = 0;  // It is the earliest start of the next attempt to create internal topics.
@@ -145,6 +149,7 @@ class Group final : public group::Group {
   void index_current(const Member& member, bool add);
   void add_bytes(size_t added, size_t removed) { charge_.set(charge_.bytes() + added - removed); }
   void drop_endpoints();
+  void update_reservation();
 
   GroupListener& listener_;
   MemoryGauge& memory_;
@@ -162,6 +167,9 @@ class Group final : public group::Group {
   std::map<int32_t, size_t> stable_members_by_epoch_;
   std::optional<std::shared_ptr<const EndpointList>> endpoints_;  // It is built at its first use.
   MemoryCharge endpoints_charge_;
+  size_t admitted_tasks_ = 0;
+  size_t held_active_tasks_ = 0;
+  MemoryCharge reservation_{memory_};
 };
 
 }  // namespace pelton::broker::streams_group

@@ -49,6 +49,15 @@ Status check_epoch(const CurrentAssignment& current, int32_t epoch, const Report
                       epoch > current.epoch ? "greater" : "smaller", epoch, current.epoch)};
 }
 
+// If the last step has kept the member's epoch, only the tasks show that its response was lost. A client reports them
+// again after every failed request.
+bool has_missed_response(const CurrentAssignment& current, int32_t epoch, const ReportedTasks& owned) {
+  if (epoch != current.epoch) return true;
+  if (!owned || current.previous_epoch != current.epoch) return false;
+  if (current.state == MemberState::kUnrevokedTasks) return overlap(current.revoking, *owned);
+  return !contains_all(*owned, current.assigned);
+}
+
 // A member may still hold a task that has ceased to exist, if its source topic was replaced by a smaller one.
 Status check_owned_tasks(const Tasks& owned, const Member* member, const ConfiguredTopology& configured) {
   for (Role role : kRoles) {
@@ -338,10 +347,8 @@ Status StreamsGroups::advance(Heartbeat& beat, HeartbeatResult& result) {
   if (member.current.state == MemberState::kUnknown && beat.owned != Tasks{})
     return {ErrorCode::kFencedMemberEpoch, "The member is in an unknown state. It must release its tasks and rejoin."};
 
-  // A client reports its tasks again after a failed request. If they differ, it may have missed a response.
   const Tasks& assigned = member.current.assigned;
-  bool sends_tasks = beat.joins() || beat.request.member_epoch != member.current.epoch ||
-                     (beat.owned && !(contains_all(assigned, *beat.owned) && contains_all(*beat.owned, assigned)));
+  bool sends_tasks = beat.joins() || has_missed_response(member.current, beat.request.member_epoch, beat.owned);
   Status status;
   if (std::optional<CurrentAssignment> next = next_assignment(member, beat.owned)) {
     const bool tasks_change = next->assigned != assigned;

@@ -16,6 +16,8 @@ using consumer_group::is_blank;
 // These bound the work of a heartbeat, which copies its member's metadata.
 constexpr size_t kMaxClientTags = 100;
 constexpr size_t kMaxClientTagBytes = 1024;
+// Reconciliation compares process ids for each task.
+constexpr size_t kMaxProcessIdBytes = 255;
 
 Status invalid_request(std::string message) { return {proto::ErrorCode::kInvalidRequest, std::move(message)}; }
 
@@ -58,6 +60,8 @@ Status check_sizes(const HeartbeatRequest& request) {
   }
   if (longest_id > kMaxSubtopologyIdBytes)
     return invalid_request(fmt::format("A subtopology id has more than {} bytes.", kMaxSubtopologyIdBytes));
+  if (request.process_id.value_or("").size() > kMaxProcessIdBytes)
+    return invalid_request(fmt::format("ProcessId has more than {} bytes.", kMaxProcessIdBytes));
   if (!request.client_tags) return {};
   auto is_long = [](const auto& tag) { return tag.key.size() + tag.value.size() > kMaxClientTagBytes; };
   if (request.client_tags->size() <= kMaxClientTags && std::ranges::none_of(*request.client_tags, is_long)) return {};

@@ -27,7 +27,7 @@ void StreamsGroups::loaded() {
       start_timeout(*member, Timeout::kSession, session_timeout_ms);
       if (member->current.state == MemberState::kUnrevokedTasks && member->current.epoch != kStaticLeaveEpoch)
         start_timeout(*member, Timeout::kRebalance, member->metadata.rebalance_timeout_ms);
-      group->transient.admitted_tasks += (*group->target_of(id))[kActive].size();
+      group->set_admitted_tasks(group->admitted_tasks() + (*group->target_of(id))[kActive].size());
       // The epoch is not stored. It must not repeat one that a member has received from the previous coordinator.
       if (member->metadata.endpoint)
         group->transient.endpoint_epoch =
@@ -88,7 +88,7 @@ void StreamsGroups::remove_member(Member& member, std::string_view reason) {
   writer_.write_each(records);
   if (group.empty()) {
     group.transient.shutdown_requester.reset();
-    group.transient.admitted_tasks = 0;
+    group.set_admitted_tasks(0);
   }
   note_progress(group);
 }

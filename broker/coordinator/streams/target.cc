@@ -50,11 +50,11 @@ bool admit_tasks(Group& group, const StreamsSettings& settings, MemoryGauge& mem
   const ConfiguredTopology& configured = *group.transient.configured;
   size_t tasks = 0;
   for (const auto& [id, count] : configured.task_counts) tasks += static_cast<size_t>(count);
-  size_t& admitted = group.transient.admitted_tasks;
+  const size_t admitted = group.admitted_tasks();
   if (!configured.is_ready() || tasks <= admitted) return true;
   const size_t copies = 1 + static_cast<size_t>(settings.standby_replicas);
   if (!memory.admits((tasks - admitted) * copies * Member::kHeldTaskBytes)) return false;
-  admitted = tasks;
+  group.set_admitted_tasks(tasks);
   return true;
 }
 

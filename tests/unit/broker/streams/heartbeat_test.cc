@@ -26,13 +26,14 @@ TEST_F(HeartbeatTest, TaskMovesOnlyAfterItsRevocation) {
   const HeartbeatResult told = acknowledge("a");
   EXPECT_EQ(told.member_epoch, 2);
   EXPECT_EQ(partitions_in(told.assignment.value()[kActive]), (Numbers{0, 1}));
-  send({.member = "a", .epoch = 2, .owned = all});
+  EXPECT_EQ(send({.member = "a", .epoch = 2, .owned = all}).assignment, told.assignment);
   send({.member = "a", .epoch = 2});
   EXPECT_FALSE(acknowledge("b").assignment);
   EXPECT_EQ(group().state(), GroupState::kReconciling);
   EXPECT_EQ(acknowledge("a").member_epoch, 3);
   acknowledge("b");
   EXPECT_EQ(active("b"), (Numbers{2, 3}));
+  EXPECT_TRUE(send({.member = "b", .epoch = 3, .owned = Tasks{}}).assignment);
   EXPECT_EQ(group().state(), GroupState::kStable);
   const int64_t end = disk.next_offset;
   EXPECT_FALSE(acknowledge("b").assignment);
@@ -219,6 +220,16 @@ TEST_F(HeartbeatTest, LimitsRejectNewMembersAndTasksButNotARebalance) {
   EXPECT_EQ(codes_of(acknowledge("b")), std::vector{StatusCode::kAssignmentDelayed});
   others.set(0);
   EXPECT_EQ(acknowledge("b").assignment.value()[kActive].size(), 5U);
+}
+
+TEST_F(HeartbeatTest, AdmittedTasksTakeMemoryBeforeAMemberHoldsThem) {
+  constexpr size_t kTasks = 2500;  // A worker computes this target, so the join assigns nothing.
+  grow_topic("t", kTasks);
+  enter("a");
+  ASSERT_TRUE(active("a").empty());
+  EXPECT_GT(memory.used(), kTasks * Member::kHeldTaskBytes);
+  send({.member = "a", .epoch = kLeaveEpoch});
+  EXPECT_LT(memory.used(), kTasks * Member::kHeldTaskBytes);
 }
 
 TEST_F(HeartbeatTest, MembersStayWhileNoRecordCanBeWritten) {
