@@ -26,10 +26,10 @@ def streams(context):
     source, counts = context.topic("lines"), context.topic("counts")
     for topic in (source, counts):
         create(broker, topic, 2)
-    words, expected = _Words(context, broker, source), collections.Counter()
+    words, expected = Words(context, broker, source), collections.Counter()
     for attempt in range(2):
         # The folder is new: the second start restores the store from the changelog topic.
-        with _running(context, "WordCount", java_clients.command(
+        with Running(context, "WordCount", java_clients.command(
                 *STREAMS, broker.bootstrap, application, source, counts, context.folder("state"), "at_least_once")):
             expected += words.write(300)
             total = sum(expected.values())
@@ -61,28 +61,15 @@ def streams_exactly_once(context):
     command = java_clients.command(
         *STREAMS, broker.bootstrap, "wordcount", "lines", "counts", context.folder("state"), "exactly_once_v2"
     )
-    words, expected = _Words(context, broker, "lines"), collections.Counter()
+    words, expected = Words(context, broker, "lines"), collections.Counter()
 
     def is_open():
         with Connection(broker.port) as connection:
             return any(transactional.has_open_transaction(connection, counts_id, partition) for partition in (0, 1))
 
-    def committed():
-        """Returns the counts that were published for each word."""
-        published = collections.defaultdict(list)
-        with Connection(broker.port) as connection:
-            for partition in (0, 1):
-                connection.wait_for_leader(counts_id, partition)
-                for word, count in transactional.read_committed(connection, counts_id, partition):
-                    published[word.decode()].append(int.from_bytes(count, "big"))
-        return published
-
-    def wait_for_counts():
-        await_that(lambda: sum(map(len, committed().values())) >= expected.total(), "counts are missing", 120)
-
-    with _running(context, "WordCount", command) as application:
+    with Running(context, "WordCount", command) as application:
         expected += words.write(50)
-        wait_for_counts()
+        await_counts(broker, counts_id, expected)
         for _ in range(100):
             expected += words.write(20)
             if application.freeze_if(is_open):
@@ -92,11 +79,34 @@ def streams_exactly_once(context):
         application.kill9()
     broker.kill9()
     broker.start()
-    with _running(context, "WordCount", command):
+    with Running(context, "WordCount", command):
         expected += words.write(50)
-        wait_for_counts()
+        await_counts(broker, counts_id, expected)
     await_that(lambda: not is_open(), "a transaction is still open")
-    expect_equal(dict(committed()), {word: list(range(1, count + 1)) for word, count in expected.items()}, "counts")
+    expect_exact_counts(broker, counts_id, expected)
+
+
+def _committed_counts(broker, counts_id):
+    """Returns the counts that were published for each word in a topic of two partitions."""
+    published = collections.defaultdict(list)
+    with Connection(broker.port) as connection:
+        for partition in (0, 1):
+            connection.wait_for_leader(counts_id, partition)
+            for word, count in transactional.read_committed(connection, counts_id, partition):
+                published[word.decode()].append(int.from_bytes(count, "big"))
+    return dict(published)
+
+
+def await_counts(broker, counts_id, expected):
+    def published():
+        return sum(map(len, _committed_counts(broker, counts_id).values()))
+
+    await_that(lambda: published() >= expected.total(), "counts are missing", 120)
+
+
+def expect_exact_counts(broker, counts_id, expected):
+    exact = {word: list(range(1, count + 1)) for word, count in expected.items()}
+    expect_equal(_committed_counts(broker, counts_id), exact, "counts")
 
 
 def _expect_purged(broker, topic):
@@ -105,7 +115,7 @@ def _expect_purged(broker, topic):
     expect(sum(int(offset) for offset in re.findall(r":(\d+)$", said, re.M)) > 0, f"earliest: {said}")
 
 
-class _Words:
+class Words:
     """Lines of words for the input topic, and how often each word was written."""
 
     def __init__(self, context, broker, topic):
@@ -140,7 +150,7 @@ def _counts(context, broker, topic, total, what):
     return last
 
 
-class _running:
+class Running:
     """A program that says "running" and ends, with code 0, when its standard input does."""
 
     def __init__(self, context, name, command):

@@ -1,7 +1,7 @@
 // Kafka Streams of the end-to-end tests: counts the words of a topic. The words go through a repartition
 // topic, the counts live in a store with a changelog topic, each new count is written to the output topic.
 // Runs until standard input ends.
-//   WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_FOLDER PROCESSING_GUARANTEE
+//   WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_FOLDER PROCESSING_GUARANTEE [KEY=VALUE]...
 
 import java.time.Duration;
 import java.util.Arrays;
@@ -70,9 +70,16 @@ public class WordCount {
         // What was counted is deleted from the repartition topic.
         settings.put(StreamsConfig.REPARTITION_PURGE_INTERVAL_MS_CONFIG, 500);
         settings.put("consumer.auto.offset.reset", "earliest");
-        // Streams does not leave its group when it closes: a restart waits for the old members' sessions.
-        settings.put("consumer.session.timeout.ms", 6000);
-        settings.put("consumer.heartbeat.interval.ms", 1000);
+        for (String setting : Arrays.copyOfRange(args, 6, args.length)) {
+            String[] parts = setting.split("=", 2);
+            settings.put(parts[0], parts[1]);
+        }
+        // With the streams protocol, the broker decides these.
+        if (!"streams".equals(settings.get(StreamsConfig.GROUP_PROTOCOL_CONFIG))) {
+            // Streams does not leave its group when it closes: a restart waits for the old members' sessions.
+            settings.put("consumer.session.timeout.ms", 6000);
+            settings.put("consumer.heartbeat.interval.ms", 1000);
+        }
         return settings;
     }
 }
