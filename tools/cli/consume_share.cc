@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
 #include "tools/cli/record_printer.h"
 #include "tools/cli/terminal.h"
@@ -18,8 +19,14 @@ namespace {
 
 constexpr std::string_view kShareOffsetReset = "share.auto.offset.reset";
 
+// A suggested command names the group only if a shell would pass the name on unchanged.
+std::string_view as_argument(std::string_view group) {
+  constexpr std::string_view kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+  return group.find_first_not_of(kPlain) == std::string_view::npos && !group.starts_with('-') ? group : "GROUP";
+}
+
 std::string group_setting_command(std::string_view group, std::string_view name, std::string_view value) {
-  return fmt::format("'pelton-cli config set --group {} {}={}'", group, name, value);
+  return fmt::format("'pelton-cli config set --group {} {}={}'", as_argument(group), name, value);
 }
 
 // The broker decides which records a member gets, so these choices belong to the group.
@@ -42,7 +49,9 @@ void reject_contradictions(Arguments& arguments, const std::string& group) {
   }
   reject("--partition", "the broker assigns the partitions");
   reject("--exit-at-end", "other members may get the last records, so use --timeout-ms");
-  reject("share.acknowledgement.mode", "this command accepts each record after it has been written");
+  for (const char* name : {"share.acknowledgement.mode", "enable.auto.commit"}) {
+    reject(name, "this command accepts each record after it has been written");
+  }
 }
 
 // The note is only advice, so a lookup that is denied omits it.
@@ -56,7 +65,7 @@ void note_start_of_new_group(client::Admin& admin, const std::string& group) {
       fmt::format("note: share group '{}' is new and starts at the end of the topic; to read older records, stop and "
                   "run 'pelton-cli group reset-offsets {} --all-topics --to-earliest --execute', or set {}=earliest "
                   "with 'pelton-cli config set --group' before a group's first use",
-                  group, group, kShareOffsetReset));
+                  printable(group), as_argument(group), kShareOffsetReset));
 }
 
 Error check_topic_and_group(Clients& clients, const std::string& topic, const std::string& group) {
@@ -78,6 +87,7 @@ class ShareRun {
   Error run(client::ShareConsumer& consumer) {
     Error error = print_records(consumer);
     Error close_error = consumer.close();
+    if (error.code() == ErrorCode::kGroupIdNotFound) return {error.code(), error.message() + " Choose another name."};
     if (error || !close_error) return error;
     return {close_error.code(), "the last records were printed but not accepted: " + close_error.message()};
   }

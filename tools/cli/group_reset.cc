@@ -196,6 +196,9 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPart
 // The plan has absolute offsets, so a repeated commit cannot shift them twice.
 Error commit_reset(const GroupOffsets& group, const ResetPlan& plan) {
   Error error = group.write(plan);
+  if (group.share && error.code() == ErrorCode::kUnsupportedVersion) {
+    return {error.code(), "the broker has share groups turned off or lacks them; they need the feature share.version"};
+  }
   if (!error || error.code() < ErrorCode::kUnknownServerError) return error;
   // A broker commits the partitions that it accepts even if it rejects others.
   auto commits = group.read();

@@ -167,6 +167,8 @@ def new_groups_and_bad_usage(context):
     tool.fails(f"{consume} --from-beginning", f"config set --group {group} share.auto.offset.reset=earliest", code=2)
     for option in ("--group g", "--partition 0", "--offset 1", "--exit-at-end", "--isolation-level read_committed"):
         tool.fails(f"{consume} {option}", "cannot be used together", code=2)
+    tool.fails(f"{consume} --command-property enable.auto.commit=false", "cannot be used together", code=2)
+    tool.fails(f"consume {topic.name} --share-group a&b --from-beginning", "config set --group GROUP ", code=2)
     tool.fails(f"consume missing-{topic.name} --share-group {group}", "does not exist")
     tool.fails(f"{consume} --max-messages 0", "starts at the end of the topic", code=0)
     tool.run(f"group reset-offsets {group} --share --topic {topic.name} --to-offset 1 --execute")
@@ -185,6 +187,7 @@ def feature_is_off(context):
     expect_equal(response["ErrorCode"], 0, "error of UpdateFeatures")
     tool.fails(f"consume {topic.name} --share-group workers", "share groups turned off")
     tool.fails("group describe workers", "does not exist")
+    tool.fails(f"group reset-offsets z --share --topic {topic.name} --to-earliest --execute", "share groups turned off")
 
 
 @case()
