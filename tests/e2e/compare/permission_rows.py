@@ -195,8 +195,8 @@ def _share_delivery_rows(ids):
 
     accepted = [{"FirstOffset": 0, "LastOffset": 0, "AcknowledgeTypes": [1]}]
     for group in ("m-share", "x-share"):
-        member = {"GroupId": group, "MemberId": "member"}
-        yield Row("ShareFetch", group, member | {"MaxRecords": 1, "Topics": existing()})
+        member = {"GroupId": group, "MemberId": "member", "MaxRecords": 1}
+        yield Row("ShareFetch", group, member | {"Topics": existing()})
         body = member | {"ShareSessionEpoch": 1, "Topics": existing(AcknowledgementBatches=accepted)}
         for api in ("ShareFetch", "ShareAcknowledge"):
             yield Row(api, f"{group} acknowledging", body, before=("ShareFetch", 2, member))

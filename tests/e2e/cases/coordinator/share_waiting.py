@@ -7,7 +7,7 @@ from tests.e2e.case import await_equal, case, expect, expect_equal
 from tests.support import kafka_codec, metrics
 from tests.support.connection import Connection
 from tests.support.share_member import ACCEPT, FROM_THE_START, QUICK_ASSIGNMENT, ShareMember, configure_group
-from tests.support.transactional import error_codes, retry
+from tests.support.transactional import call_when_ready, error_codes, retry
 
 _PELTON = ("pelton",)
 _TOPIC, _GROUP = "jobs", "workers"
@@ -135,3 +135,18 @@ def a_reset_replaces_cached_state(context):
         expect(not error_codes(response), f"the reset: {response}")
         received = ShareMember(connection, _GROUP).join(_TOPIC).receive(topic_id, 2)
         expect_equal(received, [(3, 1, b"x"), (4, 1, b"x")], "the deliveries after the reset")
+
+
+@case(brokers=_PELTON)
+def large_description_of_offsets(context):
+    """A request that lists this many partitions waits in the queue of large responses, and then gets every row."""
+    broker = context.own(_SETTINGS)
+    with Connection(broker.port) as connection:
+        connection.create_topic(_TOPIC)
+        connection.call("FindCoordinator", 4, {"CoordinatorKeys": [_GROUP]})
+        topics = [{"TopicName": _TOPIC, "Partitions": [{"PartitionIndex": 0, "StartOffset": 7}]}]
+        altered = call_when_ready(connection, "AlterShareGroupOffsets", 0, {"GroupId": _GROUP, "Topics": topics})
+        expect(not error_codes(altered), f"AlterShareGroupOffsets: {altered}")
+        groups = [{"GroupId": _GROUP, "Topics": [{"TopicName": _TOPIC, "Partitions": [0] * 4000}]}]
+        rows = connection.call("DescribeShareGroupOffsets", 1, {"Groups": groups})["Groups"][0]["Topics"][0]
+        expect_equal([row["StartOffset"] for row in rows["Partitions"]], [7] * 4000, "start offsets")
