@@ -108,6 +108,10 @@ struct GroupOffsets {
   [[nodiscard]] Expected<GroupCommits> read() const {
     if (!share) return admin.group_offsets(id);
     auto starts = admin.share_group_offsets(id);
+    if (starts.error().code() == ErrorCode::kUnsupportedVersion) {
+      return Error(ErrorCode::kUnsupportedVersion,
+                   "the broker has share groups turned off or lacks them; they need the feature share.version");
+    }
     if (!starts) return starts.error();
     GroupCommits commits;
     for (const auto& [partition, start] : *starts) commits[partition].offset = start.start_offset;
@@ -196,9 +200,6 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPart
 // The plan has absolute offsets, so a repeated commit cannot shift them twice.
 Error commit_reset(const GroupOffsets& group, const ResetPlan& plan) {
   Error error = group.write(plan);
-  if (group.share && error.code() == ErrorCode::kUnsupportedVersion) {
-    return {error.code(), "the broker has share groups turned off or lacks them; they need the feature share.version"};
-  }
   if (!error || error.code() < ErrorCode::kUnknownServerError) return error;
   // A broker commits the partitions that it accepts even if it rejects others.
   auto commits = group.read();

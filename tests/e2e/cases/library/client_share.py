@@ -187,7 +187,7 @@ def feature_is_off(context):
     expect_equal(response["ErrorCode"], 0, "error of UpdateFeatures")
     tool.fails(f"consume {topic.name} --share-group workers", "share groups turned off")
     tool.fails("group describe workers", "does not exist")
-    tool.fails(f"group reset-offsets z --share --topic {topic.name} --to-earliest --execute", "share groups turned off")
+    tool.fails(f"group reset-offsets z --share --topic {topic.name} --to-earliest", "share groups turned off")
 
 
 @case()
