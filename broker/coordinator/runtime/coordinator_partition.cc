@@ -337,6 +337,7 @@ CoordinatorPartition::Write& CoordinatorPartition::track(std::unique_ptr<Write> 
 void CoordinatorPartition::await_commit(Write& write) {
   write.held = false;
   write.waiter.offset = log_->next_offset();
+  max_position_lead_ = std::max(max_position_lead_, write.end - write.waiter.offset);
   log_->wait_committed(write.waiter);
   watch_for_timeout();
 }

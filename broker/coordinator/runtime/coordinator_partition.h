@@ -86,6 +86,7 @@ class CoordinatorPartition final : public RecordWriter {
   bool fits(const RecordBuffer& records) const override;
   void after_pending(Continuation& then) override;
   void after_commit(int64_t position, Continuation& then) override;
+  int64_t offset_before(int64_t position) const override { return position - max_position_lead_; }
   bool stalled() const override;
   bool write_each(const RecordBuffer& records) override;
   void write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) override;
@@ -181,6 +182,7 @@ class CoordinatorPartition final : public RecordWriter {
   size_t uncommitted_bytes_ = 0;
   // Positions number the written records. They equal the log's offsets unless a client has written to the log too.
   int64_t next_position_ = 0;
+  int64_t max_position_lead_ = 0;  // Positions run ahead of offsets if a client's write was rolled back.
   int64_t committed_end_ = 0;
   int64_t refused_end_ = 0;  // New writes are rejected until the batches that were held are committed.
   bool reload_wanted_ = false;

@@ -65,6 +65,8 @@ class RecordWriter {
   virtual void after_pending(Continuation& then) = 0;
   // Calls `then` when the written record with this ReplayedRecord::offset is committed: at once if it is, or for -1.
   virtual void after_commit(int64_t position, Continuation& then) = 0;
+  // Returns an offset of the log that is not later than the committed record at `position`.
+  virtual int64_t offset_before(int64_t position) const { return position; }
   // Returns true if uncommitted records cannot be expected to be committed soon, so that a read should not wait.
   virtual bool stalled() const = 0;
   // Like write(), for records that need not be in one batch; replayed at once. Whoever waits for them calls

@@ -101,6 +101,10 @@ void ShareCoordinator::submit(const StateCall& call, Callback done) {
       if (stored != nullptr) result = stored->summary();
       break;
   }
+  // A call that waits in vain would occupy a connection that its broker needs for other partitions.
+  const bool waits =
+      !records_.empty() || (stored != nullptr ? stored->last_position + 1 : table_.end()) > committed_end_;
+  if (waits && writer_.stalled()) return done({ErrorCode::kCoordinatorNotAvailable});
   auto* pending = new PendingResult(std::move(result), std::move(done));
   if (!records_.empty()) return writer_.write(records_, coordinator::Replay::kYes, pending);
   stored != nullptr ? writer_.after_commit(stored->last_position, *pending) : writer_.after_pending(*pending);
@@ -193,6 +197,11 @@ bool ShareCoordinator::replay(const coordinator::ReplayedRecord& record) {
   const std::optional<StateRecord> decoded = decode_record(record.key, record.value, arena_, replayed_key_);
   if (decoded) table_.apply(replayed_key_, *decoded, record.offset);
   return decoded.has_value();
+}
+
+void ShareCoordinator::loaded() {
+  committed_end_ = table_.end();
+  cleaner_.start();
 }
 
 void ShareCoordinator::unloaded(ErrorCode /*error*/) {

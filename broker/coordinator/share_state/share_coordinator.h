@@ -36,7 +36,8 @@ class ShareCoordinator final : public coordinator::StateMachine {
 
   bool replay(const coordinator::ReplayedRecord& record) override;
   void replay_transaction_end(int64_t /*producer_id*/, bool /*committed*/) override {}
-  void loaded() override { cleaner_.start(); }
+  void committed(int64_t end) override { committed_end_ = end; }
+  void loaded() override;
   void unloaded(proto::ErrorCode error) override;
 
  private:
@@ -52,6 +53,7 @@ class ShareCoordinator final : public coordinator::StateMachine {
   MemoryGauge& memory_;
   StateTable table_;
   StateCleaner cleaner_;
+  int64_t committed_end_ = 0;
   // These members only keep their memory from one record to the next.
   coordinator::RecordBuffer records_;
   proto::Arena arena_{0};

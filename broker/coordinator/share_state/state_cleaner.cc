@@ -31,8 +31,8 @@ void StateCleaner::start_timer(Timer& timer, int32_t delay_ms) {
 // The table includes uncommitted snapshots and tombstones. The records that they replace are needed until the commit.
 void StateCleaner::prune() {
   start_timer(prune_, context_.config().prune_interval_ms);
-  writer_.after_commit(table_.end() - 1, [this, offset = table_.needed_from()](proto::ErrorCode error) {
-    if (error == proto::ErrorCode::kNone) context_.prune(writer_.partition_index(), offset);
+  writer_.after_commit(table_.end() - 1, [this, position = table_.needed_from()](proto::ErrorCode error) {
+    if (error == proto::ErrorCode::kNone) context_.prune(writer_.partition_index(), writer_.offset_before(position));
   });
 }
 

@@ -177,6 +177,40 @@ TEST_F(ShareCoordinatorTest, PruningWaitsForTheCommitOfTheSnapshot) {
   EXPECT_EQ(run(kSummary, key).state.start_offset, 5);
 }
 
+TEST_F(ShareCoordinatorTest, PruningKeepsTheSnapshotAfterAClientsWriteIsRolledBack) {
+  proto::BatchBuilder builder;
+  builder.append(0, as_bytes("key"), std::nullopt);
+  std::vector<uint8_t> foreign;
+  ASSERT_TRUE(builder.build(foreign));
+  ASSERT_EQ(log->append(foreign, 0, 0), ErrorCode::kNone);
+  begin(kInitialize, key, {.start_offset = 5});
+  runtime->flush();
+  log->errors_are_temporary = true;
+  log->fail(ErrorCode::kKafkaStorageError);
+  advance(kIntervalMs / 2);
+  commit();
+  idle(1);
+  load();
+  EXPECT_EQ(run(kSummary, key).state.start_offset, 5);
+}
+
+TEST_F(ShareCoordinatorTest, CallsDoNotWaitForAPartitionThatCannotCommit) {
+  const ShareKey idle_key{"workers", kJobs, 1};
+  run(kInitialize, key);
+  run(kInitialize, idle_key);
+  begin(kWrite, key, {.start_offset = 1});
+  runtime->flush();
+  advance(INT32_MAX);
+  const auto error_of = [](const auto& result) {
+    return result->value_or(StateResult{ErrorCode::kRequestTimedOut}).error;
+  };
+  EXPECT_EQ(error_of(begin(kWrite, idle_key)), ErrorCode::kCoordinatorNotAvailable);
+  EXPECT_EQ(error_of(begin(kSummary, key)), ErrorCode::kCoordinatorNotAvailable);
+  EXPECT_EQ(error_of(begin(kSummary, idle_key)), ErrorCode::kNone);
+  commit();
+  EXPECT_EQ(run(kWrite, key).error, ErrorCode::kNone);
+}
+
 TEST_F(ShareCoordinatorTest, IdleStateDoesNotHoldTheLogAndThenStopsWriting) {
   run(kInitialize, {"idle", kMail, 0});
   run(kInitialize, key);
