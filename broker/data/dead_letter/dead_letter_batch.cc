@@ -1,5 +1,7 @@
 #include "broker/data/dead_letter/dead_letter_batch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -77,7 +79,6 @@ int64_t add_dead_letters(const DeadLetterInput& input, proto::BatchBuilder& batc
   const std::string partition = std::to_string(input.partition);
   // The margin of 1/16 is for the topic's codec, which enlarges incompressible records.
   const size_t limit = std::min(input.rules.largest_batch / 16 * 15, kDeadLetterBatchBytes);
-  bool had_key = false;
   for (const DeadRange& range : input.ranges) {
     const std::string delivery_count = std::to_string(range.delivery_count);
     for (int64_t offset = range.first_offset; offset <= range.last_offset; ++offset) {
@@ -91,15 +92,18 @@ int64_t add_dead_letters(const DeadLetterInput& input, proto::BatchBuilder& batc
                                text_header("__dlq.errors.delivery.count", delivery_count),
                                text_header("__dlq.errors.message", cause_text(range.cause))};
       const proto::RecordView original = source.find(offset);
-      proto::RecordContent record{.key = original.key, .value = original.value, .headers = headers};
-      if (proto::kBatchHeaderSize + proto::record_size(record) > input.rules.largest_batch) {
-        record = {.headers = headers};
+      // A compacted topic rejects a record without a key. This key is unique, so it replaces no other dead letter.
+      std::string own_key;
+      proto::RecordContent without_copy{.headers = headers};
+      if (input.rules.records.key_needed) {
+        own_key = fmt::format("{}:{}:{}:{}", input.group_id, input.topic, partition, offset);
+        without_copy.key = as_bytes(own_key);
       }
+      proto::RecordContent record{
+          .key = original.key ? original.key : without_copy.key, .value = original.value, .headers = headers};
+      if (proto::kBatchHeaderSize + proto::record_size(record) > input.rules.largest_batch) record = without_copy;
       record.offset_delta = batch.count();
       if (!first && batch.uncompressed_size() + proto::record_size(record) > limit) return offset;
-      // A compacted topic rejects a batch that has a record without a key. That must not cost the other records.
-      if (!first && input.rules.records.key_needed && record.key.has_value() != had_key) return offset;
-      had_key = record.key.has_value();
       batch.append(input.now_ms, record.key, record.value, headers);
     }
   }

@@ -21,6 +21,9 @@ constexpr size_t kMaxPreparingLanes = 4;
 constexpr size_t kMaxDeadLetterBytesInFlight = size_t{32} << 20;
 constexpr uint32_t kDeadLetterReadBytes = uint32_t{1} << 20;
 constexpr uint64_t kHeadersOnlyCostNs = 1'000'000;
+constexpr std::string_view kBlockedAdvice =
+    "The records stay unfinished and can stall their partition; fix the topic, or change or remove the group's "
+    "errors.deadletterqueue.topic.name";
 
 }  // namespace
 
@@ -28,7 +31,6 @@ struct DeadLetterQueue::Lane {
   struct Letters {
     DeadRange range;  // It shrinks as rounds cover it.
     Callback done;
-    proto::ErrorCode error = proto::ErrorCode::kNone;  // It is set if the topic has rejected some of the records.
   };
 
   Lane(DeadLetterQueue& its_owner, const ShareKey& its_key)
@@ -56,7 +58,7 @@ DeadLetterQueue::DeadLetterQueue(BrokerShard& here, ControllerClient& controller
     : here_(here),
       controller_(controller),
       producer_(here, peers, producers),
-      dropped_(here.shard.loop(), LogLevel::kWarn, "more failures to write dead letters") {}
+      blocked_(here.shard.loop(), LogLevel::kWarn, "failures to write dead letters") {}
 
 DeadLetterQueue::~DeadLetterQueue() = default;
 
@@ -100,8 +102,9 @@ void DeadLetterQueue::start_round(Lane& lane) {
   const std::string& name = settings.dead_letter_topic;
   if (name.empty()) return fail(lane, proto::ErrorCode::kInvalidConfig);
   if (const std::string_view fault = check_dead_letter_topic(catalog, name); !fault.empty()) {
-    dropped_.tell("Share group {} archives records of {}-{} without dead letters: topic {} is not usable because {}",
-                  printable(lane.key.group_id), source->name, lane.key.partition, printable(name), fault);
+    blocked_.tell("Share group {} cannot write the dead letters of {}-{}: topic {} is not usable because {}. {}",
+                  printable(lane.key.group_id), source->name, lane.key.partition, printable(name), fault,
+                  kBlockedAdvice);
     return fail(lane, proto::ErrorCode::kInvalidConfig);
   }
   const TopicInfo* target = catalog.find(name);
@@ -161,22 +164,21 @@ void DeadLetterQueue::produce(Lane& lane) {
 }
 
 void DeadLetterQueue::finish_round(Lane& lane, proto::ErrorCode error) {
-  if (proto::retriable(error)) return fail(lane, error);
   if (error != proto::ErrorCode::kNone) {
-    dropped_.tell("Share group {} archives records without dead letters: its dead-letter topic rejects them with {}",
-                  printable(lane.key.group_id), proto::name(error));
+    if (!proto::retriable(error)) {
+      blocked_.tell("The dead-letter topic of share group {} rejects its records with {}. {}",
+                    printable(lane.key.group_id), proto::name(error), kBlockedAdvice);
+    }
+    return fail(lane, error);
   }
   for (Lane::Letters& letters : std::exchange(lane.in_round, {})) {
     DeadRange& range = letters.range;
-    if (range.first_offset < lane.batch.end_offset) {
-      range.first_offset = lane.batch.end_offset;
-      if (error != proto::ErrorCode::kNone) letters.error = error;
-    }
+    range.first_offset = std::max(range.first_offset, lane.batch.end_offset);
     if (const int64_t next = range.first_offset; next <= range.last_offset) {
       lane.queued.emplace(next, std::move(letters));
     } else {
       --letters_;
-      report(std::move(letters.done), letters.error);
+      report(std::move(letters.done), proto::ErrorCode::kNone);
     }
   }
   here_.shard.loop().at_turn_end(dispatch_);

@@ -55,7 +55,7 @@ class DeadLetterQueue final : public DeadLetterSink {
   size_t preparing_ = 0;  // It counts the lanes that read their source or build their batch.
   size_t bytes_in_flight_ = 0;
   std::vector<std::pair<Callback, proto::ErrorCode>> results_;
-  RepeatedNotice dropped_;
+  RepeatedNotice blocked_;
   TurnEnd dispatch_ = TurnEnd::bind<&DeadLetterQueue::dispatch>(this, kPhaseAnswer);
 };
 

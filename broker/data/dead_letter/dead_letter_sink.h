@@ -25,9 +25,9 @@ class DeadLetterSink {
  public:
   using Callback = std::move_only_function<void(proto::ErrorCode error)>;
 
-  // Writes one record for each offset. kNone means that they are committed. A retriable error means that the caller
-  // should try again later, and any other error that the group's settings name no usable topic. `done` runs once, on
-  // this shard and never inside the call. It may outlive its caller, and is dropped if the event loop ends first.
+  // Writes one record for each offset. kNone means that they are committed, and after any error the caller should try
+  // again later. `done` runs once, on this shard and never inside the call. It may outlive its caller, and is dropped
+  // if the event loop ends first.
   virtual void send(DeadLetters letters, Callback done) = 0;
 
  protected:

@@ -5,6 +5,7 @@
 
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 
 namespace pelton::broker::share {
 
@@ -24,7 +25,12 @@ void SourceReader::look_up() {
   if (proto::ErrorCode error = check_leader(partition); error != proto::ErrorCode::kNone) return finish(error);
   storage::Log& log = partition->log();
   const int64_t offset = std::max(offset_, log.log_start_offset());
-  if (offset >= partition->high_watermark().offset) return finish(proto::ErrorCode::kNone);
+  if (offset >= log.next_offset()) return finish(proto::ErrorCode::kNone);
+  // The high watermark of a new leader may be behind, and another replica may have the records that this one lacks.
+  if (offset >= partition->high_watermark().offset ||
+      (partition->is_replicated() && partition->replica()->hides(offset, -1))) {
+    return finish(proto::ErrorCode::kOffsetNotAvailable);
+  }
   Result<storage::FileSlice, proto::ErrorCode> slice;
   const auto resume = [](void* self) { static_cast<SourceReader*>(self)->look_up(); };
   const auto find = [&] { slice = log.read(offset, max_bytes_, partition->high_watermark(), true); };

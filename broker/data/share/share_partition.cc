@@ -57,6 +57,10 @@ SharePartition::SharePartition(ShareShard& shard, ShareKey key)
       timer_(Timer::bind<&SharePartition::on_timer>(this)) {
   watch_.owner = this;
   watch_.moved = [](void* self) { static_cast<SharePartition*>(self)->schedule(); };
+  sync_.owner = this;
+  sync_.done = [](void* self, ErrorCode error) {
+    std::exchange(static_cast<SharePartition*>(self)->after_sync_, nullptr)(error);
+  };
   start_timer(used_ns_ + kShareIdleNs);
 }
 
@@ -240,6 +244,8 @@ void SharePartition::on_timer() {
   if (now_ns() < used_ns_ + kShareIdleNs) {
     start_timer(used_ns_ + kShareIdleNs);
   } else if (call_in_flight_ || letters_in_flight_ > 0 || has_unfinished_work()) {
+    // Nothing else would stop the retries of dead letters after their group has been deleted.
+    if (window_ && !call_in_flight_ && now_ns() >= confirmed_ns_ + kShareIdleNs) wants_read_ = true;
     start_timer(now_ns() + kShareIdleNs);
   } else {
     // This also ends the retries of a write. Its changes were not confirmed to any member.
@@ -250,7 +256,7 @@ void SharePartition::on_timer() {
 
 // ---------------------------------------------------------------- the share coordinator
 
-void SharePartition::start_call(const Partition& partition) {
+void SharePartition::start_call(Partition& partition) {
   if (!window_ && !waiters_.empty() && load_error_ == ErrorCode::kNone) wants_read_ = true;
   if (!wants_read_ && !is_dirty()) return;
   if (pending_.empty()) {
@@ -278,7 +284,23 @@ void SharePartition::start_call(const Partition& partition) {
     if (generation == generation_) on_read(std::move(result));
   };
   call_in_flight_ = true;
-  shard_.channel().call(std::move(call), std::move(done));
+  sync_.offset = wants_read_ ? 0 : offset_to_sync(partition);
+  if (sync_.offset == 0) return shard_.channel().call(std::move(call), std::move(done));
+  after_sync_ = [this, write = std::move(call), written = std::move(done)](ErrorCode error) mutable {
+    if (error != ErrorCode::kNone) return written({ErrorCode::kCoordinatorNotAvailable});
+    shard_.channel().call(std::move(write), std::move(written));
+  };
+  partition.wait_synced(sync_);
+}
+
+// The stored state must not outlive its records. After a power loss, new records would get their offsets and count as
+// finished. Returns 0 if the records are durable, or if other replicas protect them.
+int64_t SharePartition::offset_to_sync(Partition& partition) const {
+  const int64_t end = std::min(window_->end_offset(), partition.high_watermark().offset);
+  if (end <= partition.log().durable_end().offset) return 0;
+  const TopicInfo* topic = here_.catalog->find(key_.topic_id);
+  const PartitionInfo* info = topic != nullptr ? topic->partition(key_.partition) : nullptr;
+  return info != nullptr && info->replicas.size() > 1 ? 0 : end;
 }
 
 void SharePartition::on_read(StateResult result) {
@@ -353,6 +375,8 @@ void SharePartition::on_written(const StateResult& result, uint64_t version, int
 // A failed write may have taken effect. The window keeps its changes and its locks, and the next write repeats them.
 void SharePartition::on_failed(const StateResult& result) {
   retry_ns_ = now_ns() + kStateRetryNs;
+  // The state has been deleted, perhaps with a topic that is still in this broker's catalog.
+  if (result.error == ErrorCode::kInvalidRequest) return forget_state(ErrorCode::kUnknownTopicOrPartition);
   if (auto error = obsolete_state_error(result.error)) return forget_state(*error);
   shard_.warn(key_, "could not be read or written and will be retried", result.error);
   finish_acknowledgements(UINT64_MAX, proto::retriable(result.error) ? ErrorCode::kCoordinatorNotAvailable
@@ -384,16 +408,13 @@ void SharePartition::send_dead_letters() {
   }
 }
 
-// Records for which the settings name no usable topic are archived, because they would block the share partition.
+// The records wait even for a topic that is not usable, because an operator can fix that but cannot restore a letter.
 void SharePartition::on_dead_letters_sent(const StateBatch& range, ErrorCode error) {
-  if (error == ErrorCode::kNone) {
-    shard_.counters().dead_letters += static_cast<uint64_t>(range.last_offset - range.first_offset + 1);
-  } else if (proto::retriable(error)) {
+  if (error != ErrorCode::kNone) {
     letters_retry_ns_ = now_ns() + kLettersRetryNs;
     return;
-  } else {
-    shard_.warn(key_, "marks records as archived without dead letters; check errors.deadletterqueue.topic.name", error);
   }
+  shard_.counters().dead_letters += static_cast<uint64_t>(range.last_offset - range.first_offset + 1);
   window_->finish_archiving(range.first_offset, range.last_offset);
 }
 

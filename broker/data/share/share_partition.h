@@ -94,7 +94,8 @@ class SharePartition {
   [[nodiscard]] bool has_unfinished_work() const;
   void on_timer();
 
-  void start_call(const Partition& partition);
+  void start_call(Partition& partition);
+  [[nodiscard]] int64_t offset_to_sync(Partition& partition) const;
   void on_read(StateResult result);
   [[nodiscard]] bool continues(const ShareState& stored) const;
   void reset_offset(Partition& partition);
@@ -119,7 +120,9 @@ class SharePartition {
   int64_t stored_start_ = -1;
   std::deque<PendingAcknowledgement> pending_;
 
-  bool call_in_flight_ = false;  // The lookup of a timestamp counts as a call.
+  bool call_in_flight_ = false;  // The lookup of a timestamp and the sync before a write count as calls.
+  CommitWaiter sync_;
+  std::move_only_function<void(proto::ErrorCode error)> after_sync_;
   bool wants_read_ = false;
   bool write_failed_ = false;
   proto::ErrorCode load_error_ = proto::ErrorCode::kNone;

@@ -1,7 +1,7 @@
 """Dead-letter queues of share groups, and the pruning of the share coordinator's log, on raw connections."""
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_codec
+from tests.support import journals, kafka_codec
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.share_member import (
@@ -24,6 +24,7 @@ _ENABLED = {"errors.deadletterqueue.group.enable": "true"}
 _WITH_QUEUE = FROM_THE_START | {"errors.deadletterqueue.topic.name": _QUEUE}
 _WITH_COPIES = _WITH_QUEUE | {"errors.deadletterqueue.copy.record.enable": "true"}
 _ARCHIVING = 3
+_UNKNOWN_TOPIC_OR_PARTITION = 3
 
 
 def _produce(connection, topic_id, values, partition=0, codec="none"):
@@ -120,20 +121,56 @@ def archiving_resumes_after_a_kill(context):
 
 @case(brokers=_PELTON)
 def unusable_topics(context):
-    """The records are archived without dead letters, so that the group goes on."""
+    """The records wait until the topic is usable, or until the group names no topic."""
     broker = context.own(_SETTINGS)
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic(_TOPIC)
         _produce(connection, topic_id, [b"a"])
         existing = [connection.create_topic("dlq.plain"), connection.create_topic("other", 1, _ENABLED)]
-        existing.append(connection.create_topic("dlq.compacted", 1, _ENABLED | {"cleanup.policy": "compact"}))
-        for name in ("dlq.plain", "other", "dlq.compacted", "dlq.missing"):
+        existing.append(connection.create_topic("dlq.tiny", 1, _ENABLED | {"max.message.bytes": 100}))
+        names = ("dlq.plain", "other", "dlq.tiny", "dlq.missing")
+        for name in names:
             member = _join(connection, _WITH_QUEUE | {"errors.deadletterqueue.topic.name": name}, name)
             _finish(member, topic_id, 1, REJECT)
-            await_equal(lambda group=name: lag(connection, group, _TOPIC), 0, f"lag with the topic {name}")
+        await_log(broker, "topic dlq.plain is not usable")
+        expect_equal([lag(connection, name, _TOPIC) for name in names], [1] * 4, "lags")
         expect_equal([_records(connection, each) for each in existing], [[], [], []], "records")
         expect_equal(_topic_id(connection, "dlq.missing"), None, "id of the missing topic")
-    await_log(broker, "topic dlq.plain is not usable")
+        queue_id = connection.create_topic("dlq.missing", 1, _ENABLED | {"cleanup.policy": "compact"})
+        connection.wait_for_leader(queue_id)
+        await_equal(lambda: dead_letters(connection, queue_id), [(0, None)], "dead letters")
+        configure_group(connection, "dlq.tiny", {"errors.deadletterqueue.topic.name": ""})
+        await_equal(lambda: [lag(connection, name, _TOPIC) for name in names], [1, 1, 0, 0], "lags at the end")
+
+
+@case(brokers=_PELTON)
+def stored_state_does_not_outlive_its_records(context):
+    """A power loss must not free offsets that the group has finished, or it would skip the next records."""
+    broker = context.own(_SETTINGS)
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic(_TOPIC, 1, {"flush.messages": 2**63 - 1})
+        member = _join(connection, FROM_THE_START)
+        _produce(connection, topic_id, [b"a", b"b"])
+        _finish(member, topic_id, 2, ACCEPT)
+        _produce(connection, topic_id, [b"lost"])
+        broker.kill9()
+    expect_equal(journals.cut_unsynced_tails(broker.data_dir, _TOPIC), {0: 2}, "first offset that was not synced")
+    with Connection(broker.start().port) as connection:
+        connection.wait_for_leader(topic_id)
+        _produce(connection, topic_id, [b"c"])
+        expect_equal(member.reconnect(connection).receive(topic_id, 1), [(2, 1, b"c")], "deliveries")
+
+
+@case(brokers=_PELTON)
+def acknowledging_after_the_state_is_deleted(context):
+    """A leader is in this position if the share coordinator learns before it that the topic is deleted."""
+    with Connection(context.own(_SETTINGS).port) as connection:
+        topic_id = connection.create_topic(_TOPIC)
+        _produce(connection, topic_id, [b"a"])
+        member = _join(connection, FROM_THE_START)
+        member.receive(topic_id, 1)
+        _state_call(connection, "DeleteShareGroupState", topic_id)
+        expect_equal(member.acknowledge(topic_id, [(0, 0, ACCEPT)]), _UNKNOWN_TOPIC_OR_PARTITION, "error code")
 
 
 @case()

@@ -68,15 +68,16 @@ TEST(DeadLetterBatch, RespectsTheBatchSizeOfTheTopic) {
   EXPECT_EQ(rejected.end_offset, 1);
 }
 
-TEST(DeadLetterBatch, ARecordWithoutAKeyDoesNotCostOthersInACompactedTopic) {
+TEST(DeadLetterBatch, ACompactedTopicAcceptsRecordsWithoutAKey) {
   DeadLetterInput input = input_for({{0, 2}});
   input.rules.records.key_needed = true;
   add_source(input, proto::Codec::kNone, {{0, "zero"}, {1, {}}, {2, "two"}});
-  EXPECT_EQ(values_of(build_dead_letters(input, nullptr)), (Values{{0, "zero"}}));
-  input.ranges = {{1, 2}};
-  const DeadLetterBatch rejected = build_dead_letters(input, nullptr);
-  EXPECT_EQ(rejected.error, proto::ErrorCode::kInvalidRecord);
-  EXPECT_EQ(rejected.end_offset, 2);
+  const DeadLetterBatch batch = build_dead_letters(input, nullptr);
+  ASSERT_EQ(batch.error, proto::ErrorCode::kNone);
+  std::vector<std::string> keys;
+  proto::RecordIterator records = proto::BatchView(batch.bytes).records();
+  for (proto::RecordView record; records.next(record);) keys.emplace_back(as_text(record.key.value_or(Bytes{})));
+  EXPECT_EQ(keys, (std::vector<std::string>{"zero", "workers:jobs:0:1", "two"}));
 }
 
 }  // namespace
