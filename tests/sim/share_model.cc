@@ -28,6 +28,10 @@ bool ShareModel::may_be_replaced(const SharePartition& partition, uint64_t since
   return !partition.topic->synced && last_loss_ns_ != 0 && last_loss_ns_ >= since_ns;
 }
 
+bool ShareModel::may_inherit_state(const SharePartition& partition) const {
+  return partition.topic->replicated && may_be_replaced(partition, 0);
+}
+
 uint64_t ShareModel::open_session() {
   alive_until_ns_.push_back(0);
   return alive_until_ns_.size() - 1;
@@ -169,7 +173,7 @@ void ShareModel::saw_dead_letter(const SharePartition& partition, int64_t offset
 // A lost response can contain the record only between its creation and the time when the start offset has passed it.
 int ShareModel::most_deliveries(const SharePartition& partition, const LogRecord& stored) {
   Partition& known = partitions_[partition];
-  uint64_t created_ns = may_be_replaced(partition, 0) ? 0 : World::time_ns_of(stored.timestamp_ms);
+  uint64_t created_ns = may_inherit_state(partition) ? 0 : World::time_ns_of(stored.timestamp_ms);
   uint64_t passed_ns = kNever;
   for (const auto& [seen_ns, start_offset] : std::views::reverse(known.start_offsets)) {
     if (start_offset <= stored.offset) break;
@@ -185,11 +189,13 @@ int ShareModel::most_deliveries(const SharePartition& partition, const LogRecord
 
 bool ShareModel::is_finished(const SharePartition& partition, const LogRecord& stored) {
   const Record& record = partitions_[partition].records[stored.offset];
-  bool needs_letter = partition.group->has_dead_letters && !partition.topic->shrinks && !may_be_replaced(partition, 0);
+  bool needs_letter = partition.group->has_dead_letters && !partition.topic->shrinks && !may_inherit_state(partition);
+  bool was_seen = may_inherit_state(partition) || std::ranges::count(record.deliveries, stored.id, &Delivery::id) > 0;
   if (needs_letter && record.outcome == Acknowledgement::kReject) return record.has_dead_letter;
-  if (record.possible_accepts > 0) return true;
+  if (was_seen && record.possible_accepts > 0) return true;
   if (needs_letter && !record.has_dead_letter) return false;
-  return record.possible_rejects > 0 || most_deliveries(partition, stored) >= partition.group->delivery_limit;
+  return (was_seen && record.possible_rejects > 0) ||
+         most_deliveries(partition, stored) >= partition.group->delivery_limit;
 }
 
 // Replicas remove records independently, and a crash can undo a removal. A topic that shrinks may therefore still have

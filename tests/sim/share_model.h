@@ -25,6 +25,7 @@ struct ShareTopicSpec {
   std::string name;
   bool synced = true;    // A topic that is not synced may reuse offsets after a power loss or an unclean election.
   bool shrinks = false;  // Retention, compaction or an operator removes records.
+  bool replicated = false;
 };
 
 struct ShareGroupSpec {
@@ -132,6 +133,9 @@ class ShareModel {
   void fail(const SharePartition& partition, int64_t offset, const std::string& what);
   // Returns whether the offset may have got another record since that time.
   bool may_be_replaced(const SharePartition& partition, uint64_t since_ns) const;
+  // Returns whether a new record may have the stored state of a lost one. A log with one replica is synced before its
+  // state is stored, so that cannot happen there.
+  bool may_inherit_state(const SharePartition& partition) const;
   void check_redelivery(const SharePartition& partition, int64_t offset, const Record& record, const Delivery& next);
   static Delivery* last_delivery(Record& record, uint64_t session);
   // Returns the delivery whose lock the request has certainly found held, or null.

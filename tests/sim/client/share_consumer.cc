@@ -290,7 +290,13 @@ ShareModel::Request ShareConsumer::describe(const InFlight& sent, const SharePar
 void ShareConsumer::on_partition(InFlight& sent, const SharePartition& partition,
                                  const proto::ShareFetchResponse::PartitionData& data) {
   on_acknowledged(sent, partition, data.acknowledge_error_code);
-  if (data.error_code != 0) on_error("ShareFetch", partition, data.error_code);
+  // As in Apache Kafka, a leader that has not yet seen the deletion of its topic fails to load the deleted state.
+  bool may_be_deleted = partition.topic->shrinks && leader_term_(link_.port(), partition) == 0;
+  if (may_be_deleted && data.error_code == wire(ErrorCode::kUnknownServerError)) {
+    failed_.insert(partition);
+  } else if (data.error_code != 0) {
+    on_error("ShareFetch", partition, data.error_code);
+  }
   auto records = read_records(data.records.bytes);
   if (!records) return bug(records.error());
   ShareModel::Request request = describe(sent, partition);

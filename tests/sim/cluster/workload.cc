@@ -123,6 +123,9 @@ void Workload::add_share_groups(ShareFault fault) {
                                                {.name = "scratch", .synced = false, .shrinks = true},
                                                transactional},
                                .committed = {transactional, {.name = "page-cache", .synced = false}}};
+  for (auto* subscription : {&topics.uncommitted, &topics.committed}) {
+    for (ShareTopicSpec& topic : *subscription) topic.replicated = true;
+  }
   shares_.emplace(context_, topics, std::bind_front(&Workload::leader_term, this), fault);
   for (const auto& [group, configs] : shares_->group_configs()) {
     cluster_.controller.configure(ConfigOwner::kGroup, group, configs);
