@@ -21,7 +21,6 @@ template <class Topic, class Partition, class Batch>
 std::span<Topic> encode_queue(ShareSession::Queue& queue, ShareSession::Arrays<Topic, Partition, Batch>& arrays) {
   arrays.partitions.reserve(queue.size());
   for (auto& [id, entry] : queue) {
-    std::ranges::stable_sort(entry.ranges, {}, &AcknowledgedRange::first);
     std::vector<Batch>& batches = arrays.batches.emplace_back();
     int64_t next = 0;
     for (const AcknowledgedRange& range : entry.ranges) {
@@ -50,7 +49,9 @@ void ShareSession::add(const Acknowledgement& acknowledgement) {
   Queue& queue = acknowledgement.range.type == AcknowledgeType::kRenew ? renewals : queued;
   PartitionAcknowledgements& entry = queue[acknowledgement.source->id];
   if (entry.count++ == 0) entry.partition = acknowledgement.source->partition;
-  entry.ranges.push_back(acknowledgement.range);
+  // The ranges stay sorted, and those with the same first offset stay in the order of their arrival.
+  const auto place = std::ranges::upper_bound(entry.ranges, acknowledgement.range.first, {}, &AcknowledgedRange::first);
+  entry.ranges.insert(place, acknowledgement.range);
 }
 
 bool ShareSession::can_piggyback() const {

@@ -65,17 +65,10 @@ constexpr std::string_view kGroupProperties[] = {
 };
 // The share consumer has these properties, some of which are in the lists above too.
 constexpr std::string_view kShareProperties[] = {
-    "allow.auto.create.topics",
-    "check.crcs",
-    "fetch.max.bytes",
-    "fetch.max.wait.ms",
-    "fetch.min.bytes",
-    "group.id",
-    "max.poll.interval.ms",
-    "max.poll.records",
-    "pelton.max.decompressed.batch.bytes",
-    "share.acknowledgement.mode",
-    "share.acquire.mode",
+    "allow.auto.create.topics",   "check.crcs",         "fetch.max.bytes",
+    "fetch.max.wait.ms",          "fetch.min.bytes",    "group.id",
+    "max.poll.interval.ms",       "max.poll.records",   "pelton.max.decompressed.batch.bytes",
+    "share.acknowledgement.mode", "share.acquire.mode",
 };
 
 bool applies_to(ClientKind kind, std::string_view name) {

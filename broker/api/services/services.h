@@ -41,7 +41,7 @@ class SaslShard;
 namespace share {
 class ShareShard;
 class ShareStateChannel;
-}
+}  // namespace share
 namespace share_group {
 class LagReader;
 }

@@ -98,8 +98,8 @@ class OwnTopicChange final : public CatalogChange {
   OwnTopicChange(BrokerShard& here, ChangePlanner& planner, const OwnTopic& topic)
       : here_(here),
         planner_(planner),
-        topic_(internal_topic(topic.name, here.config)
-                   .value_or(NewTopic{.name = topic.name, .configs = topic.configs})) {}
+        topic_(
+            internal_topic(topic.name, here.config).value_or(NewTopic{.name = topic.name, .configs = topic.configs})) {}
 
   void plan(const CatalogReplay& state, MetadataRecords& records) override {
     if (state.find(topic_.name) != nullptr) return;

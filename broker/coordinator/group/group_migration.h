@@ -11,8 +11,8 @@
 
 #include "broker/coordinator/classic/classic_groups.h"
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/group_type/topic_directory.h"
 #include "broker/coordinator/group_type/group_config.h"
+#include "broker/coordinator/group_type/topic_directory.h"
 
 namespace pelton::broker::group {
 

@@ -103,7 +103,8 @@ class SimpleAssignor {
     }
 
     // The remaining extra partitions go to the members that have the fewest partitions from earlier pools.
-    std::ranges::stable_sort(pool.members, {}, [&](uint32_t member) { return slots_[member].size() - loads_[member]; });
+    std::ranges::sort(pool.members, {},
+                      [&](uint32_t member) { return std::pair(slots_[member].size() - loads_[member], member); });
     auto slot = pool.slots.begin();
     for (uint32_t member : pool.members) {
       while (loads_[member] < base) {

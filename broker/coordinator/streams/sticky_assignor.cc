@@ -105,7 +105,7 @@ class StickyAssignment {
     std::vector<Placement*> order;
     order.reserve(tasks_.size());
     for (Placement& task : tasks_) order.push_back(&task);
-    std::ranges::stable_sort(order, {}, [](const Placement* each) { return each->task.partition; });
+    std::ranges::sort(order, {}, [](const Placement* each) { return std::pair(each->task.partition, each); });
     return order;
   }
 

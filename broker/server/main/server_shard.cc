@@ -123,10 +123,10 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   metadata_listeners.push_back(groups_.get());
   transactions_ = std::make_unique<transaction::TransactionShard>(*this, channel);
   metadata_listeners.push_back(transactions_.get());
-  services_ = std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_,
-                                         *followers_, *directories_, *sessions_, *produce_, *groups_, *transactions_,
-                                         channel, *shares_, *share_states_, *share_router_, *share_lag_, links.fetch,
-                                         links.produce, links.shares);
+  services_ =
+      std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_, *followers_,
+                                 *directories_, *sessions_, *produce_, *groups_, *transactions_, channel, *shares_,
+                                 *share_states_, *share_router_, *share_lag_, links.fetch, links.produce, links.shares);
   services = services_.get();
 }
 

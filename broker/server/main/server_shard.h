@@ -20,7 +20,7 @@ class TransactionRecovery;
 namespace share {
 class BatchProducer;
 class DeadLetterQueue;
-}
+}  // namespace share
 
 // The links between the shards of a server. Each ServerShard adds its subsystems, and passes on the parts they need.
 struct ShardLinks {

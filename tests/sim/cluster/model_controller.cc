@@ -23,12 +23,8 @@ proto::BrokerRegistrationChangeRecord change_of(const Registration& broker) {
 
 ModelController::ModelController(World& world, const Report& report, QuorumLog& log)
     : world_(world), report_(report), log_(log) {
-  image_.features = {{"metadata.version", 33},
-                     {"group.version", 1},
-                     {"share.version", 2},
-                     {"streams.version", 1},
-                     {"transaction.version", 2},
-                     {"eligible.leader.replicas.version", 1}};
+  image_.features = {{"metadata.version", 33}, {"group.version", 1},       {"share.version", 2},
+                     {"streams.version", 1},   {"transaction.version", 2}, {"eligible.leader.replicas.version", 1}};
   image_.broker_configs[""]["min.insync.replicas"] = std::to_string(ClusterImage::kDefaultMinIsr);
   records_ = image_.to_records();
 }
