@@ -168,6 +168,8 @@ bool JournalReplay::restore(Pass& pass, Partition& partition) {
   const auto index = parse_number<int32_t>(std::string_view(partition.name).substr(partition.name.rfind('-') + 1));
   if (index) pass.marks.push_back({partition.topic_id, *index, synced});
   if (rest.empty()) return true;
+  // The partition is there, so metadata that lacks its topic may be incomplete.
+  if (outcome.kind == RestoreOutcome::Kind::kFailed) return false;
   return pass.context.topic_exists ? !pass.context.topic_exists(partition.topic_id) : !pass.files.exists(directory);
 }
 

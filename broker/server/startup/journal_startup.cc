@@ -48,7 +48,7 @@ Result<JournalStartup, std::string> replay_journals(FileSystem& files, const Bro
                                                     std::span<storage::LogDirSurvey> directories) {
   storage::JournalReplay::Context context{
       .kafka_epoch = epoch_of_apache_kafka(metadata, config.node_id),
-      .topic_exists = [metadata](Uuid id) { return metadata != nullptr && metadata->find(id) != nullptr; }};
+      .topic_exists = [metadata](Uuid id) { return metadata == nullptr || metadata->find(id) != nullptr; }};
   for (const storage::LogDirSurvey& directory : directories) context.log_directories.push_back(directory.path);
   return replay_in_context(files, config, std::move(context), directories);
 }

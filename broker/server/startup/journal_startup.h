@@ -24,7 +24,8 @@ struct JournalStartup {
 };
 
 // The first of `directories` holds the metadata log, and a failure there is returned as one sentence for the user. Any
-// other directory whose replay fails is marked as withheld. `metadata` is null if the metadata log is empty.
+// other directory whose replay fails is marked as withheld. `metadata` is null if the metadata log is empty or could
+// not be read. No topic counts as deleted then.
 Result<JournalStartup, std::string> replay_journals(FileSystem& files, const BrokerConfig& config,
                                                     const CatalogReplay* metadata,
                                                     std::span<storage::LogDirSurvey> directories);

@@ -366,6 +366,20 @@ TEST_F(JournalTest, ARecreatedTopicGetsNoEntryOfTheDeletedOne) {
   EXPECT_EQ(journal(), "");
 }
 
+TEST_F(JournalTest, EntriesThatCouldNotBeWrittenStayEvenIfTheTopicIsUnknown) {
+  commit();
+  lose_power();
+  const std::string path = segment();
+  std::filesystem::rename(path, path + ".away");
+  std::filesystem::create_directory(path);
+  ASSERT_TRUE(replay(-1, /*topic_exists=*/false));
+  EXPECT_NE(journal(), "");
+  std::filesystem::remove(path);
+  std::filesystem::rename(path + ".away", path);
+  ASSERT_TRUE(replay());
+  EXPECT_GT(std::filesystem::file_size(path), synced_size);
+}
+
 TEST_F(JournalTest, NothingIsReplayedAfterApacheKafkaHasRun) {
   commit();
   lose_power();
