@@ -32,6 +32,7 @@ struct FetchState : share::ShareRequest {
   size_t first_slot = 0;
   int64_t authorized_at = 0;  // It is the end offset of the catalog under which the slots were authorized.
   int unfinished = 0;         // It counts the acknowledgements and the fetch.
+  bool started = false;
 };
 
 // Delays SHARE_SESSION_LIMIT_REACHED, because clients repeat the request at once.
@@ -196,7 +197,9 @@ void finish_step(BrokerShard& here, Request& request) {
   respond(here, request, fetch);
 }
 
-void start_fetch(BrokerShard& here, Request& request, FetchState& fetch) {
+void start_fetch(BrokerShard& here, Request& request) {
+  FetchState& fetch = FetchState::of(request);
+  if (std::exchange(fetch.started, true)) return;
   share::PartitionLocator locator(here, request);
   for (ShareSlot& slot : fetch.slots) {
     const auto shard = locator.locate(slot.id);
@@ -222,7 +225,13 @@ void start_fetch(BrokerShard& here, Request& request, FetchState& fetch) {
       .start(fetch.slots, fetch.first_slot);
 }
 
-// The acknowledgements go first, so the fetch can use the room that they make without waiting for their write.
+void after_acknowledgements(BrokerShard& here, Request& request) {
+  start_fetch(here, request);
+  finish_step(here, request);
+}
+
+// The fetch starts when the acknowledgements have been applied, without waiting for their write. It can then use the
+// room that they make, and a stale acknowledgement cannot reach a record that the same request acquires.
 void after_session(BrokerShard& here, Request& request) {
   FetchState& fetch = FetchState::of(request);
   if (fetch.epoch == share::kOpenSessionEpoch) open_session(here, request, fetch);
@@ -233,12 +242,10 @@ void after_session(BrokerShard& here, Request& request) {
   if (fetch.session_error != ErrorCode::kNone) return request.respond_error<ShareFetchResponse>(fetch.session_error);
   fetch.authorized_at = here.catalog->end_offset();
   fetch.unfinished = 1;
-  if (has_acknowledgements(*fetch.asked)) {
-    ++fetch.unfinished;
-    share::read_acknowledgements(request, *fetch.asked);
-    share::acknowledge(here, request, &finish_step);
-  }
-  start_fetch(here, request, fetch);
+  if (!has_acknowledgements(*fetch.asked)) return start_fetch(here, request);
+  ++fetch.unfinished;
+  share::read_acknowledgements(request, *fetch.asked);
+  share::acknowledge(here, request, &after_acknowledgements, &start_fetch);
 }
 
 }  // namespace

@@ -53,6 +53,7 @@ bool acknowledge_slot(BrokerShard& here, AcknowledgeSlot& slot) {
     FanOut<AcknowledgeSlot>::finish(slot);
   });
   if (result) slot.error = *result;
+  if (!result && slot.request->reports_applied) FanOut<AcknowledgeSlot>::release(slot);
   return result.has_value();
 }
 
@@ -104,8 +105,9 @@ Result<ShardId, ErrorCode> PartitionLocator::locate(const PartitionId& id) {
   return partition->shard;
 }
 
-void acknowledge(BrokerShard& here, Request& request, Request::Continue done) {
+void acknowledge(BrokerShard& here, Request& request, Request::Continue done, Request::Continue applied) {
   ShareRequest& state = ShareRequest::of(request);
+  state.reports_applied = applied != nullptr;
   state.acknowledged = without_repetitions(state.acknowledged);
   PartitionLocator locator(here, request);
   for (AcknowledgeSlot& slot : state.acknowledged) {
@@ -116,7 +118,8 @@ void acknowledge(BrokerShard& here, Request& request, Request::Continue done) {
       slot.error = shard.error();
     if (slot.error == ErrorCode::kNone && !slot.acknowledgements.empty()) slot.shard = *shard;
   }
-  request.make_state<FanOut<AcknowledgeSlot>>(here, request, &acknowledge_slot, done).start(state.acknowledged);
+  request.make_state<FanOut<AcknowledgeSlot>>(here, request, &acknowledge_slot, done, applied)
+      .start(state.acknowledged);
 }
 
 void finish_closing(BrokerShard& here, Request& request) {

@@ -45,6 +45,7 @@ struct ShareRequest {
   std::span<AcknowledgeSlot> acknowledged;  // acknowledge() sorts them by partition, and removes repetitions.
   Request::Continue at_session = nullptr;
   Request::Continue after_session = nullptr;
+  bool reports_applied = false;
 };
 
 // Returns the top-level error of a request that must not reach its session.
@@ -102,7 +103,8 @@ void read_acknowledgements(Request& request, const Message& asked) {
 }
 
 // Applies the slots on their shards. `done` runs when all are stored or have failed, possibly inside the call.
-void acknowledge(BrokerShard& here, Request& request, Request::Continue done);
+// If some have to wait for their write, `applied` runs before that, when all have taken effect in memory.
+void acknowledge(BrokerShard& here, Request& request, Request::Continue done, Request::Continue applied = nullptr);
 // Releases the member's remaining records if the request has closed its session. Call it after acknowledge().
 void finish_closing(BrokerShard& here, Request& request);
 std::optional<std::string_view> acknowledge_error_message(proto::ErrorCode error);
