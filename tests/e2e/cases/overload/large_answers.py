@@ -70,11 +70,12 @@ def _ask_all(broker, count, frame):
     askers = [wire.connect(broker.port, timeout=120) for _ in range(count)]
     for asker in askers:
         asker.sendall(frame)
-    with Connection(broker.port) as other:
-        for _ in range(20):
-            other.call("Metadata", 12, {"Topics": []})
-    with futures.ThreadPoolExecutor(count) as readers:
-        answers = list(readers.map(wire.receive, askers))
+    with Connection(broker.port) as other, futures.ThreadPoolExecutor(count + 1) as pool:
+        served = pool.submit(lambda: [other.call("Metadata", 12, {"Topics": []}) for _ in range(20)])
+        # On a slow machine, waiting for all of these would make the askers stalled clients, which the broker closes.
+        futures.wait([served], timeout=1)
+        answers = list(pool.map(wire.receive, askers))
+        served.result()
     for asker in askers:
         asker.close()
     return [len(answer) for answer in answers], answers[-1], (broker.peak_rss_bytes() - before) / _MIB
