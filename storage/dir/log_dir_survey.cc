@@ -47,7 +47,13 @@ Result<LogDirSurvey, std::string> survey_log_dir(FileSystem& files, const LogDir
   }
   Result<std::vector<DirectoryEntry>> entries = files.list(options.path);
   if (!entries) {
-    survey.blank = entries.error().code == ENOENT;
+    const int code = entries.error().code;
+    survey.blank = code == ENOENT;
+    // Opening the directory reports a wrong path or permission. Any other error may have passed by then, and the
+    // directory would be used without a replay of its journals.
+    if (code != ENOENT && code != ENOTDIR && code != EACCES) {
+      survey.withheld = fmt::format("cannot list its files: {}; check the disk", to_string(entries.error()));
+    }
     return survey;
   }
   for (DirectoryEntry& entry : *entries) {

@@ -78,6 +78,8 @@ Result<void, std::string> LogDirs::survey(FileSystem& files, LogDirsOptions& opt
   for (const Place* place : order) {
     auto found = survey_log_dir(files, {place->path, options.node_id, cluster});
     if (!found) return Failure(found.error());
+    if (surveys.empty() && !options.cluster_member && !found->withheld.empty())
+      return Failure(fmt::format("{}: {}", found->path, found->withheld));
     if ((surveys.empty() || options.cluster_member) && found->properties) cluster = found->properties->cluster_id;
     surveys.push_back(std::move(*found));
   }
