@@ -42,6 +42,7 @@ struct ClusterConfig {
   int32_t quorum_request_timeout_ms = 2'000;    // controller.quorum.request.timeout.ms
   int32_t controller_timeout_ms = 30'000;       // controller.socket.timeout.ms
   int32_t log_dir_failure_timeout_ms = 30'000;  // log.dir.failure.timeout.ms
+  bool fast_failover = false;                   // pelton.failover.fast
 
   int32_t default_replication_factor = -1;     // default.replication.factor; -1 leaves it to the controller
   int32_t min_insync_replicas = 1;             // min.insync.replicas
