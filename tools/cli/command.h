@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "pelton/error.h"
@@ -35,6 +36,11 @@ struct Command {
   Error (*run)(Arguments& arguments);
   bool offline = false;  // The command works on files, so it has no connection options.
 };
+
+// A command returns check_failed() if it could run its check and the result is negative. The exit code is then 4, and
+// the reason goes to standard error unless it is empty. The library does not use this code.
+constexpr auto kCheckFailed = static_cast<ErrorCode>(-1000);
+inline Error check_failed(std::string reason = {}) { return {kCheckFailed, std::move(reason)}; }
 
 Command produce_command();
 Command consume_command();

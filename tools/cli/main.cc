@@ -18,6 +18,7 @@ namespace {
 constexpr int kExitFailure = 1;
 constexpr int kExitUsage = 2;
 constexpr int kExitDamage = 3;
+constexpr int kExitCheckFailed = 4;
 
 std::string overview(std::span<const Command> commands) {
   std::string text =
@@ -29,11 +30,16 @@ std::string overview(std::span<const Command> commands) {
          "  echo hello | pelton-cli produce greetings\n"
          "  pelton-cli consume greetings --from-beginning\n\n"
          "'pelton-cli COMMAND --help' lists the options of a command, and 'pelton-cli --version' prints the version.\n"
-         "The exit code is 0 on success, 1 on failure, 2 for bad usage, and 3 if a log command finds damage.\n";
+         "The exit code is 0 on success, 1 on failure, 2 for bad usage, 3 if a log command finds damage,\n"
+         "and 4 if the result of a check is negative.\n";
 }
 
 int exit_code(const Error& error) {
   if (!error) return 0;
+  if (error.code() == kCheckFailed) {
+    if (!error.message().empty()) report(error.message());
+    return kExitCheckFailed;
+  }
   report(error.message().empty() ? to_string(error.code()) : error.message());
   return error.code() == ErrorCode::kInvalidProperty ? kExitUsage : kExitFailure;
 }

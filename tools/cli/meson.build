@@ -5,6 +5,7 @@ sources = files(
   'clients.cc',
   'command.cc',
   'config.cc',
+  'confirm.cc',
   'consume.cc',
   'consume_share.cc',
   'deliveries.cc',
