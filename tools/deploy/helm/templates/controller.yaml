@@ -1,0 +1,31 @@
+{{- if eq .Values.mode "cluster" -}}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "pelton.metadata" (list . "controller" "-controller") | nindent 2 }}
+data: {{- include "pelton.controllerFiles" . | nindent 2 }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "pelton.metadata" (list . "controller" "-controller") | nindent 2 }}
+spec:
+  replicas: {{ .Values.controller.replicas }}
+  {{- include "pelton.statefulSet" (list . "controller") | nindent 2 }}
+        - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
+      terminationGracePeriodSeconds: 60
+      containers:
+        - name: controller
+          command: [bash, /etc/pelton/config/start-controller.sh]
+          {{- include "pelton.container" (list . "controller") | nindent 10 }}
+            - {name: data, mountPath: /var/lib/kafka/data}
+            - {name: tmp, mountPath: /tmp}
+          resources: {{ toJson .Values.controller.resources }}
+          env:
+            - {name: CLUSTER_ID, value: {{ include "pelton.clusterId" . | quote }}}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: JDK_JAVA_OPTIONS, value: {{ quote .Values.controller.javaOptions }}}
+          ports:
+            - {name: controller, containerPort: 9093}
+          readinessProbe:
+            tcpSocket: {port: controller}
+            periodSeconds: 5
+{{- end }}

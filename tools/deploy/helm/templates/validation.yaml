@@ -1,0 +1,25 @@
+{{- /* The rules that involve several values. values.schema.json has the others. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,40}$" (include "pelton.name" .)) }}
+  {{- fail "The release name must start with a letter, and have no dot and at most 34 characters." }}
+{{- end }}
+{{- with .Values }}
+  {{- if and (eq .mode "single") (ne (int .broker.replicas) 3) }}
+    {{- fail "broker.replicas needs mode=cluster." }}
+  {{- end }}
+  {{- if and (eq .mode "cluster") .auth.enabled (not .tls.secretName) }}
+    {{- fail "In a cluster, auth.enabled needs tls.secretName, because the nodes send each other their password." }}
+  {{- end }}
+  {{- if and (or .auth.secretName .auth.usersSecretName) (not .auth.enabled) }}
+    {{- fail "auth.secretName and auth.usersSecretName need auth.enabled=true." }}
+  {{- end }}
+  {{- if not (or (eq .external.type "None") .external.allowInsecure (and .auth.enabled .tls.secretName)) }}
+    {{- fail "Access from outside needs auth.enabled and tls.secretName, or external.allowInsecure=true." }}
+  {{- end }}
+  {{- if eq .external.type "LoadBalancer" }}
+    {{- if not (and .external.host (or (eq .mode "single") (contains "{id}" .external.host))) }}
+      {{- fail "Load balancers need an external.host for each broker, such as kafka-{id}.example.com." }}
+    {{- end }}
+  {{- else if .external.sourceRanges }}
+    {{- fail "external.sourceRanges needs external.type=LoadBalancer." }}
+  {{- end }}
+{{- end }}

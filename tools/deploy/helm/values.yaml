@@ -1,0 +1,103 @@
+# See docs/kubernetes.md.
+
+# "single" is one broker without a JVM. "cluster" has several brokers and Apache Kafka controllers.
+mode: single
+# By default, the ID is derived from the namespace and the name of the release.
+clusterId: ""
+clusterDomain: cluster.local
+
+broker:
+  # The number of brokers in a cluster. Their IDs start at 0.
+  replicas: 3
+  image: {repository: pelton, tag: latest, pullPolicy: IfNotPresent}
+  # Further keys for server.properties, such as "log.retention.hours: 24". Quote numbers of more than 15 digits.
+  config: {}
+  # The broker starts one shard for each core of its CPU limit, or else of its CPU request.
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  storage: {size: 20Gi, className: ""}
+  # How long a broker of a cluster delays its shutdown while partitions need it for their minimum ISR.
+  stopWaitSeconds: 120
+  # How long the shutdown itself may take.
+  shutdownSeconds: 120
+  # The pause after each pod of a rolling update.
+  minReadySeconds: 5
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+controller:
+  # 1, 3 or 5, which cannot change later. Their IDs start at 1000.
+  replicas: 3
+  # The image needs bash, java and the jars in /opt/kafka/libs.
+  image: {repository: docker.io/apache/kafka, tag: 4.4.0, pullPolicy: IfNotPresent}
+  # Further keys for the controllers, such as broker.session.timeout.ms.
+  config: {}
+  javaOptions: -XX:MaxRAMPercentage=60 -XX:+UseG1GC
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {memory: 1Gi}
+  storage: {size: 5Gi, className: ""}
+  # A controller is ready when its port is open, and uses this pause of a rolling update to catch up.
+  minReadySeconds: 15
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+# With "required", two brokers or two controllers never share a node.
+spreading: preferred
+racks:
+  # Spreads the pods evenly over the values of a node label, and uses the value as broker.rack.
+  enabled: false
+  # The pods must inherit this label from their nodes, as they do since Kubernetes 1.35.
+  label: topology.kubernetes.io/zone
+disruptionBudget:
+  # In a cluster, evictions then take only one broker and one controller at a time.
+  enabled: true
+
+tls:
+  # A Secret with tls.crt, tls.key (PKCS#8) and ca.crt. It turns TLS on for all Kafka listeners.
+  secretName: ""
+auth:
+  # Requires SCRAM-SHA-512 logins and enforces ACLs. A cluster also needs TLS.
+  enabled: false
+  # A Secret with the passwords "admin" and "node". By default, the chart generates one.
+  secretName: ""
+  # A Secret with a password under the name of each further user. Each installation and upgrade applies it.
+  usersSecretName: ""
+
+external:
+  # None, NodePort or LoadBalancer. Each broker gets a Service of this type.
+  type: None
+  # The advertised host, in which {id} is the broker's ID. For NodePort, the default is the IP address of the node.
+  host: ""
+  # The node port of broker 0. The other brokers use the following ports. Load balancers use port 9095.
+  firstNodePort: 30092
+  # Annotations of the Services. Their values may contain {id}.
+  annotations: {}
+  # The client networks that load balancers admit.
+  sourceRanges: []
+  # Permits access from outside without TLS or without logins.
+  allowInsecure: false
+
+# These resources need the Prometheus Operator.
+prometheus:
+  podMonitor: false
+  # The content of a PrometheusRule: --set-file prometheus.rules=tools/monitoring/alerts.yml
+  rules: ""
+  labels: {}
+
+imagePullSecrets: []
+# Set the three IDs to null on a platform that assigns them, such as OpenShift.
+podSecurityContext:
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
