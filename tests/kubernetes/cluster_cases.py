@@ -1,0 +1,143 @@
+"""The cases that install the chart on Kubernetes."""
+
+import json
+import time
+
+from tests.e2e.case import expect, expect_equal
+from tests.kubernetes import node
+from tests.kubernetes.load import PARTITIONS, TOPIC, Load
+from tests.kubernetes.release import Release
+from tests.kubernetes.sandbox import call, until
+from tests.support import kafka_tools
+
+
+def single_node():
+    """The data survives a change to TLS and logins, and a reinstallation. Users come from Secrets."""
+    with Release("single") as release:
+        release.apply()
+        expect_equal(list(release.containers()), ["pelton-broker-0"], "pods")
+        release.cli("produce", "kept", input="one\n")
+        release.create_secret("pelton-auth", {"admin": "a+/=_.@%:!-\n", "node": "unused"})
+        release.create_secret("users", {"alice": 'any "text", too'})
+        release.apply_secured("auth.secretName=pelton-auth", "auth.usersSecretName=users")
+        read = ("-C", "-e", "-t", "kept")
+        alice = {"sasl.username": "alice", "sasl.password": 'any "text", too'}
+        denied = release.kcat(*read, client=alice, check=False).stderr
+        expect("authorization failed" in denied, f"a user without ACLs got: {denied}")
+        release.cli("acl", "add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "kept")
+        release.expect_refusal("mode=cluster", "mode cannot change")
+        release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
+        release.create_secret("users", {"alice": "changed"})
+        release.apply()
+        expect_equal(release.kcat(*read, client=alice | {"sasl.password": "changed"}).stdout, "one\n", "records")
+
+
+def plain_cluster():
+    """A cluster without TLS and logins comes back after all its pods were removed at once."""
+    with Release("plain") as release:
+        release.apply("mode=cluster", "controller.replicas=1", "broker.stopWaitSeconds=10")
+        release.cli("produce", "kept", input="one\n")
+        release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
+        release.apply()
+        expect_equal(release.kcat("-C", "-c1", "-t", "kept").stdout, "one\n", "records")
+
+
+def _isr_history(release):
+    """Returns every ISR that any partition has had. Unlike polling, the metadata log misses no short dip."""
+    segments = sorted(release.log_directory("pelton-controller-0").glob("__cluster_metadata-0/*.log"))
+    files = ",".join(map(str, segments))
+    dump = kafka_tools.run("kafka-dump-log", "--cluster-metadata-decoder", "--files", files, timeout=600).stdout
+    records = [json.loads(line.partition("payload: ")[2]) for line in dump.splitlines() if '"isr"' in line]
+    return [record["data"]["isr"] for record in records]
+
+
+def _upgrade(release):
+    before, passwords = release.containers(), release.get("secret/pelton-auth")["data"]
+    release.apply(r"broker.config.pelton\.io\.backend=epoll", "controller.podAnnotations.revision=second")
+    for pod, container in before.items():
+        release.await_replacement(pod, container)
+    expect(release.get("secret/pelton-auth")["data"] == passwords, "the passwords have changed")
+    history = _isr_history(release)
+    expect_equal(min(map(len, history)), 2, f"the smallest ISR in {history}")
+    release.expect_refusal("clusterId=5L6g3nShT-eMCtK--X86sw", "clusterId cannot change")
+    release.expect_refusal("controller.replicas=5", "controller.replicas cannot change")
+
+
+def _fail_broker(release, fault):
+    def reports():
+        return sum(release.metric(f"pelton-broker-{peer}", "pelton_failover_reports_total") for peer in (0, 2))
+
+    before, container = reports(), release.containers()["pelton-broker-1"]
+    fault("pelton-broker-1", container)
+    release.await_replacement("pelton-broker-1", container)
+    count = reports() - before
+    return f"{'Covered' if count else 'Not covered'} by fast failover ({count:.0f} reports)."
+
+
+def _kill_a_process(release):
+    def kill(_, container):
+        call("ctr", "--namespace=k8s.io", "tasks", "kill", "--signal=SIGKILL", container)
+
+    return _fail_broker(release, kill)
+
+
+def _delete_a_pod_by_force(release):
+    return _fail_broker(release, lambda pod, _: release.kubectl("delete", "pod", pod, "--force", "--grace-period=0"))
+
+
+def _lose_a_volume(release):
+    pod = "pelton-broker-2"
+    container, directory = release.containers()[pod], release.log_directory(pod)
+    release.kubectl("delete", f"pvc/data-{pod}", f"pod/{pod}", "--wait=false")
+    release.await_replacement(pod, container)
+    refilled = release.log_directory(pod)
+    expect(refilled != directory, "the pod has its former volume")
+    for partition in range(PARTITIONS):
+        segment = f"{TOPIC}-{partition}/{0:020}.log"
+        # The end of the former replica may not have been committed.
+        former = (directory / segment).read_bytes()
+        expect(former[: len(former) // 2] in (refilled / segment).read_bytes(), f"{segment} was not refilled")
+
+
+def _scale_up(release):
+    before = release.containers()
+    release.apply("broker.replicas=4")
+    expect(before.items() < release.containers().items(), "scaling has restarted a pod")
+    release.cli("cluster", "rebalance", "--execute")
+    expect(any(release.log_directory("pelton-broker-3").glob(f"{TOPIC}-*")), "the new broker has no replica")
+
+
+def _scale_down(release):
+    before = release.containers()
+    release.expect_refusal("broker.replicas=3", "Refusing to remove broker 3, which has replicas")
+    rollback = release.helm("rollback", "pelton", 1, check=False)
+    expect(rollback.returncode != 0 and "check-scale-down" in rollback.stderr, f"no refusal: {rollback}")
+    expect_equal(release.containers(), before, "containers after the refusals")
+    release.cli("broker", "drain", 3, "--execute")
+    release.apply("broker.replicas=3")
+    release.kubectl("wait", "--for=delete", "pod/pelton-broker-3", "--timeout=10m")
+    release.cli("broker", "unregister", 3, "--yes")
+
+
+def cluster_under_load():
+    """A secured cluster goes through its life while a client outside produces to it."""
+    with Release("secured") as release:
+        release.apply_secured("mode=cluster", "external.type=NodePort", "racks.enabled=true")
+        release.client["bootstrap.servers"] = f"{node.ADDRESS}:30092"
+        addresses = {broker["name"] for broker in json.loads(release.kcat("-L", "-J").stdout)["brokers"]}
+        expect_equal(addresses, {f"{node.ADDRESS}:{30092 + broker}" for broker in range(3)}, "external addresses")
+        expect(node.ZONE in release.cli("config", "get", "--broker", 1, "broker.rack"), "the zone is not the rack")
+        until(lambda: [b["status"]["disruptionsAllowed"] for b in release.get("pdb")["items"]] == [1, 1], "budgets")
+        load = Load(release)
+        for step in (_upgrade, _kill_a_process, _delete_a_pod_by_force, _lose_a_volume, _scale_up, _scale_down):
+            first, started = len(load.acknowledged()), time.monotonic()
+            remark = step(release) or ""
+            release.cli("cluster", "status", "--wait", 600)
+            load.verify()
+            waits = [outcome["seconds"] for outcome in load.acknowledged()[first:]]
+            name = f"{step.__name__.replace('_', ' ').strip()} ({time.monotonic() - started:.0f} s)"
+            print(f"    {name}: verified {len(waits)} new records; the slowest took {max(waits):.1f} s. {remark}")
+        load.stop()
+
+
+CASES = [single_node, plain_cluster, cluster_under_load]

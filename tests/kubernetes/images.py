@@ -1,0 +1,62 @@
+"""Builds Pelton's image, and derives from it the substitutes for images that would come from a registry."""
+
+import hashlib
+import io
+import json
+import pathlib
+import shutil
+import tarfile
+
+from tests.kubernetes.sandbox import call
+from tests.support import cache, kafka_tools, processes
+
+PELTON = "docker.io/library/pelton:latest"
+PAUSE = "localhost/pause:latest"
+CONTROLLER = "docker.io/apache/kafka:4.4.0"
+ARCHIVE = "images.tar"
+_START_SCRIPT = pathlib.Path(__file__).with_name("start_controller.sh")
+_MODULES = "java.se,jdk.crypto.ec,jdk.management,jdk.security.auth,jdk.unsupported"
+
+
+def _build_controller_layer(folder):
+    root = folder / "root"
+    call("jlink", "--add-modules", _MODULES, "--output", root / "opt/java")
+    call(root / "opt/java/bin/java", "-Xshare:dump")
+    shutil.copytree(kafka_tools.libs(), root / "opt/kafka/libs")
+    call("install", "-d", "-o", 1000, root / "opt/kafka/config")
+    call("install", "-D", _START_SCRIPT, root / "etc/kafka/docker/run")
+    call("tar", "-C", root, "-cf", folder / "layer.tar", "etc", "opt")
+    shutil.rmtree(root)
+
+
+def _add(archive, content, name=None):
+    """Returns the name of the new member, which is its digest by default."""
+    member = tarfile.TarInfo(name or hashlib.sha256(content).hexdigest())
+    member.size = len(content)
+    archive.addfile(member, io.BytesIO(content))
+    return member.name
+
+
+def build(work):
+    """Writes one Docker archive with the three images."""
+    sources = [_START_SCRIPT, _MODULES, str(kafka_tools.libs())]
+    java_layer = cache.entry("controller-layer", sources, _build_controller_layer) / "layer.tar"
+    built = call(processes.ROOT / "tools/image", work / "image", timeout=3600).stdout.splitlines()[-1]
+    with tarfile.open(built) as original, tarfile.open(work / ARCHIVE, "w") as archive:
+        (manifest,) = json.load(original.extractfile("manifest.json"))
+        base = json.load(original.extractfile(manifest["Config"]))
+        layers = [_add(archive, original.extractfile(name).read()) for name in manifest["Layers"]]
+
+        def image(tag, layers, config):
+            rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer}" for layer in layers]}
+            content = json.dumps(base | {"config": config, "rootfs": rootfs, "history": []})
+            return {"RepoTags": [tag], "Layers": layers, "Config": _add(archive, content.encode())}
+
+        variables = ["PATH=/opt/java/bin:/usr/bin", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"]
+        controller = {"User": "appuser", "Cmd": ["/etc/kafka/docker/run"], "Env": variables}
+        images = [
+            image(PELTON, layers, base["config"]),
+            image(PAUSE, layers, {"Cmd": ["/usr/bin/sleep", "86400"]}),
+            image(CONTROLLER, [*layers, _add(archive, java_layer.read_bytes())], controller),
+        ]
+        _add(archive, json.dumps(images).encode(), "manifest.json")
