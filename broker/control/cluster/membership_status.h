@@ -19,6 +19,7 @@ struct MembershipStatus {
   int64_t broker_epoch = -1;
   int32_t controller_id = -1;      // It is -1 while no active controller is known.
   int64_t applied_end = 0;         // Every shard has applied the metadata below this offset.
+  int64_t fenced_end = 0;          // The broker has not been fenced in the metadata from this offset on.
   int64_t high_watermark = 0;      // This is the highest one that a controller has reported.
   uint64_t last_fetch_ns = 0;      // This is the loop's time of the last successful metadata fetch, or 0.
   uint64_t last_heartbeat_ns = 0;  // This is the loop's time of the last accepted heartbeat, or 0.

@@ -1,5 +1,6 @@
 #include "broker/monitoring/status/http_listener.h"
 
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,7 +32,8 @@ HttpListener::HttpListener(BrokerShard& here, std::vector<BrokerShard*> shards, 
       scrape_(shards, here.shard.id(), std::move(facts), this,
               [](void* self, Scrape::Page page) { static_cast<HttpListener*>(self)->on_page(std::move(page)); }),
       liveness_(shards_of(shards)),
-      look_(Timer::bind<&HttpListener::on_look>(this)) {}
+      look_(Timer::bind<&HttpListener::on_look>(this)),
+      restart_probes_(here, std::bind_front(&HttpListener::on_caught_up_checked, this), on_can_stop_checked) {}
 
 HttpListener::~HttpListener() { CHECK(connections_.empty(), "connections outlive their listener"); }
 
@@ -73,18 +75,16 @@ void HttpListener::serve(HttpConnection& connection, const HttpParsed& parsed) {
   if (parsed.status == 405) return answer_text(connection, 405, "method not allowed; use GET or HEAD\n");
   if (parsed.status != 200) return answer_text(connection, parsed.status, "invalid HTTP request\n");
   std::string_view path = parsed.request.path;
-  if (here_.stopping && (path == "/ready" || path == "/metrics")) return answer_text(connection, 503, "stopping\n");
+  if (here_.stopping && path == "/metrics") return answer_text(connection, 503, "stopping\n");
   if (path == "/metrics") {
     want_page_.push_back(connection);
     if (!scrape_.running()) scrape_.start({.partitions = kMaxPartitions, .offsets = kMaxOffsets});
     return;
   }
-  if (auto member = MembershipSample::of(here_); path == "/ready" && member && !member->running())
-    return answer_text(connection, 503, fmt::format("{}\n", member->state));
-  if (path == "/health" || path == "/ready") {
-    want_health_.push_back(connection);
-    return check_health();
-  }
+  if ((path == "/ready" || path == "/caught-up") && reject_if_unready(connection)) return;
+  if (path == "/health" || path == "/ready") return check_health(connection);
+  if (path == "/caught-up") return restart_probes_.check_caught_up(connection);
+  if (path == "/can-stop") return restart_probes_.check_can_stop(connection);
   if (status_page_.serve(connection, parsed.request)) return;
   answer_text(connection, 404, "not found; try /metrics, /health or /ready\n");
 }
@@ -97,7 +97,24 @@ void HttpListener::on_page(Scrape::Page page) {
   }
 }
 
-void HttpListener::check_health() {
+bool HttpListener::reject_if_unready(HttpConnection& connection) {
+  const auto member = MembershipSample::of(here_);
+  if (!here_.stopping && (!member || member->running())) return false;
+  answer_text(connection, 503, here_.stopping ? "stopping\n" : fmt::format("{}\n", member->state));
+  return true;
+}
+
+void HttpListener::on_caught_up_checked(HttpConnection& connection, const std::string& obstacle) {
+  if (reject_if_unready(connection)) return;
+  obstacle.empty() ? check_health(connection) : answer_text(connection, 503, obstacle);
+}
+
+void HttpListener::on_can_stop_checked(HttpConnection& connection, const std::string& obstacle) {
+  obstacle.empty() ? answer_text(connection, 200, "ok\n") : answer_text(connection, 503, obstacle);
+}
+
+void HttpListener::check_health(HttpConnection& connection) {
+  want_health_.push_back(connection);
   if (look_.active()) return;  // a look is under way: its result does for this one too
   liveness_.begin_round();
   look_until_ns_ = here_.shard.loop().now_ns() + kHealthNs;

@@ -4,6 +4,7 @@
 //   /health   200 while every shard turns; 503 with the shard that does not within a second
 //   /ready    as /health, and 503 while the broker stops: so long there are no metrics either;
 //             in a cluster, also 503 while the broker is fenced or in its controlled shutdown
+//   /caught-up and /can-stop are the probes for rolling restarts; see restart_probes.h
 //   /         the status page and its routes; see status_page.h
 //
 // Owner shard: the catalog's. Lifetime: from start-up until the loops have ended. Its clients cost the
@@ -19,6 +20,7 @@
 #include "broker/monitoring/metrics/liveness.h"
 #include "broker/monitoring/metrics/scrape.h"
 #include "broker/monitoring/status/http_connection.h"
+#include "broker/monitoring/status/restart_probes.h"
 #include "broker/monitoring/status/status_page.h"
 #include "reactor/core/io.h"
 
@@ -37,8 +39,8 @@ class HttpListener {
   // On the owner shard: no more clients; those that are there are closed. This listener is the last thing that the
   // broker closes, so that probes see it stop.
   void stop();
-  // Returns whether a scrape or a query of the status page is reading the state of the shards.
-  bool scraping() const { return scrape_.running() || status_page_.busy(); }
+  // Returns whether a scrape, a probe or a query of the status page is reading the state of the shards.
+  bool scraping() const { return scrape_.running() || status_page_.busy() || restart_probes_.busy(); }
   bool serves_status_page() const { return status_page_.enabled(); }
   // After stop(): nothing is pending any more.
   bool idle() const;
@@ -52,7 +54,11 @@ class HttpListener {
   void make_room();
   void on_page(Scrape::Page page);
   void on_look();
-  void check_health();
+  void check_health(HttpConnection& connection);
+  // Responds and returns true if the broker does not serve clients.
+  bool reject_if_unready(HttpConnection& connection);
+  void on_caught_up_checked(HttpConnection& connection, const std::string& obstacle);
+  static void on_can_stop_checked(HttpConnection& connection, const std::string& obstacle);
   static void answer_text(HttpConnection& connection, int status, std::string text);
 
   BrokerShard& here_;
@@ -68,6 +74,7 @@ class HttpListener {
   Timer look_;
   uint64_t look_until_ns_ = 0;
   IntrusiveList<HttpConnection, HttpWaitTag> want_health_;
+  status::RestartProbes restart_probes_;
 };
 
 }  // namespace pelton::broker

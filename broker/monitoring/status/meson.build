@@ -15,6 +15,8 @@ sources = files(
   'parameters.cc',
   'partitions.cc',
   'query_run.cc',
+  'restart_checks.cc',
+  'restart_probes.cc',
   'settings.cc',
   'status_page.cc',
   'topics.cc',

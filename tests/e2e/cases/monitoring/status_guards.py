@@ -10,7 +10,7 @@ from tests.support import brokers, metrics, processes, status, wire
 
 _ROOT = pathlib.Path(__file__).resolve().parents[4]
 _BROWSER = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
-_OLD_INDEX = b"/metrics\n/health\n/ready\n"
+_OPEN_INDEX = b"/metrics\n/health\n/ready\n/caught-up\n/can-stop\n"
 _GUARDED = (
     "/status/main.js",
     *(f"/api/{route}" for route in ("overview", "topics", "groups", "connections", "disks", "config")),
@@ -26,9 +26,9 @@ def _raw_status(broker, head):
 
 
 def _expect_unguarded(broker, headers):
-    for path in ("/metrics", "/health", "/ready"):
+    for path in ("/metrics", "/health", "/ready", "/caught-up", "/can-stop"):
         expect_equal(status.request(broker, path, headers)[0], 200, f"{path} with {headers}")
-    expect_equal(status.request(broker, "/", headers)[::2], (200, _OLD_INDEX), f"/ with {headers}")
+    expect_equal(status.request(broker, "/", headers)[::2], (200, _OPEN_INDEX), f"/ with {headers}")
 
 
 def _expect_off(broker):
@@ -37,7 +37,7 @@ def _expect_off(broker):
         code, _, body = status.request(broker, path)
         expect(code == 404 and b"pelton.status.page=on" in body, f"{path}: {code} {body}")
     body = status.request(broker, "/", _BROWSER)[2]
-    expect(body.startswith(_OLD_INDEX) and b"pelton.status.page=on" in body, f"/ for a browser: {body}")
+    expect(body.startswith(_OPEN_INDEX) and b"pelton.status.page=on" in body, f"/ for a browser: {body}")
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -72,7 +72,7 @@ def headers_and_invalid_requests(context):
         expect("access-control" not in str(headers).lower() and "unsafe" not in str(headers), f"{path}: {headers}")
         expect(path not in files or body == files[path], f"{path} differs from its source")
     index = status.request(broker, "/")[2]
-    expect(index.startswith(_OLD_INDEX + b"/api/overview\n"), f"the index: {index}")
+    expect(index.startswith(_OPEN_INDEX + b"/api/overview\n"), f"the index: {index}")
     for path in re.findall(r"/api/\w+", index.decode()):
         expect_equal(status.request(broker, path, method="HEAD")[::2], (200, b""), f"HEAD {path}")
         expect_equal(status.request(broker, path, method="DELETE")[0], 405, f"DELETE {path}")
