@@ -1,5 +1,6 @@
 // The route /api/overview: warnings, and the counters from which the page derives its plots. Its cost depends only on
 // the number of shards, brokers, listeners and log directories.
+#include <fmt/ranges.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -117,9 +118,12 @@ class OverviewQuery final : public Query {
   void warn(const char* code, std::string message) { warnings_.push_back({false, code, std::move(message)}); }
   void fail(const char* code, std::string message) { warnings_.push_back({true, code, std::move(message)}); }
 
-  size_t fenced_brokers() const {
-    const auto is_fenced = [](const auto& entry) { return entry.second.fenced; };
-    return static_cast<size_t>(std::ranges::count_if(*context_.catalog->brokers(), is_fenced));
+  std::vector<int32_t> fenced_brokers() const {
+    std::vector<int32_t> ids;
+    for (const auto& [id, broker] : *context_.catalog->brokers()) {
+      if (broker.fenced) ids.push_back(id);
+    }
+    return ids;
   }
 
   void check_cluster(const MembershipSample& member, const ClusterConfig& config) {
@@ -136,8 +140,11 @@ class OverviewQuery final : public Query {
            fmt::format("No active controller has responded for {} s, so this view of the cluster may be out of date.",
                        age_ms / 1000));
     }
-    if (const size_t count = fenced_brokers(); count > 0) {
-      warn("brokers_fenced", fmt::format("Brokers that are down or fenced: {}.", count));
+    if (const std::vector<int32_t> ids = fenced_brokers(); ids.size() == 1) {
+      warn("brokers_fenced", fmt::format("Broker {} is down or fenced.", ids[0]));
+    } else if (!ids.empty()) {
+      warn("brokers_fenced",
+           fmt::format("Brokers {} and {} are down or fenced.", fmt::join(ids.begin(), ids.end() - 1, ", "), ids.back()));
     }
     if (!context_.totals) return;
     const ClusterCensus& census = context_.totals->cluster;
@@ -163,7 +170,7 @@ class OverviewQuery final : public Query {
     cluster["metadata_lag_records"] = member.lag_records;
     cluster["metadata_age_ms"] = or_null(member.metadata_age_ms);
     cluster["brokers"] = context_.catalog->brokers()->size();
-    cluster["fenced_brokers"] = fenced_brokers();
+    cluster["fenced_brokers"] = fenced_brokers().size();
     cluster["leader_partitions"] = totals ? Json(totals->led.partitions) : Json();
     cluster["leaderless_partitions"] = totals ? Json(totals->cluster.leaderless) : Json();
     cluster["under_replicated_partitions"] = totals ? Json(totals->cluster.under_replicated) : Json();

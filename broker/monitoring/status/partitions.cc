@@ -95,7 +95,12 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
  public:
   UnderReplicatedQuery(Parameters& parameters, const Context& context)
       : PartitionRowsQuery(context), limit_(parameters.limit()), topic_(catalog_->topics().begin()) {
-    if (const auto cursor = parameters.partition_cursor()) {
+    if (parameters.flag("leaderless_first", false)) pass_ = Pass::kLeaderless;
+    if (auto cursor = parameters.partition_cursor()) {
+      if (cursor->first.starts_with(kSecondPassMark)) {
+        pass_ = Pass::kWithLeader;
+        cursor->first.erase(0, kSecondPassMark.size());
+      }
       topic_ = catalog_->topics().lower_bound(cursor->first);
       if (catalog_->find(cursor->first) != nullptr) index_ = static_cast<size_t>(cursor->second);
     }
@@ -108,17 +113,33 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
   JsonResponse render() const override { return page_response(items(), next_); }
 
  private:
+  enum class Pass : uint8_t { kAll, kLeaderless, kWithLeader };
+  // A cursor of the pass kWithLeader starts with this text, which no topic name contains.
+  static constexpr std::string_view kSecondPassMark = "~";
+
   // Returns true when the partitions of the page have been chosen.
   bool select(Slice& slice) {
+    if (!run_pass(slice)) return false;
+    if (next_ || pass_ != Pass::kLeaderless) return true;
+    pass_ = Pass::kWithLeader;
+    topic_ = catalog_->topics().begin();
+    return run_pass(slice);
+  }
+
+  bool is_in_pass(const PartitionInfo& info) const {
+    return info.leader < 0 ? pass_ != Pass::kWithLeader : pass_ != Pass::kLeaderless && is_under_replicated(info);
+  }
+
+  bool run_pass(Slice& slice) {
     for (; !next_ && topic_ != catalog_->topics().end(); ++topic_, index_ = 0) {
       const TopicInfo& topic = *topic_->second;
       for (; !next_ && index_ < topic.partitions.size(); ++index_) {
         if (!slice.has_room()) return false;
         slice.spend(1);
         const PartitionInfo& info = topic.partitions[index_];
-        if (info.leader >= 0 && !is_under_replicated(info)) continue;
+        if (!is_in_pass(info)) continue;
         if (rows_.size() == limit_) {
-          next_ = fmt::format("{}:{}", topic.name, info.index);
+          next_ = fmt::format("{}{}:{}", pass_ == Pass::kWithLeader ? kSecondPassMark : "", topic.name, info.index);
         } else {
           rows_.push_back({&topic, &info});
         }
@@ -128,6 +149,7 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
   }
 
   size_t limit_;
+  Pass pass_ = Pass::kAll;
   TopicsByName::Iterator topic_;
   size_t index_ = 0;
   std::optional<std::string> next_;

@@ -16,12 +16,18 @@ let parts = [];
 let lastContact = null;
 let inCluster = false;
 
+// The first sentence of a message states the problem, and any further ones give advice.
+function notice({ severity, message }) {
+  const [problem, ...advice] = message.split(/(?<=\.) /);
+  return element("span", { class: severity }, element("b", {}, problem), ` ${advice.join(" ")} `);
+}
+
 function showHealth(label, tone, notices) {
   const health = document.getElementById("health");
   update(health, document.createTextNode(label));
   health.className = `badge ${tone}`;
-  const notice = ({ severity, message }) => element("p", { class: `notice ${severity}` }, message);
-  update(document.getElementById("notices"), ...notices.map(notice));
+  const banner = element("p", { class: `banner ${tone}` }, ...notices.map(notice));
+  update(document.getElementById("notices"), ...(notices.length > 0 ? [banner] : []));
   document.title = tone === "ok" ? "Pelton" : `${label} · Pelton`;
 }
 

@@ -111,8 +111,9 @@ function brokersTable() {
 
 function underReplicatedTable() {
   return new Table({
-    title: "Under-replicated partitions",
+    title: "Unhealthy partitions",
     route: "under_replicated",
+    parameters: { leaderless_first: true },
     empty: "Every partition has a leader, and its replicas are in sync.",
     columns: [
       column("Topic", (item) => topicLink(item.topic), "name"),

@@ -100,6 +100,8 @@ def degraded(context):
     _await(cluster, lambda: _warnings(node), codes, "the warnings")
     partitions = [("orders", 0, 1), ("orders", 2, None), ("payments", 0, 1)]
     expect_equal(_rows(node, "under_replicated", "topic", "partition", "leader"), partitions, "partitions")
+    worst_first = _rows(node, "under_replicated", "topic", "partition", leaderless_first="true")
+    expect_equal(worst_first, [("orders", 2), ("orders", 0), ("payments", 0)], "partitions, leaderless first")
     expect_equal(_rows(node, "brokers", "leaders", "lag_records"), [(2, None), (1, 0), (0, 7)], "brokers")
     cluster.controllers[0].kill9()
     cluster.brokers[2].pause()
@@ -132,6 +134,9 @@ def in_a_browser(context):
         page.check("cluster-overview", "of 3 registered")
         page.click("Cluster")
         page.check("cluster", "<b>rack</b>", "fenced", "payments")
+        page.await_texts("Broker 3 is down", "without a leader: 1", selector="#notices > :only-child")
+        first_row = '[...document.querySelectorAll("tbody")].at(-1).rows[0].cells[1].textContent'
+        expect_equal(tab.evaluate(first_row), "2", "the first of the unhealthy partitions")
         page.click("orders")
         page.check("cluster-partitions", "In sync", "remote")
         page.click("Topics")
