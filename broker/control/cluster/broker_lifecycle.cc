@@ -21,6 +21,8 @@ namespace {
 constexpr int64_t kLifecycleTickMs = 200;
 // This is the interval while the broker waits to be unfenced or released.
 constexpr int64_t kEagerHeartbeatMs = 50;
+// The metadata gets this long to show an amended registration before the request is repeated.
+constexpr int64_t kAmendmentIntervalMs = 2'000;
 constexpr uint64_t kNoRequestDue = std::numeric_limits<uint64_t>::max();
 
 // Returns null if the error may pass.
@@ -136,7 +138,8 @@ void BrokerLifecycle::send_registration() {
     request.previous_broker_epoch = previous_epoch_;
   };
   controller_->call<Registration, proto::BrokerRegistrationResponse>(std::move(build), [this](auto& result) {
-    result.error ? retry("The controller did not respond to the registration") : on_registration(result.message);
+    if (result.error) return retry("The controller did not respond to the registration");
+    status_.broker_epoch < 0 ? on_registration(result.message) : on_amended(result.message);
   });
 }
 
@@ -146,14 +149,46 @@ void BrokerLifecycle::on_registration(const proto::BrokerRegistrationResponse& r
     return listener_.fail(
         fmt::format("the controller refused the registration with {}; {}", proto::name(error), advice));
   if (error == proto::ErrorCode::kDuplicateBrokerRegistration) {
-    return retry(fmt::format("Another process with node.id {} is running, or its session has not expired yet",
+    return retry(fmt::format("Another process with node.id {} is running, or its session has not expired yet. After a "
+                             "restart, this is normal for the controller's broker.session.timeout.ms",
                              here_.config.node_id));
   }
   if (error != proto::ErrorCode::kNone || response.broker_epoch < 0)
     return retry(fmt::format("The controller responded to the registration with {}", proto::name(error)));
   problem_.clear();
+  previous_epoch_ = -1;
   hurry();
   listener_.on_registered(response.broker_epoch);
+}
+
+// An amendment replaces the list of online directories. It waits until a heartbeat has reported the failed ones,
+// because only that report moves their leaderships.
+bool BrokerLifecycle::should_amend() const {
+  if (status_.state != MemberState::kRunning || report_deadline_ns_) return false;
+  const BrokerInfo* own = here_.catalog->find_broker(here_.config.node_id);
+  if (own == nullptr || here_.shard.loop().now_ns() < next_amendment_ns_) return false;
+  const std::vector<BrokerRegistration::Endpoint> wanted = registered_endpoints(here_.config);
+  auto is_registered = [&](const BrokerRegistration::Endpoint& endpoint) {
+    const BrokerListener* found = own->listener(endpoint.name);
+    return found != nullptr && found->host == endpoint.host && found->port == endpoint.port;
+  };
+  return wanted.size() != own->listeners.size() || !std::ranges::all_of(wanted, is_registered);
+}
+
+void BrokerLifecycle::amend_registration() {
+  next_amendment_ns_ = here_.shard.loop().now_ns() + ns_of_ms(kAmendmentIntervalMs);
+  endpoints_ = registered_endpoints(here_.config);
+  for (Uuid offline : offline_dirs_) std::erase(registered_dirs_, offline);
+  send_registration();
+}
+
+void BrokerLifecycle::on_amended(const proto::BrokerRegistrationResponse& response) {
+  auto error = static_cast<proto::ErrorCode>(response.error_code);
+  if (error != proto::ErrorCode::kNone)
+    return retry(fmt::format("The controller responded to the changed listeners with {}", proto::name(error)));
+  log_info("Registered the changed listeners with the controller");
+  // The amendment has cleared the cordoned directories, and a heartbeat restores them.
+  hurry();
 }
 
 void BrokerLifecycle::send_heartbeat() {
@@ -201,6 +236,8 @@ void BrokerLifecycle::on_heartbeat(const proto::BrokerHeartbeatResponse& respons
     stop();
     return listener_.on_released();
   }
+  // The accepted heartbeat shows that the registration is still this process's, so the controller keeps its epoch.
+  if (!response.is_fenced && should_amend()) return amend_registration();
   bool waiting = leaving || (response.is_fenced && !want_fence_);
   schedule(waiting ? kEagerHeartbeatMs : here_.config.cluster.heartbeat_interval_ms);
 }

@@ -60,6 +60,9 @@ class BrokerLifecycle {
   void watch_directories();
   void send_registration();
   void on_registration(const proto::BrokerRegistrationResponse& response);
+  [[nodiscard]] bool should_amend() const;
+  void amend_registration();
+  void on_amended(const proto::BrokerRegistrationResponse& response);
   void send_heartbeat();
   void build_heartbeat(proto::BrokerHeartbeatRequest& request);
   void on_heartbeat(const proto::BrokerHeartbeatResponse& response);
@@ -79,6 +82,7 @@ class BrokerLifecycle {
   size_t sent_offline_dirs_ = 0;
   std::optional<uint64_t> report_deadline_ns_;  // It is set while the controller has not confirmed offline_dirs_.
   uint64_t due_ns_ = 0;                         // This is the time of the next request.
+  uint64_t next_amendment_ns_ = 0;
   bool want_fence_ = true;
   bool stalled_ = false;
   std::string problem_;
