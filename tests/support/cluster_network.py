@@ -7,6 +7,7 @@ with their processes.
 
 import contextlib
 import ctypes
+import ipaddress
 import os
 import pathlib
 
@@ -68,6 +69,17 @@ class Network:
                 if other not in nodes:
                     self._drop(f"from {node.host} to {other.host}")
                     self._drop(f"from {other.host} to {node.host}")
+
+    def move(self, node):
+        """Gives the node the next address. Its port at the former one drops all packets."""
+        self._drop(f"to {node.host} ipproto tcp dport {node.port}")
+        node.host = str(ipaddress.ip_address(node.host) + 1)
+        processes.run([*node.runner, "ip", "address", "add", f"{node.host}/24", "dev", "uplink"], timeout=60)
+
+    @staticmethod
+    def is_connecting(client, server):
+        """Returns whether `client` waits for the response to a SYN that it has sent to the port of `server`."""
+        return f":{server.port:04X} 02 " in pathlib.Path(f"/proc/{client.pid}/net/tcp").read_text()
 
     def heal(self):
         _ip(*["rule del priority 100"] * len(self._rules))

@@ -1,4 +1,5 @@
 sources = files(
+  'name_watch.cc',
   'peer.cc',
   'peer_link.cc',
   'peer_security.cc',

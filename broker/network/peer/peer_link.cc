@@ -56,7 +56,9 @@ PeerLink::PeerLink(BrokerShard& here, PeerShard& peers, int32_t target, std::opt
       target_(target),
       fixed_(std::move(fixed)),
       config_(link_config(here.config, target, timeout_ms)),
-      connection_(here.shard.loop(), config_, {}, *this) {}
+      connection_(here.shard.loop(), config_, {}, *this, &counters_),
+      name_watch_(here.shard.loop(), counters_.incoming_bytes,
+                  {.waiting = [this] { return pending() > 0; }, .stranded = [this] { on_stranded(); }}) {}
 
 PeerLink::~PeerLink() = default;
 
@@ -91,6 +93,7 @@ void PeerLink::follow_target() {
   // A machine that lost its power has not closed its connections, so a request would wait for its timeout.
   if (connection_.active() && (address() != connection_.endpoint() || target_epoch() != dialed_epoch_)) {
     connection_.disconnect({client::ErrorCode::kClosed, connection_.endpoint().to_string() + " is no longer in use"});
+    name_watch_.stop();
   }
   if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);
 }
@@ -99,6 +102,7 @@ void PeerLink::abandon() {
   abandoned_ = true;
   queue_.clear();
   in_flight_.reset();
+  name_watch_.stop();
   connection_.disconnect({client::ErrorCode::kClosed, "The connection has been closed"});
   peers_.collect_soon();
 }
@@ -127,9 +131,12 @@ void PeerLink::advance() {
     peers_.security().apply(listener(), config_);
     if (!authenticator_) authenticator_ = peers_.security().authenticator(listener());
     connection_.set_authenticator(authenticator_.get());
+    name_watch_.start(connection_.endpoint().host);
     return connection_.connect();
   }
   if (!connection_.can_send() || stalled_.active()) return;
+  if (name_watch_.moved()) return reconnect();
+  name_watch_.note_use();
   proto::Arena& arena = peers_.arena();
   arena.reset(kMaxRequestArenaBytes);
   auto handler = [this](client::detail::Response& response) { on_response(response); };
@@ -150,6 +157,13 @@ void PeerLink::on_stalled() {
   if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);
 }
 
+void PeerLink::on_stranded() {
+  connection_.disconnect({client::ErrorCode::kTimedOut,
+                          connection_.endpoint().to_string() + " is silent, and the name has another address now"});
+  connection_.skip_backoff();
+  if (!queue_.empty()) here_.shard.loop().at_turn_end(advance_);
+}
+
 // Calls that the callbacks add belong to the next attempt.
 void PeerLink::fail_queued(const PeerError& error, size_t count) {
   for (size_t left = count; left > 0 && !queue_.empty(); --left) {
@@ -160,6 +174,8 @@ void PeerLink::fail_queued(const PeerError& error, size_t count) {
 }
 
 void PeerLink::on_can_send(client::detail::Connection& /*connection*/) {
+  // The name may have moved while the attempt waited for its backoff.
+  if (connecting_) name_watch_.start(connection_.endpoint().host);
   if (std::exchange(connecting_, false) && target_ == Peer::kActiveController) {
     peers_.set_controller_versions(connection_.versions());
   }
@@ -167,6 +183,7 @@ void PeerLink::on_can_send(client::detail::Connection& /*connection*/) {
 }
 
 void PeerLink::on_disconnected(client::detail::Connection& /*connection*/, const PeerError& error) {
+  if (!connection_.active()) name_watch_.stop();
   if (error && error.code() != client::ErrorCode::kClosed) {
     // The end of an unused connection is no failure.
     if (lost_response_ || !queue_.empty()) peers_.report(target_, error);

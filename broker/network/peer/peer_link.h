@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "broker/network/peer/name_watch.h"
 #include "broker/network/peer/peer.h"
 #include "broker/network/peer/peer_security.h"
 #include "reactor/core/loop.h"
@@ -30,7 +31,7 @@ class PeerLink final : private client::detail::ConnectionListener {
   // The Peer is gone.
   void abandon();
   [[nodiscard]] bool abandoned() const { return abandoned_; }
-  [[nodiscard]] bool idle() const { return connection_.idle(); }
+  [[nodiscard]] bool idle() const { return connection_.idle() && name_watch_.idle(); }
 
  private:
   [[nodiscard]] std::optional<PeerAddress> address() const;
@@ -39,6 +40,7 @@ class PeerLink final : private client::detail::ConnectionListener {
   void advance();
   void on_response(client::detail::Response& response);
   void on_stalled();
+  void on_stranded();
   void fail_queued(const PeerError& error, size_t count);
   void on_can_send(client::detail::Connection& connection) override;
   void on_disconnected(client::detail::Connection& connection, const PeerError& error) override;
@@ -49,7 +51,9 @@ class PeerLink final : private client::detail::ConnectionListener {
   const std::optional<PeerAddress> fixed_;
   client::detail::ClientConfig config_;
   std::unique_ptr<client::detail::Authenticator> authenticator_;
+  client::detail::NetworkCounters counters_;
   client::detail::Connection connection_;
+  NameWatch name_watch_;
   std::deque<std::unique_ptr<PeerCall>> queue_;
   std::unique_ptr<PeerCall> in_flight_;
   PeerError stall_cause_;      // The queued calls fail with it when stalled_ fires.
