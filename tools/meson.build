@@ -4,10 +4,16 @@ cli_log_lib = static_library(
   folder_units ? custom_target(input : log_sources, output : 'cli_log.cc', kwargs : unit_of) : log_sources,
   dependencies : [client_dep, broker_dep],
 )
+cli_cluster_lib = static_library(
+  'cli_cluster',
+  folder_units ? custom_target(input : cluster_sources, output : 'cli_cluster.cc', kwargs : unit_of) : cluster_sources,
+  dependencies : client_dep,
+  override_options : cold,
+)
 cli_program = executable(
   'pelton-cli',
   folder_units ? custom_target(input : sources, output : 'cli.cc', kwargs : unit_of) : sources,
-  link_with : [cli_log_lib, version_lib],
+  link_with : [cli_cluster_lib, cli_log_lib, version_lib],
   dependencies : client_dep,
   install : true,
 )

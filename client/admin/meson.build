@@ -1,8 +1,10 @@
 sources = files(
   'admin.cc',
   'admin_acls.cc',
+  'admin_cluster.cc',
   'admin_configs.cc',
   'admin_groups.cc',
+  'admin_replicas.cc',
   'admin_share_offsets.cc',
   'admin_users.cc',
 )

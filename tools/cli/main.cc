@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/server/service/version.h"
+#include "tools/cli/cluster_commands.h"
 #include "tools/cli/command.h"
 #include "tools/cli/log_commands.h"
 #include "tools/cli/terminal.h"
@@ -69,6 +70,7 @@ int run_tool(std::span<const std::string_view> words) {
       perf_latency_command(), log_dump_command(),       log_verify_command(),
       log_repair_command(),   log_adopt_command(),
   };
+  for (const Command& command : cluster_commands()) commands.push_back(command);
   if (words.empty()) {
     print_to_stderr(overview(commands));
     return kExitUsage;

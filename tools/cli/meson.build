@@ -43,3 +43,12 @@ log_sources = files(
   'log_segment_bytes.cc',
   'log_transactions.cc',
 )
+# The commands that operate a cluster form another unit.
+cluster_sources = files(
+  'broker_checks.cc',
+  'broker_log_dirs.cc',
+  'cluster_format.cc',
+  'cluster_reader.cc',
+  'cluster_state.cc',
+  'cluster_status.cc',
+)

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "pelton/acl.h"
+#include "pelton/cluster.h"
 #include "pelton/error.h"
 #include "pelton/oauth.h"
 #include "pelton/properties.h"
@@ -162,6 +163,28 @@ class Admin {
   // It is not an error to create an ACL that exists, or to delete one that does not.
   [[nodiscard]] Error create_acls(const std::vector<Acl>& acls);
   [[nodiscard]] Error delete_acls(const std::vector<Acl>& acls);
+
+  // Returns the brokers. Apache Kafka includes the fenced ones from version 4.0 on.
+  Expected<ClusterDescription> describe_cluster();
+  Expected<QuorumDescription> describe_quorum();
+  // Removes a broker's registration, even if it is running or has replicas.
+  [[nodiscard]] Error unregister_broker(int32_t id);
+  // Returns the effective values of the named settings for any number of topics. Unknown topics are omitted.
+  Expected<SettingsByTopic> topic_settings(const std::vector<std::string>& topics,
+                                           const std::vector<std::string>& names);
+  Expected<std::map<TopicPartition, Reassignment>> list_reassignments();
+  // Starts, replaces or cancels reassignments, and does not wait for their end. This call and the next one send one
+  // request, in which a controller changes at most 10,000 partitions.
+  Expected<PartitionErrors> alter_reassignments(const ReassignmentChanges& changes);
+  // A partition that has the right leader already gets ELECTION_NOT_NEEDED.
+  Expected<PartitionErrors> elect_leaders(ElectionType type, const std::vector<TopicPartition>& partitions);
+  // Queries the brokers in parallel and without retries, so a broker that is down fails only its own entry. The
+  // directories list the replicas of the given partitions, or of all partitions if there is no list.
+  Expected<LogDirsByBroker> describe_log_dirs(const std::vector<int32_t>& brokers,
+                                              const std::optional<std::vector<TopicPartition>>& partitions = {});
+  // Starts to move replicas to other directories of their broker. Naming a replica's present directory cancels its
+  // move. A replica that does not exist yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
+  Expected<PartitionErrors> alter_replica_log_dirs(int32_t broker, const std::map<TopicPartition, std::string>& paths);
 
  private:
   explicit Admin(std::shared_ptr<detail::AdminCore> core);

@@ -1,0 +1,244 @@
+// The admin client's operations on replicas: reassignments, elections and log directories.
+#include <algorithm>
+#include <cstddef>
+#include <deque>
+#include <future>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/admin/admin_core.h"
+#include "client/admin/admin_results.h"
+#include "client/call/queries.h"
+#include "pelton/admin.h"
+#include "proto/messages/alter_partition_reassignments.h"
+#include "proto/messages/alter_replica_log_dirs.h"
+#include "proto/messages/describe_log_dirs.h"
+#include "proto/messages/elect_leaders.h"
+#include "proto/messages/list_partition_reassignments.h"
+
+namespace pelton::client {
+namespace {
+
+// Collects the array of topics of a request. A Topic consists of a name and a span of entries.
+template <class Topic, class Entry = int32_t>
+class EntriesByTopic {
+ public:
+  Error add(const TopicPartition& partition, Entry entry) {
+    entries_[partition.topic].push_back(entry);
+    return detail::check_partition(partition);
+  }
+  std::span<Topic> topics() {
+    topics_.clear();
+    for (auto& [name, entries] : entries_) topics_.push_back({name, entries});
+    return topics_;
+  }
+
+ private:
+  std::map<std::string_view, std::vector<Entry>> entries_;
+  std::vector<Topic> topics_;
+};
+
+// Each requested partition counts as failed until the response has reported its success.
+class PartitionOutcomes {
+ public:
+  explicit PartitionOutcomes(std::string_view api) : missing_(detail::incomplete_response(api)) {}
+
+  void expect(const TopicPartition& partition) { errors_[partition] = missing_; }
+  void record(std::string_view topic, int32_t index, int16_t code, std::optional<std::string_view> message = {}) {
+    auto found = errors_.find({std::string(topic), index});
+    if (found == errors_.end()) return;
+    found->second = detail::broker_error(code, detail::partition_name(found->first), message.value_or(""));
+    if (!found->second) errors_.erase(found);
+  }
+  Expected<PartitionErrors> result(const Error& failure) {
+    if (failure) return failure;
+    return std::move(errors_);
+  }
+
+ private:
+  Error missing_;
+  PartitionErrors errors_;
+};
+
+std::vector<int32_t> plain_broker_ids(std::span<const proto::BrokerId> ids) {
+  std::vector<int32_t> result;
+  for (proto::BrokerId id : ids) result.push_back(id.value);
+  return result;
+}
+
+Expected<std::vector<LogDirDescription>> log_dirs_of(const proto::DescribeLogDirsResponse& reply) {
+  if (reply.error_code != 0) return detail::broker_error(reply.error_code, "describing the log directories");
+  std::vector<LogDirDescription> result;
+  for (const auto& entry : reply.results) {
+    result.push_back({std::string(entry.log_dir), entry.error_code == 0, entry.is_cordoned,
+                      std::max<int64_t>(entry.total_bytes, -1), std::max<int64_t>(entry.usable_bytes, -1)});
+    for (const auto& topic : entry.topics) {
+      if (topic.name.size() > detail::kMaxTopicNameBytes) return detail::incomplete_response("DescribeLogDirs");
+      for (const auto& row : topic.partitions) {
+        result.back().replicas.push_back({{std::string(topic.name), row.partition_index},
+                                          std::max<int64_t>(row.partition_size, 0),
+                                          row.offset_lag,
+                                          row.is_future_key});
+      }
+    }
+  }
+  return result;
+}
+
+Error check_replica_broker(int32_t id) {
+  return id < 0 ? Error(ErrorCode::kInvalidArgument, "a broker id must not be negative") : Error();
+}
+
+}  // namespace
+
+Expected<std::map<TopicPartition, Reassignment>> Admin::list_reassignments() {
+  using Request = proto::ListPartitionReassignmentsRequest;
+  using Reply = proto::ListPartitionReassignmentsResponse;
+  using Reassignments = std::map<TopicPartition, Reassignment>;
+  return core_->query<Reassignments>([](detail::Call& call, Reassignments& result) {
+    auto write = [&](int16_t, auto send) { send(Request{.timeout_ms = call.remaining_ms(), .topics = std::nullopt}); };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (Error error = detail::result_error(reply, "listing the reassignments")) return call.fail(error);
+      for (const auto& topic : reply.topics) {
+        if (topic.name.size() > detail::kMaxTopicNameBytes) {
+          return call.fail(detail::incomplete_response("ListPartitionReassignments"));
+        }
+        for (const auto& row : topic.partitions) {
+          result[{std::string(topic.name), row.partition_index}] = {plain_broker_ids(row.replicas),
+                                                                    plain_broker_ids(row.adding_replicas),
+                                                                    plain_broker_ids(row.removing_replicas)};
+        }
+      }
+    };
+    call.request<Request, Reply>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+Expected<PartitionErrors> Admin::alter_reassignments(const ReassignmentChanges& changes) {
+  using Request = proto::AlterPartitionReassignmentsRequest;
+  using Reply = proto::AlterPartitionReassignmentsResponse;
+  if (changes.empty()) return PartitionErrors();
+  EntriesByTopic<Request::ReassignableTopic, Request::ReassignablePartition> entries;
+  std::deque<std::vector<proto::BrokerId>> lists;
+  PartitionOutcomes outcomes("AlterPartitionReassignments");
+  for (const auto& [partition, replicas] : changes) {
+    Request::ReassignablePartition entry{partition.partition, std::nullopt};
+    if (replicas) entry.replicas = lists.emplace_back(replicas->begin(), replicas->end());
+    if (Error error = entries.add(partition, entry)) return error;
+    outcomes.expect(partition);
+  }
+  return outcomes.result(core_->change([&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      send(Request{.timeout_ms = call.remaining_ms(), .topics = entries.topics()});
+    };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (Error error = detail::result_error(reply, "reassigning partitions")) return call.fail(error);
+      for (const auto& topic : reply.responses) {
+        for (const auto& row : topic.partitions) {
+          outcomes.record(topic.name, row.partition_index, row.error_code, row.error_message);
+        }
+      }
+    };
+    call.request<Request, Reply>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  }));
+}
+
+Expected<PartitionErrors> Admin::elect_leaders(ElectionType type, const std::vector<TopicPartition>& partitions) {
+  using Request = proto::ElectLeadersRequest;
+  if (partitions.empty()) return PartitionErrors();
+  EntriesByTopic<Request::TopicPartitions> entries;
+  PartitionOutcomes outcomes("ElectLeaders");
+  for (const TopicPartition& partition : partitions) {
+    if (Error error = entries.add(partition, partition.partition)) return error;
+    outcomes.expect(partition);
+  }
+  return outcomes.result(core_->change([&](detail::Call& call) {
+    auto write = [&](int16_t version, auto send) {
+      if (version == 0 && type != ElectionType::kPreferred) {
+        return call.fail({ErrorCode::kUnsupportedVersion, "the broker supports only preferred elections"});
+      }
+      send(Request{static_cast<int8_t>(type), entries.topics(), call.remaining_ms()});
+    };
+    auto read = [&](const proto::ElectLeadersResponse& reply, int16_t) {
+      if (reply.error_code != 0) return call.fail(detail::broker_error(reply.error_code, "electing leaders"));
+      for (const auto& topic : reply.replica_election_results) {
+        for (const auto& row : topic.partition_result) {
+          outcomes.record(topic.topic, row.partition_id, row.error_code, row.error_message);
+        }
+      }
+    };
+    call.request<Request, proto::ElectLeadersResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  }));
+}
+
+Expected<LogDirsByBroker> Admin::describe_log_dirs(const std::vector<int32_t>& brokers,
+                                                   const std::optional<std::vector<TopicPartition>>& partitions) {
+  using Request = proto::DescribeLogDirsRequest;
+  using Reply = proto::DescribeLogDirsResponse;
+  EntriesByTopic<Request::DescribableLogDirTopic> entries;
+  Request request{.topics = std::nullopt};
+  if (partitions) {
+    for (const TopicPartition& partition : *partitions) {
+      if (Error error = entries.add(partition, partition.partition)) return error;
+    }
+    request.topics = entries.topics();
+  }
+  LogDirsByBroker result;
+  for (int32_t broker : brokers) {
+    if (Error error = check_replica_broker(broker)) return error;
+    result.emplace(broker, std::vector<LogDirDescription>());
+  }
+  // This empty call fails wherever the client cannot wait, such as on its own thread or after fork().
+  if (Error error = core_->caller().run({core_->timeout_ms()}, [](detail::Call&) {})) return error;
+  // Each broker has a call of its own, so that it fails alone.
+  std::vector<std::future<void>> pending;
+  for (auto& entry : result) {
+    auto attempt = [&](detail::Call& call) {
+      auto write = [&](int16_t, auto send) { send(request); };
+      auto read = [&](const Reply& reply, int16_t) { entry.second = log_dirs_of(reply); };
+      call.request<Request, Reply>(entry.first, Request::kMaxVersion, write, read);
+    };
+    std::promise<void> ended;
+    pending.push_back(ended.get_future());
+    core_->caller().post({.timeout_ms = core_->timeout_ms(), .retries = false}, attempt,
+                         [&entry, ended = std::move(ended)](const Error& error) mutable {
+                           if (error) entry.second = error;
+                           ended.set_value();
+                         });
+  }
+  for (const std::future<void>& call : pending) call.wait();
+  return result;
+}
+
+Expected<PartitionErrors> Admin::alter_replica_log_dirs(int32_t broker,
+                                                        const std::map<TopicPartition, std::string>& paths) {
+  using Request = proto::AlterReplicaLogDirsRequest;
+  if (Error error = check_replica_broker(broker)) return error;
+  if (paths.empty()) return PartitionErrors();
+  std::map<std::string_view, EntriesByTopic<Request::AlterReplicaLogDirTopic>> entries;
+  PartitionOutcomes outcomes("AlterReplicaLogDirs");
+  for (const auto& [partition, path] : paths) {
+    if (Error error = detail::check_name("log directory", path)) return error;
+    if (Error error = entries[path].add(partition, partition.partition)) return error;
+    outcomes.expect(partition);
+  }
+  std::vector<Request::AlterReplicaLogDir> directories;
+  directories.reserve(entries.size());
+  for (auto& [path, topics] : entries) directories.push_back({path, topics.topics()});
+  return outcomes.result(core_->change([&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) { send(Request{.dirs = directories}); };
+    auto read = [&](const proto::AlterReplicaLogDirsResponse& reply, int16_t) {
+      for (const auto& topic : reply.results) {
+        for (const auto& row : topic.partitions) outcomes.record(topic.topic_name, row.partition_index, row.error_code);
+      }
+    };
+    call.request<Request, proto::AlterReplicaLogDirsResponse>(broker, Request::kMaxVersion, write, read);
+  }));
+}
+
+}  // namespace pelton::client

@@ -1,0 +1,79 @@
+// The types with which the admin client describes and operates a cluster.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "pelton/error.h"
+#include "pelton/types.h"
+
+namespace pelton::client {
+
+struct BrokerDescription {
+  int32_t id = -1;
+  std::string host;
+  int32_t port = 0;
+  std::string rack;
+  bool fenced = false;  // The broker is registered, but has stopped, is starting or has lost its session.
+};
+
+struct ClusterDescription {
+  std::string id;
+  std::vector<BrokerDescription> brokers;  // They are sorted by id.
+};
+
+struct QuorumVoter {
+  int32_t id = -1;
+  std::string host;  // It is empty before Apache Kafka 3.9.
+  int32_t port = 0;
+  int64_t log_end_offset = -1;
+  int64_t last_fetch_ms = -1;  // It is a time on the leader's clock, or -1. The leader's own entry has the present.
+};
+
+struct QuorumDescription {
+  int32_t leader = -1;
+  int64_t high_watermark = -1;
+  std::vector<QuorumVoter> voters;  // They are sorted by id.
+};
+
+struct Reassignment {
+  std::vector<int32_t> replicas;  // They include those that are being added and removed.
+  std::vector<int32_t> adding;
+  std::vector<int32_t> removing;
+};
+
+// Maps partitions to their new replicas, of which the first is the preferred leader. std::nullopt cancels a
+// reassignment.
+using ReassignmentChanges = std::map<TopicPartition, std::optional<std::vector<int32_t>>>;
+
+// Holds only the partitions for which an operation has failed.
+using PartitionErrors = std::map<TopicPartition, Error>;
+
+enum class ElectionType : int8_t { kPreferred = 0, kUnclean = 1 };
+
+struct StoredReplica {
+  TopicPartition partition;
+  int64_t bytes = 0;
+  int64_t offset_lag = 0;
+  bool future = false;  // It is the unfinished copy of a replica that is moving to this directory.
+};
+
+struct LogDirDescription {
+  std::string path;
+  bool online = true;
+  bool cordoned = false;
+  int64_t total_bytes = -1;  // Both sizes describe the file system, and are -1 if they are unknown.
+  int64_t usable_bytes = -1;
+  std::vector<StoredReplica> replicas{};
+};
+
+// Maps broker ids to their log directories, or to the reason why a broker has not described them.
+using LogDirsByBroker = std::map<int32_t, Expected<std::vector<LogDirDescription>>>;
+
+// Maps topics to the names and values of settings.
+using SettingsByTopic = std::map<std::string, std::map<std::string, std::string>>;
+
+}  // namespace pelton::client

@@ -1,0 +1,73 @@
+// A snapshot of a cluster, and the rules that judge its health. Nothing here performs I/O.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "pelton/cluster.h"
+#include "pelton/types.h"
+
+namespace pelton::cli {
+
+using BrokerIds = std::vector<int32_t>;
+
+bool has_id(const BrokerIds& ids, int32_t id);
+// Keeps the order of `ids`.
+BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
+
+struct BrokerState {
+  std::string address;
+  std::string rack;
+  bool unfenced = false;
+  std::string down_reason = "it is not registered";  // It is empty if the broker is unfenced and responds.
+  std::vector<client::LogDirDescription> log_dirs;
+
+  [[nodiscard]] bool up() const { return down_reason.empty(); }
+};
+
+struct PartitionState {
+  client::TopicPartition id;
+  int32_t leader = -1;
+  BrokerIds replicas;  // They include those in `adding` and `removing`.
+  BrokerIds isr;
+  BrokerIds adding;
+  BrokerIds removing;
+  size_t min_isr = 1;
+  uint64_t bytes = 0;  // It is the size of the largest replica.
+
+  [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
+  // These return the replicas before and after the reassignment that is in progress, if there is one.
+  [[nodiscard]] BrokerIds original() const { return without_ids(replicas, adding); }
+  [[nodiscard]] BrokerIds target() const { return without_ids(replicas, removing); }
+};
+
+// The worst comes first.
+enum class Health { kOffline, kBelowMinIsr, kUnderReplicated, kHealthy };
+
+enum class StopEffect {
+  kNone,
+  kUnavoidable,  // The partition has too few replicas to stay writable, so waiting would not help.
+  kHarmful,      // The partition would be offline or below its minimum ISR, because other replicas are out of sync.
+};
+
+// A replica on a broker that does not respond counts as out of sync, even before the controller has noticed.
+struct ClusterState {
+  std::string id;
+  std::map<int32_t, BrokerState> brokers;  // They include unregistered brokers that have replicas.
+  std::vector<PartitionState> partitions;  // They are sorted by id.
+
+  [[nodiscard]] bool is_up(int32_t broker) const;
+  // Returns null for an unknown partition.
+  PartitionState* find(const client::TopicPartition& partition);
+  [[nodiscard]] BrokerIds live_isr(const PartitionState& partition) const;
+  [[nodiscard]] Health health(const PartitionState& partition) const;
+  [[nodiscard]] StopEffect stop_effect(const PartitionState& partition, int32_t broker) const;
+};
+
+// A replica does not lag if it has no leader to copy from, or if a reassignment is still adding it.
+bool replica_lags(const PartitionState& partition, int32_t broker);
+
+}  // namespace pelton::cli
