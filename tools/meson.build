@@ -4,9 +4,16 @@ cli_log_lib = static_library(
   folder_units ? custom_target(input : log_sources, output : 'cli_log.cc', kwargs : unit_of) : log_sources,
   dependencies : [client_dep, broker_dep],
 )
+cli_rules_lib = static_library(
+  'cli_rules',
+  folder_units ? custom_target(input : rules_sources, output : 'cli_rules.cc', kwargs : unit_of) : rules_sources,
+  dependencies : client_uses,
+  override_options : cold,
+)
 cli_cluster_lib = static_library(
   'cli_cluster',
   folder_units ? custom_target(input : cluster_sources, output : 'cli_cluster.cc', kwargs : unit_of) : cluster_sources,
+  link_with : cli_rules_lib,
   dependencies : client_dep,
   override_options : cold,
 )

@@ -37,6 +37,15 @@ _COMMAND_LINES = (
     "acl add --allow-principal User:alice --operation Read --topic orders --json",
     "acl list --json",
     "acl delete --principal User:alice --json",
+    "cluster status --json",
+    "cluster rebalance --json",
+    "broker caught-up 1 --json",
+    "broker can-stop 1 --json",
+    "broker is-empty 2 --json",
+    "broker unregister 2 --yes --json",
+    "broker log-dirs --json",
+    "partition reassign --list --json",
+    "partition elect --json",
     "perf produce --topic orders --num-records 2 --record-size 10 --throughput -1 --json",
     "perf consume --topic orders --num-records 2 --json",
     "perf latency --topic orders --num-records 2 --record-size 10 --json",
@@ -101,6 +110,7 @@ def _exit_codes(broker, server):
             "an existing topic": ["topic", "create", "topic", *server],
             "an existing topic with --if-not-exists": ["topic", "create", "topic", "--if-not-exists", *server],
             "an undelivered record": ["produce", "topic", "--command-property", "max.request.size=10", *server],
+            "a broker that is not empty": ["broker", "is-empty", "1", *server],
             "a log directory in use": ["log", "verify", broker.data_dir],
         }
     )

@@ -6,6 +6,7 @@ subdir('proto')
 subdir('client')
 subdir('storage')
 subdir('broker')
+subdir('cli')
 subdir('bench')
 
 unit_sources = {}

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <thread>
 #include <utility>
 
@@ -11,6 +12,17 @@
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
+namespace {
+
+Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignments(client::Admin& admin) {
+  auto reassignments = admin.list_reassignments();
+  if (reassignments) return reassignments;
+  const Error& error = reassignments.error();
+  if (!error.retriable()) return explain_denial(error, "Describe on the cluster");
+  return Error(error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message()));
+}
+
+}  // namespace
 
 Expected<client::Admin> cluster_admin(Clients clients) {
   clients.set_default("socket.connection.setup.timeout.ms", "3000");
@@ -69,10 +81,8 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
 }
 
 Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
-  auto reassignments = admin.list_reassignments();
-  if (const Error& error = reassignments.error()) {
-    return {error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message())};
-  }
+  auto reassignments = list_reassignments(admin);
+  if (!reassignments) return reassignments.error();
   for (auto& [id, reassignment] : *reassignments) {
     PartitionState* partition = cluster.find(id);
     if (partition == nullptr) continue;
@@ -82,6 +92,21 @@ Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
     partition->removing = std::move(reassignment.removing);
   }
   return {};
+}
+
+Expected<ClusterState> read_for_planning(client::Admin& admin) {
+  auto earlier = list_reassignments(admin);
+  if (!earlier) return earlier.error();
+  auto cluster = read_cluster(admin, kAllReplicas);
+  if (!cluster) return cluster;
+  // If a reassignment ends meanwhile, its old and new replicas together must not pass for the replication factor.
+  for (const auto& [id, reassignment] : *earlier) {
+    PartitionState* partition = cluster->find(id);
+    if (partition == nullptr || partition->replicas != reassignment.replicas) continue;
+    partition->replicas = without_ids(reassignment.replicas, reassignment.removing);
+  }
+  if (Error error = read_reassignments(admin, *cluster)) return error;
+  return cluster;
 }
 
 Error read_min_isr(client::Admin& admin, ClusterState& cluster,

@@ -33,6 +33,8 @@ Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& 
 Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& listed);
 // This is the only part that needs the controllers.
 Error read_reassignments(client::Admin& admin, ClusterState& cluster);
+// Reads all that a plan needs: the partitions with their sizes, directories and reassignments.
+Expected<ClusterState> read_for_planning(client::Admin& admin);
 Error read_min_isr(client::Admin& admin, ClusterState& cluster,
                    const std::function<bool(const PartitionState&)>& wanted);
 // Metadata omits the topics that the user may not describe. This fails if the broker stores any of them.

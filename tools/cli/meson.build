@@ -49,6 +49,12 @@ cluster_sources = files(
   'broker_log_dirs.cc',
   'cluster_format.cc',
   'cluster_reader.cc',
-  'cluster_state.cc',
   'cluster_status.cc',
+  'move_commands.cc',
+  'move_plan.cc',
+  'move_runner.cc',
+  'move_throttle.cc',
+  'partition_elect.cc',
 )
+# Their rules perform no I/O, and the unit tests link them without the rest of the tool.
+rules_sources = files('cluster_state.cc', 'replica_planner.cc')

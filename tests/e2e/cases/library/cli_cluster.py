@@ -1,0 +1,214 @@
+"""The commands of pelton-cli that inspect a cluster and move replicas. The Python wire client checks each effect."""
+
+import json
+import signal
+
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
+from tests.e2e.cases.library.cli_admin import _SecuredSite, _setting
+from tests.support import secured
+from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
+
+_NO = 4
+_DYNAMIC_SOURCES = (1, 2)
+_LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+_RATES = (
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+)
+_LARGE = [bytes([index]) * 900_000 for index in range(12)]  # At 1024 bytes per second, a copy outlasts any case.
+
+
+def _result(tool, command, code=0):
+    return json.loads(tool.run(command, "--json", code=code)[0])
+
+
+def _moves(tool, command):
+    return [(move["partition"], move["from"], move["to"]) for move in _result(tool, command)["moves"]]
+
+
+def _throttles(nodes, topic):
+    """Returns the names of the throttle settings that are set. `nodes` maps ids to brokers."""
+    places = [(node, BROKER, str(node_id), key) for node_id, node in nodes.items() for key in _RATES]
+    places += [(node, TOPIC, topic, key) for node in nodes.values() for key in _LISTS]
+    return {place[3] for place in places if (found := _setting(*place)) and found[1] in _DYNAMIC_SOURCES}
+
+
+def _start_and_interrupt(tool, command):
+    with tool.started(f"{command} --execute --throttle 1024") as child:
+        line = _error_line(child)
+        expect(b"moved 0 of 1 partition" in line, f"the progress is {line!r}")
+        child.send_signal(signal.SIGINT)
+        errors = child.communicate(timeout=60)[1]
+    expect(child.returncode == 1 and b"repeat the command" in errors, f"after Ctrl-C: {errors!r}")
+
+
+def _apply(cluster, tool, topic, command):
+    """Executes a command, waits until all brokers show its plan, and returns the topic's replicas."""
+    for partition, _, replicas in _moves(tool, f"{command} --execute"):
+        cluster.await_replicas(topic, replicas, partition)
+    return [row["ReplicaNodes"] for row in cluster.partitions(topic)]
+
+
+@case(smoke=True)
+def single_node(context):
+    """A single node is healthy, can stop and cannot be drained. Mistakes get a clear error."""
+    topic = _Topic(context)
+    tool, name = topic.tool, topic.name
+    topic.write([(None, b"x" * 1000)])
+    status = _result(tool, "cluster status --wait 50")
+    expect_equal([row["state"] for row in status["brokers"] + status["controllers"]], ["up", "active"], "states")
+    expect_equal(tool.text("broker caught-up 1"), "Broker 1 has caught up.\n", "caught-up")
+    expect("without a spare replica" in tool.text("broker can-stop 1"), "can-stop does not warn")
+    expect(name in {row["topic"] for row in _result(tool, "broker is-empty 1", _NO)["partitions"]}, "not listed")
+    expect(_result(tool, "broker is-empty 7")["ok"], "an unknown broker has replicas")
+    expect("not registered" in _result(tool, "broker caught-up 7 --wait 1", _NO)["reason"], "no reason")
+    expect(not _result(tool, "broker unregister 7 --yes")["was_registered"], "broker 7 was registered")
+    stored = sum(path.stat().st_size for path in topic.broker.data_dir.glob(f"{name}-0/*.log"))
+    expect_equal([row["bytes"] for row in _result(tool, f"broker log-dirs --topic {name}")["replicas"]], [stored], "size")
+    expect_equal(_moves(tool, "cluster rebalance --execute"), [], "moves")
+    expect_equal(_result(tool, "partition elect"), {"elected": [], "failed": []}, "elections")
+    reassign = f"partition reassign {name}"
+    for command, message, code in (
+        ("broker can-stop 7", "broker 7 is not registered", 1),
+        ("broker log-dirs 7", "broker 7 is not registered", 1),
+        ("broker unregister 1 --yes", "broker 1 is running", 1),
+        ("broker drain 1 --execute", "too few brokers", 1),
+        ("partition elect missing-topic", "does not exist", 1),
+        (f"{reassign} --replicas 7", "broker 7 is not registered", 1),
+        (f"{reassign} --partition 1 --replicas 1", f"{name}-1 does not exist", 1),
+        (f"{reassign} --log-dir 1=/missing", "has no log directory", 1),
+        (f"{reassign} --replicas 1,1", "distinct broker ids", 2),
+        (f"{reassign} --log-dir one=/data", "needs a broker id", 2),
+        (reassign, "is required", 2),
+        ("partition reassign --replicas 1", "name a topic", 2),
+        ("cluster rebalance --execute --cancel", "cannot be used together", 2),
+        ("broker caught-up --wait 100", "--broker is required", 2),
+    ):
+        tool.fails(command, message, code=code)
+
+
+@case()
+def moves(context):
+    """Rebalancing, draining and changes of the replication factor keep the records and leave no throttle."""
+    cluster, topic = shared_cluster(context), context.topic("moves")
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic(topic, [[1]] * 3, {"min.insync.replicas": 1})
+    values = [b"x" * size for size in (10, 5000, 20)]
+    for partition, value in enumerate(values):
+        cluster.produce(topic, [value], partition)
+    rebalance = f"cluster rebalance --topic {topic}"
+    expect("The plan changes 2 partitions" in tool.text(rebalance), "the plan is not printed")
+    expect_equal([move[0] for move in _moves(tool, rebalance)], [0, 2], "the smallest partitions")
+    expect_equal(sorted(_apply(cluster, tool, topic, f"{rebalance} --batch-size 1")), [[1], [2], [3]], "replicas")
+    doubled = _apply(cluster, tool, topic, f"partition reassign {topic} --replication-factor 2")
+    expect_equal([len(replicas) for replicas in doubled], [2] * 3, "replication factors")
+    drained = _apply(cluster, tool, topic, f"broker drain 1 --topic {topic}")
+    expect_equal([set(replicas) for replicas in drained], [{2, 3}] * 3, "replicas")
+    cluster.await_leader(topic, drained[0][0])
+    cluster.reassign(topic, drained[0][::-1])
+    cluster.await_replicas(topic, drained[0][::-1])
+    elected = _result(tool, f"partition elect {topic} --partition 0")["elected"]
+    expect_equal(elected, [{"topic": topic, "partition": 0}], "elections")
+    cluster.await_leader(topic, drained[0][1])
+    halved = _apply(cluster, tool, topic, f"partition reassign {topic} --replication-factor 1")
+    expect_equal([len(replicas) for replicas in halved], [1] * 3, "replication factors")
+    expect_equal([cluster.read(topic, index) for index in range(3)], [[value] for value in values], "records")
+    await_equal(lambda: _throttles(cluster.brokers, topic), set(), "throttles")
+
+
+@case()
+def resume_and_cancel(context):
+    """An interrupted move stays throttled, until another command cancels or finishes it."""
+    cluster, topic = shared_cluster(context), context.topic("resume")
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic(topic, [[1]], {"min.insync.replicas": 1})
+    for value in _LARGE:
+        cluster.produce(topic, [value])
+    drain = f"broker drain 1 --topic {topic} --exclude 3"
+    for ending, replicas in (("--cancel", [1]), ("--execute", [2])):
+        _start_and_interrupt(tool, drain)
+        await_equal(lambda: _throttles(cluster.brokers, topic), {*_LISTS, *_RATES[:2]}, "throttles")
+        expect_equal(_moves(tool, f"partition reassign {topic} --list"), [(0, [1], [2])], "running moves")
+        expect_equal(_moves(tool, f"{drain} {ending}"), [(0, [1], [2])], f"moves of {ending}")
+        cluster.await_replicas(topic, replicas)
+        await_equal(lambda: _throttles(cluster.brokers, topic), set(), "throttles")
+    expect(cluster.read(topic) == _LARGE, "the records differ")
+    cluster.delete_topic(topic)
+
+
+@case(long=True)
+def between_directories(context):
+    """A move to another log directory can be listed, cancelled and resumed."""
+    folders = [context.folder("disk"), context.folder("disk")]
+    topic = _Topic(context, broker=context.own({"log.dirs": ",".join(map(str, folders))}))
+    tool, name = topic.tool, topic.name
+    for value in _LARGE:
+        topic.write([(None, value)])
+    target, source = sorted(folders, key=lambda folder: (folder / f"{name}-0").exists())
+    move = f"partition reassign --all-topics --from-log-dir {source} --log-dir 1={target}/"
+    for ending, folder in (("--cancel", source), ("--execute", target)):
+        _start_and_interrupt(tool, move)
+        (running,) = _result(tool, "partition reassign --list")["moves"]
+        expect_equal(running["log_dirs"], [{"broker": 1, "path": str(target)}], "the running move")
+        tool.run(f"{move} {ending}")
+        expect((folder / f"{name}-0").exists(), f"the partition is not in {folder}")
+        expect_equal([row["path"] for row in tool.json("broker log-dirs") if row["replicas"]], [str(folder)], "in use")
+        await_equal(lambda: _throttles({1: topic.broker}, name), set(), "throttles")
+    expect(topic.values() == _LARGE, "the records differ")
+
+
+@case(long=True)
+def hidden_topics(context):
+    """A broker does not count as empty because the user may not see its topics."""
+    site = _SecuredSite(context)
+    tool = site.tool("alice")
+    tool.fails("cluster status", "needs Describe on the cluster")
+    with site.admin() as admin:
+        admin.create_topic("hidden", 1)
+        secured.create_acls(admin, [secured.acl("alice", "DESCRIBE", "CLUSTER")])
+    await_that(lambda: "on all topics" in tool.run("broker is-empty 1", code=1)[1], "the denial is not explained")
+    tool.fails("broker drain 1", "needs Describe on all topics")
+
+
+@case(long=True)
+def failures(context):
+    """The commands name a hung broker, guard a restart, recover a partition, and remove a dead broker."""
+    cluster = own_cluster(context, session_ms=12_000)
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic("a-wide", [[1, 2, 3]], {"min.insync.replicas": 2})
+    cluster.create_topic("b-pair", [[2, 3]], {"min.insync.replicas": 1})
+    cluster.create_topic("c-lone", [[3]], {"min.insync.replicas": 1})
+    tool.run("broker can-stop 1 --wait 50")
+    cluster.brokers[3].pause()
+    refusal = _result(tool, "broker can-stop 1", _NO)
+    expect_equal((refusal["down_brokers"], [row["topic"] for row in refusal["partitions"]]), ([3], ["a-wide"]), "causes")
+    cluster.brokers[3].kill9()
+    cluster.await_brokers([1, 2])
+    worst = [(row["topic"], row["state"]) for row in _result(tool, "cluster status", _NO)["unhealthy_partitions"]]
+    expect_equal(worst, [("c-lone", "offline"), ("b-pair", "under-replicated"), ("a-wide", "under-replicated")], "order")
+    expect(b"Broker 3 is down" in tool.run("broker caught-up 3", code=_NO)[0], "broker 3 is not named")
+    for command in ("broker log-dirs", "cluster rebalance", "partition elect c-lone"):
+        tool.fails(command, "roker 3 is down")
+
+    cluster.brokers[2].stop()
+    cluster.brokers[3].launch()
+    tool.run("broker caught-up 3 --wait 55")
+    cluster.await_brokers([1, 3])
+    tool.fails("broker unregister 2 --yes", "still has 2 replicas")
+    tool.fails("broker drain 2", "too few brokers")
+    expect_equal(_apply(cluster, tool, "a-wide", "partition reassign a-wide --replication-factor 2"), [[1, 3]], "kept")
+    tool.fails("broker drain 2 --execute", "without a leader could not be moved")
+    tool.fails("partition elect --unclean", "add --yes")
+    expect_equal(cluster.leaders("b-pair"), [-1], "the leader before the confirmation")
+    tool.run("partition elect --unclean --yes")
+    cluster.await_leader("b-pair", 3)
+    expect_equal(_apply(cluster, tool, "b-pair", "broker drain 2"), [[1, 3]], "replicas")
+    tool.run("broker is-empty 2")
+    tool.fails("broker unregister 2", "add --yes")
+    expect(_result(tool, "broker unregister 2 --yes")["was_registered"], "broker 2 was not registered")
+    expect_equal([row["id"] for row in _result(tool, "cluster status --wait 50")["brokers"]], [1, 3], "brokers")
+
+    cluster.controllers[0].kill9()
+    expect(b"No active controller responds" in tool.run("cluster status", code=_NO)[0], "the controller is not missed")

@@ -1,0 +1,52 @@
+#include "tools/cli/cluster_state.h"
+
+#include <gtest/gtest.h>
+
+namespace pelton::cli::cluster_state_test {
+namespace {
+
+ClusterState with_up(const BrokerIds& ids) {
+  ClusterState cluster;
+  for (int32_t id : ids) cluster.brokers[id].down_reason.clear();
+  return cluster;
+}
+
+PartitionState partition(const BrokerIds& replicas, const BrokerIds& isr, const BrokerIds& adding = {}) {
+  return {.leader = isr.empty() ? -1 : isr.front(), .replicas = replicas, .isr = isr, .adding = adding, .min_isr = 2};
+}
+
+TEST(ClusterState, RanksPartitionsByTheirLiveReplicas) {
+  const PartitionState full = partition({1, 2, 3}, {1, 2, 3});
+  EXPECT_EQ(with_up({1, 2, 3}).health(full), Health::kHealthy);
+  EXPECT_EQ(with_up({1, 2}).health(full), Health::kUnderReplicated);
+  EXPECT_EQ(with_up({1}).health(full), Health::kBelowMinIsr);
+  EXPECT_EQ(with_up({2, 3}).health(full), Health::kOffline);
+  EXPECT_EQ(with_up({1}).health(partition({1}, {1})), Health::kHealthy);
+}
+
+TEST(ClusterState, AStopMustLeaveTheMinimumIsr) {
+  const ClusterState cluster = with_up({1, 2, 3});
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2, 3}, {1, 2, 3}), 1), StopEffect::kNone);
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2, 3}, {1, 2}), 2), StopEffect::kHarmful);
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2, 3}, {1}), 1), StopEffect::kHarmful);
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2, 3}, {1}), 3), StopEffect::kNone);
+  EXPECT_EQ(with_up({1, 2}).stop_effect(partition({1, 2, 3}, {1, 2, 3}), 1), StopEffect::kHarmful);
+}
+
+TEST(ClusterState, AStopWaitsOnlyForRedundancyThatCanReturn) {
+  const ClusterState cluster = with_up({1, 2});
+  EXPECT_EQ(cluster.stop_effect(partition({1}, {1}), 1), StopEffect::kUnavoidable);
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2}, {1, 2}), 1), StopEffect::kUnavoidable);
+  EXPECT_EQ(cluster.stop_effect(partition({1, 2}, {1}), 1), StopEffect::kHarmful);
+}
+
+TEST(ClusterState, NewAndLeaderlessReplicasDoNotLag) {
+  EXPECT_TRUE(replica_lags(partition({1, 2}, {1}), 2));
+  EXPECT_FALSE(replica_lags(partition({1, 2}, {1}), 3));
+  EXPECT_FALSE(replica_lags(partition({1, 2}, {}), 2));
+  EXPECT_FALSE(replica_lags(partition({1, 2}, {1}, {2}), 2));
+  EXPECT_EQ(with_up({1, 2}).health(partition({1, 2}, {1}, {2})), Health::kHealthy);
+}
+
+}  // namespace
+}  // namespace pelton::cli::cluster_state_test
