@@ -149,9 +149,10 @@ void BrokerLifecycle::on_registration(const proto::BrokerRegistrationResponse& r
     return listener_.fail(
         fmt::format("the controller refused the registration with {}; {}", proto::name(error), advice));
   if (error == proto::ErrorCode::kDuplicateBrokerRegistration) {
-    return retry(fmt::format("Another process with node.id {} is running, or its session has not expired yet. After a "
-                             "restart, this is normal for the controller's broker.session.timeout.ms",
-                             here_.config.node_id));
+    return retry(
+        fmt::format("Another process with node.id {} is running, or its session has not expired yet. After a "
+                    "restart, this is normal for the controller's broker.session.timeout.ms",
+                    here_.config.node_id));
   }
   if (error != proto::ErrorCode::kNone || response.broker_epoch < 0)
     return retry(fmt::format("The controller responded to the registration with {}", proto::name(error)));

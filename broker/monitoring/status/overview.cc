@@ -143,8 +143,8 @@ class OverviewQuery final : public Query {
     if (const std::vector<int32_t> ids = fenced_brokers(); ids.size() == 1) {
       warn("brokers_fenced", fmt::format("Broker {} is down or fenced.", ids[0]));
     } else if (!ids.empty()) {
-      warn("brokers_fenced",
-           fmt::format("Brokers {} and {} are down or fenced.", fmt::join(ids.begin(), ids.end() - 1, ", "), ids.back()));
+      warn("brokers_fenced", fmt::format("Brokers {} and {} are down or fenced.",
+                                         fmt::join(ids.begin(), ids.end() - 1, ", "), ids.back()));
     }
     if (!context_.totals) return;
     const ClusterCensus& census = context_.totals->cluster;

@@ -21,6 +21,13 @@ _NO_TIMEOUTS = dict.fromkeys(
 )
 
 
+def second_listener(node, port):
+    return {
+        "listeners": f"PLAINTEXT://{node.bootstrap},SECOND://{node.host}:{port}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECOND:PLAINTEXT",
+    }
+
+
 def _publish(hosts, cluster):
     """Overwrites the file in place, because it is mounted and must never be empty."""
     with hosts.open("r+") as file:
@@ -85,7 +92,9 @@ def changed_listeners_are_registered(context):
     node, other = cluster.brokers.values()
     cluster.create_topic("orders", [[1, 2]], {"min.insync.replicas": 2})
     cordon = {"ResourceType": BROKER, "ResourceName": "1", "Configs": [{"Name": "cordoned.log.dirs", "Value": "*"}]}
-    expect_equal(node.call("IncrementalAlterConfigs", 1, {"Resources": [cordon]})["Responses"][0]["ErrorCode"], 0, "error")
+    expect_equal(
+        node.call("IncrementalAlterConfigs", 1, {"Resources": [cordon]})["Responses"][0]["ErrorCode"], 0, "error"
+    )
     before = cluster.partitions("orders")
 
     def await_ports(*ports):
@@ -105,10 +114,7 @@ def changed_listeners_are_registered(context):
         return cluster.active_controller().call("CreateTopics", 7, body)["Topics"][0]["ErrorCode"]
 
     for port in (processes.free_port(), processes.free_port()):
-        settings = {
-            "listeners": f"PLAINTEXT://{node.bootstrap},SECOND://{node.host}:{port}",
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECOND:PLAINTEXT",
-        }
+        settings = second_listener(node, port)
         cluster.configure(BROKER, 1, settings)
         await_ports(node.port, port)
         cluster.until(lambda port=port: advertised_at(port) == [(node.host, port)], bool, "the listener in Metadata")

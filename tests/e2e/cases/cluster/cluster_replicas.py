@@ -5,9 +5,10 @@ import os
 import shutil
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
+from tests.e2e.cases.cluster.cluster_addresses import second_listener
 from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.e2e.cases.disk.replica_moves import MOVE_RATE, await_home, configure, copies, move, request_move
-from tests.support import kafka_tools
+from tests.support import kafka_tools, metrics, processes
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 from tests.support.cluster_load import Load
 from tests.support.kafka_codec import batch
@@ -234,6 +235,10 @@ def failed_and_replaced_disk(context):
         disk.order("eio-write", "eio-sync")
         cluster.try_produce("bad", [b"unknown"])
         cluster.await_leader("bad", 2)
+        cluster.until(lambda: metrics.get(node, "/caught-up"), lambda seen: seen[0] == 200, "/caught-up")
+        cluster.configure(BROKER, 1, second_listener(node, processes.free_port()))
+        await_log(node, "Registered the changed listeners")
+        _await_offline(cluster, "bad", [1])
         cluster.produce("good", [b"accepted"], node=node)
         _fill(cluster, "later", [1, 2])
         await_home(node, "later", good)
