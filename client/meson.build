@@ -8,7 +8,14 @@ client_libs = {}
 foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'consumer', 'share', 'admin']
   subdir(folder)
   unit = folder_units ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
-  client_libs += {folder : static_library('client_' + folder, unit, cpp_args : inlining, dependencies : client_uses)}
+  part = static_library(
+    'client_' + folder,
+    unit,
+    cpp_args : inlining,
+    dependencies : client_uses,
+    override_options : folder == 'admin' ? cold : [],
+  )
+  client_libs += {folder : part}
 endforeach
 
 # These give the project's own programs the library's internals too.

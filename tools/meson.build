@@ -17,10 +17,16 @@ cli_cluster_lib = static_library(
   dependencies : client_dep,
   override_options : cold,
 )
+cli_admin_lib = static_library(
+  'cli_admin',
+  folder_units ? custom_target(input : admin_sources, output : 'cli_admin.cc', kwargs : unit_of) : admin_sources,
+  dependencies : client_dep,
+  override_options : cold,
+)
 cli_program = executable(
   'pelton-cli',
   folder_units ? custom_target(input : sources, output : 'cli.cc', kwargs : unit_of) : sources,
-  link_with : [cli_cluster_lib, cli_log_lib, version_lib],
+  link_with : [cli_admin_lib, cli_cluster_lib, cli_log_lib, version_lib],
   dependencies : client_dep,
   install : true,
 )

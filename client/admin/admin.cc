@@ -9,6 +9,7 @@
 #include "client/admin/admin_results.h"
 #include "client/call/queries.h"
 #include "client/config/property_reader.h"
+#include "proto/messages/create_partitions.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_topics.h"
 
@@ -116,6 +117,23 @@ Error Admin::delete_topic(const std::string& name) {
       if (error) call.fail(error);
     };
     call.request<Request, proto::DeleteTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+Error Admin::create_partitions(const std::string& topic, int32_t total) {
+  using Request = proto::CreatePartitionsRequest;
+  if (Error error = detail::check_name("topic name", topic)) return error;
+  return core_->change([&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      Request::CreatePartitionsTopic entry{topic, total, std::nullopt};
+      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms()});
+    };
+    auto read = [&](const proto::CreatePartitionsResponse& reply, int16_t) {
+      if (Error error = detail::only_result_error(reply.results, "CreatePartitions", "adding partitions to " + topic)) {
+        call.fail(error);
+      }
+    };
+    call.request<Request, proto::CreatePartitionsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
   });
 }
 

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstddef>
+#include <set>
+#include <string>
 #include <string_view>
 
 #include "client/call/queries.h"
@@ -26,6 +28,26 @@ Error result_error(const Result& result, std::string_view context) {
 template <class Results>
 Error only_result_error(const Results& results, std::string_view api, std::string_view context) {
   return results.size() == 1 ? result_error(results[0], context) : incomplete_response(api);
+}
+
+// Removes the partitions that have succeeded from `pending` and passes them to `take`. Any other fails the attempt.
+template <class Topics, class Take>
+void take_results(Call& call, const Topics& topics, std::set<TopicPartition>& pending, const char* action, Take take) {
+  Error error;
+  for (const auto& topic : topics) {
+    TopicPartition partition{std::string(topic.name)};
+    for (const auto& entry : topic.partitions) {
+      partition.partition = entry.partition_index;
+      if (!pending.contains(partition)) continue;
+      if (entry.error_code == 0) {
+        pending.erase(partition);
+        take(partition, entry);
+      } else if (!error || is_transient(error)) {
+        error = broker_error(entry.error_code, action + partition_name(partition));
+      }
+    }
+  }
+  if (error) call.fail(error);
 }
 
 }  // namespace pelton::client::detail

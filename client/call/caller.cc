@@ -23,10 +23,14 @@ void Call::connect(int32_t broker, std::move_only_function<void(Connection&)> us
   if (finished_) return;
   ++steps_;
   caller_.cluster().with_connection(
-      broker, deadline_ns_, [self = shared_from_this(), use = std::move(use)](Expected<Connection*> to) mutable {
+      broker, deadline_ns_,
+      [self = shared_from_this(), broker, use = std::move(use)](Expected<Connection*> to) mutable {
         if (self->finished_) return;
         if (to) {
           use(**to);
+        } else if (broker != kAnyBroker && to.error().code() == ErrorCode::kNetwork) {
+          self->fail({ErrorCode::kNetwork,
+                      "broker " + std::to_string(broker) + " is down or unreachable: " + to.error().message()});
         } else {
           self->fail(to.error());
         }

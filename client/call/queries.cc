@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "client/call/topic_array.h"
 #include "client/config/errors.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/find_coordinator.h"
@@ -19,25 +20,9 @@ namespace {
 
 // Version 10 of OffsetCommit and OffsetFetch replaces topic names with ids.
 constexpr int16_t kLastOffsetVersionWithNames = 9;
-
-// The two-level array of topics and partitions that many requests contain.
-template <class Topic, class Partition, std::span<Partition> Topic::* kPartitions>
-class TopicArray {
- public:
-  explicit TopicArray(size_t partitions) { partitions_.reserve(partitions); }
-
-  void add(std::string_view name, const Partition& partition) {
-    partitions_.push_back(partition);
-    if (topics_.empty() || topics_.back().name != name) topics_.emplace_back().name = name;
-    std::span<Partition>& span = topics_.back().*kPartitions;
-    span = std::span(partitions_).last(span.size() + 1);
-  }
-  std::span<Topic> topics() { return topics_; }
-
- private:
-  std::vector<Topic> topics_;
-  std::vector<Partition> partitions_;
-};
+// These are the key types of FindCoordinator.
+constexpr int8_t kGroupKey = 0;
+constexpr int8_t kTransactionKey = 1;
 
 template <class Topic>
 auto indexes_by_topic(const std::vector<TopicPartition>* partitions) {
@@ -110,6 +95,34 @@ std::map<int32_t, OffsetQueries> group_by_leader(Call& call, const proto::Metada
   return result;
 }
 
+void find_coordinator(Call& call, int8_t type, const std::string& id, std::move_only_function<void(int32_t)> then) {
+  using Request = proto::FindCoordinatorRequest;
+  auto write = [&id, type](int16_t version, auto send) {
+    std::string_view key = id;
+    send(version < 4 ? Request{.key = key, .key_type = type}
+                     : Request{.key_type = type, .coordinator_keys = {&key, 1}});
+  };
+  auto read = [&call, &id, type, then = std::move(then)](const proto::FindCoordinatorResponse& reply,
+                                                         int16_t version) mutable {
+    auto use = [&](const auto& found) {
+      if (found.error_code != 0) {
+        std::string subject = (type == kGroupKey ? "group " : "transactional id ") + id;
+        return call.fail(
+            broker_error(found.error_code, "finding the coordinator of " + subject, found.error_message.value_or("")));
+      }
+      int32_t broker = found.node_id.value;
+      if (broker < 0) return call.fail(incomplete_response("FindCoordinator"));
+      call.caller().cluster().add_broker(broker, found.host, found.port);
+      if (type == kGroupKey) call.caller().coordinator = {id, broker};
+      then(broker);
+    };
+    if (version < 4) return use(reply);
+    if (reply.coordinators.size() != 1) return call.fail(incomplete_response("FindCoordinator"));
+    use(reply.coordinators[0]);
+  };
+  call.request<Request, proto::FindCoordinatorResponse>(kAnyBroker, Request::kMaxVersion, write, std::move(read));
+}
+
 }  // namespace
 
 std::string partition_name(const TopicPartition& partition) {
@@ -179,6 +192,26 @@ std::vector<PartitionInfo> partitions_of(const TopicReply& topic) {
   }
   std::ranges::sort(result, {}, &PartitionInfo::partition);
   return result;
+}
+
+void with_leaders(Call& call, const std::set<TopicPartition>& partitions,
+                  std::move_only_function<void(int32_t, const std::vector<TopicPartition>&)> each) {
+  OffsetMap wanted;
+  std::vector<std::string> topics;
+  for (const TopicPartition& partition : partitions) {
+    wanted.emplace(partition, kLatestOffset);
+    if (topics.empty() || topics.back() != partition.topic) topics.push_back(partition.topic);
+  }
+  if (topics.empty()) return;
+  auto split = [&call, wanted = std::move(wanted),
+                each = std::move(each)](const proto::MetadataResponse& reply) mutable {
+    for (const auto& [leader, queries] : group_by_leader(call, reply, wanted)) {
+      std::vector<TopicPartition> led;
+      for (const auto& entry : queries) led.push_back(entry.first);
+      each(leader, led);
+    }
+  };
+  query_metadata(call, std::move(topics), false, std::move(split));
 }
 
 void query_offsets(Call& call, int32_t leader, OffsetQueries queries, bool read_committed,
@@ -254,31 +287,13 @@ Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::
 }
 
 void with_coordinator(Call& call, const std::string& group, std::move_only_function<void(int32_t)> then) {
-  using Request = proto::FindCoordinatorRequest;
   const Caller::Coordinator& known = call.caller().coordinator;
   if (known.broker >= 0 && known.group == group) return then(known.broker);
-  auto write = [&group](int16_t version, auto send) {
-    std::string_view key = group;
-    send(version < 4 ? Request{.key = key} : Request{.coordinator_keys = {&key, 1}});
-  };
-  auto read = [&call, &group, then = std::move(then)](const proto::FindCoordinatorResponse& reply,
-                                                      int16_t version) mutable {
-    auto use = [&](const auto& found) {
-      if (found.error_code != 0) {
-        return call.fail(broker_error(found.error_code, "finding the coordinator of group " + group,
-                                      found.error_message.value_or("")));
-      }
-      int32_t broker = found.node_id.value;
-      if (broker < 0) return call.fail(incomplete_response("FindCoordinator"));
-      call.caller().cluster().add_broker(broker, found.host, found.port);
-      call.caller().coordinator = {group, broker};
-      then(broker);
-    };
-    if (version < 4) return use(reply);
-    if (reply.coordinators.size() != 1) return call.fail(incomplete_response("FindCoordinator"));
-    use(reply.coordinators[0]);
-  };
-  call.request<Request, proto::FindCoordinatorResponse>(kAnyBroker, Request::kMaxVersion, write, std::move(read));
+  find_coordinator(call, kGroupKey, group, std::move(then));
+}
+
+void with_transaction_coordinator(Call& call, const std::string& id, std::move_only_function<void(int32_t)> then) {
+  find_coordinator(call, kTransactionKey, id, std::move(then));
 }
 
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,

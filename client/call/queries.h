@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,10 @@ void query_topic(Call& call, const std::string& topic, bool auto_create,
 // Returns the partitions in the order of their numbers.
 std::vector<PartitionInfo> partitions_of(const TopicReply& topic);
 
+// Calls `each` for every leader, with its partitions in sorted order. A partition without a leader fails the attempt.
+void with_leaders(Call& call, const std::set<TopicPartition>& partitions,
+                  std::move_only_function<void(int32_t leader, const std::vector<TopicPartition>&)> each);
+
 struct OffsetQuery {
   int64_t timestamp = kLatestOffset;
   int32_t leader_epoch = -1;  // A broker that is in another epoch responds with a retriable error.
@@ -59,6 +64,7 @@ Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::
                                  int64_t which, bool read_committed);
 
 void with_coordinator(Call& call, const std::string& group, std::move_only_function<void(int32_t broker)> then);
+void with_transaction_coordinator(Call& call, const std::string& id, std::move_only_function<void(int32_t)> then);
 // Adds the group's offsets for the partitions, or for all partitions if the pointer is null, to `result`.
 // In both functions, a `member` without a member id stands for a client outside the group.
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,

@@ -49,6 +49,17 @@ _COMMAND_LINES = (
     "perf produce --topic orders --num-records 2 --record-size 10 --throughput -1 --json",
     "perf consume --topic orders --num-records 2 --json",
     "perf latency --topic orders --num-records 2 --record-size 10 --json",
+    "topic add-partitions orders --total 2 --yes --json",
+    "transaction producers orders:0 --json",
+    "topic delete-records orders:0 --all --yes --json",
+    "group delete-offsets billing --topic orders --yes --json",
+    "group delete billing --json",
+    "quota set --user alice producer_byte_rate=1000 --json",
+    "quota list --user alice --json",
+    "quota delete --user alice --yes --json",
+    "feature list --json",
+    "feature downgrade transaction.version=1 --yes --json",
+    "feature upgrade transaction.version=2 --json",
     "topic delete orders",
 )
 _INPUT = "header-text;key/value\n"  # It is a record, and also a password.

@@ -12,6 +12,7 @@
 
 #include "tools/cli/acl_options.h"
 #include "tools/cli/clients.h"
+#include "tools/cli/confirm.h"
 #include "tools/cli/format.h"
 #include "tools/cli/terminal.h"
 
@@ -28,28 +29,31 @@ Error explain_acl_error(const Error& error, std::string_view permission) {
   return {error.code(), "the broker has no authorizer, so it does not use ACLs; set its authorizer.class.name"};
 }
 
-// Prints the ACLs. `summary` follows the table, and is omitted from JSON.
-Error print_acls(const Arguments& arguments, const AclSet& acls, std::string_view summary = {}) {
-  std::string json;
+std::string acl_table(const AclSet& acls) {
   TableRows rows = {{"RESOURCE", "NAME", "PATTERN", "PRINCIPAL", "HOST", "OPERATION", "PERMISSION"}};
   for (const client::Acl& acl : acls) {
-    if (arguments.has("--json")) {
-      json += JsonObject()
-                  .bytes("resource_type", acl_name(acl.resource_type))
-                  .bytes("resource_name", acl.resource_name)
-                  .bytes("pattern_type", acl_name(acl.pattern_type))
-                  .bytes("principal", acl.principal)
-                  .bytes("host", acl.host)
-                  .bytes("operation", acl_name(acl.operation))
-                  .bytes("permission", acl_name(acl.permission))
-                  .line();
-    } else {
-      rows.push_back({acl_name(acl.resource_type), acl.resource_name, acl_name(acl.pattern_type), acl.principal,
-                      acl.host, acl_name(acl.operation), acl_name(acl.permission)});
-    }
+    rows.push_back({acl_name(acl.resource_type), acl.resource_name, acl_name(acl.pattern_type), acl.principal, acl.host,
+                    acl_name(acl.operation), acl_name(acl.permission)});
   }
-  if (arguments.has("--json")) return print(json);
-  return print(table(std::move(rows)) + (summary.empty() ? "" : fmt::format("\n{}\n", summary)));
+  return table(std::move(rows));
+}
+
+// Prints the ACLs. `summary` follows the table, and is omitted from JSON.
+Error print_acls(const Arguments& arguments, const AclSet& acls, std::string_view summary = {}) {
+  if (!arguments.has("--json")) return print(acl_table(acls) + (summary.empty() ? "" : fmt::format("\n{}\n", summary)));
+  std::string json;
+  for (const client::Acl& acl : acls) {
+    json += JsonObject()
+                .bytes("resource_type", acl_name(acl.resource_type))
+                .bytes("resource_name", acl.resource_name)
+                .bytes("pattern_type", acl_name(acl.pattern_type))
+                .bytes("principal", acl.principal)
+                .bytes("host", acl.host)
+                .bytes("operation", acl_name(acl.operation))
+                .bytes("permission", acl_name(acl.permission))
+                .line();
+  }
+  return print(json);
 }
 
 std::string acl_count(const AclSet& acls) { return fmt::format("{} ACL{}", acls.size(), acls.size() == 1 ? "" : "s"); }
@@ -131,6 +135,9 @@ Error run_acl_delete(Arguments& arguments) {
     return {ErrorCode::kInvalidArgument,
             fmt::format("{} match, and none was deleted; add --execute to delete them", acl_count(*acls))};
   }
+  if (!arguments.has("--execute") && typed_at_prompt()) {
+    if (Error error = confirm(arguments, "This deletes the following ACL.", acl_table(*acls))) return error;
+  }
   if (Error error = admin->delete_acls({acls->begin(), acls->end()})) {
     return explain_acl_error(error, kAclChangePermission);
   }
@@ -174,6 +181,7 @@ Command acl_delete_command() {
                                      {"--execute", "", "Delete the ACLs even if more than one matches."},
                                      {"--dry-run", "", "Only show the ACLs that match."},
                                      {"--if-exists", "", "Succeed if no ACL matches."},
+                                     kYesOption,
                                      kAclJsonOption,
                                  }),
       .notes =

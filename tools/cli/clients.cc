@@ -115,9 +115,21 @@ Error Clients::check_reachable() {
   // This is the cheapest request, and it needs no permission. An error code from the broker is a response too.
   Error error = probe->list_brokers().error();
   reachable_ = error.code() >= ErrorCode::kUnknownServerError;
+  if (!error) warn_of_down_brokers(*probe);
   if (reachable_) return {};
   if (error.code() == ErrorCode::kAuthentication) return error;
   return {error.code(), fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), error.message())};
+}
+
+// A broker that is down explains many timeouts and incomplete lists, so every command names it first.
+void Clients::warn_of_down_brokers(client::Admin& admin) {
+  auto cluster = admin.describe_cluster();
+  if (!cluster) return;
+  for (const client::BrokerDescription& broker : cluster->brokers) {
+    if (!broker.fenced) continue;
+    down_brokers_.push_back(broker.id);
+    report(fmt::format("warning: broker {} ({}:{}) is down", broker.id, broker.host, broker.port));
+  }
 }
 
 Error no_such_topic(const std::string& topic) {
@@ -127,7 +139,8 @@ Error no_such_topic(const std::string& topic) {
 Error explain_denial(const Error& error, std::string_view permission) {
   ErrorCode code = error.code();
   bool denied = code == ErrorCode::kTopicAuthorizationFailed || code == ErrorCode::kGroupAuthorizationFailed ||
-                code == ErrorCode::kClusterAuthorizationFailed;
+                code == ErrorCode::kClusterAuthorizationFailed ||
+                code == ErrorCode::kTransactionalIdAuthorizationFailed;
   std::string_view message = error.message();
   if (message.ends_with('.')) message.remove_suffix(1);
   return denied ? Error(code, fmt::format("{}; this command needs {}", message, permission)) : error;

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
@@ -34,15 +35,20 @@ class Clients {
   Expected<client::ShareConsumer> share_consumer();
   Expected<client::Admin> admin();
 
+  // Returns the brokers that were registered but fenced when the first client was created.
+  [[nodiscard]] const std::vector<int32_t>& down_brokers() const { return down_brokers_; }
+
  private:
   template <class Client, class Options>
   Expected<Client> create(const client::Properties& properties);
   void warn_of_classes(std::initializer_list<const char*> names);
   Error check_reachable();
+  void warn_of_down_brokers(client::Admin& admin);
 
   Arguments& arguments_;
   Arguments::Pairs properties_;
   std::set<std::string> ignored_classes_;
+  std::vector<int32_t> down_brokers_;
   bool reachable_ = false;
 };
 

@@ -9,6 +9,7 @@
 #include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
 #include "tools/cli/format.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -49,7 +50,17 @@ ConfigTarget read_config_target(Arguments& arguments) {
   return {{ConfigResourceType::kBroker, ""}, ConfigSource::kBrokerDefaults, "the broker defaults", "the cluster"};
 }
 
-Error explain_config_error(const Error& error, const ConfigTarget& target, std::string_view operation) {
+Error explain_config_error(client::Admin& admin, const Error& error, const ConfigTarget& target,
+                           std::string_view operation) {
+  // The request for a broker that is not listed went to another broker, which rejects the id.
+  bool one_broker = target.own_source == ConfigSource::kBroker || target.own_source == ConfigSource::kBrokerLogger;
+  if (one_broker && error.code() == ErrorCode::kInvalidRequest) {
+    auto live = admin.list_brokers();
+    if (live && std::ranges::count(*live, parse_integer(target.resource.name).value_or(-1)) == 0) {
+      return {error.code(),
+              fmt::format("broker {} is down or does not exist ({})", target.resource.name, error.message())};
+    }
+  }
   if (error.code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(target.resource.name);
   return explain_denial(error, fmt::format("{} on {}", operation, target.protected_by));
 }
@@ -95,7 +106,7 @@ Error run_config_get(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   auto entries = admin->describe_configs(target.resource);
-  if (!entries) return explain_config_error(entries.error(), target, "DescribeConfigs");
+  if (!entries) return explain_config_error(*admin, entries.error(), target, "DescribeConfigs");
   for (const std::string& name : names) {
     if (find_entry(*entries, name) == nullptr) return no_such_setting(target, name);
   }
@@ -166,21 +177,25 @@ Error run_config_set(Arguments& arguments) {
 
   // Brokers accept the removal of a setting that is not set, or whose name is misspelt.
   auto before = arguments.has("--delete-config") ? admin->describe_configs(target.resource) : ConfigEntries();
-  if (!before) return explain_config_error(before.error(), target, "AlterConfigs and DescribeConfigs");
+  if (!before) return explain_config_error(*admin, before.error(), target, "AlterConfigs and DescribeConfigs");
   std::string done;
   for (const auto& [name, value] : changes) {
     const ConfigEntry* old = find_entry(*before, name);
     if (!value && old == nullptr && !is_broker) return no_such_setting(target, name);
     std::string line = fmt::format("Set {} for {}.", name, target.text);
+    const char* action = "set";
     if (!value) {
-      line = old != nullptr && old->source == target.own_source
-                 ? fmt::format("Removed {} from {}.", name, target.text)
-                 : fmt::format("{} was not set for {}.", name, target.text);
+      bool was_set = old != nullptr && old->source == target.own_source;
+      action = was_set ? "removed" : "none";
+      line = was_set ? fmt::format("Removed {} from {}.", name, target.text)
+                     : fmt::format("{} was not set for {}.", name, target.text);
     }
-    done += printable(line) + '\n';
+    // The value is omitted, because it may be a password.
+    done += arguments.has("--json") ? JsonObject().bytes("name", name).bytes("action", action).line()
+                                    : printable(line) + '\n';
   }
   if (Error error = admin->alter_configs(target.resource, changes)) {
-    return explain_config_error(error, target, "AlterConfigs");
+    return explain_config_error(*admin, error, target, "AlterConfigs");
   }
   for (const std::string& name : unknown) {
     report(fmt::format("warning: the broker did not list a setting '{}' before; check the spelling", name));
@@ -225,6 +240,7 @@ Command config_set_command() {
           {"--add-config", "NAME=VALUE", "Set one setting. The value may contain commas.", true},
           {"--add-config-file", "FILE", "Set the settings in this properties file. Use it for passwords."},
           {"--delete-config", "NAME", "Remove a setting, so that the inherited value applies.", true},
+          kJsonLinesOption,
       }),
       .notes =
           "The changes are applied together, and other settings keep their values.\n\n"

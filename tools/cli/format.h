@@ -21,6 +21,7 @@ class JsonObject {
   JsonObject& raw(std::string_view name, std::string_view json);
   JsonObject& bytes(std::string_view name, client::NullableBytes value) { return raw(name, json_bytes(value)); }
   JsonObject& integer(std::string_view name, int64_t value) { return raw(name, std::to_string(value)); }
+  JsonObject& boolean(std::string_view name, bool value) { return raw(name, value ? "true" : "false"); }
   // Writes null for an infinity or a NaN.
   JsonObject& real(std::string_view name, double value);
   [[nodiscard]] std::string text() const { return text_ + '}'; }
@@ -29,6 +30,9 @@ class JsonObject {
  private:
   std::string text_ = "{";
 };
+
+// Starts an object in an output that has several types of them.
+inline JsonObject typed_json(std::string_view type) { return JsonObject().bytes("type", type); }
 
 using TableRows = std::vector<std::vector<std::string>>;
 

@@ -1,4 +1,4 @@
-// The group commands: list, describe with lag, and delete.
+// The group commands: list, describe with lag, delete and delete-offsets.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,10 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
+#include "tools/cli/confirm.h"
 #include "tools/cli/format.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
+#include "tools/cli/topic_selection.h"
 
 namespace pelton::cli {
 namespace {
@@ -187,13 +189,50 @@ Error run_group_delete(Arguments& arguments) {
   std::string id = arguments.required_text("--group");
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  Error error = admin->delete_group(id);
-  if (error.code() == ErrorCode::kGroupIdNotFound) return arguments.has("--if-exists") ? Error() : no_such_group(id);
+  Error error =
+      typed_at_prompt() ? confirm(arguments, fmt::format("This deletes group {} and its offsets.", id)) : Error();
+  if (!error) error = admin->delete_group(id);
+  JsonObject json = JsonObject().bytes("group", id).boolean("deleted", !error);
+  if (error.code() == ErrorCode::kGroupIdNotFound) {
+    return arguments.has("--if-exists") ? print_outcome(arguments, json, "") : no_such_group(id);
+  }
   if (error.code() == ErrorCode::kNonEmptyGroup) {
     return {error.code(), fmt::format("group '{}' has members; stop them, and try again when it is Empty", id)};
   }
   if (error) return explain_denial(error, "Delete on the group");
-  return print(fmt::format("Deleted group {}.\n", printable(id)));
+  return print_outcome(arguments, json, fmt::format("Deleted group {}.", id));
+}
+
+Error delete_selected_offsets(Arguments& arguments) {
+  std::string id = arguments.required_text("--group");
+  std::string selection = arguments.required_text("--topic");
+  std::vector<SelectedTopic> topics = read_selected_topics(arguments);
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  auto group = admin->describe_group(id);
+  if (group.error().code() == ErrorCode::kGroupIdNotFound) return no_such_group(id);
+  if (!group) return group.error();
+  if (is_share_group(*group) && !topics[0].partitions.empty()) {
+    return {ErrorCode::kInvalidArgument, "the offsets of a share group can only be deleted for a whole topic"};
+  }
+  auto partitions = selected_partitions(*admin, topics);
+  if (!partitions) return partitions.error();
+  auto progress = query_progress(*admin, *group);
+  if (!progress) return progress.error();
+  std::erase_if(*partitions, [&](const client::TopicPartition& partition) { return !progress->contains(partition); });
+  if (partitions->empty())
+    return {ErrorCode::kNoOffset, fmt::format("group '{}' has no offsets for {}", id, selection)};
+
+  ResultTable plan{"group", "topic", "partition", "offset"};
+  for (const auto& each : *partitions)
+    plan.add({id, each.topic, each.partition, progress->at(each).committed.value_or(-1)});
+  if (Error error = confirm(arguments, "This deletes the following offsets.", plan.text())) return error;
+  Error error = is_share_group(*group) ? admin->delete_share_group_offsets(id, topics[0].name)
+                                       : admin->delete_group_offsets(id, *partitions);
+  if (error.code() == ErrorCode::kGroupSubscribedToTopic || error.code() == ErrorCode::kNonEmptyGroup) {
+    return {error.code(), error.message() + "; stop the group's consumers first"};
+  }
+  return error ? error : plan.print_done(arguments, "Deleted the offsets.");
 }
 
 }  // namespace
@@ -217,13 +256,34 @@ Command group_describe_command() {
   };
 }
 
+Command group_delete_offsets_command() {
+  return {
+      .name = "group delete-offsets",
+      .summary = "Delete a group's offsets for a topic that it no longer reads.",
+      .positional = "--group",
+      .options =
+          {
+              {"--group", "GROUP", "The group whose offsets to delete."},
+              {"--topic", "TOPIC[:N,N...]", "Delete them for all partitions of this topic, or the listed ones."},
+              kYesOption,
+              kJsonLinesOption,
+          },
+      .run =
+          [](Arguments& arguments) {
+            return explain_denial(delete_selected_offsets(arguments), "Delete on the group and Read on the topic");
+          },
+  };
+}
+
 Command group_delete_command() {
   return {
       .name = "group delete",
       .summary = "Delete a group that has no members, with its offsets.",
       .positional = "--group",
       .options = {{"--group", "GROUP", "The group to delete."},
-                  {"--if-exists", "", "Succeed if the group does not exist."}},
+                  {"--if-exists", "", "Succeed if the group does not exist."},
+                  kYesOption,
+                  kJsonLinesOption},
       .run = run_group_delete,
   };
 }

@@ -5,8 +5,6 @@
 #include <chrono>
 #include <map>
 #include <optional>
-#include <ranges>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +14,7 @@
 #include "tools/cli/format.h"
 #include "tools/cli/terminal.h"
 #include "tools/cli/times.h"
+#include "tools/cli/topic_selection.h"
 
 namespace pelton::cli {
 namespace {
@@ -27,11 +26,6 @@ struct ResetTarget {
   enum Kind { kOffset, kShift, kTime };
   Kind kind = kOffset;
   int64_t value = 0;
-};
-
-struct SelectedTopic {
-  std::string name;
-  std::vector<int32_t> partitions;  // It is empty if all partitions are selected.
 };
 
 struct PlannedReset {
@@ -71,26 +65,6 @@ ResetTarget read_reset_target(Arguments& arguments) {
   arguments.fail(
       "one of --to-earliest, --to-latest, --to-offset, --shift-by, --to-datetime and --by-duration is required");
   return {};
-}
-
-std::vector<SelectedTopic> read_selected_topics(Arguments& arguments) {
-  arguments.exclusive({"--topic", "--all-topics"});
-  if (!arguments.has("--topic") && !arguments.has("--all-topics"))
-    arguments.fail("--topic or --all-topics is required");
-  std::vector<SelectedTopic> topics;
-  for (const std::string& text : arguments.texts("--topic")) {
-    size_t colon = text.find(':');
-    SelectedTopic& topic = topics.emplace_back(text.substr(0, colon));
-    if (colon == std::string::npos) continue;
-    for (auto word : std::views::split(std::string_view(text).substr(colon + 1), ',')) {
-      int64_t number = parse_integer(std::string_view(word)).value_or(-1);
-      topic.partitions.push_back(number > INT32_MAX ? -1 : static_cast<int32_t>(std::max<int64_t>(number, -1)));
-    }
-    if (topic.name.empty() || topic.partitions.empty() || std::ranges::min(topic.partitions) < 0) {
-      arguments.fail(fmt::format("--topic needs the form TOPIC or TOPIC:0,1,2, not '{}'", text));
-    }
-  }
-  return topics;
 }
 
 Error group_is_active(const std::string& id, std::string_view detail) {
@@ -144,25 +118,6 @@ Expected<GroupOffsets> open_inactive_group(client::Admin& admin, const std::stri
   size_t members = group->members.size();
   if (members == 0) return GroupOffsets{admin, id, group->type == "share"};
   return group_is_active(id, fmt::format("{}, with {} member{}", group->state, members, members == 1 ? "" : "s"));
-}
-
-Expected<std::vector<TopicPartition>> selected_partitions(client::Admin& admin,
-                                                          const std::vector<SelectedTopic>& topics) {
-  std::set<TopicPartition> selected;
-  for (const auto& [name, numbers] : topics) {
-    auto topic = admin.describe_topic(name);
-    if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(name);
-    if (!topic) return topic.error();
-    for (int32_t number : numbers) {
-      if (!std::ranges::binary_search(topic->partitions, number, {}, &client::PartitionInfo::partition)) {
-        return Error(ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' has no partition {}", name, number));
-      }
-      selected.insert({name, number});
-    }
-    if (!numbers.empty()) continue;
-    for (const client::PartitionInfo& info : topic->partitions) selected.insert({name, info.partition});
-  }
-  return std::vector(selected.begin(), selected.end());
 }
 
 Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPartition>& partitions,
@@ -240,6 +195,9 @@ std::string reset_text(const ResetPlan& plan, bool executed, const std::string& 
 
 Error reset_group_offsets(Arguments& arguments) {
   std::string id = arguments.required_text("--group");
+  arguments.exclusive({"--topic", "--all-topics"});
+  if (!arguments.has("--topic") && !arguments.has("--all-topics"))
+    arguments.fail("--topic or --all-topics is required");
   std::vector<SelectedTopic> topics = read_selected_topics(arguments);
   ResetTarget target = read_reset_target(arguments);
   arguments.exclusive({"--execute", "--dry-run"});

@@ -9,11 +9,12 @@
 #include <tuple>
 
 #include "broker/core/metadata/member_file.h"
-#include "reactor/base/printable.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "tools/cli/confirm.h"
 #include "tools/cli/log_commands.h"
 #include "tools/cli/log_directory.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -66,6 +67,10 @@ Error run_adopt(Arguments& arguments) {
   if (arguments.error()) return arguments.error();
   const Outcome<Target> target = resolve_target(path);
   if (!target) return {ErrorCode::kSystem, target.error()};
+  if (typed_at_prompt()) {
+    std::string plan = fmt::format("This lets the copies in {} lead. Records that they lack are then lost.", path);
+    if (Error error = confirm(arguments, plan)) return error;
+  }
   const std::string lock_file = target->directory + "/.lock";
   const Result<FileFd> locked = files().lock(files().exists(lock_file) ? lock_file : target->directory);
   const storage::OpenFile lock(files(), locked.value_or(-1));
@@ -81,9 +86,11 @@ Error run_adopt(Arguments& arguments) {
   }
   for (const std::string& partition : adopted) {
     const char* outcome = running ? "was adopted" : "is adopted at the broker's next startup";
-    if (Error failed = print(fmt::format("{} {}\n", printable(partition), outcome))) return failed;
+    JsonObject json = JsonObject().bytes("partition", partition).boolean("at_next_startup", !running);
+    if (Error failed = print_outcome(arguments, json, fmt::format("{} {}", partition, outcome))) return failed;
   }
-  return print("If a partition stays without a leader, run kafka-leader-election.sh --election-type unclean for it.\n");
+  if (arguments.has("--json")) return {};
+  return print("If a partition stays without a leader, run 'pelton-cli partition elect --unclean' for it.\n");
 }
 
 }  // namespace
@@ -94,7 +101,9 @@ Command log_adopt_command() {
       .name = "log adopt",
       .summary = "Let a replica lead although its copy may lack records.",
       .positional = "--path",
-      .options = {{"--path", "PATH", "A log directory, or the directory of one partition in it."}},
+      .options = {{"--path", "PATH", "A log directory, or the directory of one partition in it."},
+                  kYesOption,
+                  kJsonLinesOption},
       .notes =
           "It works on a running or stopped broker of a cluster. If an adopted copy is elected, the other replicas\n"
           "drop the records that it lacks.",

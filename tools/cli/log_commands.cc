@@ -5,14 +5,15 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "reactor/base/printable.h"
 #include "storage/format/checkpoint.h"
 #include "tools/cli/log_dump.h"
 #include "tools/cli/log_partition.h"
 #include "tools/cli/log_repair.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -28,7 +29,8 @@ Error damage(const std::string& message) { return {ErrorCode::kCorruptMessage, m
 // Checks a target, prints the findings, and collects the plans of the partitions that need a repair.
 class Inspection {
  public:
-  Inspection(const LogDirectory& directory, const Target& target) : directory_(directory), target_(target) {}
+  Inspection(const Arguments& arguments, const LogDirectory& directory, const Target& target)
+      : arguments_(arguments), directory_(directory), target_(target) {}
 
   void run() {
     for (const Finding& finding : directory_.findings) {
@@ -47,12 +49,18 @@ class Inspection {
         ++unreadable;
       }
     }
-    write(fmt::format("Checked partitions: {}, valid records: {}, damaged: {}, harmless leftovers: {}", checked_,
+    write(typed_json("summary")
+              .integer("partitions", checked_)
+              .integer("valid_records", records_)
+              .integer("damaged", repairable + unrepairable)
+              .integer("leftovers", leftovers_)
+              .integer("unreadable", unreadable),
+          fmt::format("Checked partitions: {}, valid records: {}, damaged: {}, harmless leftovers: {}", checked_,
                       records_, repairable + unrepairable, leftovers_));
   }
 
-  void write(const std::string& line) {
-    if (!output_error) output_error = print(printable(line) + "\n");
+  void write(const JsonObject& json, const std::string& line) {
+    if (!output_error) output_error = print_outcome(arguments_, json, line);
   }
 
   std::vector<PartitionPlan> plans;
@@ -95,17 +103,31 @@ class Inspection {
     const bool leftover = finding.kind == Finding::Kind::kLeftover;
     const bool manual = finding.kind == Finding::Kind::kUnrepairable;
     ++(leftover ? leftovers_ : manual || !can_repair ? unrepairable : repairable);
-    write(fmt::format("{} {}: {}", leftover ? "leftover" : "damage", finding.file, finding.problem));
-    if (!leftover && !manual && !can_repair) return;
-    write(fmt::format("  {}: {}", leftover ? "recovery" : manual ? "by hand" : "repair", finding.remedy));
+    const char* type = leftover ? "leftover" : "damage";
+    const bool has_remedy = leftover || manual || can_repair;
+    JsonObject json = typed_json(type).bytes("file", finding.file).bytes("problem", finding.problem);
+    json.raw("remedy", has_remedy ? json_bytes(finding.remedy) : "null");
+    if (!leftover) json.boolean("repairable", !manual && can_repair);
+    write(json, fmt::format("{} {}: {}", type, finding.file, finding.problem));
+    if (!has_remedy || arguments_.has("--json")) return;
+    write({}, fmt::format("  {}: {}", leftover ? "recovery" : manual ? "by hand" : "repair", finding.remedy));
   }
 
+  const Arguments& arguments_;
   const LogDirectory& directory_;
   const Target& target_;
   int64_t checked_ = 0;
   int64_t records_ = 0;
   int64_t leftovers_ = 0;
 };
+
+JsonObject loss_json(const Loss& loss) {
+  return typed_json("loss")
+      .integer("offsets", loss.offsets)
+      .integer("records", loss.records)
+      .raw("bytes", std::to_string(loss.bytes))
+      .boolean("exact", loss.exact);
+}
 
 Error verdict(const Inspection& found, bool repaired) {
   if (found.output_error) return found.output_error;
@@ -125,9 +147,9 @@ Error run_check(Arguments& arguments) {
   if (!target) return failure(target.error());
   const auto directory = LogDirectory::open(target->directory, arguments.text("--metadata-dir"), execute);
   if (!directory) return failure(directory.error());
-  Inspection found(*directory, *target);
+  Inspection found(arguments, *directory, *target);
   found.run();
-  if (!found.plans.empty()) found.write(fmt::format("The repair drops {}", found.loss.text()));
+  if (!found.plans.empty()) found.write(loss_json(found.loss), "The repair drops " + found.loss.text());
   // A follower never fetches offsets below its end, so a repaired replica would count as complete and could lead.
   const bool prefers_refill = directory->of_member && found.loss.offsets > 0 && !arguments.has("--last-replica");
   if (prefers_refill && !found.output_error) {
@@ -146,10 +168,17 @@ Error run_check(Arguments& arguments) {
                          "be replayed; if it "
                          "is in another log directory, name that one in --metadata-dir");
   }
-  if (const Outcome<> done = execute_repair(*directory, found.plans); !done) {
+  // A closed output must not interrupt the repair.
+  const auto show_kept = [&](const std::string& kept) {
+    std::ignore = print_outcome(arguments, typed_json("kept").bytes("file", kept), "kept " + kept);
+  };
+  if (const Outcome<> done = execute_repair(*directory, found.plans, show_kept); !done) {
     return failure(done.error() + "; the repair is incomplete, so run it again before you start a broker");
   }
   found.write(
+      typed_json("repaired")
+          .integer("partitions", std::ssize(found.plans))
+          .integer("journals", std::ssize(directory->journals)),
       fmt::format("Repaired partitions: {}, replayed journals: {}", found.plans.size(), directory->journals.size()));
   return verdict(found, true);
 }
@@ -157,6 +186,7 @@ Error run_check(Arguments& arguments) {
 Error run_dump(Arguments& arguments) {
   const std::string path = arguments.required_text("--path");
   const DumpOptions options{.records = arguments.has("--records"),
+                            .json = arguments.has("--json"),
                             .from_offset = arguments.number("--from-offset", 0).value_or(0),
                             .to_offset = arguments.number("--to-offset", 0).value_or(INT64_MAX)};
   if (options.from_offset > options.to_offset) arguments.fail("--from-offset must not be above --to-offset");
@@ -176,7 +206,8 @@ Command log_dump_command() {
           .options = {{"--path", "PATH", "A segment file, a partition's directory or a log directory."},
                       {"--records", "", "Also print each record's key, value and headers."},
                       {"--from-offset", "OFFSET", "Skip earlier offsets."},
-                      {"--to-offset", "OFFSET", "Skip later offsets."}},
+                      {"--to-offset", "OFFSET", "Skip later offsets."},
+                      kJsonLinesOption},
           .notes = "It changes nothing. The exit code is 3 if some bytes are not valid batches.",
           .run = logs::run_dump,
           .offline = true};
@@ -186,7 +217,7 @@ Command log_verify_command() {
   return {.name = "log verify",
           .summary = "Check the files of a stopped broker.",
           .positional = "--path",
-          .options = {logs::kPathOption, logs::kMetadataOption},
+          .options = {logs::kPathOption, logs::kMetadataOption, kJsonLinesOption},
           .notes = "It changes nothing. The exit code is 3 for damage. Harmless leftovers of a crash do not count.",
           .run = logs::run_check,
           .offline = true};
@@ -200,7 +231,8 @@ Command log_repair_command() {
                       logs::kMetadataOption,
                       {"--dry-run", "", "Only print what would be repaired and dropped (default)."},
                       {"--execute", "", "Make the changes."},
-                      {"--last-replica", "", "In a cluster, drop records because no intact replica is left."}},
+                      {"--last-replica", "", "In a cluster, drop records because no intact replica is left."},
+                      kJsonLinesOption},
           .notes =
               "The originals stay beside the new files as *.before-repair-<number>.cut.\n"
               "The exit code is 3 if damage remains.",

@@ -10,6 +10,7 @@ namespace pelton::cli::logs {
 
 struct DumpOptions {
   bool records = false;
+  bool json = false;
   int64_t from_offset = 0;
   int64_t to_offset = INT64_MAX;
 };

@@ -10,14 +10,12 @@
 #include <tuple>
 
 #include "reactor/base/log.h"
-#include "reactor/base/printable.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/journal/journal_replay.h"
 #include "tools/cli/log_backup.h"
 #include "tools/cli/log_indexes.h"
-#include "tools/cli/terminal.h"
 
 namespace pelton::cli::logs {
 namespace {
@@ -44,7 +42,7 @@ Replacements new_checkpoints(const LogDirectory& directory, const std::vector<Pa
 }
 
 Outcome<> keep_originals(const LogDirectory& directory, const std::vector<PartitionPlan>& plans,
-                         const Replacements& checkpoints) {
+                         const Replacements& checkpoints, const KeptOriginal& on_kept) {
   std::map<std::string, BackupKind> paths;
   // The replay writes into the journals.
   for (const std::string& name : directory.journals) paths[directory.path + "/" + name] = BackupKind::kCopy;
@@ -64,8 +62,7 @@ Outcome<> keep_originals(const LogDirectory& directory, const std::vector<Partit
     set_activity("keeping " + path);
     const Outcome<std::string> kept = back_up(path, kind);
     if (!kept) return std::unexpected(kept.error());
-    // A closed output must not interrupt the repair.
-    if (!kept->empty()) std::ignore = print(fmt::format("kept {}\n", printable(*kept)));
+    if (!kept->empty()) on_kept(*kept);
   }
   return {};
 }
@@ -163,9 +160,10 @@ Outcome<> repair_partition(const PartitionPlan& plan) {
 
 }  // namespace
 
-Outcome<> execute_repair(const LogDirectory& directory, const std::vector<PartitionPlan>& plans) {
+Outcome<> execute_repair(const LogDirectory& directory, const std::vector<PartitionPlan>& plans,
+                         const KeptOriginal& on_kept) {
   const Replacements checkpoints = new_checkpoints(directory, plans);
-  Outcome<> done = keep_originals(directory, plans, checkpoints);
+  Outcome<> done = keep_originals(directory, plans, checkpoints, on_kept);
   for (const PartitionPlan& plan : plans) {
     if (done) done = write_journal_entries(plan);
   }

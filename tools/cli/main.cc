@@ -25,7 +25,7 @@ std::string overview(std::span<const Command> commands) {
   std::string text =
       "Usage: pelton-cli COMMAND [OPTION]...\n\n"
       "A command-line client for Pelton and Apache Kafka.\n\nCommands:\n";
-  for (const Command& command : commands) text += fmt::format("  {:<20} {}\n", command.name, command.summary);
+  for (const Command& command : commands) text += fmt::format("  {:<25} {}\n", command.name, command.summary);
   return text +
          "\nExample:\n"
          "  echo hello | pelton-cli produce greetings\n"
@@ -60,15 +60,48 @@ int run_command(const Command& command, std::span<const std::string_view> words)
 
 int run_tool(std::span<const std::string_view> words) {
   std::vector<Command> commands = {
-      produce_command(),      consume_command(),        topic_list_command(),
-      topic_create_command(), topic_describe_command(), topic_delete_command(),
-      group_list_command(),   group_describe_command(), group_reset_offsets_command(),
-      group_delete_command(), config_get_command(),     config_set_command(),
-      user_list_command(),    user_create_command(),    user_set_command(),
-      user_delete_command(),  acl_list_command(),       acl_add_command(),
-      acl_delete_command(),   perf_produce_command(),   perf_consume_command(),
-      perf_latency_command(), log_dump_command(),       log_verify_command(),
-      log_repair_command(),   log_adopt_command(),
+      produce_command(),
+      consume_command(),
+      topic_list_command(),
+      topic_create_command(),
+      topic_describe_command(),
+      topic_delete_command(),
+      topic_add_partitions_command(),
+      topic_delete_records_command(),
+
+      group_list_command(),
+      group_describe_command(),
+      group_reset_offsets_command(),
+      group_delete_command(),
+      group_delete_offsets_command(),
+
+      config_get_command(),
+      config_set_command(),
+      user_list_command(),
+      user_create_command(),
+      user_set_command(),
+      user_delete_command(),
+      acl_list_command(),
+      acl_add_command(),
+      acl_delete_command(),
+      quota_list_command(),
+      quota_set_command(),
+      quota_delete_command(),
+      feature_list_command(),
+      feature_upgrade_command(),
+      feature_downgrade_command(),
+      transaction_list_command(),
+      transaction_describe_command(),
+      transaction_producers_command(),
+      transaction_find_hanging_command(),
+      transaction_abort_command(),
+      perf_produce_command(),
+      perf_consume_command(),
+      perf_latency_command(),
+      log_dump_command(),
+      log_verify_command(),
+      log_repair_command(),
+      log_adopt_command(),
   };
   for (const Command& command : cluster_commands()) commands.push_back(command);
   if (words.empty()) {

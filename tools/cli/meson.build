@@ -1,17 +1,12 @@
 sources = files(
-  'acl.cc',
-  'acl_options.cc',
   'client_properties.cc',
   'clients.cc',
   'command.cc',
-  'config.cc',
   'confirm.cc',
   'consume.cc',
   'consume_share.cc',
   'deliveries.cc',
   'format.cc',
-  'group.cc',
-  'group_reset.cc',
   'main.cc',
   'password.cc',
   'perf.cc',
@@ -19,9 +14,24 @@ sources = files(
   'perf_report.cc',
   'produce.cc',
   'record_printer.cc',
+  'results.cc',
   'terminal.cc',
   'times.cc',
+)
+# These commands move no records, so they are built with the cold options.
+admin_sources = files(
+  'acl.cc',
+  'acl_options.cc',
+  'config.cc',
+  'feature.cc',
+  'group.cc',
+  'group_reset.cc',
+  'quota.cc',
   'topic.cc',
+  'topic_records.cc',
+  'topic_selection.cc',
+  'transaction.cc',
+  'transaction_hanging.cc',
   'user.cc',
 )
 # The log commands work on a broker's files. They form a unit of their own, because only they need the broker's code.

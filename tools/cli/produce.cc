@@ -8,6 +8,7 @@
 
 #include "tools/cli/clients.h"
 #include "tools/cli/deliveries.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -131,7 +132,13 @@ Error run_produce(Arguments& arguments) {
   }
   Error delivery_error = deliveries.finish(sent);
   if (input_error && delivery_error) report(input_error.message());
-  return delivery_error ? delivery_error : input_error;
+  JsonObject counts;
+  counts.bytes("topic", topic)
+      .integer("delivered", sent - deliveries.failures())
+      .integer("failed", deliveries.failures());
+  Error output_error = print_outcome(arguments, counts, "");
+  if (delivery_error) return delivery_error;
+  return input_error ? input_error : output_error;
 }
 
 }  // namespace
@@ -147,6 +154,7 @@ Command produce_command() {
               {"--partition", "N", "Write to this partition instead of letting the partitioner choose."},
               {"--compression-codec", "CODEC", "Compress with none, gzip, snappy, lz4 or zstd."},
               {"--reader-property", "NAME=VALUE", "Set how a line is split; see below.", true},
+              {"--json", "", "At the end, print the numbers of delivered and failed records as a JSON object."},
           },
       .notes = R"(Reader properties, with their defaults:
   parse.key=false       key.separator=<tab>

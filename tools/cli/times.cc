@@ -61,4 +61,12 @@ std::optional<int64_t> parse_iso_duration(std::string_view text) {
   return valid && text.empty() ? std::optional(total) : std::nullopt;
 }
 
+std::string format_time(int64_t milliseconds) {
+  const std::time_t seconds = milliseconds / 1000;
+  std::tm parts{};
+  ::gmtime_r(&seconds, &parts);
+  char text[32];
+  return {text, std::strftime(text, sizeof(text), "%FT%TZ", &parts)};
+}
+
 }  // namespace pelton::cli

@@ -1,4 +1,4 @@
-// Parses the times and durations in options. Both functions return milliseconds.
+// Converts times and durations between text and milliseconds.
 #pragma once
 
 #include <cstdint>
@@ -12,5 +12,7 @@ namespace pelton::cli {
 std::optional<int64_t> parse_time(const std::string& text);
 // Accepts the form PnDTnHnMnS of ISO 8601, in which each part is optional and the seconds may have a fraction.
 std::optional<int64_t> parse_iso_duration(std::string_view text);
+// Returns YYYY-MM-DDThh:mm:ssZ.
+std::string format_time(int64_t milliseconds);
 
 }  // namespace pelton::cli

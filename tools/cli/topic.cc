@@ -1,13 +1,16 @@
-// The topic commands: list, create, describe and delete.
+// The topic commands: list, create, describe, add-partitions and delete.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
+#include "tools/cli/confirm.h"
 #include "tools/cli/format.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -15,18 +18,22 @@ namespace {
 
 std::string broker_list(const std::vector<int32_t>& ids) { return fmt::format("{}", fmt::join(ids, ",")); }
 
-std::string topic_json(const client::TopicDescription& topic, const Arguments::Pairs& configs) {
+std::string topic_json(const client::TopicDescription& topic, const Arguments::Pairs& configs,
+                       const std::vector<int32_t>& down_brokers) {
   JsonObject settings;
   for (const auto& [name, value] : configs) settings.bytes(name, value);
   std::vector<std::string> partitions;
   partitions.reserve(topic.partitions.size());
   for (const client::PartitionInfo& info : topic.partitions) {
-    partitions.push_back(JsonObject()
-                             .integer("partition", info.partition)
-                             .integer("leader", info.leader)
-                             .raw("replicas", json_array({broker_list(info.replicas)}))
-                             .raw("isr", json_array({broker_list(info.in_sync_replicas)}))
-                             .text());
+    std::vector<int32_t> down = info.replicas;
+    std::erase_if(down, [&](int32_t id) { return std::ranges::count(down_brokers, id) == 0; });
+    JsonObject object;
+    object.integer("partition", info.partition)
+        .integer("leader", info.leader)
+        .raw("replicas", json_array({broker_list(info.replicas)}))
+        .raw("isr", json_array({broker_list(info.in_sync_replicas)}));
+    if (!down.empty()) object.raw("down_replicas", json_array({broker_list(down)}));
+    partitions.push_back(object.text());
   }
   return JsonObject()
       .bytes("topic", topic.name)
@@ -73,30 +80,71 @@ Error run_topic_create(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   Error error = admin->create_topic(topic);
-  if (error.code() == ErrorCode::kTopicAlreadyExists && arguments.has("--if-not-exists")) return {};
-  return error ? error : print(fmt::format("Created topic {}.\n", printable(topic.name)));
+  if (error && !(error.code() == ErrorCode::kTopicAlreadyExists && arguments.has("--if-not-exists"))) return error;
+  return print_outcome(arguments, JsonObject().bytes("topic", topic.name).boolean("created", !error),
+                       error ? "" : fmt::format("Created topic {}.", topic.name));
 }
 
 Error run_topic_describe(Arguments& arguments) {
   std::string name = arguments.required_text("--topic");
-  auto admin = Clients(arguments).admin();
+  Clients clients(arguments);
+  auto admin = clients.admin();
   if (!admin) return admin.error();
   auto topic = admin->describe_topic(name);
   if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(name);
   if (!topic) return topic.error();
   auto configs = admin->topic_configs(name);
   if (!configs) return configs.error();
-  return print(arguments.has("--json") ? topic_json(*topic, *configs) : topic_text(*topic, *configs));
+  return print(arguments.has("--json") ? topic_json(*topic, *configs, clients.down_brokers())
+                                       : topic_text(*topic, *configs));
+}
+
+Error add_partitions(Arguments& arguments) {
+  std::string name = arguments.required_text("--topic");
+  int64_t total = arguments.required_number("--total", 1, INT32_MAX);
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+  auto topic = admin->describe_topic(name);
+  if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(name);
+  if (!topic) return topic.error();
+  if (topic->internal) {
+    return {ErrorCode::kInvalidTopic,
+            fmt::format("topic '{}' is internal; with more partitions, coordinators would not find their state", name)};
+  }
+  int64_t old = std::ssize(topic->partitions);
+  if (total < old) {
+    return {ErrorCode::kInvalidPartitions,
+            fmt::format("topic '{}' has {} partitions, and none can be removed", name, old)};
+  }
+  if (total > old) {
+    std::string plan = fmt::format(
+        "This grows topic {} from {} to {} partitions for good. Keys will map to other partitions.", name, old, total);
+    if (Error error = confirm(arguments, plan)) return error;
+    if (Error error = admin->create_partitions(name, static_cast<int32_t>(total))) return error;
+  }
+  return print_outcome(arguments,
+                       JsonObject().bytes("topic", name).integer("partitions", total).integer("added", total - old),
+                       fmt::format("Topic {} has {} partition{}.", name, total, total == 1 ? "" : "s"));
+}
+
+Error confirm_topic_deletion(const Arguments& arguments, client::Admin& admin, const std::string& name) {
+  auto topic = admin.describe_topic(name);
+  if (!topic) return topic.error();
+  size_t count = topic->partitions.size();
+  return confirm(arguments, fmt::format("This deletes topic {} and all records in its {} partition{}.", name, count,
+                                        count == 1 ? "" : "s"));
 }
 
 Error run_topic_delete(Arguments& arguments) {
   std::string name = arguments.required_text("--topic");
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  Error error = admin->delete_topic(name);
-  if (error.code() == ErrorCode::kUnknownTopicOrPartition)
-    return arguments.has("--if-exists") ? Error() : no_such_topic(name);
-  return error ? error : print(fmt::format("Deleted topic {}.\n", printable(name)));
+  Error error = typed_at_prompt() ? confirm_topic_deletion(arguments, *admin, name) : Error();
+  if (!error) error = admin->delete_topic(name);
+  if (error && error.code() != ErrorCode::kUnknownTopicOrPartition) return error;
+  if (error && !arguments.has("--if-exists")) return no_such_topic(name);
+  return print_outcome(arguments, JsonObject().bytes("topic", name).boolean("deleted", !error),
+                       error ? "" : fmt::format("Deleted topic {}.", name));
 }
 
 }  // namespace
@@ -126,6 +174,7 @@ Command topic_create_command() {
               {"--replication-factor", "N", "The number of replicas (default: default.replication.factor)."},
               {"--config", "NAME=VALUE", "Set a topic configuration, such as retention.ms.", true},
               {"--if-not-exists", "", "Succeed if the topic exists already."},
+              kJsonLinesOption,
           },
       .run = run_topic_create,
   };
@@ -141,6 +190,22 @@ Command topic_describe_command() {
   };
 }
 
+Command topic_add_partitions_command() {
+  return {
+      .name = "topic add-partitions",
+      .summary = "Add partitions to a topic.",
+      .positional = "--topic",
+      .options =
+          {
+              {"--topic", "TOPIC", "The topic to add partitions to."},
+              {"--total", "N", "The number of partitions that the topic has afterwards."},
+              kYesOption,
+              kJsonLinesOption,
+          },
+      .run = [](Arguments& arguments) { return explain_denial(add_partitions(arguments), "Alter on the topic"); },
+  };
+}
+
 Command topic_delete_command() {
   return {
       .name = "topic delete",
@@ -150,6 +215,8 @@ Command topic_delete_command() {
           {
               {"--topic", "TOPIC", "The topic to delete. It is a name, not a pattern."},
               {"--if-exists", "", "Succeed if the topic does not exist."},
+              kYesOption,
+              kJsonLinesOption,
           },
       .run = run_topic_delete,
   };

@@ -11,8 +11,10 @@
 #include "proto/sasl/scram_crypto.h"
 #include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
+#include "tools/cli/confirm.h"
 #include "tools/cli/format.h"
 #include "tools/cli/password.h"
+#include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -48,6 +50,13 @@ Expected<IterationsByMechanism> credentials_of(client::Admin& admin, const std::
   return credentials;
 }
 
+JsonObject credential_json(const std::string& user, ScramMechanism mechanism, int32_t iterations) {
+  return JsonObject()
+      .bytes("user", user)
+      .bytes("mechanism", mechanism_text(mechanism))
+      .integer("iterations", iterations);
+}
+
 Error run_user_list(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
@@ -56,9 +65,8 @@ Error run_user_list(Arguments& arguments) {
   std::string json;
   TableRows rows = {{"USER", "MECHANISM", "ITERATIONS"}};
   for (const auto& [user, mechanism, iterations] : *credentials) {
-    std::string name = mechanism_text(mechanism);
-    json += JsonObject().bytes("user", user).bytes("mechanism", name).integer("iterations", iterations).line();
-    rows.push_back({user, name, std::to_string(iterations)});
+    json += credential_json(user, mechanism, iterations).line();
+    rows.push_back({user, mechanism_text(mechanism), std::to_string(iterations)});
   }
   return print(arguments.has("--json") ? json : table(rows));
 }
@@ -100,8 +108,9 @@ Error store_password(Arguments& arguments, bool must_be_new) {
     if (Error error = admin->set_scram_credential(credential, *password)) {
       return explain_denial(error, kUserChangePermission);
     }
-    std::string done = fmt::format("Set the {} password of user {}.\n", mechanism_text(mechanism), printable(user));
-    if (Error error = print(done)) return error;
+    std::string done = fmt::format("Set the {} password of user {}.", mechanism_text(mechanism), user);
+    JsonObject json = credential_json(user, mechanism, credential.iterations);
+    if (Error error = print_outcome(arguments, json, done)) return error;
   }
   for (const auto& entry : *existing) {
     report(fmt::format("warning: the {} password of user '{}' is unchanged", mechanism_text(entry.first), user));
@@ -124,14 +133,20 @@ Error run_user_delete(Arguments& arguments) {
               fmt::format("user '{}' has no {} password", user, mechanism_text(mechanism))};
     }
   }
+  if (!mechanisms.empty())
+    std::erase_if(*existing, [&](const auto& entry) { return !mechanisms.contains(entry.first); });
+  if (!existing->empty() && typed_at_prompt()) {
+    TableRows rows = {{"USER", "MECHANISM"}};
+    for (const auto& entry : *existing) rows.push_back({user, mechanism_text(entry.first)});
+    if (Error error = confirm(arguments, "This deletes the following passwords.", table(rows))) return error;
+  }
   for (const auto& [mechanism, iterations] : *existing) {
-    if (!mechanisms.empty() && !mechanisms.contains(mechanism)) continue;
     Error deletion = admin->delete_scram_credential(user, mechanism);
     // The credential was listed, so another client has just deleted it.
     if (deletion.code() == ErrorCode::kResourceNotFound) continue;
     if (deletion) return explain_denial(deletion, kUserChangePermission);
-    std::string done = fmt::format("Deleted the {} password of user {}.\n", mechanism_text(mechanism), printable(user));
-    if (Error error = print(done)) return error;
+    std::string done = fmt::format("Deleted the {} password of user {}.", mechanism_text(mechanism), user);
+    if (Error error = print_outcome(arguments, credential_json(user, mechanism, iterations), done)) return error;
   }
   return {};
 }
@@ -165,6 +180,7 @@ Command user_create_command() {
               {"--iterations", "N", "The number of hash iterations, from 4096 (the default) to 16384."},
               kPasswordFileOption,
               {"--if-not-exists", "", "Succeed without a change if the user exists already."},
+              kJsonLinesOption,
           },
       .notes = kPasswordNotes,
       .run = [](Arguments& arguments) { return store_password(arguments, true); },
@@ -182,6 +198,7 @@ Command user_set_command() {
               {"--mechanism", "MECHANISM", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: all that the user has).", true},
               {"--iterations", "N", "The number of hash iterations, from 4096 to 16384 (default: unchanged, or 4096)."},
               kPasswordFileOption,
+              kJsonLinesOption,
           },
       .notes = kPasswordNotes,
       .run = [](Arguments& arguments) { return store_password(arguments, false); },
@@ -198,6 +215,8 @@ Command user_delete_command() {
               {"--user", "USER", "The user to delete."},
               {"--mechanism", "MECHANISM", "Delete only the password for SCRAM-SHA-256 or SCRAM-SHA-512.", true},
               {"--if-exists", "", "Succeed if the user does not exist."},
+              kYesOption,
+              kJsonLinesOption,
           },
       .notes = "The user's ACLs and quotas remain, and its connections stay open.",
       .run = run_user_delete,

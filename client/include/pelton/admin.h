@@ -1,4 +1,4 @@
-// An admin client for topics, groups, configuration, SCRAM users and ACLs. Each call waits up to
+// An admin client for topics, groups, transactions, settings, security and the cluster. Each call waits up to
 // default.api.timeout.ms, and any number of threads may make calls at once.
 #pragma once
 
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "pelton/acl.h"
+#include "pelton/admin_transactions.h"
 #include "pelton/cluster.h"
 #include "pelton/error.h"
 #include "pelton/oauth.h"
@@ -98,6 +99,21 @@ struct ScramCredentialInfo {
   int32_t iterations = 4096;  // The range is 4096 to 16384.
 };
 
+// Maps "user", "client-id" or both, or else "ip", to a name. std::nullopt selects the default entity of that type.
+using QuotaEntity = std::map<std::string, std::optional<std::string>>;
+using Quotas = std::map<QuotaEntity, std::map<std::string, double>>;
+// Maps names such as "producer_byte_rate" to their new values. std::nullopt removes a quota.
+using QuotaChanges = std::map<std::string, std::optional<double>>;
+
+struct FeatureLevels {
+  int16_t level = 0;  // The cluster uses this level. The range is that of the broker that responded.
+  int16_t min_supported = 0;
+  int16_t max_supported = 0;
+};
+
+// An unsafe downgrade may lose metadata.
+enum class FeatureUpdate : int8_t { kUpgrade = 1, kDowngrade = 2, kUnsafeDowngrade = 3 };
+
 struct AdminOptions {
   LogSink log{};
   TokenCallback token_callback{};  // Only sasl.mechanism=OAUTHBEARER uses it.
@@ -124,6 +140,10 @@ class Admin {
   Expected<std::map<std::string, std::string>> topic_configs(const std::string& name);
   [[nodiscard]] Error create_topic(const NewTopic& topic);
   [[nodiscard]] Error delete_topic(const std::string& name);
+  // Adds partitions until the topic has `total`. It fails with kInvalidPartitions unless the topic has fewer.
+  [[nodiscard]] Error create_partitions(const std::string& topic, int32_t total);
+  // Deletes the records before each offset, and returns the new log start offsets. It is not atomic.
+  Expected<std::map<TopicPartition, int64_t>> delete_records(const std::map<TopicPartition, int64_t>& before);
   // Returns the high watermarks.
   Expected<std::map<TopicPartition, int64_t>> end_offsets(const std::vector<TopicPartition>& partitions);
   Expected<std::map<TopicPartition, int64_t>> beginning_offsets(const std::vector<TopicPartition>& partitions);
@@ -140,11 +160,34 @@ class Admin {
   // Commits offsets for a group without members. It fails with kNonEmptyGroup if the group has members.
   [[nodiscard]] Error alter_group_offsets(const std::string& id,
                                           const std::map<TopicPartition, CommittedOffset>& offsets);
+  // Fails with kGroupSubscribedToTopic if a member subscribes to one of the topics. It is not atomic.
+  [[nodiscard]] Error delete_group_offsets(const std::string& id, const std::vector<TopicPartition>& partitions);
   // Both values are -1 for a partition that the broker cannot describe, for example because it is offline.
   Expected<std::map<TopicPartition, ShareOffset>> share_group_offsets(const std::string& id);
   // Sets the start offsets of a share group without members, which discards the partitions' delivery state.
   [[nodiscard]] Error alter_share_group_offsets(const std::string& id,
                                                 const std::map<TopicPartition, int64_t>& start_offsets);
+  // Deletes the start offsets and the delivery state that a share group without members has for a topic.
+  [[nodiscard]] Error delete_share_group_offsets(const std::string& id, const std::string& topic);
+
+  // Returns the transactional ids that the live brokers coordinate and the client may describe, sorted by id.
+  Expected<std::vector<TransactionListing>> list_transactions(const TransactionFilter& filter = {});
+  // Fails with kTransactionalIdNotFound if the id is unknown.
+  Expected<TransactionDescription> describe_transaction(const std::string& id);
+  // Returns the producers, sorted by partition and producer id.
+  Expected<std::vector<ActiveProducer>> describe_producers(const std::vector<TopicPartition>& partitions);
+  // Has the coordinator abort the open transaction, if there is one, and reject the producer from then on.
+  [[nodiscard]] Error fence_producer(const std::string& transactional_id);
+  // Writes an abort marker to one partition. This breaks the atomicity of a transaction that a coordinator still knows.
+  [[nodiscard]] Error abort_hanging_transaction(const ActiveProducer& producer);
+
+  Expected<Quotas> list_quotas();
+  // The entity's other quotas keep their values.
+  [[nodiscard]] Error alter_quotas(const QuotaEntity& entity, const QuotaChanges& changes);
+
+  Expected<std::map<std::string, FeatureLevels>> list_features();
+  [[nodiscard]] Error update_features(const std::map<std::string, int16_t>& levels, FeatureUpdate kind,
+                                      bool validate_only = false);
 
   // Returns the effective settings, sorted by name.
   Expected<std::vector<ConfigEntry>> describe_configs(const ConfigResource& resource);

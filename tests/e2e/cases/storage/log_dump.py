@@ -1,5 +1,7 @@
 """`pelton-cli log dump` prints batches and records as text that is safe for a terminal."""
 
+import json
+
 from tests.e2e.case import case, expect, expect_equal
 from tests.support import compression, hand_made, log_tool
 from tests.support.kafka_codec import batch, record
@@ -46,3 +48,32 @@ def escapes_and_damage(context):
     expect(r'key=null value="\x1b[2J\x0a\"\\\xff\xc2\x9bé" header="h\x0d":null' in text, text)
     expect(f"bytes={len(outer)}: the CRC of the batch does not match" in text, text)
     expect('key="last" value=""' in text and "inner" not in text, text)
+
+
+@case(brokers=("pelton",))
+def json_output(context):
+    """With --json, dump, verify and repair print nothing but JSON objects."""
+
+    def objects(*words, code=0):
+        lines = log_tool.run(*words, "--json", code=code).splitlines()
+        return [json.loads(line) for line in lines if not line.startswith("pelton-cli: ")]
+
+    log = hand_made.Log(1000)
+    log.data(producer=7, epoch=3, value=b"\xff")
+    log.marker(7, hand_made.ABORT, epoch=3, coordinator_epoch=5)
+    rows = objects("dump", _write(context, log), "--records")
+    expect_equal([row["type"] for row in rows], ["segment", "batch", "record", "batch", "record"], "types")
+    shown = (rows[1]["producer_id"], rows[2]["value"], rows[4]["control_type"], rows[4]["coordinator_epoch"])
+    expect_equal(shown, (7, {"base64": "/w=="}, "abort", 5), "fields")
+
+    broker = context.own()
+    log_tool.fill(broker, "topic", count=3)
+    broker.stop()
+    segment = log_tool.segment(broker, "topic-0")
+    log_tool.flip(segment, 100)
+    expect_equal(objects("dump", segment, code=log_tool.DAMAGE)[1]["type"], "damage", "the first batch")
+    found = {row["type"]: row for row in objects("verify", segment.parent, code=log_tool.DAMAGE)}
+    shown = (found["damage"]["repairable"], found["summary"]["valid_records"], found["loss"]["records"])
+    expect_equal(shown, (True, 2, 1), "findings")
+    types = [row["type"] for row in objects("repair", segment.parent, "--execute")]
+    expect_equal(types[-2:], ["kept", "repaired"], "the end of the repair")
