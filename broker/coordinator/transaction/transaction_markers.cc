@@ -63,7 +63,7 @@ void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCod
         marker_log_.allow(environment_.now_ns(), suppressed)) {
       log_warn("Cannot write the marker of transactional id {} to {}-{}: {}; {} ({} similar messages suppressed)",
                entry.id, partition.topic, partition.index, proto::name(error),
-               skip ? "the transaction ends without it, so check the partition with kafka-transactions.sh"
+               skip ? "the transaction ends without it, so run 'pelton-cli transaction find-hanging'"
                     : "the broker keeps trying",
                suppressed);
     }

@@ -37,7 +37,7 @@ constexpr BrokerKey kPeltonTable[] = {
          text<&B::send_path>),
     acts("pelton.format.features", checked(kString, kFeatureLevelsForm, check_feature_levels), "", kLow, kReadOnly,
          "Feature levels of a new directory, such as transaction.version=1,group.version=0. The default is the highest "
-         "level. Use kafka-features.sh to change them later.",
+         "level. Use pelton-cli feature to change them later.",
          text<&B::format_features>),
     acts("pelton.groups.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
          "Memory limit for group members and committed offsets; -1 = 1/8 of the available memory, or 1/16 of a tight "

@@ -51,7 +51,7 @@ bool resembles_secret(std::string_view name) {
 // Keys that restrict clients in Apache Kafka through a Java class, and what happens without that class.
 constexpr std::pair<std::string_view, std::string_view> kIgnoredGuards[] = {
     {"alter.config.policy.class.name", "the policy is not enforced, and every valid configuration change is accepted"},
-    {"client.quota.callback.class", "only the quotas that are set with kafka-configs.sh are enforced"},
+    {"client.quota.callback.class", "only the quotas that are set with 'pelton-cli quota' are enforced"},
     {"create.topic.policy.class.name", "the policy is not enforced, and every valid topic can be created"},
     {"principal.builder.class", "principals come from ssl.principal.mapping.rules alone"},
     {"ssl.engine.factory.class", "TLS uses only the other ssl.* keys, without the checks of that class"},

@@ -65,7 +65,7 @@ Result<void, std::string> Listening::start(const BrokerConfig& of_files) {
   started_ = true;
   if (here_.config.replaced_listeners.empty()) return {};
   log_warn("Dynamic configuration overrides the listeners of the static configuration; to undo this, run "
-           "kafka-configs.sh with --delete-config listeners,listener.security.protocol.map");
+           "'pelton-cli config set' with --delete-config listeners --delete-config listener.security.protocol.map");
   Loop& loop = here_.shard.loop();
   loop.timers().start(timer_, loop.now_ns());
   return {};

@@ -32,7 +32,7 @@ void warn_of_missing_users(BrokerShard& here, const std::string& listener) {
   if (offers_scram && !has_scram_users) {
     log_warn(
         "No client can log in with SCRAM on listener {}: no user has a credential for an enabled mechanism; "
-        "create one with {}, or with kafka-configs.sh on another listener",
+        "create one with {}, or with 'pelton-cli user create' on another listener",
         listener, kInitialScramUsersKey);
   }
 }
