@@ -32,14 +32,6 @@ PartitionList partitions_where(const ClusterState& cluster, const std::function<
   return list;
 }
 
-// A reassignment can only excuse an obstacle. A check therefore stays on the safe side without the controllers.
-PartitionList find_obstacles(client::Admin& admin, ClusterState& cluster,
-                             const std::function<bool(const PartitionState&)>& test) {
-  PartitionList list = partitions_where(cluster, test);
-  if (list.empty() || read_reassignments(admin, cluster)) return list;
-  return partitions_where(cluster, test);
-}
-
 Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, int32_t id) {
   if (!cluster.is_up(id)) {
     const char* state = cluster.brokers.contains(id) ? "down" : "not registered";
@@ -47,7 +39,9 @@ Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, in
   }
   auto lags = [&](const PartitionState& partition) { return replica_lags(partition, id); };
   if (Error error = read_min_isr(admin, cluster, lags)) return error;
-  const PartitionList lagging = find_obstacles(admin, cluster, lags);
+  PartitionList lagging = partitions_where(cluster, lags);
+  // A reassignment can only excuse a replica, so the check stays on the safe side without the controllers.
+  if (!lagging.empty() && !read_reassignments(admin, cluster)) lagging = partitions_where(cluster, lags);
   if (lagging.empty()) return Finding{true, fmt::format("Broker {} has caught up.", id)};
   const std::string count = count_text(lagging.size(), "partition");
   return Finding{false, fmt::format("Broker {} has not caught up in {}.", id, count), lagging};
@@ -57,10 +51,15 @@ Expected<Finding> find_can_stop(client::Admin& admin, ClusterState& cluster, int
   if (Error error = check_known(cluster, id)) return error;
   auto in_isr = [&](const PartitionState& partition) { return has_id(partition.isr, id); };
   if (Error error = read_min_isr(admin, cluster, in_isr)) return error;
+  // Without a controller, no other replica could take over.
+  if (Error error = read_reassignments(admin, cluster)) {
+    if (!error.retriable()) return error;
+    return Finding{false, fmt::format("Broker {} cannot stop now: no active controller responds.", id)};
+  }
   auto suffers = [&](StopEffect effect) {
     return [&, effect](const PartitionState& partition) { return cluster.stop_effect(partition, id) == effect; };
   };
-  const PartitionList harmed = find_obstacles(admin, cluster, suffers(StopEffect::kHarmful));
+  const PartitionList harmed = partitions_where(cluster, suffers(StopEffect::kHarmful));
   if (!harmed.empty()) {
     return Finding{false,
                    fmt::format("Broker {} cannot stop now: {} would be offline or below the minimum ISR.", id,
@@ -133,7 +132,8 @@ Error run_broker_unregister(Arguments& arguments) {
   if (arguments.has("--json")) {
     return print(JsonObject().integer("broker", id).raw("was_registered", fmt::to_string(!unknown)).line());
   }
-  return print(unknown ? fmt::format("Broker {} is not registered.\n", id) : fmt::format("Unregistered broker {}.\n", id));
+  return print(unknown ? fmt::format("Broker {} is not registered.\n", id)
+                       : fmt::format("Unregistered broker {}.\n", id));
 }
 
 }  // namespace

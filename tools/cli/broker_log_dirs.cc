@@ -76,7 +76,8 @@ Error run_broker_log_dirs(Arguments& arguments) {
   ListedReplicas listed = arguments.has("--topic") ? kNoReplicas : kAllReplicas;
   for (const std::string& name : arguments.texts("--topic")) {
     auto topic = admin->describe_topic(name);
-    if (!topic) return topic.error().code() == ErrorCode::kUnknownTopicOrPartition ? no_such_topic(name) : topic.error();
+    if (!topic)
+      return topic.error().code() == ErrorCode::kUnknownTopicOrPartition ? no_such_topic(name) : topic.error();
     for (const client::PartitionInfo& info : topic->partitions) listed->push_back({name, info.partition});
   }
   auto cluster = read_brokers(*admin, listed);

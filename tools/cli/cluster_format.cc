@@ -18,6 +18,14 @@ const char* health_name(Health health) {
 
 }  // namespace
 
+std::vector<std::string> comma_separated(std::string_view text) {
+  std::vector<std::string> words;
+  for (size_t start = 0; start <= text.size(); start += words.back().size() + 1) {
+    words.emplace_back(text.substr(start, text.find(',', start) - start));
+  }
+  return words;
+}
+
 std::string address_text(const std::string& host, int32_t port) {
   if (host.empty()) return {};
   return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);

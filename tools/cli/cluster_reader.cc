@@ -22,15 +22,30 @@ Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignme
   return Error(error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message()));
 }
 
-}  // namespace
-
-Expected<client::Admin> cluster_admin(Clients clients) {
+Expected<client::Admin> impatient_admin(Clients clients) {
   clients.set_default("socket.connection.setup.timeout.ms", "3000");
   clients.set_default("request.timeout.ms", "10000");
   // The first contact has an even shorter timeout, which the next default would override.
   if (auto first = clients.admin(); !first) return first;
   clients.set_default("default.api.timeout.ms", "15000");
-  return clients.admin();
+  auto admin = clients.admin();
+  // This client picks an address of its own.
+  if (Error error = admin ? admin->list_brokers().error() : Error()) return error;
+  return admin;
+}
+
+}  // namespace
+
+Expected<client::Admin> cluster_admin(Clients clients) {
+  auto admin = impatient_admin(clients);
+  const std::vector<std::string> servers = comma_separated(clients.get("bootstrap.servers"));
+  if (admin.error().code() != ErrorCode::kTimedOut || servers.size() < 2) return admin;
+  // A broker that accepts connections but hangs can use up the whole timeout, so each address gets its own.
+  for (const std::string& server : servers) {
+    clients.set("bootstrap.servers", server);
+    if (auto single = impatient_admin(clients)) return single;
+  }
+  return admin;
 }
 
 Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed) {
@@ -39,7 +54,7 @@ Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& 
   ClusterState cluster{.id = description->id};
   BrokerIds unfenced;
   for (const client::BrokerDescription& broker : description->brokers) {
-    cluster.brokers[broker.id] = {address_text(broker.host, broker.port), broker.rack, !broker.fenced,
+    cluster.brokers[broker.id] = {address_text(broker.host, broker.port), broker.rack,
                                   broker.fenced ? "it is fenced" : ""};
     if (!broker.fenced) unfenced.push_back(broker.id);
   }
@@ -166,15 +181,13 @@ Error check_up(const ClusterState& cluster, int32_t broker) {
 BrokerIds broker_ids_option(Arguments& arguments, std::string_view option) {
   BrokerIds ids;
   for (const std::string& value : arguments.texts(option)) {
-    for (size_t start = 0; start <= value.size();) {
-      const size_t end = std::min(value.find(',', start), value.size());
-      const int64_t id = parse_integer(value.substr(start, end - start)).value_or(-1);
+    for (const std::string& word : comma_separated(value)) {
+      const int64_t id = parse_integer(word).value_or(-1);
       if (id < 0 || id > INT32_MAX || has_id(ids, static_cast<int32_t>(id))) {
         arguments.fail(fmt::format("{} needs distinct broker ids, not '{}'", option, value));
         return {};
       }
       ids.push_back(static_cast<int32_t>(id));
-      start = end + 1;
     }
   }
   return ids;

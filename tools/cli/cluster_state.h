@@ -21,7 +21,6 @@ BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
 struct BrokerState {
   std::string address;
   std::string rack;
-  bool unfenced = false;
   std::string down_reason = "it is not registered";  // It is empty if the broker is unfenced and responds.
   std::vector<client::LogDirDescription> log_dirs;
 

@@ -65,8 +65,12 @@ class StatusReport {
       const std::string address = address_text(voter.host, voter.port);
       const int64_t lag = std::max<int64_t>(quorum.high_watermark - std::max<int64_t>(voter.log_end_offset, 0), 0);
       rows.push_back({std::to_string(voter.id), state, address, std::to_string(lag)});
-      objects.push_back(
-          JsonObject().integer("id", voter.id).bytes("state", state).bytes("address", address).integer("lag", lag).text());
+      objects.push_back(JsonObject()
+                            .integer("id", voter.id)
+                            .bytes("state", state)
+                            .bytes("address", address)
+                            .integer("lag", lag)
+                            .text());
     }
     add_table(short_table(std::move(rows)));
     json_.raw("controllers", json_array(objects));
@@ -79,13 +83,15 @@ class StatusReport {
     for (const PartitionState& partition : cluster_.partitions) {
       const Health health = cluster_.health(partition);
       ++counts[health];
-      if (health != Health::kHealthy) ranked.emplace(std::pair(health, cluster_.live_isr(partition).size()), &partition);
+      if (health != Health::kHealthy)
+        ranked.emplace(std::pair(health, cluster_.live_isr(partition).size()), &partition);
     }
     PartitionList unhealthy;
     for (const auto& entry : ranked) unhealthy.push_back(entry.second);
     if (!unhealthy.empty()) {
       add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} under-replicated.",
-                              counts[Health::kOffline], counts[Health::kBelowMinIsr], counts[Health::kUnderReplicated]));
+                              counts[Health::kOffline], counts[Health::kBelowMinIsr],
+                              counts[Health::kUnderReplicated]));
     }
     const int64_t reassigning = std::ranges::count_if(cluster_.partitions, &PartitionState::reassigning);
     add_table(health_table(cluster_, unhealthy));

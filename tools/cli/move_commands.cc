@@ -90,7 +90,9 @@ Expected<std::vector<Move>> plan_moves(const ClusterState& cluster, const MoveRe
   for (size_t i = 0; i < cluster.partitions.size(); ++i) {
     const PartitionState& partition = cluster.partitions[i];
     if (!goal.only.contains(partition.id)) continue;
-    Move move{&partition, uses_planner ? (*planned)[i] : request.replicas.empty() ? partition.target() : request.replicas};
+    Move move{&partition, uses_planner               ? (*planned)[i]
+                          : request.replicas.empty() ? partition.target()
+                                                     : request.replicas};
     for (int32_t id : without_ids(move.to, partition.replicas)) {
       if (Error error = check_up(cluster, id)) return error;
     }
@@ -106,10 +108,12 @@ Error list_or_cancel(const Arguments& arguments, client::Admin& admin, const Clu
   std::vector<Move> moves = running_moves(cluster);
   std::erase_if(moves, [&](const Move& move) { return !goal.only.contains(move.partition->id); });
   const bool cancel = arguments.has("--cancel");
-  if (Error error = cancel ? cancel_moves(admin, cluster, moves) : Error()) return explain_denial(error, kMovePermissions);
+  if (Error error = cancel ? cancel_moves(admin, cluster, moves) : Error())
+    return explain_denial(error, kMovePermissions);
   if (arguments.has("--json")) return print(moves_json(cluster, moves));
   if (moves.empty()) return print("No move is in progress.\n");
-  return print(moves_table(cluster, moves) + (cancel ? fmt::format("Cancelled {}.\n", count_text(moves.size(), "move")) : ""));
+  return print(moves_table(cluster, moves) +
+               (cancel ? fmt::format("Cancelled {}.\n", count_text(moves.size(), "move")) : ""));
 }
 
 std::string plan_text(const ClusterState& cluster, const std::vector<Move>& moves, MoveLimits limits, bool execute) {
@@ -125,8 +129,9 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   goal.excluded = broker_ids_option(arguments, "--exclude");
   goal.ignore_racks = arguments.has("--ignore-racks");
   const PartitionSelection selection(arguments);
-  const MoveLimits limits{arguments.number("--throttle", 1024).value_or(kDefaultThrottle),
-                          static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize))};
+  const MoveLimits limits{
+      arguments.number("--throttle", 1024).value_or(kDefaultThrottle),
+      static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize))};
   arguments.exclusive({"--execute", "--cancel", "--list"});
   auto admin = cluster_admin(Clients(arguments));
   if (!admin) return admin.error();
@@ -144,7 +149,8 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   auto moves = plan_moves(*cluster, request);
   if (!moves) return moves.error();
   const bool json = arguments.has("--json"), execute = arguments.has("--execute");
-  if (Error error = print(json ? moves_json(*cluster, *moves) : plan_text(*cluster, *moves, limits, execute))) return error;
+  if (Error error = print(json ? moves_json(*cluster, *moves) : plan_text(*cluster, *moves, limits, execute)))
+    return error;
   if (!execute) return {};
   if (Error error = execute_moves(*admin, *moves, limits)) return explain_denial(error, kMovePermissions);
   return json || moves->empty() ? Error() : print(fmt::format("Moved {}.\n", count_text(moves->size(), "partition")));
@@ -158,7 +164,8 @@ Error run_broker_drain(Arguments& arguments) {
 Error run_partition_reassign(Arguments& arguments) {
   MoveRequest request{.replicas = broker_ids_option(arguments, "--replicas"),
                       .from_log_dir = without_final_slashes(arguments.text("--from-log-dir"))};
-  request.goal.replication_factor = static_cast<size_t>(arguments.number("--replication-factor", 1, INT16_MAX).value_or(0));
+  request.goal.replication_factor =
+      static_cast<size_t>(arguments.number("--replication-factor", 1, INT16_MAX).value_or(0));
   for (const auto& [name, path] : arguments.pairs("--log-dir")) {
     const int64_t id = parse_integer(name).value_or(-1);
     if (id < 0 || id > INT32_MAX) arguments.fail(fmt::format("--log-dir needs a broker id before '=', not '{}'", name));

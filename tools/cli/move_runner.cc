@@ -79,8 +79,9 @@ Error move_obstacle(const ClusterState& cluster, const PartitionState& partition
 }
 
 Error superseded(const Move& move) {
-  return {ErrorCode::kInvalidArgument, fmt::format("the move of {} was cancelled, has failed, or was replaced by another",
-                                                   partition_label(move.partition->id))};
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("the move of {} was cancelled, has failed, or was replaced by another",
+                      partition_label(move.partition->id))};
 }
 
 class MoveRunner {
@@ -129,7 +130,8 @@ class MoveRunner {
       for (const auto& [broker, path] : move.log_dirs) directories[broker][now->id] = path;
       if (now->target() == move.to) continue;
       // The plan may be hours old, and must not undo what another operator has done since.
-      if (now->target() != move.partition->target() && now->replicas != move.partition->replicas) return superseded(move);
+      if (now->target() != move.partition->target() && now->replicas != move.partition->replicas)
+        return superseded(move);
       changes[now->id] = move.to;
     }
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
@@ -159,7 +161,8 @@ class MoveRunner {
       if (arrived && !running) {
         const int32_t preferred = move.to.front();
         const bool reassigned = move.to != move.partition->original();
-        if (reassigned && now->leader != preferred && has_id(cluster->live_isr(*now), preferred)) elections.push_back(now->id);
+        if (reassigned && now->leader != preferred && has_id(cluster->live_isr(*now), preferred))
+          elections.push_back(now->id);
         continue;
       }
       unfinished.push_back(move);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/cli/cluster_format.h"
 #include "tools/cli/cluster_reader.h"
 #include "tools/cli/terminal.h"
 
@@ -40,11 +41,9 @@ Error write_throttle_lists(client::Admin& admin, ThrottleLists lists) {
       std::erase(present, ' ');
       if (present == "*") continue;
       std::set<std::string>& entries = lists[topic][key];
-      for (size_t start = 0; start < present.size();) {
-        const std::string entry = present.substr(start, present.find(',', start) - start);
+      for (const std::string& entry : comma_separated(present)) {
         const int64_t index = parse_integer(entry.substr(0, entry.find(':'))).value_or(-1);
         if (running->contains({topic, static_cast<int32_t>(index)})) entries.insert(entry);
-        start += entry.size() + 1;
       }
       const std::string wanted = fmt::format("{}", fmt::join(entries, ","));
       if (wanted != present) changes[key] = entries.empty() ? std::nullopt : std::optional(wanted);

@@ -38,7 +38,8 @@ Expected<client::PartitionErrors> hold_elections(client::Admin& admin, const Clu
       batch.push_back(partition->id);
     }
     if (batch.size() < kPartitionsPerRequest && partition != partitions.back()) continue;
-    auto result = admin.elect_leaders(unclean ? client::ElectionType::kUnclean : client::ElectionType::kPreferred, batch);
+    auto result =
+        admin.elect_leaders(unclean ? client::ElectionType::kUnclean : client::ElectionType::kPreferred, batch);
     if (!result) return explain_denial(result.error(), "Alter on the cluster");
     errors.merge(*result);
     batch.clear();
@@ -77,12 +78,14 @@ Error run_partition_elect(Arguments& arguments) {
   PartitionList partitions;
   for (const PartitionState& partition : cluster->partitions) {
     if (!selection.contains(partition.id) || partition.replicas.empty()) continue;
-    if (unclean ? partition.leader < 0 : partition.leader != partition.replicas.front()) partitions.push_back(&partition);
+    if (unclean ? partition.leader < 0 : partition.leader != partition.replicas.front())
+      partitions.push_back(&partition);
   }
   if (Error error = unclean && !partitions.empty() ? confirm_unclean(arguments, partitions) : Error()) return error;
   auto errors = hold_elections(*admin, *cluster, partitions, unclean);
   if (!errors) return errors.error();
-  if (Error error = print((arguments.has("--json") ? elections_json : elections_text)(partitions, *errors))) return error;
+  if (Error error = print((arguments.has("--json") ? elections_json : elections_text)(partitions, *errors)))
+    return error;
   if (errors->empty()) return {};
   return {ErrorCode::kLeaderNotAvailable, fmt::format("{} failed", count_text(errors->size(), "election"))};
 }

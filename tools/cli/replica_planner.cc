@@ -207,7 +207,8 @@ class ReplicaPlanner {
       for (Node node : receivers_) {
         lowest = std::min(lowest, counts[node]);
         if (candidates[node].empty()) continue;
-        if (from == kNoNode || std::pair(counts[node], totals_[node]) > std::pair(counts[from], totals_[from])) from = node;
+        if (from == kNoNode || std::pair(counts[node], totals_[node]) > std::pair(counts[from], totals_[from]))
+          from = node;
       }
       if (from == kNoNode || counts[from] - lowest < 2) return moved;
       Item& item = *candidates[from].back();
@@ -263,7 +264,8 @@ client::Error check_racks(const ClusterState& cluster, const PlanGoal& goal) {
   }
   if (goal.ignore_racks || !with || !without) return {};
   return {client::ErrorCode::kInvalidArgument,
-          fmt::format("broker {} has a rack and broker {} has none; set broker.rack or add --ignore-racks", *with, *without)};
+          fmt::format("broker {} has a rack and broker {} has none; set broker.rack or add --ignore-racks", *with,
+                      *without)};
 }
 
 }  // namespace

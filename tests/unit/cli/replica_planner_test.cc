@@ -21,7 +21,8 @@ ClusterState in_racks(std::string_view racks) {
   ClusterState cluster;
   int32_t id = 0;
   for (char rack : racks) {
-    cluster.brokers[++id] = {.rack = std::string(rack == ' ' ? 0 : 1, rack), .down_reason = "", .log_dirs = {{"/data"}}};
+    cluster.brokers[++id] = {
+        .rack = std::string(rack == ' ' ? 0 : 1, rack), .down_reason = "", .log_dirs = {{"/data"}}};
   }
   return cluster;
 }

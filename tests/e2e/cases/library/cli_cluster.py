@@ -2,6 +2,7 @@
 
 import json
 import signal
+import socket
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
@@ -66,7 +67,9 @@ def single_node(context):
     expect("not registered" in _result(tool, "broker caught-up 7 --wait 1", _NO)["reason"], "no reason")
     expect(not _result(tool, "broker unregister 7 --yes")["was_registered"], "broker 7 was registered")
     stored = sum(path.stat().st_size for path in topic.broker.data_dir.glob(f"{name}-0/*.log"))
-    expect_equal([row["bytes"] for row in _result(tool, f"broker log-dirs --topic {name}")["replicas"]], [stored], "size")
+    expect_equal(
+        [row["bytes"] for row in _result(tool, f"broker log-dirs --topic {name}")["replicas"]], [stored], "size"
+    )
     expect_equal(_moves(tool, "cluster rebalance --execute"), [], "moves")
     expect_equal(_result(tool, "partition elect"), {"elected": [], "failed": []}, "elections")
     reassign = f"partition reassign {name}"
@@ -173,6 +176,16 @@ def hidden_topics(context):
 
 
 @case(long=True)
+def silent_bootstrap_servers(context):
+    """Addresses that accept connections and never respond do not hide the one that works."""
+    with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
+        silent = [f"127.0.0.1:{server.getsockname()[1]}" for server in (first, second)]
+        tool = _Tool("--bootstrap-server", ",".join([*silent, context.shared().bootstrap]))
+        for _ in range(3):  # The client tries the addresses in random order.
+            expect(_result(tool, "broker caught-up 1")["ok"], "the broker has not caught up")
+
+
+@case(long=True)
 def failures(context):
     """The commands name a hung broker, guard a restart, recover a partition, and remove a dead broker."""
     cluster = own_cluster(context, session_ms=12_000)
@@ -183,11 +196,15 @@ def failures(context):
     tool.run("broker can-stop 1 --wait 50")
     cluster.brokers[3].pause()
     refusal = _result(tool, "broker can-stop 1", _NO)
-    expect_equal((refusal["down_brokers"], [row["topic"] for row in refusal["partitions"]]), ([3], ["a-wide"]), "causes")
+    expect_equal(
+        (refusal["down_brokers"], [row["topic"] for row in refusal["partitions"]]), ([3], ["a-wide"]), "causes"
+    )
     cluster.brokers[3].kill9()
     cluster.await_brokers([1, 2])
     worst = [(row["topic"], row["state"]) for row in _result(tool, "cluster status", _NO)["unhealthy_partitions"]]
-    expect_equal(worst, [("c-lone", "offline"), ("b-pair", "under-replicated"), ("a-wide", "under-replicated")], "order")
+    expect_equal(
+        worst, [("c-lone", "offline"), ("b-pair", "under-replicated"), ("a-wide", "under-replicated")], "order"
+    )
     expect(b"Broker 3 is down" in tool.run("broker caught-up 3", code=_NO)[0], "broker 3 is not named")
     for command in ("broker log-dirs", "cluster rebalance", "partition elect c-lone"):
         tool.fails(command, "roker 3 is down")
@@ -212,3 +229,4 @@ def failures(context):
 
     cluster.controllers[0].kill9()
     expect(b"No active controller responds" in tool.run("cluster status", code=_NO)[0], "the controller is not missed")
+    expect("no active controller" in _result(tool, "broker can-stop 1", _NO)["reason"], "a broker may stop")
