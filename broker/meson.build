@@ -16,7 +16,7 @@ broker_units = {
     ['coordinator/share_state', 'api/share_state'],
     ['api/services', 'api/data', 'api/dispatch'],
     ['api/group', 'api/transaction', 'api/share'],
-    ['network/listener', 'control/cluster'],
+    ['network/listener', 'control/failover', 'control/cluster'],
     ['monitoring/metrics', 'server/main'],
   ],
   'broker_cold' : [

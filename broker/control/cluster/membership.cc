@@ -10,6 +10,7 @@
 #include "broker/control/cluster/metadata_observer.h"
 #include "broker/control/cluster/producer_id_blocks.h"
 #include "broker/control/cluster/shard_probes.h"
+#include "broker/control/failover/fast_failover.h"
 #include "broker/control/publication/publication.h"
 #include "broker/core/metadata/unsupported_state.h"
 #include "reactor/base/duration.h"
@@ -66,7 +67,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     start_timer(leave_timer_, std::min<int64_t>(config().heartbeat_interval_ms, kMaxControlledShutdownMs));
   }
 
-  [[nodiscard]] bool has_left() const override { return stopped() && !publishing_; }
+  [[nodiscard]] bool has_left() const override { return stopped() && !publishing_ && failover_.idle(); }
   [[nodiscard]] const MembershipStatus& status() const override { return status_; }
 
  private:
@@ -169,6 +170,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     status_.fenced = own == nullptr || own->fenced;
     if (status_.fenced) status_.fenced_end = std::max(status_.fenced_end, here_.catalog->end_offset());
     note_applied(here_.catalog->end_offset());
+    failover_.review_soon();
     // A heartbeat reports cordoned directories, precedes the registration of changed listeners, and ends a fencing.
     if (config_changed_ || status_.fenced) lifecycle_.hurry();
     if (status_.state == MemberState::kRecovering && !status_.fenced) {
@@ -214,6 +216,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     here_.shard.loop().timers().cancel(leave_timer_);
     observer_.stop();
     lifecycle_.stop();
+    failover_.stop();
     producer_ids_.stop();
   }
 
@@ -228,6 +231,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   MetadataObserver observer_{here_, peers_[kCatalogShard], status_, *this};
   BrokerLifecycle lifecycle_{here_, peers_[kCatalogShard], status_, probes_, *this};
   Publication publication_{here_, this, [](void* self, bool) { static_cast<Member*>(self)->on_published(); }};
+  FastFailover failover_{here_, peers_[kCatalogShard], status_.controller_id, status_.failover};
   bool loaded_ = false;
   bool publishing_ = false;
   bool released_ = false;

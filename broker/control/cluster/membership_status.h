@@ -3,6 +3,8 @@
 
 #include <cstdint>
 
+#include "broker/control/failover/failover_status.h"
+
 namespace pelton::broker {
 
 enum class MemberState : uint8_t {
@@ -24,6 +26,7 @@ struct MembershipStatus {
   uint64_t last_fetch_ns = 0;      // This is the loop's time of the last successful metadata fetch, or 0.
   uint64_t last_heartbeat_ns = 0;  // This is the loop's time of the last accepted heartbeat, or 0.
   uint64_t skipped_records = 0;    // It counts the metadata records that could not be applied.
+  FailoverStatus failover;
 };
 
 }  // namespace pelton::broker

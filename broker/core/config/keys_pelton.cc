@@ -30,6 +30,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "Names of the listeners whose clients connect directly to the shard that owns a partition. Shard k is "
          "advertised as a separate broker on the listener's port + k.",
          text<&B::direct_listeners>),
+    in_cluster(acts("pelton.failover.fast", any(kBoolean), "false", kMedium, kReadOnly,
+                    "Whether this broker asks the controller to fence another broker whose process has died, without "
+                    "waiting for broker.session.timeout.ms.",
+                    part<&B::cluster, &ClusterConfig::fast_failover>)),
     acts("pelton.fetch.send.path", one_of(kString, "auto,sendfile,splice,copy"), "auto", kLow, kReadOnly,
          "How record data is sent from file to socket. auto: copy small ranges, use sendfile for larger ones, and "
          "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "

@@ -24,6 +24,19 @@ void write_membership(MetricText& out, const std::optional<MembershipSample>& me
   if (member) out.sample({}, member->status.skipped_records);
 }
 
+void write_failover(MetricText& out, const std::optional<MembershipSample>& member) {
+  out.gauge("pelton_failover_watched_peers", "Other brokers to which fast failover has an established connection.");
+  if (member) out.sample({}, member->status.failover.watched_peers);
+  out.counter("pelton_failover_reports_total", "Reports of a dead broker that this broker sent to the controller.");
+  if (member) {
+    out.sample({{"result", "accepted"}}, member->status.failover.accepted_reports);
+    out.sample({{"result", "failed"}}, member->status.failover.failed_reports);
+  }
+  out.counter("pelton_failover_withheld_total", "Times that another broker seemed dead but was not reported.");
+  for (size_t i = 0; member && i < FailoverStatus::kReasons.size(); ++i)
+    out.sample({{"reason", FailoverStatus::kReasons[i]}}, member->status.failover.withheld[i]);
+}
+
 void write_cluster_view(MetricText& out, const ShardSample& first) {
   out.gauge("kafka_cluster_brokers", "Registered brokers of the cluster, by state. Every broker reports all of them.");
   if (first.membership) {
@@ -73,6 +86,7 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
     if (first.membership) out.sample({}, sum(part, field));
   };
   write_membership(out, first.membership);
+  write_failover(out, first.membership);
   write_cluster_view(out, first);
   out.gauge("kafka_leader_partitions", "Partitions that this broker leads.");
   out.sample({}, sum(&ShardSample::led, &LeaderSummary::partitions));
