@@ -16,13 +16,14 @@ namespace pelton::sim {
 namespace {
 
 // The intervals are short and the segments small, so that a few simulated seconds contain many elections and rolls.
-broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool two_directories) {
+broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool two_directories, bool fast_failover) {
   broker::ConfigSources sources;
   sources.overrides = {
       "process.roles=broker",
       fmt::format("node.id={}", id),
       fmt::format("pelton.cluster.id={}", kClusterId),
       fmt::format("pelton.shards={}", shards),
+      fmt::format("pelton.failover.fast={}", fast_failover),
       fmt::format("listeners=PLAINTEXT://127.0.0.1:{}", broker_port(id)),
       two_directories ? "log.dirs=/data,/more" : "log.dirs=/data",
       "controller.listener.names=CONTROLLER",
@@ -73,18 +74,21 @@ SimIo::Shape member_shape(World& world, MachineId id) {
 }  // namespace
 
 // The braces fix the order in which the arguments draw random numbers.
-Machine::Machine(World& world, SimNetwork& network, int32_t broker_id, int shards)
+Machine::Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover)
     : id(broker_id),
       has_two_directories(world.chance(0.3)),
       disk(world),
-      process{world, disk, network, member_config(world, id, shards, has_two_directories), member_shape(world, id)} {
+      process{world, disk, network, member_config(world, id, shards, has_two_directories, fast_failover),
+              member_shape(world, id)} {
   network.assign_port(broker_port(id), id);
 }
 
-Cluster::Cluster(uint64_t seed, bool verbose)
-    : world(seed, verbose && std::getenv("PELTON_SIM_EVENTS") != nullptr), report(world, seed, verbose) {
+Cluster::Cluster(uint64_t seed, bool verbose, bool with_fast_failover)
+    : fast_failover(with_fast_failover),
+      world(seed, verbose && std::getenv("PELTON_SIM_EVENTS") != nullptr),
+      report(world, seed, verbose) {
   auto rotation = static_cast<int>(world.below(3));
-  for (int32_t id : kBrokerIds) machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3);
+  for (int32_t id : kBrokerIds) machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3, fast_failover);
   for (Machine& each : machines_) each.disk.vary_sharing(seed + static_cast<uint64_t>(each.id));
   for (int32_t id : kBrokerIds) start(id);
   await_healthy();

@@ -25,7 +25,7 @@ inline constexpr uint64_t kReplicaLagNs = 2 * kSecond;
 inline uint16_t broker_port(int32_t id) { return static_cast<uint16_t>(9'000 + id); }
 
 struct Machine {
-  Machine(World& world, SimNetwork& network, int32_t broker_id, int shards);
+  Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover);
 
   const int32_t id;  // It is the broker id and the MachineId.
   const bool has_two_directories;
@@ -36,8 +36,9 @@ struct Machine {
 class Cluster {
  public:
   // Returns when all brokers serve clients.
-  Cluster(uint64_t seed, bool verbose);
+  Cluster(uint64_t seed, bool verbose, bool with_fast_failover = false);
 
+  const bool fast_failover;
   World world;
   Report report;
   SimNetwork network{world};

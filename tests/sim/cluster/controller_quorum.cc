@@ -132,6 +132,9 @@ void ControllerQuorum::transfer(Session& session) {
   session.head = *head;
   session.fetch_deadline_ns = 0;
   session.interference = interfere ? interfere(static_cast<ApiKey>(head->api_key)) : Interference{};
+  if (static_cast<ApiKey>(head->api_key) == ApiKey::kBrokerHeartbeat &&
+      is_peer_report(decode<proto::BrokerHeartbeatRequest>(session)))
+    session.interference.request_delay_ns += report_delay_ns;
   world_.after(session.interference.request_delay_ns, [this, &session] { dispatch(session); });
 }
 

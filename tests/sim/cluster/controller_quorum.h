@@ -38,6 +38,8 @@ class ControllerQuorum {
 
   // If it is set, it decides the fate of each request.
   std::function<Interference(proto::ApiKey)> interfere;
+  // This further delay applies to one broker's report of another.
+  uint64_t report_delay_ns = 0;
 
   // Returns the value for controller.quorum.voters.
   static std::string voters();

@@ -456,6 +456,7 @@ constexpr DirectedCase kDirectedCases[] = {
 std::vector<DirectedCase> directed_cases() {
   std::vector<DirectedCase> all(std::begin(kDirectedCases), std::end(kDirectedCases));
   std::ranges::copy(disk_cases(), std::back_inserter(all));
+  std::ranges::copy(failover_cases(), std::back_inserter(all));
   return all;
 }
 

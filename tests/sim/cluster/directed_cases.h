@@ -12,10 +12,13 @@ namespace pelton::sim {
 struct DirectedCase {
   std::string_view name;
   void (*run)(Script& script);
+  bool fast_failover = false;
 };
 
 std::vector<DirectedCase> directed_cases();
 // Returns the part of them in which a disk fails or loses files.
 std::span<const DirectedCase> disk_cases();
+// Returns the part of them in which brokers report each other.
+std::span<const DirectedCase> failover_cases();
 
 }  // namespace pelton::sim

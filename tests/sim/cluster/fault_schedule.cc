@@ -22,6 +22,7 @@ void FaultSchedule::run(uint64_t duration_ns) {
         &Self::change_configs, &Self::reassign, &Self::move_logs}) {
     if (world_.chance(0.5)) kinds.push_back(kind);
   }
+  if (cluster_.fast_failover) kinds.insert(kinds.end(), 3, &Self::reject_connections);
   // These faults last long, so fewer seeds have them.
   for (auto kind :
        {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away}) {
@@ -165,6 +166,24 @@ void FaultSchedule::partition_network(int32_t id) {
       after(duration_ns, [this, path] { cluster_.network.unblock(path.first, path.second); });
     }
   }
+}
+
+// A firewall causes wrong reports, which may be mutual and late.
+void FaultSchedule::reject_connections(int32_t id) {
+  world_.count(Fault::kRejectingFirewall);
+  const int32_t peer = 1 + (id + static_cast<int32_t>(world_.below(2))) % 3;
+  const uint64_t duration_ns = draw_duration();
+  for (auto path : {std::pair(id, peer), std::pair(peer, id)}) {
+    cluster_.report.note(fmt::format("{} is rejected by {} for {} ms", path.first, path.second, duration_ns / kMilli));
+    cluster_.network.reject(path.first, path.second);
+    after(duration_ns, [this, path] { cluster_.network.stop_rejecting(path.first, path.second); });
+    if (world_.chance(0.5)) break;
+  }
+  if (world_.chance(0.5)) return;
+  cluster_.quorum.report_delay_ns = draw_duration();
+  after(kSecond, [this] { cluster_.quorum.report_delay_ns = 0; });
+  // The schedule must not end before the reports arrive.
+  after(kSecond + cluster_.quorum.report_delay_ns, [] {});
 }
 
 void FaultSchedule::break_connections(int32_t) {

@@ -44,6 +44,7 @@ class FaultSchedule {
   void shut_down(int32_t id);
   void pause(int32_t id);
   void partition_network(int32_t id);
+  void reject_connections(int32_t id);
   void break_connections(int32_t);
   void disturb_controller_requests(int32_t);
   void slow_disk(int32_t id);

@@ -13,7 +13,7 @@ namespace {
 
 template <ShareFault kShareFault>
 int run_random_faults(uint64_t seed, bool verbose) {
-  Cluster cluster(seed, verbose);
+  Cluster cluster(seed, verbose, /*with_fast_failover=*/seed % 5 < 2);
   Workload workload(cluster);
   if (has_share_groups(seed, kShareFault)) workload.add_share_groups(kShareFault);
   FaultSchedule faults(cluster, workload);
@@ -53,7 +53,7 @@ int run_directed_case(std::span<char*> arguments) {
   for (const DirectedCase& directed : directed_cases()) {
     if (directed.name != arguments[2]) continue;
     auto run = [&](uint64_t seed, bool verbose) -> int {
-      Script script(seed, verbose);
+      Script script(seed, verbose, directed.fast_failover);
       directed.run(script);
       script.report.pass(arguments[2]);
     };

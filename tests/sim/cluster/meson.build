@@ -4,6 +4,7 @@ sources = files(
   'controller_quorum.cc',
   'directed_cases.cc',
   'disk_cases.cc',
+  'failover_cases.cc',
   'fault_schedule.cc',
   'main.cc',
   'model_controller.cc',
@@ -67,6 +68,18 @@ foreach name : [
   'slow_copy_misses_no_tombstone',
   'overdue_replica_keeps_what_its_leader_lost',
   'needless_refills',
+  'killed_broker_is_reported',
+  'no_report_without_evidence',
+  'wrong_report',
+  'late_report_of_old_epoch',
+  'late_report_of_last_replica',
+  'mutual_reports',
+  'no_report_with_unclean_elections',
+  'no_report_of_last_replica',
+  'no_report_of_several_peers',
+  'no_report_with_old_evidence',
+  'no_report_while_fenced',
+  'no_report_after_listener_change',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)

@@ -84,6 +84,7 @@ proto::BrokerRegistrationResponse ModelController::handle(const proto::BrokerReg
 }
 
 proto::BrokerHeartbeatResponse ModelController::handle(const proto::BrokerHeartbeatRequest& request) {
+  if (is_peer_report(request)) world_.count(Fault::kPeerReport);
   Registration* broker = find_broker(request.broker_id, request.broker_epoch);
   if (broker == nullptr) return {.error_code = wire(ErrorCode::kStaleBrokerEpoch)};
   if (request.current_metadata_offset >= log_.high_watermark())
@@ -92,10 +93,11 @@ proto::BrokerHeartbeatResponse ModelController::handle(const proto::BrokerHeartb
   broker->reported_offset = request.current_metadata_offset;
   proto::BrokerHeartbeatResponse response{.is_caught_up = broker->reported_offset >= broker->record_offset};
   if (request.want_shut_down || (broker->record.in_controlled_shutdown && !broker->record.fenced)) {
-    response.should_shut_down = broker->record.fenced || request.want_fence || may_shut_down(*broker);
+    const bool at_once = request.want_fence && !broker->record.in_controlled_shutdown;
+    response.should_shut_down = broker->record.fenced || at_once || may_shut_down(*broker);
     if (response.should_shut_down) set_fenced(*broker, true);
   } else if (request.want_fence || response.is_caught_up) {
-    set_fenced(*broker, request.want_fence);
+    set_fenced(*broker, request.want_fence || request.broker_id.value == held_fenced);
   }
   fail_directories(*broker, request.offline_log_dirs);
   response.is_fenced = broker->record.fenced;
@@ -203,7 +205,10 @@ void ModelController::change(const Route& route, PartitionState next, const Elec
   auto configured = topic.configs.find("min.insync.replicas");
   size_t min_isr = configured == topic.configs.end() ? ClusterImage::kDefaultMinIsr : std::stoul(configured->second);
   assign_default_directories(next);
-  bool unclean = apply_partition_rules(state, next, min_isr, election, [&](int32_t id) {
+  Election allowed = election;
+  auto unclean_setting = topic.configs.find("unclean.leader.election.enable");
+  allowed.any_replica |= unclean_setting != topic.configs.end() && unclean_setting->second == "true";
+  bool unclean = apply_partition_rules(state, next, min_isr, allowed, [&](int32_t id) {
     // Apache Kafka judges a replica by the directory that it had before this change.
     return has(next.replicas, id) && is_active(id) && is_online(next, id) && is_online(state, id);
   });

@@ -28,11 +28,17 @@ namespace pelton::sim {
 inline constexpr std::string_view kClusterId = "c2ltdWxhdGVkLWNsdXN0ZQ";
 inline constexpr uint64_t kSessionNs = 1'500 * kMilli;
 
+// A broker's own heartbeats always have a metadata offset.
+inline bool is_peer_report(const proto::BrokerHeartbeatRequest& request) {
+  return request.want_fence && request.current_metadata_offset < 0;
+}
+
 class ModelController {
  public:
   ModelController(World& world, const Report& report, QuorumLog& log);
 
   std::function<void(const Route&)> on_unclean_election = [](const Route&) {};
+  int32_t held_fenced = -1;  // Every heartbeat of this broker fences it.
 
   const ClusterImage& image() const { return image_; }
   const PartitionState& partition(const Route& route) const;

@@ -65,6 +65,18 @@ void SimNetwork::unblock(MachineId from, MachineId to) {
   apply_blocks();
 }
 
+void SimNetwork::reject(MachineId from, MachineId to) {
+  rejections_.emplace(from, to);
+  for (const Path& path : std::vector(paths_)) {
+    ConnectionPtr connection = path.connection.lock();
+    if (connection && path.client == from && path.server == to) connection->reset(Side::kServer);
+  }
+}
+
+void SimNetwork::stop_rejecting(MachineId from, MachineId to) {
+  CHECK(!rejections_.extract({from, to}).empty(), "the direction is rejected");
+}
+
 void SimNetwork::apply_blocks() {
   std::erase_if(paths_, [](const Path& path) { return path.connection.expired(); });
   for (const Path& path : std::vector(paths_)) apply_blocks(path);
@@ -106,7 +118,7 @@ void SimNetwork::send_syn(const ConnectionPtr& connection, MachineId from) {
   MachineId to = machine_of(connection->address(Side::kServer));
   if (blocks_.contains({from, to}) || blocks_.contains({to, from}))
     return world_.after(kSecond, [this, connection, from] { send_syn(connection, from); });
-  int error = arrive(connection) ? 0 : ECONNREFUSED;
+  int error = !rejections_.contains({from, to}) && arrive(connection) ? 0 : ECONNREFUSED;
   if (error != 0) world_.count(Fault::kRefusal);
   world_.after(world_.latency(20 * kMicro, 2 * kMilli), [connection, error] { connection->end_connect(error); });
 }

@@ -88,6 +88,9 @@ class SimNetwork {
   // Delays all bytes in one direction, and dial() in both, until each block() has had its unblock().
   void block(MachineId from, MachineId to);
   void unblock(MachineId from, MachineId to);
+  // Resets the connections that `from` has opened to `to`, and refuses new ones until each call has been undone.
+  void reject(MachineId from, MachineId to);
+  void stop_rejecting(MachineId from, MachineId to);
   // The process with the machine's listeners and served connections is gone.
   void crash(CrashKind kind, MachineId machine = 0);
 
@@ -120,6 +123,7 @@ class SimNetwork {
   std::set<std::string> black_holes_;
   std::map<uint16_t, MachineId> machines_;
   std::multiset<std::pair<MachineId, MachineId>> blocks_;
+  std::multiset<std::pair<MachineId, MachineId>> rejections_;
   std::vector<Path> paths_;  // It has the connections between different machines.
   uint64_t next_connection_ = 1;
   SocketFd next_fd_ = 1'000'000;  // far from the disk's descriptors: mixing them up shows

@@ -102,6 +102,8 @@ enum class Fault : size_t {
   kRestoredDisk,
   kMissingSegment,
   kLongAbsence,
+  kRejectingFirewall,
+  kPeerReport,
   kCount
 };
 
@@ -130,6 +132,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "metadata divergences", "fetched snapshots", "ISR shrinks", "rejected ISR changes", "elections from the ELR",
     "unclean elections", "reassignments", "cancelled reassignments", "moves between log directories",
     "full disks", "hung disks", "unmounted disks", "restored disks", "missing segments", "long absences",
+    "rejecting firewalls", "reports of peers",
 };
 
 struct Tally {

@@ -103,6 +103,21 @@ def certificates_and_scram_in_a_mixed_cluster(context):
     cluster.brokers[1].stop()
 
 
+@case(long=True, brokers=_PELTON)
+def fast_failover_with_tls_and_sasl(context):
+    authority = certificates.Authority(context.folder("tls"))
+    settings = _stores(authority, authority.issue("server")) | _PLAIN_LOGINS | {"pelton.failover.fast": "true"}
+    cluster = _cluster(context, 3, "SASL_SSL", "SASL_SSL", settings, session_ms=3_600_000).start()
+    cluster.until(
+        lambda: [metrics.value(node, "pelton_failover_watched_peers") for node in cluster.running()],
+        lambda counts: counts == [2, 2, 2],
+        "the brokers to watch each other",
+    )
+    cluster.brokers[1].kill9()
+    cluster.await_brokers({2, 3})
+    cluster.brokers[2].stop()
+
+
 @case(long=True)
 def the_controller_authorizes_the_client(context):
     """A forwarded request has the client's principal and address. Requests between brokers need ClusterAction."""

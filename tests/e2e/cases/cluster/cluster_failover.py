@@ -1,0 +1,73 @@
+"""Fast failover under Apache Kafka's controller. No session expires during a case, so only a report fences a broker."""
+
+import re
+
+from tests.e2e.case import await_log, case, expect, expect_equal
+from tests.support import metrics
+from tests.support.cluster import own_cluster
+
+_FAST = {"pelton.failover.fast": "true"}
+_STALE_BROKER_EPOCH = 77
+
+
+def _await_metric(cluster, ids, name, accept, **labels):
+    cluster.until(lambda: sum(metrics.value(node, name, **labels) for node in cluster.running(ids)), accept, name)
+
+
+def _await_watches(cluster):
+    count = len(cluster.running())
+    _await_metric(cluster, None, "pelton_failover_watched_peers", lambda total: total == count * (count - 1))
+
+
+@case(long=True, brokers=("pelton",))
+def killed_brokers_are_fenced(context):
+    """The broker that dies first leads a partition, and the second only follows. The last ISR member is spared."""
+    cluster = own_cluster(context, 4, _FAST | {"pelton.shards": 1}, session_ms=3_600_000)
+    cluster.create_topic("orders", [[1, 2, 3]], {"min.insync.replicas": 1})
+    values = [b"first"]
+    cluster.produce("orders", values)
+    for victim, remaining in ((1, {2, 3, 4}), (3, {2, 4})):
+        _await_watches(cluster)
+        cluster.brokers[victim].kill9()
+        cluster.await_brokers(remaining)
+        values.append(b"without %d" % victim)
+        cluster.produce("orders", values[-1:])
+        event = re.compile(rf'Reported a dead broker.* broker={victim} .*result="accepted"')
+        cluster.until(
+            lambda: "".join(node.log_file.read_text() for node in cluster.running()), event.search, "a report"
+        )
+    expect_equal(cluster.read("orders"), values, "values")
+    _await_metric(cluster, None, "pelton_failover_reports_total", bool, result="accepted")
+
+    _await_watches(cluster)
+    cluster.brokers[2].kill9()
+    _await_metric(cluster, [4], "pelton_failover_withheld_total", bool, reason="last_in_sync")
+    await_log(cluster.brokers[4], 'reason="last_in_sync" topic="orders"')
+    expect_equal(cluster.leaders("orders"), [2], "leaders")
+    cluster.brokers[4].stop()
+
+
+@case(long=True, brokers=("pelton",))
+def live_brokers_stay_in_the_cluster(context):
+    """Idle connections that a peer closes cause no report, and a broker returns from a wrong report."""
+    cluster = own_cluster(context, 2, _FAST | {"connections.max.idle.ms": 3000}, session_ms=3_600_000)
+    # Without a topic, only the watches connect the brokers.
+    _await_metric(cluster, None, "pelton_connections_closed_total", lambda count: count >= 4, reason="idle")
+    _await_watches(cluster)
+    for name in ("pelton_failover_reports_total", "pelton_failover_withheld_total"):
+        expect_equal([metrics.value(node, name) for node in cluster.running()], [0, 0], name)
+
+    cluster.create_topic("orders", [[1, 2]])
+    cluster.produce("orders", [b"before"])
+    epoch = int(re.search(r"Registered with the controller.*? epoch=(\d+)", cluster.brokers[1].log_file.read_text())[1])
+
+    def report(broker_epoch):
+        body = {"BrokerId": 1, "BrokerEpoch": broker_epoch, "CurrentMetadataOffset": -1, "WantFence": True}
+        return cluster.change("BrokerHeartbeat", 2, body, [_STALE_BROKER_EPOCH])
+
+    expect_equal(report(epoch - 1)["ErrorCode"], _STALE_BROKER_EPOCH, "error for an old epoch")
+    expect(report(epoch)["IsFenced"], "the controller has not fenced the broker")
+    cluster.await_leader("orders", 2)
+    cluster.await_isr("orders", {1, 2})
+    cluster.produce("orders", [b"after"])
+    expect_equal(cluster.read("orders"), [b"before", b"after"], "values")

@@ -1,0 +1,239 @@
+// The directed cases of fast failover: right, wrong, late and mutual reports, and each reason for withholding one.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "broker/api/services/services.h"
+#include "broker/control/cluster/membership_status.h"
+#include "tests/sim/cluster/directed_cases.h"
+
+namespace pelton::sim {
+namespace {
+
+using broker::WithholdReason;
+
+const broker::FailoverStatus& failover_of(Script& s, int32_t id) {
+  return s.machine(id).process.shard(0).services->catalog_shard->membership.failover;
+}
+
+uint64_t reports(Script& s) { return s.world.tally()[Fault::kPeerReport]; }
+
+void await_watches(Script& s) {
+  s.await_healthy();
+  s.run_for(300 * kMilli);
+  s.await("all brokers to watch each other", [&] {
+    return std::ranges::all_of(kBrokerIds, [&](int32_t id) { return failover_of(s, id).watched_peers == 2; });
+  });
+}
+
+void create_watched(Script& s, Configs configs = {}) {
+  s.create(std::move(configs));
+  s.commit("a");
+  await_watches(s);
+}
+
+void await_withheld(Script& s, int32_t id, WithholdReason reason, uint64_t count = 1) {
+  const auto index = std::to_underlying(reason);
+  s.await(fmt::format("broker {} to withhold a report as {}", id, broker::FailoverStatus::kReasons[index]),
+          [&] { return failover_of(s, id).withheld[index] == count; });
+}
+
+void require_reports(Script& s, uint64_t count) {
+  s.run_for(kSessionNs);
+  s.require(reports(s) == count, fmt::format("there are {} reports, but there are {}", count, reports(s)));
+}
+
+// Broker 1 dies as a leader, and again under its next epoch as a follower.
+void killed_broker_is_reported(Script& s) {
+  s.controller.create_topic("unreplicated", {{1}}, {{"unclean.leader.election.enable", "true"}});
+  create_watched(s);
+  for (const char* letter : {"b", "c"}) {
+    s.crash(1, CrashKind::kProcessKill);
+    s.await_isr({2, 3});
+    s.commit(letter);
+    s.start(1);
+    await_watches(s);
+  }
+  s.require(s.controller.expired_sessions() == 0, "no session has expired");
+  s.require_log("abc");
+}
+
+void no_report_without_evidence(Script& s) {
+  create_watched(s);
+  // The connections end, but the peer accepts new ones.
+  s.network.reject(2, 1);
+  s.network.stop_rejecting(2, 1);
+  await_watches(s);
+  // The peer is silent until the connection times out, and only then refuses.
+  s.cut(2, {1});
+  s.await("a timeout", [&] { return failover_of(s, 2).watched_peers == 1; });
+  s.network.reject(2, 1);
+  s.mend(2, {1});
+  require_reports(s, 0);
+  s.network.stop_rejecting(2, 1);
+  await_watches(s);
+  s.shut_down(1);
+  // No connection to the new epoch is ever established.
+  s.network.reject(2, 1);
+  s.start(1);
+  s.await("broker 1", [&] { return s.controller.is_active(1); });
+  require_reports(s, 0);
+}
+
+void wrong_report(Script& s) {
+  create_watched(s);
+  s.network.reject(2, 1);
+  s.await_leader(2);
+  s.commit("b");
+  s.network.stop_rejecting(2, 1);
+  await_watches(s);
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kAlreadyReported);
+  require_reports(s, 1);
+  s.require(failover_of(s, 2).accepted_reports == 1, "the report is counted");
+  s.require_log("ab");
+}
+
+void late_report_of_old_epoch(Script& s) {
+  create_watched(s);
+  s.quorum.report_delay_ns = 10 * kSecond;
+  s.crash(1, CrashKind::kProcessKill);
+  s.await_leader(2);
+  s.commit("b");
+  s.start(1);
+  s.await_healthy();
+  s.require(reports(s) == 0, "the reports are still delayed");
+  const int32_t epoch = s.state().partition_epoch;
+  s.run_for(s.quorum.report_delay_ns);
+  require_reports(s, 2);
+  s.require(failover_of(s, 2).failed_reports == 1, "the report is counted as failed");
+  s.require(s.state().partition_epoch == epoch, "the new process stays in the ISR");
+  s.require_log("ab");
+}
+
+void late_report_of_last_replica(Script& s) {
+  create_watched(s, {{"min.insync.replicas", "1"}});
+  s.quorum.report_delay_ns = 8 * kSecond;
+  s.network.reject(2, 1);
+  s.cut(3, {1});
+  s.append(1, "b");
+  s.await_isr({1});
+  s.commit("c");
+  s.require(reports(s) == 0, "the report is still delayed");
+  const int32_t epoch = s.state().leader_epoch;
+  s.await("the fencing", [&] { return s.state().leader_epoch > epoch; });
+  s.await_leader(1);
+  s.network.stop_rejecting(2, 1);
+  s.mend(3, {1});
+  s.require_log("abc");
+}
+
+// Brokers 1 and 2 form the ISR and reject each other. Broker 3 is active, but lacks a committed record.
+void reject_mutually(Script& s, Configs configs) {
+  create_watched(s, std::move(configs));
+  s.machine(3).disk.faults.syncs_hang_until_ns = s.world.now_ns() + 8 * kSecond;
+  s.append(1, "b");
+  s.await_isr({1, 2});
+  s.commit("c");
+  s.quorum.report_delay_ns = 300 * kMilli;
+  s.network.reject(1, 2);
+  s.network.reject(2, 1);
+  s.run_for(kSecond);
+  s.network.stop_rejecting(1, 2);
+  s.network.stop_rejecting(2, 1);
+  s.require_log("abc");
+  s.require(s.world.tally()[Fault::kUncleanElection] == 0, "all elections are clean");
+}
+
+void mutual_reports(Script& s) {
+  reject_mutually(s, {});
+  require_reports(s, 2);
+}
+
+void no_report_with_unclean_elections(Script& s) {
+  const Configs unclean{{"unclean.leader.election.enable", "true"}};
+  reject_mutually(s, unclean);
+  await_withheld(s, 2, WithholdReason::kUncleanElection);
+  s.controller.delete_topic(s.route.topic);
+  s.controller.configure(ConfigOwner::kBroker, "", unclean);
+  s.route.topic = "default";
+  create_watched(s);
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kUncleanElection, 2);
+  require_reports(s, 0);
+}
+
+void no_report_of_last_replica(Script& s) {
+  s.controller.create_topic("pair", {{1, 3}});
+  create_watched(s);
+  s.shut_down(3);
+  s.run_for(kSecond);
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kLastInSync);
+  require_reports(s, 0);
+}
+
+void no_report_of_several_peers(Script& s) {
+  create_watched(s);
+  for (int32_t id : {1, 3}) s.network.reject(2, id);
+  await_withheld(s, 2, WithholdReason::kSeveralPeers, 2);
+  for (int32_t id : {1, 3}) s.network.stop_rejecting(2, id);
+  await_watches(s);
+  s.cut(2, {3});
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kSeveralPeers, 3);
+  s.mend(2, {3});
+  require_reports(s, 0);
+}
+
+void no_report_with_old_evidence(Script& s) {
+  create_watched(s);
+  s.cut(2, {kControllerMachine});
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kNoController);
+  s.mend(2, {kControllerMachine});
+  require_reports(s, 0);
+}
+
+void no_report_while_fenced(Script& s) {
+  create_watched(s);
+  s.controller.held_fenced = 2;
+  s.run_for(kSecond);
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kFenced);
+  require_reports(s, 0);
+}
+
+void no_report_after_listener_change(Script& s) {
+  create_watched(s);
+  s.controller.configure(ConfigOwner::kBroker, "1",
+                         {{"listeners", fmt::format("PLAINTEXT://127.0.0.1:{}", broker_port(1))}});
+  s.run_for(300 * kMilli);
+  s.network.reject(2, 1);
+  await_withheld(s, 2, WithholdReason::kListenerChanged);
+  require_reports(s, 0);
+}
+
+constexpr DirectedCase kFailoverCases[] = {
+    {"killed_broker_is_reported", killed_broker_is_reported, true},
+    {"no_report_without_evidence", no_report_without_evidence, true},
+    {"wrong_report", wrong_report, true},
+    {"late_report_of_old_epoch", late_report_of_old_epoch, true},
+    {"late_report_of_last_replica", late_report_of_last_replica, true},
+    {"mutual_reports", mutual_reports, true},
+    {"no_report_with_unclean_elections", no_report_with_unclean_elections, true},
+    {"no_report_of_last_replica", no_report_of_last_replica, true},
+    {"no_report_of_several_peers", no_report_of_several_peers, true},
+    {"no_report_with_old_evidence", no_report_with_old_evidence, true},
+    {"no_report_while_fenced", no_report_while_fenced, true},
+    {"no_report_after_listener_change", no_report_after_listener_change, true},
+};
+
+}  // namespace
+
+std::span<const DirectedCase> failover_cases() { return kFailoverCases; }
+
+}  // namespace pelton::sim
