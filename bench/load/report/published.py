@@ -7,11 +7,21 @@ from bench.load.report import (
     cluster_tables,
     coordinator_tables,
     cpu_plot,
+    failover_tables,
     manual,
     security_tables,
     share_tables,
 )
-from bench.load.suite import client_rows, cluster_rows, coordinator_rows, goals, results, security_rows, share_rows
+from bench.load.suite import (
+    client_rows,
+    cluster_rows,
+    coordinator_rows,
+    failover_rows,
+    goals,
+    results,
+    security_rows,
+    share_rows,
+)
 from bench.load.suite.comparisons import Comparison, Run
 
 RESULT_SET = pathlib.Path("bench/results/results.json")
@@ -34,7 +44,10 @@ SECURITY = Comparison(
 CLUSTER = Comparison(
     "cluster", cluster_rows.CASES, cluster_rows.take_sample, goals.CLUSTER_GOALS, cluster_tables.markdown
 )
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER)
+FAILOVER = Comparison(
+    "failover", failover_rows.CASES, cluster_rows.take_sample, goals.FAILOVER_GOALS, failover_tables.markdown
+)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER)
 
 
 def marker_of(comparison: Comparison) -> str:

@@ -54,7 +54,7 @@ def _cpu_seconds(cluster: Any) -> float:
 
 
 @contextlib.contextmanager
-def _topic(cluster: Any, assignment: list[list[int]], durability: dict[str, int]) -> Iterator[str]:
+def temporary_topic(cluster: Any, assignment: list[list[int]], durability: dict[str, int]) -> Iterator[str]:
     name = f"load-{time.monotonic_ns()}"
     cluster.create_topic(name, assignment, durability | _MIN_ISR)
     yield name
@@ -70,7 +70,7 @@ def _produce(durability: dict[str, int], gigabytes: float, context: Context, _ki
     size = int(context.size(gigabytes, 0.05) * 1e9)
     options = ["--requests", size // (_BATCH_RECORDS * pair.RECORD), "--records", _BATCH_RECORDS]
     options += ["--partitions", 4, "--connections", 4, "--in-flight", 5]
-    with _topic(cluster, [[1, 2, 3]] * 4, durability) as topic:
+    with temporary_topic(cluster, [[1, 2, 3]] * 4, durability) as topic:
         time.sleep(1.5)  # The brokers delete the files of the previous sample.
         touch_memory(context, 3 * size)
         os.sync()
@@ -83,14 +83,14 @@ def _produce(durability: dict[str, int], gigabytes: float, context: Context, _ki
 
 def _latency(durability: dict[str, int], full: int, context: Context, _kind: str, pause_us: int = 1000) -> Sample:
     samples = context.size(full, 200)
-    with _topic(context.pair, [[1, 2, 3]], durability) as topic:
+    with temporary_topic(context.pair, [[1, 2, 3]], durability) as topic:
         os.sync()
         options = ["--samples", samples, "--warmup", samples // 4, "--pause-us", pause_us]
         result = measure.program("latency_probe", *_target(context.pair, topic), *options, timeout=300)
     return {f"{rank}_us": result["consumed_us"][rank] for rank in ("p50", "p99")}
 
 
-def _longest_gap_ms(cluster: Any, topic: str, partition: int, stop: threading.Event) -> float:
+def longest_gap_ms(cluster: Any, topic: str, partition: int, stop: threading.Event) -> float:
     """Produces every 5 ms, and takes the leader from broker 3 after each failure."""
     leader = cluster.leader(topic, partition)
     last, longest = time.monotonic(), 0.0
@@ -113,12 +113,12 @@ def _stall(killed: bool, context: Context, _kind: str) -> Sample:
     cluster: Any = context.pair
     node, stop = cluster.brokers[1], threading.Event()
     with (
-        _topic(cluster, [[1, 2, 3], [2, 3, 1]], pair.PAGE_CACHE) as topic,
+        temporary_topic(cluster, [[1, 2, 3], [2, 3, 1]], pair.PAGE_CACHE) as topic,
         concurrent.futures.ThreadPoolExecutor() as pool,
     ):
         for partition in range(2):
             cluster.produce(topic, [b"first"], partition)
-        gaps = [pool.submit(_longest_gap_ms, cluster, topic, partition, stop) for partition in range(2)]
+        gaps = [pool.submit(longest_gap_ms, cluster, topic, partition, stop) for partition in range(2)]
         try:
             time.sleep(1)
             (node.kill9 if killed else node.stop)()

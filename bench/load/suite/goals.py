@@ -179,6 +179,10 @@ CLUSTER_GOALS = [
     for row in rows
 ]
 
+# These are the targets of bench/load/compare_failover.
+FAILOVER_GOALS = [Limit("kill", f"{role}_ms", 500, "ms", text=f"a write within 500 ms of the {role}'s death")
+                  for role in ("leader", "follower")]
+
 WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
 QUOTA_MB_PER_S = 10
 # These are the targets of bench/load/compare_security.
