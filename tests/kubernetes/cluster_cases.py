@@ -32,14 +32,35 @@ def single_node():
         expect_equal(release.kcat(*read, client=alice | {"sasl.password": "changed"}).stdout, "one\n", "records")
 
 
+def _stop_a_second_broker(release):
+    """While one broker is down, another one cannot be evicted, and keeps serving after its pod was deleted."""
+    container = release.containers()["pelton-broker-2"]
+    release.kubectl("cordon", "node")
+    try:
+        release.kubectl("delete", "pod/pelton-broker-1")
+        until(lambda: release.get("pdb/pelton-broker")["status"]["currentHealthy"] == 2, "the budget to change")
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "pelton-broker-2"}}
+        path = f"/api/v1/namespaces/{release.namespace}/pods/pelton-broker-2/eviction"
+        refusal = release.kubectl("create", "--raw", path, "--filename=-", input=json.dumps(eviction), check=False)
+        expect("disruption budget" in refusal.stderr, f"the eviction was not refused: {refusal}")
+        release.kubectl("delete", "pod/pelton-broker-2", "--wait=false")
+        until(lambda: "await-can-stop" in release.kubectl("exec", "pelton-broker-2", "--", "ps").stdout, "the hook")
+        release.cli("produce", "kept", input="two\n")
+    finally:
+        release.kubectl("uncordon", "node")
+    release.await_replacement("pelton-broker-2", container)
+    expect_equal(min(map(len, _isr_history(release))), 2, "the smallest ISR")
+
+
 def plain_cluster():
     """A cluster without TLS and logins comes back after all its pods were removed at once."""
     with Release("plain") as release:
-        release.apply("mode=cluster", "controller.replicas=1", "broker.stopWaitSeconds=10")
+        release.apply("mode=cluster", "controller.replicas=1")
         release.cli("produce", "kept", input="one\n")
+        _stop_a_second_broker(release)
         release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
         release.apply()
-        expect_equal(release.kcat("-C", "-c1", "-t", "kept").stdout, "one\n", "records")
+        expect_equal(release.kcat("-C", "-c2", "-t", "kept").stdout, "one\ntwo\n", "records")
 
 
 def _isr_history(release):

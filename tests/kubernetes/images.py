@@ -15,6 +15,7 @@ PAUSE = "localhost/pause:latest"
 CONTROLLER = "docker.io/apache/kafka:4.4.0"
 ARCHIVE = "images.tar"
 _START_SCRIPT = pathlib.Path(__file__).with_name("start_controller.sh")
+_FAST_START = "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
 _MODULES = "java.se,jdk.crypto.ec,jdk.management,jdk.security.auth,jdk.unsupported"
 
 
@@ -52,7 +53,7 @@ def build(work):
             content = json.dumps(base | {"config": config, "rootfs": rootfs, "history": []})
             return {"RepoTags": [tag], "Layers": layers, "Config": _add(archive, content.encode())}
 
-        variables = ["PATH=/opt/java/bin:/usr/bin", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"]
+        variables = ["PATH=/opt/java/bin:/usr/bin", f"JAVA_TOOL_OPTIONS={_FAST_START}"]
         controller = {"User": "appuser", "Cmd": ["/etc/kafka/docker/run"], "Env": variables}
         images = [
             image(PELTON, layers, base["config"]),

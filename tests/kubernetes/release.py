@@ -10,14 +10,23 @@ from tests.kubernetes import node
 from tests.kubernetes.chart_cases import CHART
 from tests.kubernetes.sandbox import LOGS, call, until
 
+# With these values, the pods fit on two cores, and a starting JVM does not make the other nodes seem dead.
+_SMALL_MACHINE = (
+    "broker.resources.requests.cpu=200m",
+    "broker.resources.requests.memory=256Mi",
+    r"controller.config.broker\.session\.timeout\.ms=18000",
+    r"controller.config.controller\.quorum\.election\.timeout\.ms=4000",
+    r"controller.config.controller\.quorum\.fetch\.timeout\.ms=8000",
+    r"controller.config.controller\.quorum\.request\.timeout\.ms=8000",
+)
+
 
 class Release:
     def __init__(self, namespace):
         self.namespace = namespace
         self.authority = node.start()
         self.client = {"bootstrap.servers": f"pelton.{namespace}.svc.cluster.local:9092"}
-        # The default requests do not fit on a small machine.
-        self.values = ["broker.resources.requests.cpu=200m", "broker.resources.requests.memory=256Mi"]
+        self.values = list(_SMALL_MACHINE)
         self.kubectl("create", "namespace", namespace)
         self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 

@@ -38,7 +38,7 @@ controller:
   config: {}
   javaOptions: -XX:MaxRAMPercentage=60 -XX:+UseG1GC
   resources:
-    requests: {cpu: 100m, memory: 512Mi}
+    requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 1Gi}
   storage: {size: 5Gi, className: ""}
   # A controller is ready when its port is open, and uses this pause of a rolling update to catch up.
