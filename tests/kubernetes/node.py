@@ -117,7 +117,9 @@ def _start_kubelet(authority):
 
 def _start_services():
     # With these zeros, kube-proxy leaves the kernel's connection tracking as it is.
-    conntrack = [f"--conntrack-{name}=0" for name in ("max-per-core", "tcp-timeout-established", "tcp-timeout-close-wait")]
+    conntrack = [
+        f"--conntrack-{name}=0" for name in ("max-per-core", "tcp-timeout-established", "tcp-timeout-close-wait")
+    ]
     daemon("kube-proxy", *conntrack, kubeconfig="kubeconfig", cluster_cidr=_PODS, oom_score_adj=0)
     # Real clusters also cache names for 30 s, which has caused trouble in rolling updates.
     corefile = """cluster.local {

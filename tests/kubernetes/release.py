@@ -36,7 +36,9 @@ class Release:
     def __exit__(self, *_):
         logs = self.kubectl("logs", "-lapp.kubernetes.io/name=pelton", "--prefix", "--tail=2000", check=False)
         (LOGS / f"{self.namespace}.log").write_text(self.kubectl("get", "pods,events").stdout + logs.stdout)
-        self.kubectl("delete", "statefulsets,jobs,pods", "--all", "--now")
+        # A cascading deletion would give the pods their whole grace period.
+        self.kubectl("delete", "statefulsets,jobs", "--all", "--cascade=orphan")
+        self.kubectl("delete", "pods", "--all", "--now")
 
     def kubectl(self, *arguments, **options):
         return call("kubectl", "--namespace", self.namespace, *arguments, **options)
