@@ -7,7 +7,7 @@ import socket
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
 from tests.e2e.cases.library.cli_admin import _SecuredSite, _setting
-from tests.support import secured
+from tests.support import brokers, kraft, secured
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 
 _NO = 4
@@ -144,8 +144,11 @@ def resume_and_cancel(context):
 @case(long=True)
 def between_directories(context):
     """A move to another log directory can be listed, cancelled and resumed."""
-    folders = [context.folder("disk"), context.folder("disk")]
-    topic = _Topic(context, broker=context.own({"log.dirs": ",".join(map(str, folders))}))
+    broker = context.own_unstarted()
+    folders = [broker.data_dir, context.folder("disk")]
+    if context.kind == "kafka":
+        kraft.write_identity(folders[1], brokers.CLUSTER_ID, 1)
+    topic = _Topic(context, broker=broker.start(context.overrides | {"log.dirs": ",".join(map(str, folders))}))
     tool, name = topic.tool, topic.name
     for value in _LARGE:
         topic.write([(None, value)])
