@@ -25,6 +25,8 @@ def single_node():
         denied = release.kcat(*read, client=alice, check=False).stderr
         expect("authorization failed" in denied, f"a user without ACLs got: {denied}")
         release.cli("acl", "add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "kept")
+        release.cli("user", "set", "admin", input="replaced\n")
+        release.create_secret("pelton-auth", {"admin": "replaced", "node": "unused"})
         release.expect_refusal("mode=cluster", "mode cannot change")
         release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
         release.create_secret("users", {"alice": "changed"})
@@ -85,14 +87,22 @@ def _upgrade(release):
 
 
 def _fail_broker(release, fault):
-    def reports():
-        return sum(release.metric(f"pelton-broker-{peer}", "pelton_failover_reports_total") for peer in (0, 2))
+    """Returns how the cluster noticed the fault. That depends on races in Kubernetes, so nothing asserts it."""
 
-    before, container = reports(), release.containers()["pelton-broker-1"]
+    def reports():
+        accepted = 'pelton_failover_reports_total{result="accepted"}'
+        return sum(release.metric(f"pelton-broker-{peer}", accepted) for peer in (0, 2))
+
+    def shutdowns():
+        return release.kubectl("logs", "pelton-broker-0").stdout.count('broker=1 state="shutting_down"')
+
+    # Earlier restarts may have left the broker without a partition to lead.
+    release.cli("partition", "elect")
+    reports_before, shutdowns_before, container = reports(), shutdowns(), release.containers()["pelton-broker-1"]
     fault("pelton-broker-1", container)
     release.await_replacement("pelton-broker-1", container)
-    count = reports() - before
-    return f"{'Covered' if count else 'Not covered'} by fast failover ({count:.0f} reports)."
+    remark = "Covered by fast failover." if reports() > reports_before else "Not covered by fast failover."
+    return remark + (" The broker began a controlled shutdown." if shutdowns() > shutdowns_before else "")
 
 
 def _kill_a_process(release):
@@ -130,9 +140,12 @@ def _scale_up(release):
 
 def _scale_down(release):
     before = release.containers()
+    deployed = json.loads(call("helm", "status", "pelton", "-n", release.namespace, "-ojson").stdout)["version"]
     release.expect_refusal("broker.replicas=3", "Refusing to remove broker 3, which has replicas")
     rollback = release.helm("rollback", "pelton", 1, check=False)
     expect(rollback.returncode != 0 and "check-scale-down" in rollback.stderr, f"no refusal: {rollback}")
+    # Helm leaves a refused rollback pending, which blocks upgrades.
+    release.helm("rollback", "pelton", deployed)
     expect_equal(release.containers(), before, "containers after the refusals")
     release.cli("broker", "drain", 3, "--execute")
     release.apply("broker.replicas=3")

@@ -44,7 +44,9 @@ class Load:
         """Checks that every acknowledged record is at its offset, and that no record exists twice."""
         self.await_progress()
         acknowledged = {tuple(outcome["record"]) for outcome in self.acknowledged()}
-        lines = self._release.kcat("-C", "-e", "-t", TOPIC, "-f", r"%p %o %s\n").stdout.splitlines()
+        # kcat ends a partition only after an empty fetch, so a fetch must not wait for the next record.
+        read = self._release.kcat("-C", "-e", "-t", TOPIC, "-f", r"%p %o %s\n", client={"fetch.wait.max.ms": 0})
+        lines = read.stdout.splitlines()
         stored = {tuple(map(int, line.split())) for line in lines}
         expect_equal(sorted(acknowledged - stored)[:10], [], "lost records")
         expect(len({value for _, _, value in stored}) == len(lines), "the topic has duplicates")
