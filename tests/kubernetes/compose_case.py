@@ -11,6 +11,7 @@ from tests.kubernetes.node import write
 from tests.kubernetes.sandbox import LOGS, call, daemon, succeeds, until
 from tests.support import processes
 
+_INTERNAL = "broker-1:19092"
 _SOCKET = pathlib.Path("/run/podman.sock")
 _FILE = processes.ROOT / "tools/deploy/compose/compose.yaml"
 _compose = functools.partial(call, "docker-compose", "--host", f"unix://{_SOCKET}", "--file", _FILE)
@@ -39,9 +40,11 @@ def _start_podman():
 
 def _up():
     _compose("up", "--detach")
-    # Without systemd, Podman runs health checks only on request, so `up --wait` would never end.
-    for broker in ("pelton-broker-1-1", "pelton-broker-2-1", "pelton-broker-3-1"):
-        until(functools.partial(succeeds, "podman", "healthcheck", "run", broker), f"{broker} to become healthy")
+    # Without systemd, Podman runs health checks only on request.
+    for name in call("podman", "ps", "--all", "--format={{.Names}}").stdout.split():
+        until(functools.partial(succeeds, "podman", "healthcheck", "run", name), f"{name} to become healthy")
+    _compose("up", "--wait", "--no-recreate")
+    _compose("exec", "-T", "broker-1", "pelton-cli", "cluster", "status", "--wait=300", "--bootstrap-server", _INTERNAL)
 
 
 def _kcat(*arguments, **options):
@@ -50,7 +53,7 @@ def _kcat(*arguments, **options):
 
 def _cli_in_another_container(*arguments, **options):
     container = ["podman", "run", "--rm", "--interactive", "--network=pelton_default", images.PELTON]
-    return call(*container, "pelton-cli", *arguments, "--bootstrap-server", "broker-1:19092", **options).stdout
+    return call(*container, "pelton-cli", *arguments, "--bootstrap-server", _INTERNAL, **options).stdout
 
 
 def compose():

@@ -33,6 +33,11 @@ x-broker-settings: &broker-settings
 # The start script of this image writes to /opt/kafka, so its root cannot be read-only.
 x-controller: &controller
   image: "${CONTROLLER_IMAGE:-docker.io/apache/kafka:4.4.0}"
+  healthcheck:
+    test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/9093"]
+    interval: 5s
+    timeout: 5s
+    start_period: 5m
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
   restart: unless-stopped
