@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <string_view>
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"
@@ -15,12 +16,20 @@
 namespace pelton::storage {
 namespace {
 
+// Opening the directory reports a wrong path or permission. Any other error may have passed by then, and the directory
+// would be used without its inspection or the replay of its journals.
+void withhold_after_disk_error(LogDirSurvey& survey, std::string_view attempt, SysError error) {
+  if (error.code == ENOENT || error.code == ENOTDIR || error.code == EACCES) return;
+  survey.withheld = fmt::format("cannot {}: {}; check the disk", attempt, to_string(error));
+}
+
 Result<void, std::string> survey_properties(FileSystem& files, const LogDirOptions& options, LogDirSurvey& survey) {
   std::string file = options.path + "/" + kMetaPropertiesFile;
   Result<std::string> text = read_file(files, file, kMaxSmallFileBytes);
   if (!text) {
     auto is_partition = [](const std::string& name) { return parse_partition_directory(name).has_value(); };
     survey.blank = text.error().code == ENOENT && std::ranges::none_of(survey.subdirectories, is_partition);
+    withhold_after_disk_error(survey, "read meta.properties", text.error());
     return {};
   }
   if (is_zookeeper_mode(*text)) {
@@ -47,13 +56,8 @@ Result<LogDirSurvey, std::string> survey_log_dir(FileSystem& files, const LogDir
   }
   Result<std::vector<DirectoryEntry>> entries = files.list(options.path);
   if (!entries) {
-    const int code = entries.error().code;
-    survey.blank = code == ENOENT;
-    // Opening the directory reports a wrong path or permission. Any other error may have passed by then, and the
-    // directory would be used without a replay of its journals.
-    if (code != ENOENT && code != ENOTDIR && code != EACCES) {
-      survey.withheld = fmt::format("cannot list its files: {}; check the disk", to_string(entries.error()));
-    }
+    survey.blank = entries.error().code == ENOENT;
+    withhold_after_disk_error(survey, "list its files", entries.error());
     return survey;
   }
   for (DirectoryEntry& entry : *entries) {
@@ -91,14 +95,15 @@ Result<void, std::string> check_owner(const std::string& file, const MetaPropert
   return {};
 }
 
+// A directory or segment that cannot be read may have records.
 bool holds_records(FileSystem& files, const std::string& partition) {
   Result<std::vector<DirectoryEntry>> entries = files.list(partition);
-  return entries && std::ranges::any_of(*entries, [&](const DirectoryEntry& entry) {
-           if (!is_partition_file(entry.name) || !entry.name.ends_with(kLogSuffix)) return false;
-           Result<OpenFile> file = OpenFile::open(files, partition + "/" + entry.name, OpenMode::kRead);
-           // A segment that cannot be read may have records.
-           return !file || files.size(file->fd()).value_or(1) > 0;
-         });
+  if (!entries) return entries.error().code != ENOENT;
+  return std::ranges::any_of(*entries, [&](const DirectoryEntry& entry) {
+    if (!is_partition_file(entry.name) || !entry.name.ends_with(kLogSuffix)) return false;
+    Result<OpenFile> file = OpenFile::open(files, partition + "/" + entry.name, OpenMode::kRead);
+    return !file || files.size(file->fd()).value_or(1) > 0;
+  });
 }
 
 bool holds_only_foreign_files(FileSystem& files, const std::string& directory) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -28,8 +29,11 @@ std::optional<int32_t> generation_of(const BrokerRegistration* registration) {
   return load_be<int32_t>(bytes + kGenerationPrefix.size());
 }
 
-std::optional<int32_t> stored_generation(FileSystem& files, const storage::LogDir& directory) {
-  const auto text = read_file(files, directory.path() + "/" + kGenerationFile, storage::kMaxSmallFileBytes);
+// An unreadable file must not count as a missing one, because an old copy would then get the current generation.
+Result<std::optional<int32_t>, std::string> stored_generation(FileSystem& files, const storage::LogDir& directory) {
+  const std::string path = directory.path() + "/" + kGenerationFile;
+  const auto text = read_file(files, path, storage::kMaxSmallFileBytes);
+  if (!text && text.error().code != ENOENT) return std::unexpected(storage::sentence(path, text.error()));
   return text ? storage::parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))) : std::nullopt;
 }
 
@@ -56,7 +60,9 @@ Result<Uuid, std::string> begin_generation(Io& io, const storage::LogDirs& direc
   const std::optional<int32_t> registered = generation_of(previous);
   int32_t highest = registered.value_or(0);
   for (storage::LogDir* directory : directories.online()) {
-    const std::optional<int32_t> stored = stored_generation(io.files(), *directory);
+    const auto read = stored_generation(io.files(), *directory);
+    if (!read) return std::unexpected(read.error());
+    const std::optional<int32_t> stored = *read;
     highest = std::max(highest, stored.value_or(0));
     if (!registered || stored >= registered) continue;
     if (const Status cancelled = cancel_adoptions(io.files(), *directory, *previous); !cancelled) {

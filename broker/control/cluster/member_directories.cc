@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "broker/core/metadata/member_file.h"
 #include "broker/core/metadata/metadata_files.h"
@@ -15,8 +18,10 @@
 namespace pelton::broker {
 namespace {
 
-std::string read_member_file(FileSystem& files, const std::string& directory) {
-  return read_file(files, directory + "/" + kMemberFile, storage::kMaxSmallFileBytes).value_or("");
+// The text is empty if the file is missing.
+Result<std::string> read_member_file(FileSystem& files, const std::string& directory) {
+  Result<std::string> text = read_file(files, directory + "/" + kMemberFile, storage::kMaxSmallFileBytes);
+  return !text && text.error().code == ENOENT ? std::string() : text;
 }
 
 }  // namespace
@@ -58,20 +63,27 @@ MemberDirectories::Outcome MemberDirectories::inspect(FileSystem& files, const B
                                                       std::span<storage::LogDirSurvey> directories) {
   auto registered = inspect_local_metadata(files, config, directories.front().path);
   if (!registered) return std::unexpected(registered.error());
-  auto stored_epoch = [&](const auto& each) { return epoch_after(read_member_file(files, each.path), kKafkaEpochKey); };
   // Apache Kafka does not sync its copy of the metadata, so a power loss can uncover an older registration.
   kafka_epoch_ = *registered;
-  for (const auto& directory : directories) kafka_epoch_ = std::max(kafka_epoch_, stored_epoch(directory));
+  std::vector<std::pair<storage::LogDirSurvey&, std::string>> readable;
   for (storage::LogDirSurvey& directory : directories) {
+    if (const auto text = read_member_file(files, directory.path)) {
+      kafka_epoch_ = std::max(kafka_epoch_, epoch_after(*text, kKafkaEpochKey));
+      readable.emplace_back(directory, *text);
+    } else {
+      directory.withheld = storage::sentence(directory.path + "/" + kMemberFile, text.error());
+      directory.has_journals = false;  // A replay with the wrong epoch would set them aside.
+    }
+  }
+  for (const auto& [directory, member_file] : readable) {
     auto marker = read_file(files, directory.path + "/" + storage::kCleanShutdownMarker, storage::kMaxCheckpointBytes);
     if (marker) markers_[directory.path] = *marker;
-    const std::string member_file = read_member_file(files, directory.path);
     const auto is_partition = [](const std::string& name) {
       return storage::parse_partition_directory(name).has_value();
     };
     inherited_ = inherited_ || member_file.contains(kInheritedLine) ||
                  (member_file.empty() && std::ranges::any_of(directory.subdirectories, is_partition));
-    if (stored_epoch(directory) == kafka_epoch_) continue;
+    if (epoch_after(member_file, kKafkaEpochKey) == kafka_epoch_) continue;
     // As a follower, Apache Kafka may have truncated logs below their durable marks.
     for (const std::string& file : directory.marks_files) {
       Status removed = files.unlink(file);

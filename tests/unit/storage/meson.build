@@ -8,6 +8,7 @@ unit_programs += {
     'compaction/interference_test.cc',
     'compaction/merge_test.cc',
     'compaction/unreadable_test.cc',
+    'dir/log_dir_survey_test.cc',
     'dir/log_dir_test.cc',
     'dir/log_dirs_test.cc',
     'dir/log_start_checkpoint_test.cc',

@@ -88,6 +88,15 @@ def adopt_needs_a_cluster_member(context):
     log_tool.run("adopt", context.folder("empty") / "missing-0", code=1)
 
 
+def _expect_refusal_while_unreadable(node, file):
+    kept = file.rename(node.work_dir / file.name)
+    file.mkdir()
+    expect_equal(node.launch().wait(), 1, f"the exit code with an unreadable {file.name}")
+    await_log(node, f"{file}: ")
+    file.rmdir()
+    kept.rename(file)
+
+
 @case(long=True, brokers=_PELTON)
 def restored_backup_does_not_lead(context):
     cluster = own_cluster(context, 2)
@@ -105,6 +114,8 @@ def restored_backup_does_not_lead(context):
     _stop_with_broker_1_last(cluster, ["t"])
     shutil.rmtree(node.data_dir)
     backup.rename(node.data_dir)
+    for name in ("pelton-cluster-member", "pelton-generation"):
+        _expect_refusal_while_unreadable(node, node.data_dir / name)
     cluster.start()
     await_log(node, "is an older copy of the directory")
     expect_equal(cluster.read("alone"), _VALUES[:10], "the records of a sole replica")
