@@ -45,6 +45,17 @@ struct LogConfig {
   int64_t producer_id_expiration_ms = 86'400'000;
   bool replicated = false;  // The broker is a member of a cluster, so other replicas may hold this log.
 
+  bool remote_system = false;             // The broker has remote.log.storage.system.enable.
+  bool remote_storage = false;            // remote.storage.enable, with remote_system and without compaction
+  bool remote_copy_disabled = false;      // remote.log.copy.disable
+  bool remote_delete_on_disable = false;  // remote.log.delete.on.disable
+  // With remote_storage, the values that refer to another key (-2 for retention, -1 for lag) are already replaced by
+  // that key's value, and a negative value is a limit that is never reached.
+  int64_t local_retention_ms = -2;        // local.retention.ms
+  int64_t local_retention_bytes = -2;     // local.retention.bytes
+  int64_t remote_copy_lag_ms = 0;         // remote.copy.lag.ms
+  int64_t remote_copy_lag_bytes = -1;     // remote.copy.lag.bytes
+
   bool synced() const { return flush_messages == 1; }
   friend bool operator==(const LogConfig&, const LogConfig&) = default;
 };

@@ -14,6 +14,7 @@
 #include "broker/core/config/connection_limits_config.h"
 #include "broker/core/config/coordinator_config.h"
 #include "broker/core/config/cordons.h"
+#include "broker/core/config/remote_config.h"
 #include "reactor/core/io.h"
 #include "storage/file/log_config.h"
 
@@ -40,6 +41,7 @@ struct BrokerConfig {
   std::string cluster_id;                       // empty: from the directory, or a new one
   std::string rack;
   ClusterConfig cluster;
+  RemoteConfig remote;
   std::vector<ListenerConfig> listeners;        // for clients
   std::vector<ListenerConfig> replaced_listeners;  // those of the files, while `listeners` are others
   std::optional<SocketAddress> advertised_bind;  // A second address of the default listener (derived_listeners.h).
