@@ -5,7 +5,7 @@ broker_units = {
     ['core/common', 'core/acl', 'core/metadata'],
     ['core/shard', 'core/request', 'security/auth', 'security/quota', 'security/sasl', 'network/peer'],
     ['network/net'],
-    ['replica/partition', 'replica/isr'],
+    ['replica/partition', 'replica/isr', 'replica/remote_cache'],
     ['replica/follower', 'replica/directories', 'replica/maintenance'],
     ['control/publication', 'control/forward', 'control/controller'],
     ['data/produce', 'data/fetch'],
@@ -22,6 +22,7 @@ broker_units = {
   'broker_cold' : [
     ['core/config'],
     ['security/tls', 'security/oauth'],
+    ['replica/remote', 'replica/tiering', 'data/remote_metadata'],
     ['control/local', 'control/remote'],
     ['coordinator/share_group', 'api/share_group'],
     ['coordinator/streams', 'api/streams'],

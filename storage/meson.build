@@ -20,4 +20,18 @@ storage_lib = static_library(
   cpp_pch : folder_units ? 'dir/precompiled.h' : [],
   dependencies : storage_uses,
 )
-storage_dep = declare_dependency(link_with : storage_lib, dependencies : storage_uses)
+
+# Tiered storage waits for the network, so it is cold code. A folder adds the libraries that it needs to `remote_uses`.
+remote_uses = []
+compiled = []
+foreach folder : ['object', 'remote']
+  subdir(folder)
+  compiled += folder_units ? custom_target(input : sources, output : folder + '_unit.cc', kwargs : unit_of) : sources
+endforeach
+storage_cold_lib = static_library(
+  'storage_cold',
+  compiled,
+  dependencies : storage_uses + remote_uses,
+  override_options : cold,
+)
+storage_dep = declare_dependency(link_with : [storage_lib, storage_cold_lib], dependencies : storage_uses)

@@ -14,6 +14,8 @@ inline constexpr Uuid kMetadataTopicId{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
 inline constexpr std::string_view kOffsetsTopic = "__consumer_offsets";
 inline constexpr std::string_view kTransactionsTopic = "__transaction_state";
 inline constexpr std::string_view kShareStateTopic = "__share_group_state";
+// Apache Kafka does not mark this topic as internal, because its brokers write to it as ordinary clients.
+inline constexpr std::string_view kRemoteMetadataTopic = "__remote_log_metadata";
 
 // Returns whether Metadata responses mark the topic as internal.
 constexpr bool is_internal_topic(std::string_view name) {

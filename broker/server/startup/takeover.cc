@@ -23,7 +23,6 @@
 namespace pelton::broker {
 namespace {
 
-constexpr std::string_view kRemoteMetadataTopic = "__remote_log_metadata";
 constexpr std::string_view kRemoteIndexCache = "remote-log-index-cache";
 
 struct RefusalText {

@@ -1,0 +1,9 @@
+sources = files(
+  'index_download.cc',
+  'manifest.cc',
+  'object_names.cc',
+  'remote_record.cc',
+  'remote_segment.cc',
+  'remote_segments.cc',
+)
+remote_uses += dependency('nlohmann_json')

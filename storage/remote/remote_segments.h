@@ -1,0 +1,83 @@
+// RemoteSegments is the index of one partition's remote segments.
+//
+// Segments overlap after leader changes, and unclean elections leave segments of other histories, so every lookup goes
+// by leader epoch. Lookups see only segments in state kCopyFinished and take logarithmic time. A pointer is valid until
+// the next change, so keep a copy of the segment across a wait.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <unordered_map>
+
+#include "storage/remote/remote_segment.h"
+
+namespace pelton::storage {
+
+class RemoteSegments {
+ public:
+  struct ByStartOffset {
+    bool operator()(const RemoteSegment* left, const RemoteSegment* right) const {
+      return left->start_offset != right->start_offset ? left->start_offset < right->start_offset
+                                                       : left->id < right->id;
+    }
+  };
+  using Ordered = std::set<const RemoteSegment*, ByStartOffset>;
+
+  RemoteSegments() = default;
+  RemoteSegments(RemoteSegments&&) = default;
+  RemoteSegments& operator=(RemoteSegments&&) = default;
+
+  // State kCopyStarted adds the segment. Of any other change only the id, state, broker id, event time and custom
+  // metadata are used, and kDeleteFinished removes the segment. Returns false for a duplicate or an invalid transition.
+  bool apply(const RemoteSegment& change);
+
+  // Returns the segment in any state, or null.
+  [[nodiscard]] const RemoteSegment* find(Uuid id) const;
+  // These return a segment that holds the offset in that epoch or history, or null. The next segment of a history is
+  // find(history, segment.shared_end(history)).
+  [[nodiscard]] const RemoteSegment* find(int32_t epoch, int64_t offset) const;
+  [[nodiscard]] const RemoteSegment* find(EpochHistory history, int64_t offset) const;
+  // Works like find(), but continues after a gap.
+  [[nodiscard]] const RemoteSegment* at_or_after(EpochHistory history, int64_t offset) const;
+  // Returns the last offset of the history that a segment holds, or -1. There may be gaps before it.
+  [[nodiscard]] int64_t highest_offset(EpochHistory history) const;
+  // Returns the first offset at or after `from` that no segment holds. It costs one lookup per segment on the way.
+  [[nodiscard]] int64_t covered_end(EpochHistory history, int64_t from) const;
+
+  [[nodiscard]] const Ordered& finished() const { return finished_; }
+  // Returns the segments in the states kCopyStarted and kDeleteStarted.
+  [[nodiscard]] const Ordered& unfinished() const { return unfinished_; }
+  // The sum includes duplicates and other histories, so for retention it is only an upper bound.
+  [[nodiscard]] uint64_t finished_bytes() const { return finished_bytes_; }
+  [[nodiscard]] bool empty() const { return by_id_.empty(); }
+
+ private:
+  // The records of one epoch in one finished segment.
+  struct RunKey {
+    int32_t epoch = 0;
+    int64_t last_offset = 0;
+    Uuid id;
+
+    friend auto operator<=>(const RunKey&, const RunKey&) = default;
+  };
+  struct Run {
+    int64_t first_offset = 0;
+    const RemoteSegment* segment = nullptr;
+  };
+
+  void link(const RemoteSegment& segment);
+  void unlink(const RemoteSegment& segment);
+  // Returns a run of the epoch that holds the offset, or else the one that starts first after it, or null.
+  [[nodiscard]] const Run* first_run(int32_t epoch, int64_t offset) const;
+
+  std::unordered_map<Uuid, RemoteSegment> by_id_;
+  Ordered finished_;
+  Ordered unfinished_;
+  std::map<RunKey, Run> runs_;
+  int64_t longest_run_ = 0;  // It bounds the search among runs that overlap.
+  uint64_t finished_bytes_ = 0;
+};
+
+}  // namespace pelton::storage
