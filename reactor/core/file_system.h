@@ -32,6 +32,8 @@ enum class OpenMode {
   // The file must exist. A write bypasses the page cache and is durable when it completes (O_DIRECT and O_DSYNC). Its
   // memory, position and length must be multiples of kDirectAlignment. EINVAL means that the file system cannot do it.
   kDurableWrite,
+  // The path is a directory. This creates a file without a name there, whose space is freed when it is closed.
+  kTemporary,
 };
 
 inline constexpr size_t kDirectAlignment = 4096;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <climits>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 
@@ -34,6 +35,7 @@ int open_flags(OpenMode mode) {
     case OpenMode::kCreateNew: return O_RDWR | O_CREAT | O_EXCL;
     case OpenMode::kDirectory: return O_RDONLY | O_DIRECTORY;
     case OpenMode::kDurableWrite: return O_RDWR | O_DIRECT | O_DSYNC;
+    case OpenMode::kTemporary: return O_RDWR | O_TMPFILE;
   }
   return O_RDONLY;
 }
@@ -44,9 +46,17 @@ int open_flags(OpenMode mode) {
 // Under relatime, each read that follows an append would update the inode. Only a file's owner may set O_NOATIME, so
 // the open does not depend on it.
 FileFd with_status_flags(FileFd fd, OpenMode mode) {
-  const bool reads_cache = (open_flags(mode) & (O_DIRECT | O_DIRECTORY)) == 0;
+  const bool reads_cache = mode != OpenMode::kDurableWrite && mode != OpenMode::kDirectory;
   if (reads_cache && ::fcntl(fd, F_SETFL, O_NOATIME) == 0) return fd;
   if ((open_flags(mode) & O_NONBLOCK) != 0) (void)::fcntl(fd, F_SETFL, 0);
+  return fd;
+}
+
+// Some file systems, such as NFS, do not support O_TMPFILE.
+int create_and_unlink(const std::string& directory) {
+  std::string path = directory + "/.temporary-XXXXXX";
+  const int fd = ::mkostemp(path.data(), O_CLOEXEC);
+  if (fd >= 0) (void)::unlink(path.c_str());
   return fd;
 }
 
@@ -95,6 +105,7 @@ bool is_directory(DIR* directory, const dirent* entry) {
 
 Result<FileFd> PosixFiles::open(const std::string& path, OpenMode mode) {
   int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, kFileMode); });
+  if (fd < 0 && mode == OpenMode::kTemporary && errno == EOPNOTSUPP) fd = create_and_unlink(path);
   if (fd < 0) return last_sys_error();
   return with_status_flags(fd, mode);
 }

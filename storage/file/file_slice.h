@@ -53,6 +53,8 @@ struct FileSlice {
   uint32_t first_batch_bytes = 0;  // size of the first batch, which may be more than length holds
   int64_t first_batch_offset = 0;  // This is the base offset of the first batch.
   SegmentPin pin;
+  // A slice of a downloaded segment has this instead of `pin` and `home`. Any shard may release it.
+  std::shared_ptr<const void> cache_pin;
   SliceCopy copy;  // its `length` bytes; null: they are in the file alone
 };
 

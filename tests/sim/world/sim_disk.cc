@@ -116,6 +116,11 @@ std::shared_ptr<SimFile> SimDisk::file(FileFd fd) {
 Result<FileFd> SimDisk::open(const std::string& path, OpenMode mode) {
   Result<Place> place = find(path);
   if (!place) return std::unexpected(place.error());
+  if (mode == OpenMode::kTemporary && place->file != nullptr) {
+    if (!place->file->is_directory()) return sys_error(ENOTDIR);
+    if (Status begun = begin_file(); !begun) return std::unexpected(begun.error());
+    return open_file(make_file(false));
+  }
   bool creates = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
   if (place->file != nullptr) {
     if (mode == OpenMode::kCreateNew) return sys_error(EEXIST);
