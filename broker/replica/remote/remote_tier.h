@@ -13,11 +13,13 @@ namespace pelton::broker {
 
 class RemoteHealth;
 class RemoteMetadata;
+struct RemoteQuotas;
 
 struct RemoteTier {
   storage::ObjectStore& store;
   RemoteMetadata& metadata;
   RemoteHealth& health;
+  RemoteQuotas& quotas;    // All shards share them.
   std::string key_prefix;  // It is rsm.config.key.prefix, which the store does not add by itself.
 };
 

@@ -1,0 +1,4 @@
+sources = files(
+  'remote_health.cc',
+  'remote_quota.cc',
+)

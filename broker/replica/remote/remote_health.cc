@@ -1,0 +1,40 @@
+#include "broker/replica/remote/remote_health.h"
+
+#include <utility>
+
+#include "reactor/base/log.h"
+
+namespace pelton::broker {
+
+void RemoteHealth::report_success(RemoteActivity activity) {
+  report_.activities[std::to_underlying(activity)].last_success_ms = loop_.wall_ms();
+}
+
+void RemoteHealth::report_error(RemoteActivity activity, std::string message) {
+  if (may_log(quiet_until_ns_[std::to_underlying(activity)])) log_warn("{}", message);
+  record(activity, std::move(message));
+}
+
+void RemoteHealth::report_lost(RemoteActivity activity, std::string message) {
+  if (may_log(loss_quiet_until_ns_)) log_error("{}", message);
+  ++report_.counters.lost_objects;
+  report_.last_loss_ms = loop_.wall_ms();
+  report_.last_loss = message;
+  record(activity, std::move(message));
+}
+
+void RemoteHealth::record(RemoteActivity activity, std::string message) {
+  RemoteOutcomes& outcomes = report_.activities[std::to_underlying(activity)];
+  ++outcomes.errors;
+  outcomes.last_error_ms = loop_.wall_ms();
+  outcomes.last_error = std::move(message);
+}
+
+bool RemoteHealth::may_log(uint64_t& quiet_until_ns) {
+  constexpr uint64_t kQuietNs = 10'000'000'000;
+  if (loop_.now_ns() < quiet_until_ns) return false;
+  quiet_until_ns = loop_.now_ns() + kQuietNs;
+  return true;
+}
+
+}  // namespace pelton::broker

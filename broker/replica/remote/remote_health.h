@@ -1,0 +1,69 @@
+// RemoteHealth holds one shard's counters and last errors of tiered storage, for the metrics and the status page.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "reactor/core/loop.h"
+
+namespace pelton::broker {
+
+enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup };
+inline constexpr std::array<std::string_view, 6> kRemoteActivityNames{"copy",    "delete",   "fetch",
+                                                                      "rebuild", "metadata", "backup"};
+
+struct RemoteCounters {
+  uint64_t copied_segments = 0;
+  uint64_t copied_bytes = 0;
+  uint64_t deleted_segments = 0;
+  uint64_t deleted_orphans = 0;  // These objects belonged to no segment.
+  uint64_t downloads = 0;
+  uint64_t downloaded_bytes = 0;
+  uint64_t throttled_fetches = 0;
+  uint64_t cache_hits = 0;
+  uint64_t cache_misses = 0;
+  uint64_t cache_bytes = 0;  // It is the present size.
+  uint64_t rebuilt_replicas = 0;
+  uint64_t lost_objects = 0;  // It counts the calls of report_lost().
+};
+
+struct RemoteOutcomes {
+  uint64_t errors = 0;
+  int64_t last_error_ms = 0;
+  int64_t last_success_ms = 0;
+  std::string last_error;
+};
+
+struct RemoteReport {
+  RemoteCounters counters;
+  std::array<RemoteOutcomes, kRemoteActivityNames.size()> activities;
+  int64_t last_loss_ms = 0;
+  std::string last_loss;
+};
+
+class RemoteHealth {
+ public:
+  explicit RemoteHealth(Loop& loop) : loop_(loop) {}
+
+  RemoteCounters& counters() { return report_.counters; }
+  [[nodiscard]] const RemoteReport& report() const { return report_; }
+
+  void report_success(RemoteActivity activity);
+  // Also logs the message, at a limited rate. It says what failed and for which partition, and has no final period.
+  void report_error(RemoteActivity activity, std::string message);
+  // Works like report_error() for an object that is missing or damaged, which a retry does not repair.
+  void report_lost(RemoteActivity activity, std::string message);
+
+ private:
+  void record(RemoteActivity activity, std::string message);
+  bool may_log(uint64_t& quiet_until_ns);
+
+  Loop& loop_;
+  RemoteReport report_;
+  std::array<uint64_t, kRemoteActivityNames.size()> quiet_until_ns_{};
+  uint64_t loss_quiet_until_ns_ = 0;
+};
+
+}  // namespace pelton::broker
