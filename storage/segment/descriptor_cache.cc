@@ -97,7 +97,7 @@ bool DescriptorCache::may_pin(const Segment& segment, bool needed) const {
 
 // What is pinned is in use: behind the others, it is not met again by each that needs room.
 void DescriptorCache::make_room() {
-  for (size_t left = open_files_; open_files_ >= max_open_files_ && left > 0; --left) {
+  for (size_t left = open_files_; open_files() >= max_open_files_ && left > 0; --left) {
     Segment& oldest = by_use_.front();
     if (oldest.pinned()) {
       touch(oldest);

@@ -63,7 +63,14 @@ class DescriptorCache {
     make_room();
   }
 
-  size_t open_files() const { return open_files_; }
+  // Counts this many files of the remote cache against the limit.
+  void set_remote_files(size_t count) {
+    remote_files_ = count;
+    make_room();
+  }
+
+  size_t limit() const { return max_open_files_; }
+  size_t open_files() const { return open_files_ + remote_files_; }
   FileSystem& files();
 
  private:
@@ -81,6 +88,7 @@ class DescriptorCache {
   LookupFiles& files_;
   size_t max_open_files_;
   size_t open_files_ = 0;
+  size_t remote_files_ = 0;
   uint64_t generation_ = 1;  // counts sweeps
   IntrusiveList<Segment, DescriptorTag> by_use_;  // least recently used first
   std::vector<std::unique_ptr<Segment>> graveyard_;
