@@ -46,6 +46,7 @@ struct LogConfig {
   bool replicated = false;  // The broker is a member of a cluster, so other replicas may hold this log.
 
   bool remote_system = false;             // The broker has remote.log.storage.system.enable.
+  bool remote_topic = false;              // remote.storage.enable, whether or not this broker can act on it
   bool remote_storage = false;            // remote.storage.enable, with remote_system and without compaction
   bool remote_copy_disabled = false;      // remote.log.copy.disable
   bool remote_delete_on_disable = false;  // remote.log.delete.on.disable

@@ -29,7 +29,10 @@ namespace pelton::storage {
 class LogDir;               // log_dir.h
 struct AbortedTransaction;  // transaction_index.h
 struct CompactionPlan;      // compaction_plan.h
+struct LeaderEpochEntry;    // leader_epochs.h
+struct RemotePrefix;        // remote_prefix.h
 struct SegmentSwap;         // segment_swap.h
+struct SegmentUpload;       // segment_upload.h
 struct ShardStorage;        // the shard's append queue, descriptor cache and io (shard_storage.h)
 struct TimestampSearch;     // timestamp_search.h
 
@@ -96,6 +99,12 @@ struct OffsetRange {
   friend bool operator==(const OffsetRange&, const OffsetRange&) = default;
 };
 
+struct ClosedSegment {
+  int64_t base_offset = 0;
+  int64_t end_offset = 0;  // It is the base offset of the next segment.
+  uint64_t size = 0;
+};
+
 // What the load of a replicated log has found out.
 struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
@@ -132,6 +141,8 @@ class Log {
   void truncate(int64_t offset, KeepCut keep = KeepCut::kNothing);
   // Removes all batches, producers and epochs in the same way. The log then starts and ends at `offset`.
   void restart_at(int64_t offset);
+  // The log then continues records that are in the object store. A crash leaves all of the prefix or none of it.
+  void restart_after(RemotePrefix prefix);
   // While it is true, appends and reads fail with retriable errors, retention and compaction do nothing, and
   // truncate(), restart_at() and set_log_start_offset() are ignored. begin_leader_epoch() takes effect at the new end.
   bool truncating() const;
@@ -162,6 +173,8 @@ class Log {
   uint64_t bytes_between(const LogPosition& from, const LogPosition& to) const;
 
   int64_t log_start_offset() const;
+  // The records from the log start up to here are only in the object store. Reads and searches do not cover them.
+  int64_t local_log_start_offset() const;
   int64_t next_offset() const;               // includes what is queued but not yet written
   const LogPosition& written_end() const;    // readers may go no further than this
   const LogPosition& durable_end() const;    // on stable storage, in the journal or in the segments
@@ -200,6 +213,8 @@ class Log {
   // lie behind the slice. Errors: kKafkaStorageError.
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(
       int64_t offset, const FileSlice& slice);
+  // Returns the transactions that overlap [offset, upper) and whose abort marker is in a local segment.
+  Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(int64_t offset, int64_t upper);
   size_t producer_count() const;
   // Drops the state of producers that have been idle for producer.id.expiration.ms. Does no I/O.
   void expire_producers(int64_t now_ms);
@@ -214,6 +229,8 @@ class Log {
   EpochEnd end_of_epoch(int32_t leader_epoch) const;
   // The epoch a record at `offset` was written in, -1 when unknown.
   int32_t epoch_of(int64_t offset) const;
+  // The history begins at the log start.
+  const std::vector<LeaderEpochEntry>& leader_epochs() const;
 
   // In force at once; what lies unsynced is synced when the new flush.messages or flush.ms asks for it.
   void set_config(const LogConfig& config);
@@ -225,6 +242,24 @@ class Log {
   void look_at_retention(int64_t now_ms, int64_t high_watermark);
   // Raises the log start (DeleteRecords, retention).
   void set_log_start_offset(int64_t offset);
+
+  // Tiered storage. Neither a load nor apply_retention() moves the log start past records that are only in the object
+  // store, whatever the configuration is. That takes set_log_start_offset().
+
+  // Tells local retention that the store has all local records below `offset`. A load or truncation resets it to -1.
+  void set_remote_end(int64_t offset);
+  int64_t remote_end() const;
+  // Returns the first segment that ends after `offset`, if it is closed and synced. It does no I/O. An empty segment
+  // stands for missing ones.
+  std::optional<ClosedSegment> closed_segment(int64_t offset) const;
+  // Returns the size of the segments that end after `offset`, including the active one.
+  uint64_t size_from(int64_t offset) const;
+  // Returns the time from which the age of the segment that holds `offset` counts, according to its time index. It is
+  // a lookup (cold_read.h).
+  Result<int64_t> segment_time_ms(int64_t offset);
+  // Verifies a segment from closed_segment() and builds its indexes on a worker thread. `done` runs later, even if the
+  // log has been truncated or destroyed by then. EBADMSG means that the segment is damaged or that records are missing.
+  void prepare_upload(const ClosedSegment& segment, std::move_only_function<void(Result<SegmentUpload>)> done);
 
   // cleanup.policy=compact, in steps: the owner makes a plan, whoever may wait for the disk carries it out
   // (compaction.h), and the owner puts what comes of it in place. One round at a time.
@@ -301,7 +336,7 @@ class Log {
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
 
-  void start_truncation(int64_t offset, bool restart, KeepCut keep);
+  void start_truncation(int64_t offset, bool restart, KeepCut keep, std::shared_ptr<const RemotePrefix> prefix = {});
 
   std::unique_ptr<Parts> parts_;
   LoadFindings findings_;

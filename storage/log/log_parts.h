@@ -26,6 +26,7 @@ namespace pelton::storage {
 
 class LogTruncation;    // log_truncation.h
 class SegmentRenames;   // segment_renames.h
+struct DerivedSnapshot;  // segment_upload.cc
 struct DirtyTag;
 struct SyncTag;
 struct UnmadeTag;
@@ -85,6 +86,10 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   void set_log_start_offset(int64_t offset);
 
   Segment& active() const { return segments.active(); }
+  int64_t local_start() const {
+    return state.offline() ? offsets.start() : std::max(offsets.start(), segments[0].base_offset());
+  }
+  bool has_remote_prefix() const { return offsets.start() < local_start(); }
   std::string path(std::string_view name) const { return *directory + "/" + std::string(name); }
 
   ShardStorage& storage;
@@ -110,6 +115,10 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   std::shared_ptr<SegmentRenames> renames;
   std::shared_ptr<LogTruncation> truncation;  // While it is set, the segments must not be read.
   uint32_t truncations = 0;
+
+  int64_t remote_end = -1;
+  // It saves the next upload a replay from the start if the segments have no producer snapshots.
+  std::shared_ptr<DerivedSnapshot> derived_snapshot;
 
   // For AppendQueue.
   std::unique_ptr<PendingAppends> pending;

@@ -32,8 +32,9 @@ class LogReader {
   Search search_timestamp(int64_t timestamp, const LogPosition& upper, int64_t searched_to);
   Search search_max_timestamp(const LogPosition& upper);
   std::optional<LogPosition> first_unstable(int64_t high_watermark);
-  Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(int64_t offset,
-                                                                                 const FileSlice& slice);
+  // Without `upper`, the range ends with the slice.
+  Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(
+      int64_t offset, const FileSlice& slice, std::optional<int64_t> upper = std::nullopt);
   // Returns the result of a lookup whose read has failed, and calls LogObserver::on_read_failed where it applies.
   std::unexpected<proto::ErrorCode> unreadable(SysError error);
 
