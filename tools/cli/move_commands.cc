@@ -162,8 +162,9 @@ Error run_broker_drain(Arguments& arguments) {
 }
 
 Error run_partition_reassign(Arguments& arguments) {
-  MoveRequest request{.replicas = broker_ids_option(arguments, "--replicas"),
-                      .from_log_dir = without_final_slashes(arguments.text("--from-log-dir"))};
+  MoveRequest request;
+  request.replicas = broker_ids_option(arguments, "--replicas");
+  request.from_log_dir = without_final_slashes(arguments.text("--from-log-dir"));
   request.goal.replication_factor =
       static_cast<size_t>(arguments.number("--replication-factor", 1, INT16_MAX).value_or(0));
   for (const auto& [name, path] : arguments.pairs("--log-dir")) {
