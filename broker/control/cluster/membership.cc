@@ -103,9 +103,6 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
       // From here on, the metadata describes the replicas of the other process.
       return fail(fmt::format("another process has registered with node.id {}", here_.config.node_id));
     }
-    // After a long pause, one catalog may contain both a fencing and its end.
-    if (now_ns() > std::exchange(last_metadata_ns_, now_ns()) + ns_of_ms(config().session_timeout_ms / 2))
-      status_.fenced_end = status_.high_watermark;
     if (loaded_) return publish(*state);
     status_.applied_end = state->end_offset();
     if (!observer_.caught_up()) return;
@@ -168,7 +165,6 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     if (stopped()) return;
     const BrokerInfo* own = here_.catalog->find_broker(here_.config.node_id);
     status_.fenced = own == nullptr || own->fenced;
-    if (status_.fenced) status_.fenced_end = std::max(status_.fenced_end, here_.catalog->end_offset());
     note_applied(here_.catalog->end_offset());
     failover_.review_soon();
     // A heartbeat reports cordoned directories, precedes the registration of changed listeners, and ends a fencing.
@@ -237,7 +233,6 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   bool released_ = false;
   bool config_changed_ = false;  // The publication in progress changes the broker's configuration.
   uint64_t leave_by_ns_ = 0;
-  uint64_t last_metadata_ns_ = 0;
   LogLimiter tiered_errors_;
   Message join_ = Message::bind<&Member::on_join>(this);
   Timer join_timer_ = Timer::bind<&Member::on_join_timeout>(this);

@@ -60,9 +60,12 @@ const char* fetch_advice(proto::ErrorCode error) {
 }  // namespace
 
 MetadataObserver::MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, Listener& listener)
-    : here_(here), peers_(peers), static_config_(here.config), status_(status), listener_(listener), log_([this] {
-        return make_state();
-      }) {}
+    : here_(here),
+      peers_(peers),
+      static_config_(here.config),
+      status_(status),
+      listener_(listener),
+      log_([this] { return make_state(); }, here.config.node_id) {}
 
 // Stopping at a record would stop every broker of the cluster at once, and again after each restart.
 std::unique_ptr<CatalogReplay> MetadataObserver::make_state() {
@@ -261,6 +264,7 @@ void MetadataObserver::apply(Shard& shard) {
   if (stopped_) return;
   auto complete = log_.apply_some(kRecordsPerIteration);
   if (!complete) return listener_.fail("cannot apply the cluster's metadata: " + printable(complete.error()));
+  status_.fenced_end = log_.fenced_end();
   if (!*complete) return shard.send(shard.id(), apply_);
   listener_.on_metadata();
   if (stopped_) return;

@@ -8,7 +8,8 @@
 
 namespace pelton::broker {
 
-ObservedLog::ObservedLog(MakeState make_state) : make_state_(std::move(make_state)), state_(make_state_()) {}
+ObservedLog::ObservedLog(MakeState make_state, int32_t self)
+    : make_state_(std::move(make_state)), self_(self), state_(make_state_()) {}
 
 ObservedLog::Outcome ObservedLog::hold(proto::BatchIterator& batches) {
   while (auto found = batches.next()) {
@@ -78,10 +79,12 @@ Result<bool, std::string> ObservedLog::apply_some(size_t limit) {
       if (!opened) return std::unexpected(opened.error());
       open_.emplace(*opened);
     }
-    auto records = static_cast<size_t>(std::max(open_->view.count(), 1));
-    auto complete = target.apply_some(*open_, limit);
-    if (!complete || !*complete) return complete;
-    limit -= std::min(limit, records);
+    // The records are applied one by one, because a batch can contain both a fencing and its end.
+    if (!download_) note_fencing();
+    --limit;
+    auto complete = target.apply_some(*open_, 1);
+    if (!complete) return complete;
+    if (!*complete) continue;
     open_.reset();
     if (!download_) applied_ = held_.front().end;
     held_bytes_ -= held_.front().bytes.size();
@@ -92,10 +95,16 @@ Result<bool, std::string> ObservedLog::apply_some(size_t limit) {
   return true;
 }
 
+void ObservedLog::note_fencing() {
+  const BrokerRegistration* own = state_->broker(self_);
+  if (own == nullptr || own->fenced) fenced_end_ = held_.front().end.end_offset;
+}
+
 ObservedLog::Outcome ObservedLog::install_snapshot() {
   if (Outcome complete = download_->state->check_complete(); !complete) return complete;
   state_ = std::move(download_->state);
   applied_ = download_->id;
+  fenced_end_ = applied_.end_offset;
   state_->set_end_offset(applied_.end_offset);
   download_.reset();
   return {};

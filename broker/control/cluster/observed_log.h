@@ -34,11 +34,14 @@ class ObservedLog {
     std::unique_ptr<CatalogReplay> state;
   };
 
-  explicit ObservedLog(MakeState make_state);
+  // `self` is the broker that fenced_end() refers to.
+  explicit ObservedLog(MakeState make_state, int32_t self = -1);
 
   // Returns null while a batch is partly applied, since its records take effect together.
   CatalogReplay* state() { return open_ && !download_ ? nullptr : state_.get(); }
   [[nodiscard]] int64_t applied_end() const { return applied_.end_offset; }
+  // Returns the end of the last batch during which the broker was fenced, or of a later snapshot, which hides fencings.
+  [[nodiscard]] int64_t fenced_end() const { return fenced_end_; }
   // Returns the next offset to fetch and the epoch of the batch before it.
   [[nodiscard]] SnapshotName fetch_position() const { return held_.empty() ? applied_ : held_.back().end; }
   // Returns null unless a snapshot is being fetched.
@@ -63,9 +66,12 @@ class ObservedLog {
   };
 
   Outcome hold(proto::BatchIterator& batches);
+  void note_fencing();
   Outcome install_snapshot();
 
   MakeState make_state_;
+  int32_t self_;
+  int64_t fenced_end_ = 0;
   std::unique_ptr<CatalogReplay> state_;
   SnapshotName applied_{0, 0};
   int64_t committed_end_ = 0;

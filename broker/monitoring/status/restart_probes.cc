@@ -17,7 +17,7 @@ RestartProbes::RestartProbes(BrokerShard& here, Done on_caught_up, Done on_can_s
 // A success lasts until the broker is fenced. Otherwise an overload that shrinks ISRs could make all brokers unready.
 void RestartProbes::check_caught_up(HttpConnection& connection) {
   const auto member = MembershipSample::of(here_);
-  if (!member || caught_up_end_ > member->status.fenced_end) return caught_up_.done(connection, {});
+  if (!member || caught_up_end_ >= member->status.fenced_end) return caught_up_.done(connection, {});
   caught_up_.next.push_back(connection);
   start();
 }
