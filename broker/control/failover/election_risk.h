@@ -10,12 +10,14 @@
 
 namespace pelton::broker {
 
+inline constexpr std::string_view kUncleanElectionKey = "unclean.leader.election.enable";
+
 struct ElectionRisk {
   WithholdReason reason;
   std::string_view topic;  // It points into the catalog.
 };
 
-// Scans all partitions. `controller` is the node id of the active controller.
-std::optional<ElectionRisk> find_election_risk(const CatalogSnapshot& catalog, int32_t broker, int32_t controller);
+// Scans all partitions. `unclean_default` is the controller's setting for topics that have none.
+std::optional<ElectionRisk> find_election_risk(const CatalogSnapshot& catalog, int32_t broker, bool unclean_default);
 
 }  // namespace pelton::broker

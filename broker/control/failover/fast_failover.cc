@@ -1,6 +1,7 @@
 #include "broker/control/failover/fast_failover.h"
 
 #include <algorithm>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/peer/peer_shard.h"
 #include "proto/messages/broker_heartbeat.h"
+#include "proto/messages/describe_configs.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
@@ -18,6 +20,7 @@ namespace {
 // A peer that shuts down or moves a listener acts on metadata that may reach this broker a moment later.
 constexpr int64_t kMetadataGraceMs = 25;
 constexpr int64_t kClosingWatchPollMs = 100;
+constexpr int64_t kReportControllerPollMs = 50;
 
 constinit EventKind peer_reported_event{"peer_reported", "Reported a dead broker to the controller"};
 constinit EventKind report_withheld_event{"peer_report_withheld", "A broker seems dead, but is not reported"};
@@ -26,6 +29,22 @@ std::string_view dynamic_listeners_of(const CatalogSnapshot& catalog, int32_t br
   const ConfigTexts* texts = catalog.find_config(ConfigResourceType::kBroker, std::to_string(broker));
   if (texts == nullptr || !texts->contains("listeners")) return {};
   return texts->at("listeners");
+}
+
+// A setting that the controller does not reveal counts as true.
+bool unclean_default_in(const proto::DescribeConfigsResponse& response) {
+  auto error = proto::ErrorCode::kNone;
+  for (const auto& result : response.results) {
+    error = static_cast<proto::ErrorCode>(result.error_code);
+    for (const auto& config : result.configs) {
+      if (error == proto::ErrorCode::kNone && config.name == kUncleanElectionKey) return config.value != "false";
+    }
+  }
+  log_warn(
+      "The controller did not return {} (error {}), so fast failover assumes that it is true; check that this "
+      "broker has DescribeConfigs on the cluster",
+      kUncleanElectionKey, proto::name(error));
+  return true;
 }
 
 }  // namespace
@@ -69,10 +88,10 @@ void FastFailover::review() {
     if (peer.watch && peer.watch->connected()) ++status_.watched_peers;
     if (peer.in_flight) continue;
     // A report that still waits for its connection has to pass every review.
-    if (!should_report(peer)) {
-      peer.report.reset();
-    } else if (!peer.report || peer.report->pending() == 0) {
-      send_report(peer);
+    if (should_report(peer)) {
+      advance_report(peer);
+    } else {
+      peer.report = {};
     }
   }
   std::erase_if(closing_, [](const auto& watch) { return watch->idle(); });
@@ -132,7 +151,9 @@ bool FastFailover::should_report(Watched& peer) {
   }
   if (loop_.now_ns() >= expires_ns) return withhold(peer, others_respond ? kNoController : kSeveralPeers);
   if (!others_respond) return false;
-  if (auto risk = find_election_risk(*here_.catalog, peer.id, controller_id_))
+  // Nothing is reported before the controller's setting is known, and its arrival causes another review.
+  if (!peer.report.unclean_default) return true;
+  if (auto risk = find_election_risk(*here_.catalog, peer.id, *peer.report.unclean_default))
     return withhold(peer, risk->reason, risk->topic);
   return true;
 }
@@ -149,6 +170,37 @@ bool FastFailover::withhold(Watched& peer, WithholdReason reason, std::string_vi
   return false;
 }
 
+void FastFailover::advance_report(Watched& peer) {
+  Report& report = peer.report;
+  if (report.controller != controller_id_ || report.address != peers_.controller())
+    report = {.controller = controller_id_, .address = peers_.controller()};
+  // A change of the controller causes no review by itself.
+  if (!report.unclean_default) review_at(loop_.now_ns() + ns_of_ms(kReportControllerPollMs));
+  // After a failed connection attempt, the same Peer makes the next one, so that its backoff applies.
+  if (!report.connection) {
+    if (report.controller < 0 || !report.address) return;
+    const int32_t timeout_ms = std::max(here_.config.cluster.session_timeout_ms / 2, 1);
+    report.connection = std::make_unique<Peer>(peers_, *report.address, timeout_ms);
+  }
+  if (report.connection->pending() > 0) return;
+  report.unclean_default.has_value() ? send_report(peer) : read_unclean_default(report);
+}
+
+// The setting may come from the controller's own file, which the metadata does not show.
+void FastFailover::read_unclean_default(Report& report) {
+  using Describe = proto::DescribeConfigsRequest;
+  auto build = [node = std::to_string(report.controller), key = kUncleanElectionKey,
+                resource = Describe::DescribeConfigsResource()](Describe& request, proto::Arena&, int16_t) mutable {
+    resource = {static_cast<int8_t>(ConfigResourceType::kBroker), node, std::span(&key, 1)};
+    request.resources = {&resource, 1};
+  };
+  report.connection->call<Describe, proto::DescribeConfigsResponse>(std::move(build), [this, &report](auto& result) {
+    if (result.error) return;
+    report.unclean_default = unclean_default_in(result.message);
+    review_soon();
+  });
+}
+
 void FastFailover::send_report(Watched& peer) {
   const PeerWatch::Target& target = peer.watch->target();
   auto build = [&peer, epoch = target.epoch](proto::BrokerHeartbeatRequest& request, proto::Arena&, int16_t) {
@@ -162,6 +214,7 @@ void FastFailover::send_report(Watched& peer) {
   };
   auto done = [this, &peer, address = target.address.to_string()](PeerResult<proto::BrokerHeartbeatResponse>& result) {
     review_soon();
+    peer.report.unclean_default.reset();
     if (!std::exchange(peer.in_flight, false)) return;
     const auto error = static_cast<proto::ErrorCode>(result.message.error_code);
     const bool accepted = !result.error && error == proto::ErrorCode::kNone;
@@ -172,10 +225,7 @@ void FastFailover::send_report(Watched& peer) {
     peer_reported_event.log(
         {{"broker", peer.id}, {"epoch", peer.reported_epoch}, {"address", address}, {"result", outcome}});
   };
-  const int32_t timeout_ms = std::max(here_.config.cluster.session_timeout_ms / 2, 1);
-  // After a failed connection attempt, the same Peer makes the next one, so that its backoff applies.
-  if (!peer.report) peer.report = std::make_unique<Peer>(peers_, Peer::kActiveController, timeout_ms);
-  peer.report->call<proto::BrokerHeartbeatRequest, proto::BrokerHeartbeatResponse>(build, std::move(done));
+  peer.report.connection->call<proto::BrokerHeartbeatRequest, proto::BrokerHeartbeatResponse>(build, std::move(done));
 }
 
 }  // namespace pelton::broker

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,10 +32,17 @@ class FastFailover {
   [[nodiscard]] bool idle() const;
 
  private:
+  // The address is fixed, so that the report reaches the controller whose setting was read.
+  struct Report {
+    std::unique_ptr<Peer> connection;
+    int32_t controller = -1;
+    std::optional<PeerAddress> address;
+    std::optional<bool> unclean_default;  // It is empty until the controller has responded.
+  };
   struct Watched {
     int32_t id = -1;
     std::unique_ptr<PeerWatch> watch;  // It exists while the broker is active.
-    std::unique_ptr<Peer> report;      // It exists while a report is queued or in flight.
+    Report report;
     bool in_flight = false;
     int64_t reported_epoch = -1;
     std::string listeners;  // This is the dynamic value of the broker's key `listeners`.
@@ -49,6 +57,8 @@ class FastFailover {
   bool should_report(Watched& peer);
   // Always returns false.
   bool withhold(Watched& peer, WithholdReason reason, std::string_view topic = {});
+  void advance_report(Watched& peer);
+  void read_unclean_default(Report& report);
   void send_report(Watched& peer);
 
   BrokerShard& here_;

@@ -8,6 +8,7 @@
 
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/api_versions.h"
+#include "proto/messages/describe_configs.h"
 
 namespace pelton::sim {
 
@@ -202,6 +203,8 @@ void ControllerQuorum::dispatch(Session& session) {
   switch (static_cast<ApiKey>(session.head.api_key)) {
     case ApiKey::kApiVersions:
       return serve_api_versions(session);
+    case ApiKey::kDescribeConfigs:
+      return serve_describe_configs(session);
     case ApiKey::kFetch:
       return serve_fetch(session);
     case ApiKey::kFetchSnapshot:
@@ -224,11 +227,29 @@ void ControllerQuorum::dispatch(Session& session) {
 }
 
 void ControllerQuorum::serve_api_versions(Session& session) {
-  auto ranges = version_ranges<proto::ApiVersionsRequest, proto::FetchRequest, proto::FetchSnapshotRequest,
-                               proto::BrokerRegistrationRequest, proto::BrokerHeartbeatRequest,
-                               proto::AlterPartitionRequest, proto::AllocateProducerIdsRequest,
-                               proto::AssignReplicasToDirsRequest, proto::CreateTopicsRequest>();
+  auto ranges =
+      version_ranges<proto::ApiVersionsRequest, proto::FetchRequest, proto::FetchSnapshotRequest,
+                     proto::BrokerRegistrationRequest, proto::BrokerHeartbeatRequest, proto::AlterPartitionRequest,
+                     proto::AllocateProducerIdsRequest, proto::AssignReplicasToDirsRequest, proto::CreateTopicsRequest,
+                     proto::DescribeConfigsRequest>();
   respond(session, proto::ApiVersionsResponse{.api_keys = ranges});
+}
+
+// Each node describes only itself, even as a standby.
+void ControllerQuorum::serve_describe_configs(Session& session) {
+  using Response = proto::DescribeConfigsResponse;
+  auto request = decode<proto::DescribeConfigsRequest>(session);
+  Response::DescribeConfigsResourceResult config{.name = "unclean.leader.election.enable",
+                                                 .value = controller_.unclean_by_default() ? "true" : "false"};
+  Response::DescribeConfigsResult result;
+  if (denies_describe_configs) {
+    result.error_code = wire(ErrorCode::kClusterAuthorizationFailed);
+  } else if (request.resources.size() != 1 || request.resources[0].resource_name != std::to_string(session.node)) {
+    result.error_code = wire(ErrorCode::kInvalidRequest);
+  } else {
+    result.configs = {&config, 1};
+  }
+  respond(session, Response{.results = {&result, 1}});
 }
 
 void ControllerQuorum::serve_fetch(Session& session) {

@@ -40,6 +40,7 @@ class ControllerQuorum {
   std::function<Interference(proto::ApiKey)> interfere;
   // This further delay applies to one broker's report of another.
   uint64_t report_delay_ns = 0;
+  bool denies_describe_configs = false;
 
   // Returns the value for controller.quorum.voters.
   static std::string voters();
@@ -71,6 +72,7 @@ class ControllerQuorum {
   template <class Request>
   void serve(Session& session);
   void serve_api_versions(Session& session);
+  void serve_describe_configs(Session& session);
   void serve_fetch(Session& session);
   void serve_snapshot(Session& session);
   template <class Response>

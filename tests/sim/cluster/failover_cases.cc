@@ -166,6 +166,50 @@ void no_report_with_unclean_elections(Script& s) {
   require_reports(s, 0);
 }
 
+void no_report_with_unclean_controller(Script& s) {
+  s.controller.unclean_in_file = true;
+  reject_mutually(s, {});
+  await_withheld(s, 2, WithholdReason::kUncleanElection);
+  require_reports(s, 0);
+}
+
+void no_report_with_hidden_setting(Script& s) {
+  s.quorum.denies_describe_configs = true;
+  no_report_with_unclean_controller(s);
+}
+
+void report_waits_for_new_controller(Script& s) {
+  create_watched(s);
+  s.quorum.begin_outage(ControllerQuorum::Outage::kNoLeader);
+  s.crash(1, CrashKind::kProcessKill);
+  s.run_for(100 * kMilli);
+  s.quorum.end_outage();
+  s.await_isr({2, 3});
+  s.require(s.controller.expired_sessions() == 0, "no session has expired");
+}
+
+// One batch fences and unfences the broker. /caught-up relies on fenced_end to check the replicas again.
+void brief_fencing_is_noticed(Script& s) {
+  create_watched(s);
+  const broker::MembershipStatus& status = s.machine(3).process.shard(0).services->catalog_shard->membership;
+  const int64_t before = status.applied_end;
+  s.cut(3, {1});
+  s.append(1, "b");
+  s.await_isr({1, 2});
+  s.mend(3, {1});
+  s.await_healthy();
+  s.require(status.fenced_end <= before, "lag does not count as a fencing");
+  for (bool fence : {true, false}) {
+    const proto::BrokerHeartbeatRequest request{.broker_id = proto::BrokerId(3),
+                                                .broker_epoch = status.broker_epoch,
+                                                .current_metadata_offset = status.applied_end - 1,
+                                                .want_fence = fence};
+    s.require(s.controller.handle(request).is_fenced == fence, "the controller follows the heartbeat");
+  }
+  s.await("the broker to notice its fencing", [&] { return status.fenced_end > before; });
+  s.require(!status.fenced, "no catalog shows the fencing");
+}
+
 void no_report_of_last_replica(Script& s) {
   s.controller.create_topic("pair", {{1, 3}});
   create_watched(s);
@@ -225,6 +269,10 @@ constexpr DirectedCase kFailoverCases[] = {
     {"late_report_of_last_replica", late_report_of_last_replica, true},
     {"mutual_reports", mutual_reports, true},
     {"no_report_with_unclean_elections", no_report_with_unclean_elections, true},
+    {"no_report_with_unclean_controller", no_report_with_unclean_controller, true},
+    {"no_report_with_hidden_setting", no_report_with_hidden_setting, true},
+    {"report_waits_for_new_controller", report_waits_for_new_controller, true},
+    {"brief_fencing_is_noticed", brief_fencing_is_noticed, true},
     {"no_report_of_last_replica", no_report_of_last_replica, true},
     {"no_report_of_several_peers", no_report_of_several_peers, true},
     {"no_report_with_old_evidence", no_report_with_old_evidence, true},

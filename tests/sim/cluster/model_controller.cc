@@ -199,6 +199,13 @@ void ModelController::review_partitions(int32_t broker, const Election& election
   }
 }
 
+bool ModelController::unclean_by_default() const {
+  auto defaults = image_.broker_configs.find("");
+  if (defaults == image_.broker_configs.end()) return unclean_in_file;
+  auto setting = defaults->second.find("unclean.leader.election.enable");
+  return setting == defaults->second.end() ? unclean_in_file : setting->second == "true";
+}
+
 void ModelController::change(const Route& route, PartitionState next, const Election& election) {
   TopicState& topic = image_.topics.at(route.topic);
   PartitionState& state = topic.partitions.at(static_cast<size_t>(route.partition));
@@ -207,7 +214,8 @@ void ModelController::change(const Route& route, PartitionState next, const Elec
   assign_default_directories(next);
   Election allowed = election;
   auto unclean_setting = topic.configs.find("unclean.leader.election.enable");
-  allowed.any_replica |= unclean_setting != topic.configs.end() && unclean_setting->second == "true";
+  allowed.any_replica |=
+      unclean_setting != topic.configs.end() ? unclean_setting->second == "true" : unclean_by_default();
   bool unclean = apply_partition_rules(state, next, min_isr, allowed, [&](int32_t id) {
     // Apache Kafka judges a replica by the directory that it had before this change.
     return has(next.replicas, id) && is_active(id) && is_online(next, id) && is_online(state, id);

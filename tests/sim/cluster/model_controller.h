@@ -38,13 +38,16 @@ class ModelController {
   ModelController(World& world, const Report& report, QuorumLog& log);
 
   std::function<void(const Route&)> on_unclean_election = [](const Route&) {};
-  int32_t held_fenced = -1;  // Every heartbeat of this broker fences it.
+  int32_t held_fenced = -1;      // Every heartbeat of this broker fences it.
+  bool unclean_in_file = false;  // The controllers' files allow unclean elections.
 
   const ClusterImage& image() const { return image_; }
   const PartitionState& partition(const Route& route) const;
   bool is_active(int32_t broker) const;
   // Returns whether the broker has registered the directory of its replica.
   bool is_online(const PartitionState& state, int32_t broker) const;
+  // Returns whether a topic without a setting of its own allows unclean elections.
+  bool unclean_by_default() const;
   uint64_t expired_sessions() const { return expired_sessions_; }
 
   // These are the requests of brokers. The responses point into the request and the controller.

@@ -8,6 +8,8 @@ from tests.support.cluster import own_cluster
 
 _FAST = {"pelton.failover.fast": "true"}
 _STALE_BROKER_EPOCH = 77
+_BROKER = 4
+_UNCLEAN = "unclean.leader.election.enable"
 
 
 def _await_metric(cluster, ids, name, accept, **labels):
@@ -45,6 +47,29 @@ def killed_brokers_are_fenced(context):
     await_log(cluster.brokers[4], 'reason="last_in_sync" topic="orders"')
     expect_equal(cluster.leaders("orders"), [2], "leaders")
     cluster.brokers[4].stop()
+
+
+def _expect_unclean_default_prevents_report(cluster):
+    cluster.create_topic("clean", [[1, 2]], {_UNCLEAN: "false"})
+    cluster.create_topic("orders", [[1, 2]])
+    _await_watches(cluster)
+    cluster.brokers[1].kill9()
+    await_log(cluster.brokers[2], 'reason="unclean_election" topic="orders"')
+    expect_equal(cluster.leaders("orders"), [1], "leaders")
+    cluster.brokers[2].kill9()
+
+
+@case(long=True, brokers=("pelton",))
+def unclean_default_in_the_controllers_file(context):
+    cluster = own_cluster(context, 2, _FAST, session_ms=3_600_000, controller_overrides={_UNCLEAN: "true"})
+    _expect_unclean_default_prevents_report(cluster)
+
+
+@case(long=True, brokers=("pelton",))
+def unclean_default_in_the_metadata(context):
+    cluster = own_cluster(context, 2, _FAST, session_ms=3_600_000, controller_overrides={_UNCLEAN: "false"})
+    cluster.configure(_BROKER, "", {_UNCLEAN: "true"})
+    _expect_unclean_default_prevents_report(cluster)
 
 
 @case(long=True, brokers=("pelton",))
