@@ -1,4 +1,4 @@
-"""The cases that only render the chart. They need Helm, but no cluster and no build."""
+"""The cases that render the chart or run its scripts. They need Helm, but no cluster and no build."""
 
 import os
 import re
@@ -80,10 +80,23 @@ def invalid_values_are_refused():
         expect(done.returncode != 0 and message in done.stderr, f"{values} gave: {done.stderr}")
 
 
+def stop_hook_outlasts_a_failed_probe():
+    """A shell function replaces the probes. /can-stop succeeds at its 20th call."""
+    for ready, calls in (("calls % 2 == 0", "20"), ("0", "5")):
+        script = f"""
+            timeout() {{ if [[ $* == */can-stop ]]; then ((++calls == 20)); else (({ready})); fi; }}
+            sleep() {{ :; }}
+            source "$0" 600
+            echo $calls"""
+        done = processes.run(["bash", "-c", script, CHART / "scripts/await-can-stop.sh"], timeout=120)
+        expect_equal(done.stdout.strip(), calls, f"calls of /can-stop if readiness is {ready}")
+
+
 CASES = [
     default_is_one_broker_without_a_jvm,
     all_features_render,
     settings_keep_their_values,
     rendering_is_repeatable,
     invalid_values_are_refused,
+    stop_hook_outlasts_a_failed_probe,
 ]
