@@ -9,6 +9,7 @@ if benchmark_dep.found() and not sanitized
     'main.cc',
     'produce_bench.cc',
     'record_bench.cc',
+    'remote_segments_bench.cc',
     'wheel_bench.cc',
   )
   micro_bench = executable(

@@ -9,10 +9,11 @@
 
 #include "client/producer/producer_config.h"
 #include "client/producer/topic.h"
+#include "proto/records/murmur2.h"
 
 namespace pelton::client::detail::produce {
 
-int32_t murmur2(std::string_view key);
+using proto::murmur2;
 
 // Chooses the next partition for records without a key. Any thread may use it.
 class StickyPartitioner {

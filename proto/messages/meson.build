@@ -100,6 +100,7 @@ admin_schemas = [
   'api/unregister_broker',
   'api/unregister_controller',
   'api/update_features',
+  'record/remote_log_records',
   'record/share_group_records',
   'record/streams_group_records',
 ]
@@ -115,7 +116,6 @@ other_schemas = [
   'record/headers',
   'record/log_files',
   'record/quorum_state',
-  'record/remote_log_records',
 ]
 
 message_inputs = []

@@ -10,8 +10,6 @@
 
 namespace pelton::storage {
 
-inline constexpr uint64_t kMaxRemoteIndexBytes = 256 << 20;  // decode_manifest() refuses a larger index.
-
 // A manifest that describes another segment is kDamaged.
 void download_manifest(ObjectStore& store, std::string_view prefix, const RemotePartition& partition,
                        const RemoteSegment& segment, ObjectStore::Callback<Manifest> done);

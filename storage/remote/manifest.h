@@ -19,6 +19,7 @@ namespace pelton::storage {
 enum class RemoteIndex : uint8_t { kOffset, kTimestamp, kProducerSnapshot, kLeaderEpoch, kTransaction };
 inline constexpr size_t kRemoteIndexCount = 5;
 inline constexpr uint64_t kMaxManifestBytes = 1 << 20;
+inline constexpr uint64_t kMaxRemoteIndexBytes = 256 << 20;  // decode_manifest() refuses a larger index.
 
 struct Manifest {
   RemotePartition partition;

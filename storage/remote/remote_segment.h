@@ -16,6 +16,9 @@ struct RemotePartition {
   Uuid topic_id;
   int32_t index = 0;
 
+  // Returns whether the index is in range, and the name has only the characters that a topic may have.
+  [[nodiscard]] bool is_valid() const;
+
   friend bool operator==(const RemotePartition&, const RemotePartition&) = default;
 };
 
@@ -26,6 +29,11 @@ enum class RemoteState : uint8_t { kCopyStarted, kCopyFinished, kDeleteStarted, 
 using EpochHistory = std::span<const LeaderEpochEntry>;
 
 struct RemoteSegment {
+  struct Offsets {
+    int64_t first = 0;
+    int64_t end = 0;  // It is exclusive. It is not above `first` if there are no offsets.
+  };
+
   Uuid id;  // Every attempt to copy a segment has a new id.
   int64_t start_offset = 0;
   int64_t end_offset = 0;  // It is inclusive: the base offset of the next segment minus 1.
@@ -40,6 +48,8 @@ struct RemoteSegment {
 
   // Returns whether the numbers are in range and the epochs are in order. The decoders accept nothing else.
   [[nodiscard]] bool is_valid() const;
+  // Returns the offsets that belong to epochs[position].
+  [[nodiscard]] Offsets offsets_of(size_t position) const;
   // Returns the offset after the last record that also belongs to the history, or start_offset if there is none.
   // After an unclean election that can be less than end_offset + 1, and the rest must not be served.
   [[nodiscard]] int64_t shared_end(EpochHistory history) const;

@@ -51,6 +51,8 @@ class RemoteSegments {
   [[nodiscard]] const Ordered& unfinished() const { return unfinished_; }
   // The sum includes duplicates and other histories, so for retention it is only an upper bound.
   [[nodiscard]] uint64_t finished_bytes() const { return finished_bytes_; }
+  // Returns the offset after the highest finished segment, of any history, whose deletion has ever started, or 0.
+  [[nodiscard]] int64_t deleted_end() const { return deleted_end_; }
   [[nodiscard]] bool empty() const { return by_id_.empty(); }
 
  private:
@@ -78,6 +80,7 @@ class RemoteSegments {
   std::map<RunKey, Run> runs_;
   int64_t longest_run_ = 0;  // It bounds the search among runs that overlap.
   uint64_t finished_bytes_ = 0;
+  int64_t deleted_end_ = 0;
 };
 
 }  // namespace pelton::storage

@@ -1,6 +1,7 @@
 // Batches, records and decompressors. The first byte chooses what the rest is:
 //   0 a range of batches; 1-4 a compressed stream of that codec (the second byte scales the limit);
-//   5 uncompressed records (the second byte is their count); 6 records to build a batch of.
+//   5 uncompressed records (the second byte is their count); 6 records to build a batch of;
+//   7 a manifest, a record of __remote_log_metadata or an object key.
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -10,13 +11,17 @@
 #include "proto/records/record_scan.h"
 #include "proto/records/record_walk.h"
 #include "reactor/base/check.h"
+#include "storage/remote/manifest.h"
+#include "storage/remote/object_names.h"
+#include "storage/remote/remote_record.h"
+#include "storage/remote/remote_segments.h"
 
 namespace pelton::proto {
 namespace {
 
 using Buffer = std::vector<uint8_t>;
 constexpr size_t kSmallOutput = 64 * 1024;
-constexpr uint8_t kWays = 7;
+constexpr uint8_t kWays = 8;
 
 // The readers of records must agree on what is sound, and on what they read.
 void check_records_agree(Bytes plain, Codec codec, Bytes stored, int32_t count) {
@@ -117,6 +122,24 @@ void build(Bytes input) {
   CHECK(check_records(*batch, BatchOrigin::kClient, 1 << 20));
 }
 
+// What the decoders accept must be readable again, and usable in an index.
+void check_remote_formats(Bytes input) {
+  using namespace storage;
+  (void)parse_object_key("", as_text(input));
+  if (auto manifest = decode_manifest(input))
+    CHECK(decode_manifest(encode_manifest(*manifest)).value().segment == manifest->segment);
+  auto record = decode_remote_record(input).value_or(std::nullopt);
+  if (!record) return;
+  auto& [partition, segment] = *record;
+  CHECK(decode_remote_record(encode_remote_record(partition, segment)).value().value().segment == segment);
+  const auto key = object_key("", partition, segment, ObjectKind::kLog);
+  CHECK(!segment.custom_metadata.empty() || parse_object_key("", key).value().partition == partition);
+  RemoteSegments index;
+  if (!index.apply(segment)) return;
+  segment.state = RemoteState::kCopyFinished;
+  CHECK(index.apply(segment) && index.covered_end(segment.epochs, segment.start_offset) <= segment.end_offset + 1);
+}
+
 void run(Bytes input) {
   if (input.size() < 2) return;
   uint8_t way = input[0] % kWays;
@@ -126,6 +149,7 @@ void run(Bytes input) {
       return check_records_agree(input.subspan(2), Codec::kNone, input.subspan(2),
                                  static_cast<int8_t>(input[1]));
     case 6: return build(input.subspan(1));
+    case 7: return check_remote_formats(input.subspan(1));
     default: return check_decompress(static_cast<Codec>(way), input.subspan(2), input[1] * size_t{100});
   }
 }

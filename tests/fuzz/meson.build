@@ -3,7 +3,7 @@ fuzzers = {
   'fuzz_frame' : [batch_dep, all_messages_dep],
   'fuzz_request' : [batch_dep, all_messages_dep],
   'fuzz_response' : [batch_dep, all_messages_dep],
-  'fuzz_batch' : [batch_dep, all_messages_dep],
+  'fuzz_batch' : [storage_dep, all_messages_dep],
   'fuzz_produce' : broker_dep,
   'fuzz_groups' : broker_dep,
   'fuzz_http' : broker_dep,

@@ -2,6 +2,7 @@
 // storage, so that a crash does not bring the records back. In a cluster, it also waits until every live replica
 // has reported the new start.
 
+#include "broker/core/metadata/protected_topic.h"
 #include "proto/messages/delete_records.h"
 
 #include <algorithm>
@@ -197,7 +198,7 @@ void locate(BrokerShard& here, TopicPermission& permission, RecordsSlot& slot) {
     return;
   }
   const TopicInfo* info = here.catalog->find(slot.topic);
-  if (info->internal) {
+  if (is_protected_topic(*info)) {
     slot.error = ErrorCode::kInvalidTopicException;
     return;
   }

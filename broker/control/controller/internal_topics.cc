@@ -41,9 +41,24 @@ auto internal_topics(const BrokerConfig& config) {
   });
 }
 
+NewTopic remote_metadata_topic(const RemoteConfig& config) {
+  NewTopic topic{.name = std::string(kRemoteMetadataTopic), .partitions = config.metadata_partitions};
+  topic.replication_factor = static_cast<int16_t>(config.metadata_replication_factor);
+  topic.configs = {
+      {"cleanup.policy", "delete"},
+      {"retention.ms", std::to_string(config.metadata_retention_ms)},
+      {"retention.bytes", "-1"},
+      {"flush.messages", "1"},
+      {"remote.storage.enable", "false"},
+      {"min.insync.replicas", std::to_string(std::min(config.metadata_min_isr, config.metadata_replication_factor))},
+      {"unclean.leader.election.enable", "false"}};
+  return topic;
+}
+
 }  // namespace
 
 std::optional<NewTopic> internal_topic(std::string_view name, const BrokerConfig& config) {
+  if (name == kRemoteMetadataTopic && config.remote.enabled) return remote_metadata_topic(config.remote);
   const auto table = internal_topics(config);
   const auto* row = std::ranges::find(table, name, &InternalTopic::name);
   if (row == table.end()) return std::nullopt;

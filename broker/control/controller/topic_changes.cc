@@ -8,6 +8,7 @@
 #include "broker/control/controller/metadata_log.h"
 #include "broker/control/controller/writer.h"
 #include "broker/core/config/config_size.h"
+#include "broker/core/metadata/protected_topic.h"
 #include "broker/replica/partition/partition_set.h"
 #include "proto/messages/metadata_records.h"
 #include "storage/format/durable_marks.h"
@@ -223,7 +224,7 @@ TopicOutcome plan_create_partitions(
                         fmt::format("topic {} has {} partitions; {} would not be an increase", name, current,
                                     count));
   }
-  if (topic->internal) {
+  if (is_protected_topic(*topic)) {
     return refuse_topic(ErrorCode::kInvalidRequest,
                         "partitions cannot be added to an internal topic: the partition count determines where its "
                         "records are stored");
@@ -254,7 +255,7 @@ TopicOutcome plan_create_partitions(
 }
 
 TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable) {
-  if (topic.internal && !unusable) {
+  if (is_protected_topic(topic) && !unusable) {
     return refuse_topic(ErrorCode::kInvalidRequest,
                         "an internal topic cannot be deleted while all its partitions are online: the broker stores "
                         "its own state in it");

@@ -54,6 +54,18 @@ std::shared_ptr<const BrokersById> describe_brokers(const std::map<int32_t, Brok
   return brokers;
 }
 
+// Local segments are deleted on the word of __remote_log_metadata, so no topic setting may make it lose records.
+storage::LogConfig log_config_of(const TopicInfo& topic, const BrokerConfig& broker) {
+  storage::LogConfig config = topic_log_config(broker.log_defaults, topic.config);
+  if (topic.name != kRemoteMetadataTopic || !broker.remote.enabled) return config;
+  config.flush_messages = 1;
+  config.retention_ms = broker.remote.metadata_retention_ms;
+  config.retention_bytes = -1;
+  config.compact_policy = false;
+  config.remote_storage = false;
+  return config;
+}
+
 }  // namespace
 
 CatalogReplay::CatalogReplay(int shards, const BrokerConfig& config)
@@ -299,7 +311,7 @@ void CatalogReplay::use_broker_config() {
     return;
   }
   for (const auto& [name, topic] : topics_) {
-    if (!(topic_log_config(broker_config_->log_defaults, topic->config) == topic->log_config) ||
+    if (!(log_config_of(*topic, *broker_config_) == topic->log_config) ||
         topic_replication(*broker_config_, topic->config) != topic->replication) {
       change(topic->id);
     }
@@ -308,7 +320,7 @@ void CatalogReplay::use_broker_config() {
 
 void CatalogReplay::refresh(TopicInfo& topic) const {
   topic.config = config(ConfigResourceType::kTopic, topic.name);
-  topic.log_config = topic_log_config(broker_config_->log_defaults, topic.config);
+  topic.log_config = log_config_of(topic, *broker_config_);
   topic.replication = topic_replication(*broker_config_, topic.config);
   topic.internal = is_internal_topic(topic.name);
   for (PartitionInfo& partition : topic.partitions) {

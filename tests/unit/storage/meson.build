@@ -38,6 +38,8 @@ unit_programs += {
     'log/transactions_test.cc',
     'log/unknown_data_test.cc',
     'producer/producer_state_test.cc',
+    'remote/remote_formats_test.cc',
+    'remote/remote_segments_test.cc',
     'segment/read_windows_test.cc',
   ],
 }

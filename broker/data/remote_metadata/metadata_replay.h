@@ -1,0 +1,117 @@
+// MetadataReplay follows one partition of __remote_log_metadata for one shard.
+//
+// It works in rounds. A round obtains the high watermark and replays up to it, so it sees everything that was committed
+// before it began. Of a partition that the shard does not need, only the offset of its first record is kept, and the
+// replay goes back there if that changes.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/metadata/replica_key.h"
+#include "broker/data/remote_metadata/catalog_freshness.h"
+#include "broker/data/remote_metadata/metadata_source.h"
+#include "storage/remote/remote_segments.h"
+
+namespace pelton::proto {
+class BatchView;
+}
+
+namespace pelton::broker {
+
+class MetadataReplay {
+ public:
+  // All replays of a shard share this.
+  struct Context {
+    BrokerShard& here;
+    MetadataSource& source;
+    const CatalogFreshness& freshness;
+    std::function<void(int32_t index, const std::set<ReplicaKey>& changed)> on_round_ended;
+    std::function<void(const std::string& problem)> report;
+    std::shared_ptr<const CatalogSnapshot> catalog;
+    const TopicInfo* topic = nullptr;  // It is __remote_log_metadata in that catalog.
+    int32_t used_partitions = 0;
+  };
+
+  MetadataReplay(const Context& context, int32_t index) : context_(context), index_(index) {}
+
+  // These three implement the functions of RemoteMetadata with the same names.
+  [[nodiscard]] const storage::RemoteSegments* segments(ReplicaKey key) const;
+  [[nodiscard]] bool is_current(ReplicaKey key) const;
+  void deleted_partitions(std::vector<storage::RemotePartition>& out) const;
+
+  // Starts a round, now or after the present one, and returns its number.
+  uint64_t catch_up();
+  [[nodiscard]] uint64_t completed_round() const { return completed_; }
+  // The replay does nothing until this or catch_up() has been called.
+  void activate();
+  void poll();
+
+  // The catalog has changed or removed this partition.
+  void on_partition_changed(ReplicaKey key);
+  // The catalog has changed the metadata topic.
+  void on_topic_changed();
+
+ private:
+  enum class Stage : uint8_t { kSkipped, kWanted, kLoading, kReady };
+  struct Kept {
+    std::string topic;
+    storage::RemoteSegments segments;
+    int64_t next_offset = 0;  // A replay that has gone back for another partition ignores the earlier records.
+  };
+  struct Entry {
+    int64_t first_offset = 0;
+    // It is the moment of the first record, until the catalog is known to have seen the creation of the topic.
+    std::optional<uint64_t> unproven_since;
+    Stage stage = Stage::kSkipped;
+    std::unique_ptr<Kept> kept;  // It exists in the stages kLoading and kReady.
+  };
+  struct Round {
+    std::shared_ptr<const CatalogSnapshot> catalog;
+    int64_t end_offset = 0;
+  };
+  using Step = void (MetadataReplay::*)(const MetadataSource::Outcome&);
+
+  [[nodiscard]] const PartitionInfo& partition() const { return *context_.topic->partition(index_); }
+  [[nodiscard]] bool leads() const;
+  [[nodiscard]] bool needs(ReplicaKey key) const;
+  void review(ReplicaKey key, Entry& entry);
+  [[nodiscard]] bool settle(ReplicaKey key, Entry& entry);
+
+  void begin_round();
+  void query(int64_t offset, Step next);
+  void on_high_watermark(const MetadataSource::Outcome& outcome);
+  void on_log_start(const MetadataSource::Outcome& outcome);
+  void on_batches(const MetadataSource::Outcome& outcome);
+  void continue_round();
+  void fail_round(std::string_view reason);
+  [[nodiscard]] bool apply(const proto::BatchView& batch);
+  void apply(int64_t offset, Bytes value);
+  void report(std::string_view problem) const;
+
+  const Context& context_;
+  const int32_t index_;
+  int32_t leader_epoch_ = -1;
+  int64_t position_ = 0;
+  std::map<ReplicaKey, Entry> entries_;
+  std::set<ReplicaKey> unsettled_;  // The end of a round looks at these entries, and announces them when they are ready.
+  std::set<ReplicaKey> deleted_;
+  std::shared_ptr<Round> round_;  // Dropping it cancels the query in flight.
+  uint64_t started_ = 0;
+  uint64_t completed_ = 0;
+  bool repeat_ = false;
+  std::shared_ptr<const CatalogSnapshot> completed_catalog_;  // It is null until the replay has reached the end.
+  std::optional<uint64_t> failing_since_ns_;
+};
+
+// Returns whether this shard has a replica of the partition.
+bool is_on_shard(const BrokerShard& here, const PartitionInfo& partition);
+
+}  // namespace pelton::broker

@@ -1,0 +1,149 @@
+#include "broker/data/remote_metadata/topic_remote_metadata.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/metadata/well_known.h"
+#include "broker/core/request/controller_client.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/remote/remote_health.h"
+#include "reactor/base/duration.h"
+#include "storage/remote/remote_record.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kMetadataPollMs = 500;
+constexpr uint64_t kCreationAttemptsPerReport = 30;
+
+// A single node refuses to add partitions to the topic, but the controllers of a cluster do not. Added partitions stay
+// unused, because the count determines where the existing records are.
+int32_t count_used_partitions(const BrokerConfig& config, const TopicInfo& topic) {
+  const auto count = static_cast<int32_t>(topic.partitions.size());
+  return config.cluster.has_other_brokers() ? std::min(count, config.remote.metadata_partitions) : count;
+}
+
+}  // namespace
+
+TopicRemoteMetadata::TopicRemoteMetadata(BrokerShard& here, PeerShard& peers,
+                                         const Sharded<ControllerClient>& controllers, RemoteHealth& health,
+                                         Links& links)
+    : here_(here),
+      controllers_(controllers),
+      source_(here, peers, links.sources),
+      producer_(here, peers, links.producers),
+      context_{here, source_, links.freshness},
+      publisher_(context_, producer_, [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
+  context_.on_round_ended = [this](int32_t index, const auto& changed) { on_round_ended(index, changed); };
+  context_.report = [&health](const std::string& problem) { health.report_error(RemoteActivity::kMetadata, problem); };
+  links.sources.add(source_);
+  links.producers.add(producer_);
+}
+
+MetadataReplay& TopicRemoteMetadata::replay_of(ReplicaKey key) const {
+  const int32_t index = storage::remote_metadata_partition(key.topic_id, key.index, context_.used_partitions);
+  return *replays_[static_cast<size_t>(index)];
+}
+
+const storage::RemoteSegments* TopicRemoteMetadata::segments(ReplicaKey key) const {
+  if (replays_.empty()) return nullptr;
+  MetadataReplay& replay = replay_of(key);
+  replay.activate();
+  return replay.segments(key);
+}
+
+bool TopicRemoteMetadata::is_current(ReplicaKey key) const {
+  return segments(key) != nullptr && replay_of(key).is_current(key);
+}
+
+void TopicRemoteMetadata::publish(const storage::RemotePartition& partition, storage::RemoteSegment segment,
+                                  Published done) {
+  publisher_.publish(partition, std::move(segment), std::move(done));
+}
+
+std::vector<storage::RemotePartition> TopicRemoteMetadata::deleted_partitions() const {
+  std::vector<storage::RemotePartition> deleted;
+  for (const auto& replay : replays_) replay->deleted_partitions(deleted);
+  return deleted;
+}
+
+void TopicRemoteMetadata::on_catalog_applied(BrokerShard& here) {
+  if (here.catalog == context_.catalog) return;
+  const auto before = std::exchange(context_.catalog, here.catalog);
+  const bool started_over = use_topic(here.catalog->find(kRemoteMetadataTopic));
+  const TopicChanges changes = here.catalog->changes_since(started_over ? nullptr : before.get());
+  for (const TopicInfo* topic : changes.removed) on_topic_changed(*topic);
+  for (const TopicInfo* topic : changes.changed) on_topic_changed(*topic);
+  if ((in_use_ || !replays_.empty()) && !poll_.active()) here_.start_timer(poll_, 0);
+}
+
+bool TopicRemoteMetadata::use_topic(const TopicInfo* topic) {
+  if (topic != nullptr && topic->partitions.empty()) topic = nullptr;
+  const TopicInfo* before = std::exchange(context_.topic, topic);
+  if (before == topic) return false;
+  const bool same_topic = before != nullptr && topic != nullptr && before->id == topic->id;
+  if (!same_topic) {
+    if (before != nullptr)
+      context_.report(fmt::format("{} has been deleted, so its remote segments are unknown", kRemoteMetadataTopic));
+    publisher_.abandon();
+    replays_.clear();
+    if (topic == nullptr) return true;
+    context_.used_partitions = count_used_partitions(here_.config, *topic);
+  }
+  while (replays_.size() < topic->partitions.size())
+    replays_.push_back(std::make_unique<MetadataReplay>(context_, static_cast<int32_t>(replays_.size())));
+  for (auto& replay : replays_) replay->on_topic_changed();
+  return !same_topic;
+}
+
+void TopicRemoteMetadata::on_topic_changed(const TopicInfo& topic) {
+  in_use_ = in_use_ || topic.log_config.remote_storage;
+  if (replays_.empty()) return;
+  const bool may_have_segments = topic.log_config.remote_storage || topic.log_config.remote_delete_on_disable;
+  for (const PartitionInfo& partition : topic.partitions) {
+    const ReplicaKey key{topic.id, partition.index};
+    MetadataReplay& replay = replay_of(key);
+    replay.on_partition_changed(key);
+    if (may_have_segments && is_on_shard(here_, partition) && !replay.is_current(key)) replay.catch_up();
+  }
+}
+
+void TopicRemoteMetadata::on_round_ended(int32_t index, const std::set<ReplicaKey>& changed) {
+  for (ReplicaKey key : changed) {
+    for (RemoteMetadataListener* listener : listeners_) listener->on_remote_segments_changed(key);
+  }
+  publisher_.on_round_completed(index, replays_[static_cast<size_t>(index)]->completed_round());
+  Waiters waiting;
+  waiting.swap(waiters_);
+  while (!waiting.empty()) {
+    RemoteMetadataWaiter& waiter = waiting.front();
+    waiting.pop_front();
+    if (segments(waiter.key) == nullptr) {
+      waiters_.push_back(waiter);
+    } else {
+      const std::function<void()> ready = waiter.ready;
+      ready();
+    }
+  }
+}
+
+void TopicRemoteMetadata::poll() {
+  if (here_.stopping) return;
+  here_.start_timer(poll_, ns_of_ms(kMetadataPollMs));
+  if (replays_.empty() && in_use_ && here_.shard.id() == kCatalogShard) create_topic();
+  for (auto& replay : replays_) replay->poll();
+  publisher_.poll();
+}
+
+void TopicRemoteMetadata::create_topic() {
+  if (++creation_attempts_ % kCreationAttemptsPerReport == 0) {
+    context_.report(fmt::format(
+        "{} could not be created; check rlmm.config.remote.log.metadata.topic.replication.factor and the broker's log",
+        kRemoteMetadataTopic));
+  }
+  controllers_[kCatalogShard].create_own_topic({std::string(kRemoteMetadataTopic), {}});
+}
+
+}  // namespace pelton::broker
