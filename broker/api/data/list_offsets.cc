@@ -10,11 +10,13 @@
 #include "broker/core/common/helper_turn.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/timestamp_lookup.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/remote_cache/remote_reader.h"
 #include "broker/security/quota/connection_quota.h"
 
 namespace pelton::broker::list_offsets_api {
@@ -40,6 +42,7 @@ struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
   int64_t timestamp = 0;
   int32_t current_leader_epoch = -1;
   int32_t replica_id = kConsumer;
+  int32_t timeout_ms = 0;
   bool read_committed = false;
   bool end_uncertain = false;  // More may be committed than the lookup can see.
   HelperTurn turn;  // of the connection
@@ -80,12 +83,25 @@ void take_found(OffsetSlot& slot) {
   if (found && depends_on_end && slot.end_uncertain) slot.error = ErrorCode::kOffsetNotAvailable;
 }
 
+RemoteReader* remote_reader(const BrokerShard& here) { return here.services->fetch_shards[here.shard.id()].remote; }
+
+// Returns the offset for kLatestTiered or kEarliestPendingUpload, or -1.
+int64_t tiered_offset(const BrokerShard& here, Partition& partition, int64_t timestamp) {
+  const RemoteReader* remote = remote_reader(here);
+  if (remote == nullptr || !partition.config().remote_storage) return -1;
+  const int64_t highest = remote->highest_offset(partition);
+  if (timestamp == kLatestTiered) return highest;
+  const int64_t pending = std::max(highest + 1, partition.log().log_start_offset());
+  return pending >= partition.log().local_log_start_offset() ? pending : -1;
+}
+
 bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
   slot.lookup.emplace(here, here.services->produce, partition, slot.turn, &slot, [](void* owner) {
     auto& its_slot = *static_cast<OffsetSlot*>(owner);
     take_found(its_slot);
     FanOut<OffsetSlot>::finish(its_slot);
   });
+  slot.lookup->include_remote(remote_reader(here), slot.timeout_ms);
   bool largest = slot.timestamp == kMaxTimestamp;
   bool consumer = slot.replica_id == kConsumer;
   if (consumer && partition.is_replicated() && !partition.replica()->position_known()) slot.end_uncertain = true;
@@ -116,12 +132,15 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
       return true;
     case kEarliest:
     case kEarliestLocal:
-      slot.found.offset = log.log_start_offset();
-      slot.found.leader_epoch = log.epoch_of(log.log_start_offset());
+      slot.found.offset = slot.timestamp == kEarliest ? log.log_start_offset() : log.local_log_start_offset();
+      slot.found.leader_epoch = log.epoch_of(slot.found.offset);
       return true;
     case kLatestTiered:
     case kEarliestPendingUpload:
-      return true;  // nothing is tiered: -1
+      // As in Apache Kafka, the offset must be that of a record that the reader can see.
+      if (const int64_t offset = tiered_offset(here, *partition, slot.timestamp); offset >= 0 && offset < slot.end)
+        slot.found = {.offset = offset, .leader_epoch = log.epoch_of(offset)};
+      return true;
     default:
       return look_up_time(here, slot, *partition);
   }
@@ -225,6 +244,7 @@ void handle(BrokerShard& here, Request& request) {
       slot.current_leader_epoch = partition.current_leader_epoch;
       if (here.config.cluster.has_other_brokers()) slot.replica_id = asked->replica_id.value;
       slot.read_committed = asked->isolation_level == 1;
+      slot.timeout_ms = asked->timeout_ms;
       slot.turn = turn_of(request.connection());
       if (request.time_meter) slot.turn.cpu_ns = &slot.worker_ns;
       locate(here, request, topic, permission, slot);

@@ -34,7 +34,7 @@ struct DeadLetterQueue::Lane {
   };
 
   Lane(DeadLetterQueue& its_owner, const ShareKey& its_key)
-      : owner(its_owner), key(its_key), reader(owner.here_, key.topic_id, key.partition) {}
+      : owner(its_owner), key(its_key), reader(owner.here_, owner.remote_, key.topic_id, key.partition) {}
 
   void work(HelperContext& context) {
     batch = build_dead_letters(input, &static_cast<BrokerHelperContext&>(context).codecs);
@@ -54,9 +54,10 @@ struct DeadLetterQueue::Lane {
 };
 
 DeadLetterQueue::DeadLetterQueue(BrokerShard& here, ControllerClient& controller, PeerShard& peers,
-                                 const Sharded<BatchProducer>& producers)
+                                 const Sharded<BatchProducer>& producers, RemoteReader* remote)
     : here_(here),
       controller_(controller),
+      remote_(remote),
       producer_(here, peers, producers),
       blocked_(here.shard.loop(), LogLevel::kWarn, "failures to write dead letters") {}
 

@@ -20,7 +20,8 @@
 
 namespace pelton::broker {
 class ControllerClient;
-}
+class RemoteReader;
+}  // namespace pelton::broker
 
 namespace pelton::broker::share {
 
@@ -28,7 +29,7 @@ class DeadLetterQueue final : public DeadLetterSink {
  public:
   // `producers` must get the producer() of every shard.
   DeadLetterQueue(BrokerShard& here, ControllerClient& controller, PeerShard& peers,
-                  const Sharded<BatchProducer>& producers);
+                  const Sharded<BatchProducer>& producers, RemoteReader* remote = nullptr);
   ~DeadLetterQueue();
 
   BatchProducer& producer() { return producer_; }
@@ -48,6 +49,7 @@ class DeadLetterQueue final : public DeadLetterSink {
 
   BrokerShard& here_;
   ControllerClient& controller_;
+  RemoteReader* remote_;  // It is null without tiered storage.
   BatchProducer producer_;
   std::map<ShareKey, std::unique_ptr<Lane>> lanes_;
   std::list<Lane*> ready_;  // These lanes wait to start a round.

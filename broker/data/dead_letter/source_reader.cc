@@ -33,7 +33,7 @@ void SourceReader::look_up() {
   }
   Result<storage::FileSlice, proto::ErrorCode> slice;
   const auto resume = [](void* self) { static_cast<SourceReader*>(self)->look_up(); };
-  const auto find = [&] { slice = log.read(offset, max_bytes_, partition->high_watermark(), true); };
+  const auto find = [&] { slice = find_slice(*partition, offset); };
   if (!run_lookup(here_.storage, cold_, this, resume, find)) return;
   if (!slice) return finish(proto::ErrorCode::kKafkaStorageError);
   if (slice->length == 0) return finish(proto::ErrorCode::kNone);
@@ -50,6 +50,15 @@ void SourceReader::look_up() {
     queue_.clear();
     finish(outcome ? proto::ErrorCode::kNone : proto::ErrorCode::kKafkaStorageError);
   });
+}
+
+// A cache miss is an error, so that a slow store occupies no lane. The download continues, and the retry finds it.
+Result<storage::FileSlice, proto::ErrorCode> SourceReader::find_slice(Partition& partition, int64_t offset) {
+  if (remote_ == nullptr || !is_only_remote(partition.log(), offset))
+    return partition.log().read(offset, max_bytes_, partition.high_watermark(), true);
+  RemoteResult<RemoteSlice> found = remote_->read(partition, {offset, partition.high_watermark(), max_bytes_});
+  if (!found) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  return std::move(found->slice);
 }
 
 void SourceReader::finish(proto::ErrorCode error) { std::exchange(done_, nullptr)(error, std::exchange(batches_, {})); }

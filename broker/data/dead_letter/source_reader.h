@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/remote_cache/remote_reader.h"
 #include "proto/messages/error_code.h"
 #include "storage/log/cold_read.h"
 
@@ -20,7 +21,9 @@ class SourceReader {
   // Every error is retriable.
   using Callback = std::move_only_function<void(proto::ErrorCode error, std::vector<uint8_t> batches)>;
 
-  SourceReader(BrokerShard& here, Uuid topic_id, int32_t index) : here_(here), topic_id_(topic_id), index_(index) {}
+  // `remote` is null without tiered storage.
+  SourceReader(BrokerShard& here, RemoteReader* remote, Uuid topic_id, int32_t index)
+      : here_(here), remote_(remote), topic_id_(topic_id), index_(index) {}
   ~SourceReader();
   SourceReader(const SourceReader&) = delete;
   SourceReader& operator=(const SourceReader&) = delete;
@@ -31,9 +34,11 @@ class SourceReader {
 
  private:
   void look_up();
+  Result<storage::FileSlice, proto::ErrorCode> find_slice(Partition& partition, int64_t offset);
   void finish(proto::ErrorCode error);
 
   BrokerShard& here_;
+  RemoteReader* remote_;
   Uuid topic_id_;
   int32_t index_;
   int64_t offset_ = 0;

@@ -66,8 +66,15 @@ void DelayedFetch::decide() {
   watch();
 }
 
+bool DelayedFetch::waits_for_store() const {
+  for (const FetchPart* part = parts_; part != nullptr; part = part->next)
+    if (part->waits_for_store()) return true;
+  return false;
+}
+
 bool DelayedFetch::satisfied() {
-  if (limits_.max_wait_ms <= 0 || home_.stopping) return true;
+  const bool remote = waits_for_store();
+  if ((limits_.max_wait_ms <= 0 && !remote) || home_.stopping) return true;
   // A partition that was refused before any read does not keep the others from waiting.
   for (const FetchSlot* slot : slots_)
     if (slot->shard != kNoShard && slot->is_urgent()) return true;
@@ -77,12 +84,13 @@ bool DelayedFetch::satisfied() {
     if (part->segment_ended()) return true;
     bytes += part->available();
   }
-  return bytes >= static_cast<uint64_t>(std::max(limits_.min_bytes, 0));
+  return bytes >= static_cast<uint64_t>(std::max(limits_.min_bytes, remote ? 1 : 0));
 }
 
 void DelayedFetch::watch() {
   Loop& loop = home_.shard.loop();
-  if (!timer_.active()) loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), wait_ns()));
+  if (!timer_.active())
+    loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), wait_ns(home_, waits_for_store())));
   if (!delayed_) ++home_.delayed_fetches;
   watching_ = delayed_ = true;
   expected_ = part_count_;
@@ -137,6 +145,10 @@ uint64_t DelayedFetch::share_bytes() {
 void DelayedFetch::finish() {
   home_.shard.loop().timers().cancel(timer_);
   if (delayed_) --home_.delayed_fetches;
+  if (waits_for_store()) {
+    for (FetchSlot* slot : slots_)
+      if (slot->remote_wait) slot->error = slot->remote_wait->error;
+  }
   if (watches_ != nullptr) watches_->move_changed_into(request_);
   share_bytes();
   done_(home_, request_, *this);

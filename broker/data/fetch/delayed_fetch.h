@@ -26,6 +26,7 @@
 #include "broker/data/fetch/fetch_wait.h"
 #include "broker/data/fetch/shelved_fetch.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/remote_cache/remote_wait.h"
 #include "proto/messages/error_code.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/net/send_queue.h"
@@ -37,6 +38,7 @@ namespace pelton::broker {
 class FetchPart;
 class FetchSessions;
 class IsrShard;
+class RemoteReader;
 class SessionWatches;
 class ShardWatches;
 
@@ -45,6 +47,7 @@ struct FetchShard {
   FetchSessions& sessions;
   IsrShard& isr;
   const SendOptions& send_options;
+  RemoteReader* remote = nullptr;  // It is null without tiered storage.
 };
 
 // One partition of a fetch: asked, read, waited for.
@@ -84,8 +87,9 @@ struct FetchSlot {
   int64_t log_start_offset = -1;
   storage::FileSlice slice;
   std::vector<storage::AbortedTransaction> aborted;  // for readers of committed records
+  RemoteWait remote_wait;       // It is set if the last read could not get its records from the object store.
   storage::EpochEnd diverging;  // leader_epoch >= 0: the client's log has diverged
-  bool has_news = false;        // See has_news_for_follower().
+  bool has_news = false;        // It has remote records, or see has_news_for_follower().
   Throttle throttle = Throttle::kNone;
   bool caught_up = false;       // The last read found no unread data and linked the standing watch.
   int32_t preferred_replica = -1;
@@ -138,7 +142,11 @@ class DelayedFetch {
   friend class FetchPart;
 
   bool alone() const { return part_count_ == 1; }
-  uint64_t wait_ns() const { return static_cast<uint64_t>(limits_.max_wait_ms) * 1'000'000; }
+  // As in Apache Kafka, remote.fetch.max.wait.ms replaces the client's wait while a partition waits for the store.
+  uint64_t wait_ns(const BrokerShard& here, bool remote) const {
+    return static_cast<uint64_t>(remote ? here.config.remote.fetch_max_wait_ms : limits_.max_wait_ms) * 1'000'000;
+  }
+  bool waits_for_store() const;
   // What ends the wait.
   uint64_t enough_bytes() const { return static_cast<uint64_t>(std::max(limits_.min_bytes, 1)); }
 

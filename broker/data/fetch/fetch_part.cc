@@ -65,19 +65,22 @@ void FetchPart::carry_out() {
 
 void FetchPart::on_read() {
   first_read_ = false;
-  if (waited_ || command_ == Command::kRead || enough()) return report();
   Loop& loop = here_->shard.loop();
-  loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), fetch_.wait_ns()));
+  // A remote read can need several downloads in a row, such as an index and then the records.
+  const bool continues = waits_for_store_ && std::exchange(store_progressed_, false) && loop.now_ns() < deadline_ns_;
+  if ((waited_ && !continues) || command_ == Command::kRead || enough()) return report();
+  if (!continues) deadline_ns_ = shared_deadline_ns(loop.now_ns(), fetch_.wait_ns(*here_, waits_for_store_));
+  loop.timers().start(timer_, deadline_ns_);
   ++here_->delayed_fetches;
   trigger_ = fetch_.enough_bytes();
   start_watching();
 }
 
 bool FetchPart::enough() {
-  if (fetch_.limits_.max_wait_ms <= 0 || here_->stopping) return true;
+  if ((fetch_.limits_.max_wait_ms <= 0 && !waits_for_store_) || here_->stopping) return true;
   for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next)
     if (slot->is_urgent()) return true;
-  return bytes_ >= static_cast<uint64_t>(std::max(fetch_.limits_.min_bytes, 0));
+  return bytes_ >= static_cast<uint64_t>(std::max(fetch_.limits_.min_bytes, waits_for_store_ ? 1 : 0));
 }
 
 // Many may be due at the same time.
@@ -100,6 +103,7 @@ void FetchPart::collected(Shard& at) {
 // Either the watch has ended by itself and its report is on the way, or it ends now; or the disk is asked for what
 // would decide whether to wait.
 void FetchPart::end_wait() {
+  deadline_ns_ = 0;
   waited_ = true;
   if (watches_linked_) end_watching();
 }
@@ -143,6 +147,7 @@ void FetchPart::read_all() {
   while (add_changed() != nullptr) continue;
   if (!sorted_) sort_slots();
   bytes_ = 0;
+  waits_for_store_ = false;
   reading_ = first_;
   read_more();
 }
@@ -151,6 +156,7 @@ void FetchPart::read_more() {
   for (; reading_ != nullptr; reading_ = reading_->next) {
     if (!read_slot(*reading_)) return;
     bytes_ += reading_->slice.length;
+    if (reading_->remote_wait) waits_for_store_ = true;
   }
   cold_.reset();
   on_read();
@@ -195,7 +201,7 @@ FetchWait FetchPart::wait_of(const FetchSlot& slot) const {
 }
 
 std::optional<ShelvedFetch::Wait> FetchPart::take_wait() {
-  if (!watches_linked_) return std::nullopt;
+  if (!watches_linked_ || waits_for_store_) return std::nullopt;
   ShelvedFetch::Wait wait{.what = wait_of(*first_), .enough_bytes = trigger_, .deadline_ns = timer_.deadline_ns()};
   stop_watching();
   return wait;
@@ -204,6 +210,10 @@ std::optional<ShelvedFetch::Wait> FetchPart::take_wait() {
 bool FetchPart::measure(FetchSlot& slot) {
   FetchProgress progress = progress_of(*here_, wait_of(slot));
   if (slot.throttle == FetchSlot::Throttle::kPaused && (progress.segment_ended || !progress.answer_now)) progress = {};
+  if (slot.remote_wait && (progress.segment_ended || !progress.answer_now)) {
+    progress = {.answer_now = slot.remote_wait->ended};
+    store_progressed_ = store_progressed_ || progress.answer_now;
+  }
   if (fetch_.limits_.follower >= 0 && here_->config.cluster.has_other_brokers() && !progress.answer_now)
     progress.answer_now = has_news_for_follower(*here_->partitions->find(slot.topic_id, slot.index), slot);
   slot.available = progress.bytes;

@@ -25,6 +25,8 @@ class FetchPart {
   // A partition's log goes on in a newer segment than the one that is read from: more would not come of waiting, as
   // an answer has bytes of one segment.
   bool segment_ended() const { return segment_ended_; }
+  // Returns whether the last read has left a slot with a remote wait.
+  bool waits_for_store() const { return waits_for_store_; }
   FetchPart* next = nullptr;
 
   // --- called on home ---
@@ -87,7 +89,10 @@ class FetchPart {
   bool watches_linked_ = false;
   bool opens_requested_ = false;
   bool segment_ended_ = false;
+  bool waits_for_store_ = false;
+  bool store_progressed_ = false;  // The watch has ended because a remote wait has.
   bool reported_ = false;         // Only the origin shard uses it.
+  uint64_t deadline_ns_ = 0;      // Only a part that is alone uses it. It is 0 once the wait has been ended.
   uint64_t trigger_ = 0;
   uint64_t available_ = 0;
   uint64_t bytes_ = 0;

@@ -7,6 +7,7 @@
 #include "broker/data/fetch/replica_reads.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/remote_cache/remote_reader.h"
 #include "storage/segment/read_windows.h"
 
 namespace pelton::broker {
@@ -18,6 +19,7 @@ PartitionRead::PartitionRead(BrokerShard& here, const FetchShard& owner, const D
     : here_(here), owner_(owner), limits_(limits), slot_(slot) {
   slot.slice = {};
   slot.aborted.clear();
+  slot.remote_wait.reset();
   slot.caught_up = slot.has_news = false;
   slot.diverging = {};
   slot.preferred_replica = -1;
@@ -61,7 +63,7 @@ bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRea
     return true;
   }
   const bool finished = storage::run_lookup(here_.storage, cold, waiter, resume, [&] { read_records(bytes_before); });
-  if (finished && slot_.slice.length > 0 && limits_.follower < 0) count_records();
+  if (finished && slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
   return finished;
 }
 
@@ -124,6 +126,8 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   // still makes progress.
   bool first = bytes_before == 0 && !paused;
   bool needed = first && !limits_.behind_others;
+  if (owner_.remote != nullptr && is_only_remote(log(), slot_.fetch_offset))
+    return read_remote(static_cast<uint32_t>(most), first, needed);
   bool follower = limits_.follower >= 0;
   auto slice = follower ? log().read_for_follower(slot_.fetch_offset, static_cast<uint32_t>(most), first, needed)
                         : log().read(slot_.fetch_offset, static_cast<uint32_t>(most), *limit_, first, needed);
@@ -152,6 +156,31 @@ void PartitionRead::read_records(uint64_t bytes_before) {
     return set_error(aborted.error());
   }
   slot_.aborted = std::move(*aborted);
+}
+
+void PartitionRead::read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed) {
+  slot_.start = {.offset = slot_.fetch_offset, .segment_base = -1};
+  if (limits_.follower >= 0) {
+    slot_.error = ErrorCode::kOffsetMovedToTieredStorage;
+    return;
+  }
+  if (slot_.fetch_offset >= limit_->offset || (max_bytes == 0 && !first_batch_whole)) return;
+  RemoteResult<RemoteSlice> found =
+      owner_.remote->read(*partition_, {.offset = slot_.fetch_offset,
+                                        .upper = *limit_,
+                                        .max_bytes = max_bytes,
+                                        .first_batch_whole = first_batch_whole,
+                                        .needed = needed,
+                                        .read_committed = limits_.reads_to == ReadsTo::kLastStable,
+                                        .for_client = true});
+  if (!found) {
+    slot_.remote_wait = std::move(found.error());
+    return;
+  }
+  slot_.slice = std::move(found->slice);
+  slot_.aborted = std::move(found->aborted);
+  slot_.records = static_cast<uint64_t>(found->next_offset - slot_.fetch_offset);
+  slot_.has_news = slot_.slice.length > 0;  // Waiting for min_bytes would not make the slice longer.
 }
 
 }  // namespace pelton::broker

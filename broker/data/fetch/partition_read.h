@@ -34,6 +34,7 @@ class PartitionRead {
   bool check_divergence();
   bool apply_cluster_rules(const Request& request, bool first_read);
   void read_records(uint64_t bytes_before);
+  void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
   void count_records();
   void set_error(proto::ErrorCode error);
   [[nodiscard]] storage::Log& log() const { return partition_->log(); }

@@ -22,7 +22,7 @@ ErrorCode check_reader(const BrokerShard& here, const Partition& partition, cons
 
 void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits) {
   const storage::Log& log = partition.log();
-  if (slot.fetch_offset < log.log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
+  if (slot.fetch_offset < log.local_log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
   isr.on_fetch(partition, {.id = limits.follower,
                            .broker_epoch = limits.follower_epoch,
                            .end_offset = slot.fetch_offset,

@@ -1,8 +1,14 @@
 #include "broker/data/fetch/timestamp_lookup.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "broker/core/common/helper_context.h"
+#include "broker/data/fetch/remote_waiter.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/remote_cache/remote_reader.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
@@ -35,6 +41,12 @@ TimestampLookup::~TimestampLookup() {
   if (prefetching_) here_.storage.files->work().cancel(queue_, this);
 }
 
+void TimestampLookup::include_remote(RemoteReader* remote, int64_t timeout_ms) {
+  remote_ = remote;
+  if (timeout_ms <= 0) timeout_ms = here_.config.remote.list_offsets_timeout_ms;
+  remote_deadline_ns_ = here_.shard.loop().now_ns() + ns_of_ms(timeout_ms);
+}
+
 bool TimestampLookup::start(int64_t timestamp, const storage::LogPosition& upper) {
   timestamp_ = timestamp;
   upper_ = upper;
@@ -60,30 +72,84 @@ bool TimestampLookup::go_on() {
 }
 
 TimestampLookup::Next TimestampLookup::find_segment() {
+  if (search_) searched_to_ = search_->segment_end;
+  end_search();
   // It may be gone since the last step.
   Partition* partition = here_.partitions->find(topic_id_, index_);
   if (partition == nullptr || partition->retired()) {
     found_ = std::unexpected(ErrorCode::kNotLeaderOrFollower);
-    search_.reset();
     return Next::kEnd;
   }
   storage::Log& log = partition->log();
-  int64_t searched = search_ ? search_->segment_end : -1;
+  if (timestamp_ != kLargest && is_only_remote(log, std::max(searched_to_, log.log_start_offset()))) {
+    if (const std::optional<Next> remote = find_remote(*partition)) return *remote;
+  }
   Result<std::optional<TimestampSearch>, ErrorCode> next;
   bool there = run_lookup(here_.storage, cold_, this, &TimestampLookup::on_cold_read, [&] {
-    next =
-        timestamp_ == kLargest ? log.search_max_timestamp(upper_) : log.search_timestamp(timestamp_, upper_, searched);
+    next = timestamp_ == kLargest ? log.search_max_timestamp(upper_)
+                                  : log.search_timestamp(timestamp_, upper_, searched_to_);
   });
   if (!there) return Next::kLater;
-  if (!next || !*next || (timestamp_ == kLargest && search_)) {
+  if (!next || !*next || (timestamp_ == kLargest && searched_to_ >= 0)) {
     found_ = next ? Found(TimestampOffset{}) : std::unexpected(next.error());
-    search_.reset();
     return Next::kEnd;
   }
   search_ = std::move(**next);
   // The prefix gives the searches of each log directory a lane of their own, so that no roll waits behind them.
   queue_ = "search:" + log.directory();
   return Next::kSegment;
+}
+
+std::optional<TimestampLookup::Next> TimestampLookup::find_remote(Partition& partition) {
+  if (remote_ == nullptr) {
+    found_ = std::unexpected(ErrorCode::kKafkaStorageError);
+    return Next::kEnd;
+  }
+  const storage::Log& log = partition.log();
+  const int64_t local_start = log.local_log_start_offset();
+  searched_to_ = std::max(searched_to_, log.log_start_offset());
+  if (auto skipped = remote_->skip_older(partition, timestamp_, searched_to_); !skipped)
+    return wait_for_store(partition, skipped.error());
+  const RemoteRead request{searched_to_, {.offset = std::min(upper_.offset, local_start)}, UINT32_MAX};
+  RemoteResult<RemoteSlice> found;
+  const auto read = [&] { found = remote_->read(partition, request); };
+  if (!run_lookup(here_.storage, cold_, this, &TimestampLookup::on_cold_read, read)) return Next::kLater;
+  if (!found) return wait_for_store(partition, found.error());
+  if (found->slice.length == 0) {
+    searched_to_ = local_start;
+    return std::nullopt;
+  }
+  cache_pin_ = std::move(found->slice.cache_pin);
+  search_.emplace();
+  search_->files = here_.storage.files.get();
+  search_->file = found->slice.file;
+  search_->segment_end = found->next_offset;
+  search_->position = found->slice.position;
+  search_->end = found->slice.position + found->slice.length;
+  search_->timestamp = timestamp_;
+  search_->from_offset = log.log_start_offset();
+  queue_ = "search:" + log.directory();
+  return Next::kSegment;
+}
+
+TimestampLookup::Next TimestampLookup::wait_for_store(Partition& partition, RemoteWait wait) {
+  if (wait->error == ErrorCode::kKafkaStorageError) {
+    found_ = std::unexpected(wait->error);
+  } else if (here_.stopping || here_.shard.loop().now_ns() >= remote_deadline_ns_) {
+    found_ = std::unexpected(here_.stopping ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kRequestTimedOut);
+  } else {
+    remote_waiter_ = std::make_unique<RemoteWaiter>(here_, partition, std::move(wait), remote_deadline_ns_, [this] {
+      remote_waiter_.reset();
+      resume();
+    });
+    return Next::kLater;
+  }
+  return Next::kEnd;
+}
+
+void TimestampLookup::end_search() {
+  search_.reset();
+  cache_pin_.reset();
 }
 
 bool TimestampLookup::search_inline() {
@@ -110,7 +176,7 @@ bool TimestampLookup::take_step() {
   } else {
     return false;
   }
-  search_.reset();  // the answer may be long in leaving, and a segment that is pinned stays open
+  end_search();  // the answer may be long in leaving, and a segment that is pinned stays open
   return true;
 }
 
@@ -118,7 +184,7 @@ bool TimestampLookup::take_step() {
 ErrorCode TimestampLookup::refused(SysError error) {
   if (error.code == EBADMSG) return ErrorCode::kCorruptMessage;
   Partition* partition = here_.partitions->find(topic_id_, index_);
-  if (partition != nullptr && storage::says_disk_failed(error)) partition->on_read_failed(error);
+  if (partition != nullptr && !cache_pin_ && storage::says_disk_failed(error)) partition->on_read_failed(error);
   return ErrorCode::kKafkaStorageError;
 }
 

@@ -15,6 +15,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/remote_cache/remote_wait.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/log/cold_read.h"
 #include "storage/segment/timestamp_search.h"
@@ -22,6 +23,8 @@
 namespace pelton::broker {
 
 class ProduceShard;
+class RemoteReader;
+class RemoteWaiter;
 
 class TimestampLookup {
  public:
@@ -34,6 +37,9 @@ class TimestampLookup {
                   Done done);
   ~TimestampLookup();
 
+  // Makes the lookup cover remote segments, unless `remote` is null. A timeout of 0 selects the broker's setting.
+  // As in Apache Kafka, the largest timestamp is always that of the local segments.
+  void include_remote(RemoteReader* remote, int64_t timeout_ms = 0);
   // The first record at or after `timestamp` that lies before `upper`; with kLargest the one with the largest
   // timestamp. True: found() is there.
   static constexpr int64_t kLargest = -1;
@@ -48,6 +54,10 @@ class TimestampLookup {
   bool go_on();
   enum class Next : uint8_t { kSegment, kEnd, kLater };
   Next find_segment();
+  // Returns nothing if the search continues in the local segments.
+  std::optional<Next> find_remote(Partition& partition);
+  Next wait_for_store(Partition& partition, RemoteWait wait);
+  void end_search();
   // False: the disk is asked, and read_ goes on.
   bool search_inline();
   static void on_cold_read(void* self);
@@ -72,6 +82,11 @@ class TimestampLookup {
   int64_t timestamp_ = 0;
   storage::LogPosition upper_;
   std::optional<storage::TimestampSearch> search_;
+  int64_t searched_to_ = -1;
+  RemoteReader* remote_ = nullptr;
+  uint64_t remote_deadline_ns_ = 0;
+  std::unique_ptr<RemoteWaiter> remote_waiter_;
+  std::shared_ptr<const void> cache_pin_;  // It is set while search_ reads a cache file.
   Step step_;
   std::unique_ptr<storage::ColdRead> cold_;
   bool searching_ = false;  // what waits for the disk is the search in search_, not that for a segment

@@ -1,6 +1,7 @@
 #include "broker/data/share/batch_scan.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "storage/file/batch_reader.h"
@@ -21,6 +22,28 @@ ErrorCode BatchScan::run(FileSystem& files, storage::Log& log, const Bounds& bou
   if (const ErrorCode error = read_headers(files, bounds); error != ErrorCode::kNone) return error;
   slice_.length = static_cast<uint32_t>(places_.back().end - slice_.position);
   return bounds.marks_aborted ? mark_aborted(log, bounds.first_offset) : ErrorCode::kNone;
+}
+
+RemoteResult<ErrorCode> BatchScan::run_remote(FileSystem& files, RemoteReader& remote, Partition& partition,
+                                              const Bounds& bounds) {
+  batches_.clear();
+  places_.clear();
+  disk_error_ = {};
+  RemoteResult<RemoteSlice> found = remote.read(partition, {.offset = bounds.first_offset,
+                                                            .upper = bounds.upper,
+                                                            .max_bytes = bounds.max_bytes,
+                                                            .last_offset = bounds.last_offset,
+                                                            .first_batch_whole = bounds.first_batch_whole,
+                                                            .needed = bounds.needed,
+                                                            .read_committed = bounds.marks_aborted,
+                                                            .for_client = true});
+  if (!found) return std::unexpected(found.error());
+  slice_ = std::move(found->slice);
+  if (slice_.length == 0) return ErrorCode::kNone;
+  const ErrorCode error = read_headers(files, bounds);
+  disk_error_ = {};  // The cache need not be on the disk of the log.
+  mark_aborted(found->aborted);
+  return error;
 }
 
 // The byte limit may cut the last batch. Damage after the first batch is reported when a later scan starts there.
@@ -50,15 +73,19 @@ ErrorCode BatchScan::mark_aborted(storage::Log& log, int64_t first_offset) {
     return ErrorCode::kNone;
   auto aborted = log.aborted_transactions(first_offset, slice_);
   if (!aborted) return aborted.error();
+  mark_aborted(*aborted);
+  return ErrorCode::kNone;
+}
+
+void BatchScan::mark_aborted(std::vector<storage::AbortedTransaction>& aborted) {
   auto key = [](const storage::AbortedTransaction& each) { return std::pair(each.producer_id, each.last_offset); };
-  std::ranges::sort(*aborted, {}, key);
+  std::ranges::sort(aborted, {}, key);
   for (size_t i = 0; i < batches_.size(); ++i) {
     const int64_t producer = places_[i].transaction_producer;
-    auto next = std::ranges::lower_bound(*aborted, std::pair(producer, batches_[i].last_offset), {}, key);
+    auto next = std::ranges::lower_bound(aborted, std::pair(producer, batches_[i].last_offset), {}, key);
     batches_[i].aborted =
-        next != aborted->end() && next->producer_id == producer && next->first_offset <= batches_[i].last_offset;
+        next != aborted.end() && next->producer_id == producer && next->first_offset <= batches_[i].last_offset;
   }
-  return ErrorCode::kNone;
 }
 
 storage::FileSlice BatchScan::take_slice(int64_t first_offset, int64_t last_offset) {
@@ -67,10 +94,16 @@ storage::FileSlice BatchScan::take_slice(int64_t first_offset, int64_t last_offs
     return static_cast<size_t>(holder - batches_.begin());
   };
   const size_t first = index_of(first_offset);
+  const uint64_t skipped = places_[first].position - slice_.position;
   slice_.position = places_[first].position;
   slice_.length = static_cast<uint32_t>(places_[index_of(last_offset)].end - slice_.position);
   slice_.first_batch_bytes = static_cast<uint32_t>(places_[first].end - slice_.position);
   slice_.first_batch_offset = batches_[first].first_offset;
+  if (slice_.copy && skipped > 0) {
+    auto rest = std::make_unique_for_overwrite<uint8_t[]>(slice_.length);
+    std::copy_n(slice_.copy.get() + skipped, slice_.length, rest.get());
+    slice_.copy = storage::SliceCopy(rest.release());
+  }
   return std::exchange(slice_, {});
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/data/share/delivery_window.h"
+#include "broker/replica/remote_cache/remote_reader.h"
 #include "storage/log/log.h"
 
 namespace pelton::broker::share {
@@ -27,6 +28,9 @@ class BatchScan {
 
   // This is a lookup (storage/log/cold_read.h), so it can be repeated.
   proto::ErrorCode run(FileSystem& files, storage::Log& log, const Bounds& bounds);
+  // Scans offsets that are only in the object store. A scan that has to wait finds no batches.
+  RemoteResult<proto::ErrorCode> run_remote(FileSystem& files, RemoteReader& remote, Partition& partition,
+                                            const Bounds& bounds);
 
   [[nodiscard]] std::span<const LogBatch> batches() const { return batches_; }
   // Returns the batches that hold these offsets. The scan must have found them.
@@ -48,6 +52,7 @@ class BatchScan {
 
   proto::ErrorCode read_headers(FileSystem& files, const Bounds& bounds);
   proto::ErrorCode mark_aborted(storage::Log& log, int64_t first_offset);
+  void mark_aborted(std::vector<storage::AbortedTransaction>& aborted);
 
   storage::FileSlice slice_;
   std::vector<LogBatch> batches_;

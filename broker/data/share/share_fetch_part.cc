@@ -127,14 +127,23 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
     return true;
   }
   BatchScan& scan = owner_.scan();
-  ErrorCode error = ErrorCode::kNone;
+  RemoteResult<ErrorCode> outcome;
   auto resume = [](void* self) { static_cast<ShareFetchPart*>(self)->read_slots(); };
-  auto lookup = [&] { error = scan.run(*here.storage.files, partition.log(), bounds); };
+  auto lookup = [&] {
+    const bool remote = owner_.remote() != nullptr && is_only_remote(partition.log(), bounds.first_offset);
+    outcome = remote ? scan.run_remote(*here.storage.files, *owner_.remote(), partition, bounds)
+                     : scan.run(*here.storage.files, partition.log(), bounds);
+  };
   if (!storage::run_lookup(here.storage, cold_, this, resume, lookup)) return false;
-  if (error != ErrorCode::kNone) {
+  if (!outcome) {
+    if (outcome.error()->error == ErrorCode::kKafkaStorageError) slot.error = ErrorCode::kKafkaStorageError;
+    shared.wait_for_store(std::move(outcome.error()));
+    return true;
+  }
+  if (*outcome != ErrorCode::kNone) {
     if (scan.disk_error().code != 0 && storage::says_disk_failed(scan.disk_error()))
       partition.on_read_failed(scan.disk_error());
-    slot.error = error;
+    slot.error = *outcome;
     return true;
   }
   slot.records = shared.acquire(scan, bounds, request, slot.acquired);
@@ -143,7 +152,8 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   shared.note_sent(slot.slice, slot.acquired.back().last_offset);
   fetch_.records_ += slot.records;
   fetch_.bytes_ += slot.slice.length;
-  if (fetch_.bytes_ <= kSmallRange && !limits.behind_others && owner_.send_options().path == SendPath::kAuto)
+  const bool is_small_and_local = fetch_.bytes_ <= kSmallRange && slot.slice.pin;
+  if (is_small_and_local && !limits.behind_others && owner_.send_options().path == SendPath::kAuto)
     here.storage.windows->copy(slot.slice);
   return true;
 }

@@ -93,6 +93,7 @@ Partition* SharePartition::refresh() {
 void SharePartition::forget_state(ErrorCode error) {
   ++generation_;
   window_.reset();
+  remote_wait_.reset();
   stored_version_ = 0;
   stored_start_ = -1;
   write_failed_ = wants_read_ = false;
@@ -127,7 +128,7 @@ ErrorCode SharePartition::prepare(bool new_session) {
 
 bool SharePartition::has_records(Partition& partition, uint64_t min_bytes) {
   const std::optional<int64_t> next = is_ready() ? window_->next_offset() : std::nullopt;
-  if (!next) return false;
+  if (!next || (remote_wait_ && !remote_wait_->ended)) return false;
   const storage::LogPosition& upper = limit(partition);
   if (*next == upper.offset) undelivered_ = upper;
   if (*next >= upper.offset) return false;
@@ -342,6 +343,7 @@ void SharePartition::reset_offset(Partition& partition) {
   lookup_ = std::make_unique<TimestampLookup>(here_, shard_.produce(), partition, HelperTurn{}, this, [](void* self) {
     static_cast<SharePartition*>(self)->on_timestamp_found();
   });
+  lookup_->include_remote(shard_.remote());
   if (lookup_->start(*timestamp, partition.high_watermark())) on_timestamp_found();
 }
 

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "broker/core/metadata/group_settings.h"
@@ -65,6 +66,8 @@ class SharePartition {
   // Notes where the undelivered records begin, for min_bytes.
   void note_sent(const storage::FileSlice& slice, int64_t last_offset);
   void wait(ShareWaiter& waiter);
+  // has_records() is false until the wait has ended.
+  void wait_for_store(RemoteWait wait) { remote_wait_ = std::move(wait); }
 
   // Returns the result, or nullopt if `done` gets it later. After an error from `done`, the acknowledgements may still
   // take effect.
@@ -140,6 +143,7 @@ class SharePartition {
   // A scan from this offset up to this limit has found no batch.
   int64_t empty_offset_ = -1;
   storage::LogPosition empty_limit_;
+  RemoteWait remote_wait_;
 
   IntrusiveList<ShareWaiter, ShareWaiter> waiters_;
   PartitionWatch watch_;

@@ -9,13 +9,15 @@
 namespace pelton::broker::share {
 
 ShareShard::ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareStateChannel& channel,
-                       DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options)
+                       DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options,
+                       RemoteReader* remote)
     : here_(here),
       all_(all),
       channel_(channel),
       dead_letters_(dead_letters),
       produce_(produce),
-      send_options_(send_options) {}
+      send_options_(send_options),
+      remote_(remote) {}
 
 ShareShard::~ShareShard() = default;
 

@@ -25,7 +25,8 @@
 
 namespace pelton::broker {
 class ProduceShard;
-}
+class RemoteReader;
+}  // namespace pelton::broker
 
 namespace pelton::broker::share {
 
@@ -34,7 +35,8 @@ class SharePartition;
 class ShareShard {
  public:
   ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareStateChannel& channel,
-             DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options);
+             DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options,
+             RemoteReader* remote = nullptr);
   ShareShard(const ShareShard&) = delete;
   ShareShard& operator=(const ShareShard&) = delete;
   ~ShareShard();
@@ -62,6 +64,8 @@ class ShareShard {
   [[nodiscard]] DeadLetterSink& dead_letters() const { return dead_letters_; }
   [[nodiscard]] ProduceShard& produce() const { return produce_; }
   [[nodiscard]] const SendOptions& send_options() const { return send_options_; }
+  // Returns null without tiered storage.
+  [[nodiscard]] RemoteReader* remote() const { return remote_; }
   [[nodiscard]] SessionUsage& session_usage() const { return all_[0].session_usage_; }
   BatchScan& scan() { return scan_; }
   size_t& loads_in_flight() { return loads_in_flight_; }
@@ -91,6 +95,7 @@ class ShareShard {
   DeadLetterSink& dead_letters_;
   ProduceShard& produce_;
   const SendOptions& send_options_;
+  RemoteReader* remote_;
   ShareCounters counters_;
   SessionUsage session_usage_;  // Only that of shard 0 is used.
   ShareSessions sessions_{*this};

@@ -1,0 +1,279 @@
+#include "broker/replica/remote_cache/chunk_cache.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "broker/replica/remote/remote_health.h"
+#include "reactor/base/duration.h"
+#include "reactor/base/printable.h"
+#include "storage/file/lookup_files.h"
+#include "storage/remote/object_names.h"
+#include "storage/segment/descriptor_cache.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kMinChunkBytes = 16 << 10;
+constexpr uint64_t kMaxChunkBytes = 4 << 20;
+constexpr uint64_t kChunksInSmallCache = 32;
+constexpr size_t kMaxChunkFiles = 8192;
+constexpr size_t kMaxQueuedChunks = 4096;
+
+constexpr uint64_t kProtectedUnreadNs = ns_of_ms(5'000);
+constexpr uint64_t kProtectedAfterReadNs = ns_of_ms(1'000);
+constexpr uint64_t kChunkAbandonedNs = ns_of_ms(10'000);
+constexpr uint64_t kChunkExpiresNs = ns_of_ms(120'000);
+constexpr uint64_t kChunkSweepNs = ns_of_ms(1'000);
+constexpr uint64_t kCacheBlockedNs = ns_of_ms(2);
+
+// LookupFiles closes files in this queue of DirectoryWork, so a file is created only after the evicted ones are gone.
+constexpr const char* kCreateQueue = "";
+constexpr std::array kVerifyQueues{"remote-cache/0", "remote-cache/1"};
+
+bool is_pinned(const Chunk& chunk) { return chunk.file.use_count() > 1; }
+
+}  // namespace
+
+ChunkCache::ChunkCache(BrokerShard& here, RemoteTier& tier, DownloadWaits& waits)
+    : here_(here), tier_(tier), waits_(waits) {
+  chunk_bytes_ =
+      static_cast<uint32_t>(std::clamp(capacity().bytes / kChunksInSmallCache, kMinChunkBytes, kMaxChunkBytes));
+}
+
+ChunkCache::~ChunkCache() {
+  here_.storage.files->work().cancel(kCreateQueue, this);
+  for (const char* queue : kVerifyQueues) here_.storage.files->work().cancel(queue, this);
+}
+
+Chunk* ChunkCache::request(const Partition& partition, const storage::RemoteSegment& segment, const ChunkBounds& bounds,
+                           bool read_ahead) {
+  const std::pair key(segment.id, bounds.range.position);
+  auto found = chunks_.find(key);
+  if (found == chunks_.end()) {
+    if (chunks_.size() - used_.files >= (read_ahead ? kMaxQueuedChunks / 2 : kMaxQueuedChunks)) return nullptr;
+    found = chunks_.try_emplace(key, partition, segment).first;
+    found->second.bounds = bounds;
+    move_to(ahead_, found->second);
+  }
+  Chunk& chunk = found->second;
+  chunk.used_ns = now_ns();
+  if (chunk.state == Download::State::kReady) move_to(chunk.active ? active_ : finished_, chunk);
+  if (chunk.state == Download::State::kQueued && !read_ahead && !chunk.wait) move_to(missed_, chunk);
+  schedule();
+  return &chunk;
+}
+
+bool ChunkCache::may_pin(Chunk& chunk) {
+  std::erase_if(pinned_, [](const Chunk* each) { return !is_pinned(*each); });
+  Usage pinned;
+  for (const Chunk* each : pinned_) {
+    if (each == &chunk) return true;
+    pinned = pinned + *each;
+  }
+  if (!within_half(pinned + chunk)) return false;
+  pinned_.push_back(&chunk);
+  return true;
+}
+
+void ChunkCache::note_read(Chunk& chunk, bool to_end) {
+  chunk.protected_until_ns = to_end ? 0 : std::min(chunk.protected_until_ns, now_ns() + kProtectedAfterReadNs);
+  move_to(to_end ? finished_ : active_, chunk);
+}
+
+void ChunkCache::discard(Chunk& chunk, SysError error) { waits_.finish(chunk, file_error(error)); }
+
+// ---------------------------------------------------------------- space
+
+ChunkCache::Usage ChunkCache::capacity() const {
+  const uint64_t shards = here_.shard.count();
+  const auto configured = static_cast<uint64_t>(here_.config.remote.cache_bytes);
+  return {std::min(configured, disk_.free_bytes / 4) / shards,
+          std::clamp<size_t>(here_.storage.descriptors->limit() / 8, 2, kMaxChunkFiles)};
+}
+
+bool ChunkCache::within_half(Usage usage) const {
+  const Usage limit = capacity();
+  return usage.bytes <= limit.bytes / 2 && usage.files <= limit.files / 2;
+}
+
+bool ChunkCache::fits(const Chunk& chunk) const {
+  const Usage limit = capacity();
+  return within_half(used_) || ((used_ + chunk).bytes <= limit.bytes && used_.files < limit.files);
+}
+
+void ChunkCache::move_to(Chunks& list, Chunk& chunk) {
+  if (chunk.active) active_usage_ = active_usage_ - chunk;
+  chunk.active = &list == &active_;
+  if (chunk.active) active_usage_ = active_usage_ + chunk;
+  chunk.unlink();
+  list.push_back(chunk);
+}
+
+void ChunkCache::set_used(Usage used) {
+  used_ = used;
+  here_.storage.descriptors->set_remote_files(used.files);
+  tier_.health.counters().cache_bytes = used.bytes;
+}
+
+void ChunkCache::admit() {
+  if (here_.stopping || chunks_.empty()) return;
+  if (!sweep_timer_.active()) here_.start_timer(sweep_timer_, kChunkSweepNs);
+  if (disk_.directory.empty()) return measure_disk();
+  while (downloading_ < here_.config.remote.max_downloads) {
+    const bool missed = !missed_.empty();
+    if (!missed && (ahead_.empty() || !within_half(active_usage_ + ahead_.front()))) return;
+    Chunk& chunk = missed ? missed_.front() : ahead_.front();
+    if (fits(chunk)) {
+      start(chunk);
+    } else if (!evict_from(finished_)) {
+      if (!missed) return;
+      if (!evict_from(active_)) return here_.start_timer(blocked_timer_, kCacheBlockedNs);
+    }
+  }
+}
+
+bool ChunkCache::evict_from(Chunks& list) {
+  for (Chunk& chunk : list) {
+    if (chunk.state == Download::State::kLoading || is_pinned(chunk) || now_ns() < chunk.protected_until_ns) continue;
+    erase(chunk);
+    return true;
+  }
+  return false;
+}
+
+void ChunkCache::release_file(Chunk& chunk) {
+  if (!chunk.file) return;
+  // Dropping the last reference orders the close after the sends of other shards.
+  const FileFd file = std::exchange(chunk.file, nullptr)->release();
+  if (file >= 0) here_.storage.files->close_off_shard(file);
+  if (std::exchange(chunk.active, false)) active_usage_ = active_usage_ - chunk;
+  chunk.unlink();
+  std::erase(pinned_, &chunk);
+  set_used(used_ - chunk);
+}
+
+void ChunkCache::erase(Chunk& chunk) {
+  release_file(chunk);
+  chunks_.erase({chunk.segment.id, chunk.bounds.range.position});
+}
+
+void ChunkCache::sweep() {
+  if (here_.stopping) return;
+  for (auto at = chunks_.begin(); at != chunks_.end();) {
+    Chunk& chunk = (at++)->second;
+    const uint64_t idle_ns = now_ns() - chunk.used_ns;
+    if (chunk.state == Download::State::kReady && chunk.active && idle_ns > kChunkAbandonedNs) note_read(chunk, true);
+    const bool is_due = (chunk.state == Download::State::kQueued && idle_ns > kChunkAbandonedNs) ||
+                        (chunk.state == Download::State::kReady && idle_ns > kChunkExpiresNs) ||
+                        (chunk.state == Download::State::kFailed && now_ns() >= chunk.retry_ns);
+    if (is_due && !is_pinned(chunk) && chunk.wait.use_count() <= 1) erase(chunk);
+  }
+  // The logs may have grown, or connections may have borrowed descriptors.
+  const Usage limit = capacity();
+  while (used_.bytes > limit.bytes || used_.files > limit.files) {
+    if (!evict_from(finished_) && (used_.files == 1 || !evict_from(active_))) break;
+  }
+  if (chunks_.empty()) return disk_.directory.clear();
+  measure_disk();
+  schedule();
+}
+
+// Without pelton.remote.cache.dir, an empty cache moves to the log directory with the most free space.
+void ChunkCache::measure_disk() {
+  if (std::exchange(measuring_, true)) return;
+  std::vector<std::string> candidates;
+  for (const storage::LogDirs::Place& place : here_.log_dirs.places()) {
+    if (place.serves_partitions()) candidates.push_back(place.path);
+  }
+  if (candidates.empty() || (used_.files > 0 && std::ranges::count(candidates, disk_.directory) > 0)) {
+    candidates.assign(1, disk_.directory);
+  }
+  const bool dedicated = !here_.config.remote.cache_dir.empty();
+  if (dedicated) candidates.assign(1, here_.config.remote.cache_dir);
+  auto best = std::make_shared<Disk>();
+  auto choose = [best, dedicated, directories = std::move(candidates)](FileSystem& files) {
+    // If the directory is not usable, the creation of a file reports why.
+    *best = {directories.front(), 0};
+    if (dedicated && !files.exists(best->directory)) (void)files.make_directory(best->directory);
+    for (const std::string& directory : directories) {
+      const Result<FileSystemSpace> space = files.space(directory);
+      if (space && space->usable_bytes > best->free_bytes) *best = {directory, space->usable_bytes};
+    }
+    return Status();
+  };
+  here_.storage.files->work().run(kVerifyQueues.front(), this, std::move(choose), [this, best](Status /*outcome*/) {
+    measuring_ = false;
+    if (!chunks_.empty()) disk_ = *best;
+    if (!disk_.directory.empty()) schedule();
+  });
+}
+
+// ---------------------------------------------------------------- downloads
+
+void ChunkCache::start(Chunk& chunk) {
+  chunk.state = Download::State::kLoading;
+  chunk.file = std::make_shared<ChunkFile>();
+  move_to(active_, chunk);
+  set_used(used_ + chunk);
+  ++downloading_;
+  const bool has_space = chunk.bounds.range.length <= disk_.free_bytes / 2 / here_.shard.count();
+  auto create = [file = chunk.file, directory = disk_.directory, has_space](FileSystem& files) -> Status {
+    const Status created = file->create(files, directory);
+    return created && !has_space ? sys_error(ENOSPC) : created;
+  };
+  here_.storage.files->work().run(kCreateQueue, this, std::move(create), [this, &chunk](Status created) {
+    if (here_.stopping) return;
+    if (created) return download(chunk);
+    --downloading_;
+    finish(chunk, file_error(created.error()));
+  });
+}
+
+void ChunkCache::download(Chunk& chunk) {
+  auto done = [this, &chunk, pin = chunk.file](const storage::StoreResult<void>& outcome) {
+    if (here_.stopping) return;
+    --downloading_;
+    if (!outcome) return finish(chunk, outcome);
+    ++tier_.health.counters().downloads;
+    tier_.health.counters().downloaded_bytes += chunk.bounds.range.length;
+    verify(chunk);
+    schedule();
+  };
+  tier_.store.get_to_file(key_of(chunk), chunk.bounds.range, chunk.file->fd(), std::move(done));
+}
+
+void ChunkCache::verify(Chunk& chunk) {
+  auto done = [this, &chunk](Status verified) {
+    if (here_.stopping) return;
+    if (verified) return finish(chunk, {});
+    if (verified.error().code != EBADMSG) return finish(chunk, file_error(verified.error()));
+    std::string message = fmt::format("object {} has a damaged batch at byte {}", printable(key_of(chunk)),
+                                      chunk.bounds.range.position + chunk.file->size());
+    finish(chunk, std::unexpected(storage::StoreError{storage::StoreError::Kind::kDamaged, std::move(message)}));
+  };
+  here_.storage.files->work().run(
+      kVerifyQueues[next_verifier_++ % kVerifyQueues.size()], this,
+      [file = chunk.file, bounds = chunk.bounds](FileSystem& /*files*/) { return file->verify(bounds); }, done);
+}
+
+void ChunkCache::finish(Chunk& chunk, const storage::StoreResult<void>& outcome) {
+  if (!outcome) release_file(chunk);
+  chunk.used_ns = now_ns();
+  chunk.protected_until_ns = now_ns() + kProtectedUnreadNs;
+  waits_.finish(chunk, outcome);
+  schedule();
+}
+
+std::string ChunkCache::key_of(const Chunk& chunk) const {
+  return storage::object_key(tier_.key_prefix, chunk.partition, chunk.segment, storage::ObjectKind::kLog);
+}
+
+std::unexpected<storage::StoreError> ChunkCache::file_error(SysError error) const {
+  return std::unexpected(storage::StoreError{
+      storage::StoreError::Kind::kLocalFile,
+      fmt::format("a cache file in {} failed: {}; see pelton.remote.cache.dir", disk_.directory, to_string(error))});
+}
+
+}  // namespace pelton::broker

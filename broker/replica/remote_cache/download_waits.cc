@@ -1,0 +1,89 @@
+#include "broker/replica/remote_cache/download_waits.h"
+
+#include <fmt/format.h>
+
+#include <string>
+
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote/remote_metadata.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+namespace {
+
+bool is_lost_object(const storage::StoreError& error) {
+  return error.kind == storage::StoreError::Kind::kNotFound || error.kind == storage::StoreError::Kind::kDamaged;
+}
+
+}  // namespace
+
+using proto::ErrorCode;
+
+std::unexpected<RemoteWait> DownloadWaits::wait_for(Download& download) {
+  if (download.state == Download::State::kFailed) {
+    return pause(download.replica(), ErrorCode::kKafkaStorageError, kRetryNs);
+  }
+  if (!download.wait) download.wait = std::make_shared<RemoteWaitState>();
+  return std::unexpected<RemoteWait>(download.wait);
+}
+
+std::unexpected<RemoteWait> DownloadWaits::pause(const Partition& partition, ErrorCode error, uint64_t delay_ns) {
+  return pause(ReplicaKey{partition.topic_id(), partition.id().partition}, error, delay_ns);
+}
+
+std::unexpected<RemoteWait> DownloadWaits::pause(ReplicaKey key, ErrorCode error, uint64_t delay_ns) {
+  std::shared_ptr<RemoteWaitState>& wait = pauses_[{key, error}];
+  if (!wait) wait = std::make_shared<RemoteWaitState>(RemoteWaitState{.error = error});
+  if (!timer_.active() || timer_.deadline_ns() > here_.shard.loop().now_ns() + delay_ns) {
+    here_.start_timer(timer_, delay_ns);
+  }
+  return std::unexpected<RemoteWait>(wait);
+}
+
+std::unexpected<RemoteWait> DownloadWaits::missing_segment(const Partition& partition, int64_t offset) {
+  // After tiering has been disabled, the log start is about to move past the offset.
+  if (!partition.is_leader() || !partition.config().remote_storage ||
+      !tier_.metadata.is_current({partition.topic_id(), partition.id().partition})) {
+    return pause(partition, ErrorCode::kReplicaNotAvailable);
+  }
+  tier_.health.report_lost(RemoteActivity::kFetch, fmt::format("No local or remote segment of {} holds offset {}",
+                                                               partition.id().directory_name(), offset));
+  return pause(partition, ErrorCode::kKafkaStorageError);
+}
+
+void DownloadWaits::finish(Download& download, const storage::StoreResult<void>& outcome) {
+  download.state = outcome ? Download::State::kReady : Download::State::kFailed;
+  if (outcome) {
+    tier_.health.report_success(RemoteActivity::kFetch);
+  } else {
+    download.retry_ns = here_.shard.loop().now_ns() + ns_of_ms(is_lost_object(outcome.error()) ? 3'000 : 1'000);
+    report(download, outcome.error());
+  }
+  if (const auto wait = std::exchange(download.wait, nullptr)) end(download.replica(), *wait);
+}
+
+void DownloadWaits::report(const Download& download, const storage::StoreError& error) {
+  // Retention or the deletion of the topic may have removed the objects during the download.
+  Partition* partition = here_.partitions->find(download.partition.topic_id, download.partition.index);
+  if (partition == nullptr || download.segment.end_offset < partition->log().log_start_offset()) return;
+  const storage::RemoteSegments* segments = tier_.metadata.segments(download.replica());
+  const storage::RemoteSegment* segment = segments != nullptr ? segments->find(download.segment.id) : nullptr;
+  if (segment == nullptr || segment->state != storage::RemoteState::kCopyFinished) return;
+  std::string message = fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}",
+                                    segment->start_offset, segment->end_offset, partition->id().directory_name(),
+                                    error.message);
+  if (is_lost_object(error)) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
+  tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
+}
+
+void DownloadWaits::end(ReplicaKey key, RemoteWaitState& wait) {
+  wait.ended = true;
+  if (Partition* partition = here_.partitions->find(key.topic_id, key.index)) partition->end_waits();
+}
+
+void DownloadWaits::end_pauses() {
+  for (const auto& [key, wait] : std::exchange(pauses_, {})) end(key.first, *wait);
+}
+
+}  // namespace pelton::broker

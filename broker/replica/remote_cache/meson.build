@@ -1,0 +1,8 @@
+sources = files(
+  'aborted_search.cc',
+  'chunk_cache.cc',
+  'chunk_file.cc',
+  'download_waits.cc',
+  'index_cache.cc',
+  'remote_reader.cc',
+)
