@@ -57,7 +57,4 @@ using SettingTexts = std::map<std::string, std::string, std::less<>>;
 Result<StoreSettings, std::string> parse_store_settings(const SettingTexts& properties,
                                                         const SettingTexts& environment);
 
-// Returns the variables of this process that parse_store_settings() reads.
-SettingTexts store_environment();
-
 }  // namespace pelton::storage

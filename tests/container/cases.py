@@ -64,7 +64,7 @@ def expect_round_trip(*arguments, port=9092):
 
 
 def expect_header_only_notices(folder):
-    for package in ("libboost1.81-dev", "libcli11-dev", "libxxhash-dev", "nlohmann-json3-dev"):
+    for package in ("libboost1.81-dev", "libcli11-dev", "libxxhash-dev", "nlohmann-json3-dev", "libpugixml-dev"):
         expect((folder / package / "copyright").is_file(), f"{folder} lacks the notice of {package}")
 
 

@@ -5,7 +5,7 @@
 source tools/package/notices.sh
 
 system_libraries=/usr/lib/$(uname -m)-linux-gnu
-# The broker loads these libraries with dlopen(3), so ldd does not list them: libcurl downloads OAuth key sets, and
+# The broker loads these libraries with dlopen(3), so ldd does not list them: libcurl serves OAuth and S3, and
 # OpenSSL's legacy provider reads old PKCS12 keystores.
 libcurl=$system_libraries/libcurl.so.4
 legacy_provider=$system_libraries/ossl-modules/legacy.so

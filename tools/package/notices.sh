@@ -1,16 +1,16 @@
 # shellcheck shell=bash disable=SC2034  # The scripts that source this file use its variables.
-# The Debian packages whose headers contribute code to Pelton's binaries, which must therefore come with their notices.
+# The Debian packages that contribute code to Pelton's binaries, which must therefore come with their notices.
 # Boost is last because its notice is by far the longest.
 
 compiled_into_library=(libfmt-dev libspdlog-dev liburing-dev libboost1.81-dev)
-compiled_into_programs=(libcli11-dev nlohmann-json3-dev libxxhash-dev libre2-dev "${compiled_into_library[@]}")
+compiled_into_programs=(libcli11-dev nlohmann-json3-dev libxxhash-dev libre2-dev libpugixml-dev "${compiled_into_library[@]}")
 
 # license_with_notices PACKAGE...: prints Pelton's license, followed by the notices of the packages.
 license_with_notices() {
   local package
   cat LICENSE
   for package in "$@"; do
-    printf '\nThis package contains code from the headers of %s, which has the following notice.\n\n' "$package"
+    printf '\nThis package contains code from %s, which has the following notice.\n\n' "$package"
     cat "/usr/share/doc/$package/copyright"
   done
 }

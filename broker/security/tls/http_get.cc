@@ -1,7 +1,5 @@
 #include "broker/security/tls/http_get.h"
 
-#include <curl/curl.h>
-#include <dlfcn.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -11,56 +9,15 @@
 #include <thread>
 #include <utility>
 
+#include "storage/object/libcurl.h"
+
 namespace pelton::broker {
 namespace {
 
 constexpr long kMaxRedirects = 3;
 
-struct Libcurl {
-  decltype(&curl_global_init) global_init;
-  decltype(&curl_version) version;
-  decltype(&curl_easy_init) easy_init;
-  decltype(&curl_easy_setopt) setopt;
-  decltype(&curl_easy_getinfo) getinfo;
-  decltype(&curl_easy_strerror) describe;
-  decltype(&curl_easy_cleanup) easy_cleanup;
-  decltype(&curl_multi_init) multi_init;
-  decltype(&curl_multi_add_handle) add_handle;
-  decltype(&curl_multi_perform) perform;
-  decltype(&curl_multi_poll) poll;
-  decltype(&curl_multi_wakeup) wakeup;
-  decltype(&curl_multi_info_read) info_read;
-  decltype(&curl_multi_remove_handle) remove_handle;
-  decltype(&curl_multi_cleanup) multi_cleanup;
-};
-
-Result<Libcurl, std::string> open_libcurl() {
-  void* library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-  if (library == nullptr)
-    return std::unexpected(fmt::format("libcurl cannot be loaded ({}); install the package libcurl4", dlerror()));
-  auto find = [library]<class Function>(Function& function, const char* name) {
-    function = reinterpret_cast<Function>(dlsym(library, name));
-    return function != nullptr;
-  };
-  Libcurl curl{};
-  bool complete = find(curl.global_init, "curl_global_init") && find(curl.version, "curl_version") &&
-                  find(curl.easy_init, "curl_easy_init") && find(curl.setopt, "curl_easy_setopt") &&
-                  find(curl.getinfo, "curl_easy_getinfo") && find(curl.describe, "curl_easy_strerror") &&
-                  find(curl.easy_cleanup, "curl_easy_cleanup") && find(curl.multi_init, "curl_multi_init") &&
-                  find(curl.add_handle, "curl_multi_add_handle") && find(curl.perform, "curl_multi_perform") &&
-                  find(curl.poll, "curl_multi_poll") && find(curl.wakeup, "curl_multi_wakeup") &&
-                  find(curl.info_read, "curl_multi_info_read") &&
-                  find(curl.remove_handle, "curl_multi_remove_handle") &&
-                  find(curl.multi_cleanup, "curl_multi_cleanup");
-  if (!complete) return std::unexpected("libcurl is too old; install version 7.87 or later");
-  if (curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) return std::unexpected("libcurl cannot be initialized");
-  return curl;
-}
-
-const Result<Libcurl, std::string>& libcurl() {
-  static const Result<Libcurl, std::string> loaded = open_libcurl();
-  return loaded;
-}
+using storage::Libcurl;
+using storage::libcurl;
 
 struct Download {
   size_t max_bytes = 0;
@@ -143,20 +100,6 @@ bool configure_transfer(const Libcurl& curl, CURL* transfer, const HttpRequest& 
          set(CURLOPT_WRITEDATA, &download);
 }
 
-CURLcode run_transfer(const Libcurl& curl, CURL* transfer, const std::stop_token& stop) {
-  std::unique_ptr<CURLM, decltype(curl.multi_cleanup)> multi(curl.multi_init(), curl.multi_cleanup);
-  if (multi == nullptr || curl.add_handle(multi.get(), transfer) != CURLM_OK) return CURLE_FAILED_INIT;
-  std::stop_callback wake(stop, [&] { curl.wakeup(multi.get()); });
-  int running = 0;
-  while (!stop.stop_requested() && curl.perform(multi.get(), &running) == CURLM_OK && running > 0)
-    if (curl.poll(multi.get(), nullptr, 0, 1'000, nullptr) != CURLM_OK) break;
-  int queued = 0;
-  const CURLMsg* message = curl.info_read(multi.get(), &queued);
-  CURLcode code = message == nullptr ? CURLE_ABORTED_BY_CALLBACK : message->data.result;
-  curl.remove_handle(multi.get(), transfer);
-  return code;
-}
-
 }  // namespace
 
 Result<void, std::string> load_libcurl() {
@@ -174,7 +117,8 @@ Result<std::string, std::string> http_get(const HttpRequest& request, const std:
     return std::unexpected("libcurl rejects a required option; install version 7.87 or later");
   if (request.revocation != nullptr && !check.add_to(curl, transfer.get()))
     return std::unexpected("revocation checks need a libcurl that is built with OpenSSL 3");
-  CURLcode code = run_transfer(curl, transfer.get(), stop);
+  std::unique_ptr<CURLM, decltype(curl.multi_cleanup)> multi(curl.multi_init(), curl.multi_cleanup);
+  CURLcode code = curl.run(multi.get(), transfer.get(), stop, [] { return true; });
   if (download.too_large) return std::unexpected(fmt::format("the response exceeds {} bytes", request.max_bytes));
   if (code != CURLE_OK)
     return std::unexpected(download.error[0] == '\0' ? curl.describe(code) : download.printable_error());

@@ -1,0 +1,53 @@
+// Sends blocking HTTP/1.1 requests for a store, and keeps the connection open between them. One thread uses it at a
+// time. It follows no redirect and uses no proxy, so credentials go only to the configured host.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "storage/object/s3_signer.h"
+#include "storage/object/store_operation.h"
+#include "storage/object/store_settings.h"
+
+namespace pelton::storage {
+
+struct HttpReply {
+  [[nodiscard]] bool succeeded() const { return status / 100 == 2; }
+
+  long status = 0;
+  std::string content_range;
+  std::string bucket_region;
+  bool has_etag = false;
+  bool delimited = false;  // The body has a length or is chunked, so a lost connection cannot shorten it unnoticed.
+  uint64_t received = 0;   // The number of body bytes so far.
+  std::string body;
+};
+
+struct HttpCall {
+  std::string method = "GET";
+  std::string url;
+  HttpHeaders headers;
+  std::string form;           // The body of a PUT or POST that does not send the source.
+  bool sends_source = false;  // The body is the source of the operation.
+  // If it is set, it receives the body of a successful response in place of HttpReply::body.
+  std::function<StoreResult<void>(const HttpReply&, Bytes)> receive;
+};
+
+class HttpConnection {
+ public:
+  // libcurl must be loaded.
+  explicit HttpConnection(const StoreSettings& settings);
+  HttpConnection(const HttpConnection&) = delete;
+  HttpConnection& operator=(const HttpConnection&) = delete;
+  ~HttpConnection();
+
+  // Makes one attempt. A complete response with any status is a success.
+  StoreResult<HttpReply> send(const HttpCall& call, StoreOperation& operation);
+
+ private:
+  const StoreSettings& settings_;
+  void* multi_;
+};
+
+}  // namespace pelton::storage

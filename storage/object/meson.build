@@ -1,0 +1,19 @@
+sources = files(
+  'credentials.cc',
+  'directory_driver.cc',
+  'http_connection.cc',
+  'libcurl.cc',
+  'open_store.cc',
+  's3_driver.cc',
+  's3_responses.cc',
+  's3_signer.cc',
+  'store_operation.cc',
+  'store_settings.cc',
+  'store_threads.cc',
+)
+# A broker without tiered storage loads no library for it: pugixml is linked statically, and libcurl with dlopen.
+remote_uses += [
+  dependency('pugixml', static : true),
+  dependency('nlohmann_json'),
+  dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true),
+]

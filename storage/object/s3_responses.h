@@ -1,0 +1,31 @@
+// Interprets the responses of S3 and of the services that issue temporary credentials. The functions are pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "storage/object/http_connection.h"
+
+namespace pelton::storage {
+
+struct TemporaryCredentials {
+  S3Credentials keys;
+  int64_t expires_ms = 0;
+};
+
+// Returns the code of an error document, such as "SlowDown", or an empty text.
+std::string s3_error_code(std::string_view body);
+// Classifies a response that is not a success. It omits the server's message, which can quote credentials.
+StoreError s3_error(const HttpReply& reply);
+
+// Checks that a successful response to a request for `range`, which is not empty, starts at that range.
+StoreResult<void> check_content_range(const HttpReply& reply, ObjectRange range);
+
+// Parses the response to ListObjectsV2.
+std::optional<ObjectPage> parse_object_page(std::string_view body, std::string_view prefix);
+// Parses the XML of AssumeRoleWithWebIdentity, or the JSON of a container endpoint or of instance metadata.
+std::optional<TemporaryCredentials> parse_temporary_credentials(std::string_view body);
+
+}  // namespace pelton::storage

@@ -1,0 +1,22 @@
+// Runs the operations of a store on threads of their own, so that a store that hangs occupies no thread of a shard.
+//
+// Each running operation has one worker, because it may wait for a local disk and spends CPU time on MD5 and TLS. A
+// supervisor starts workers on demand, and fails an operation that has had no heartbeat for the timeout.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+
+#include "storage/object/open_store.h"
+#include "storage/object/store_operation.h"
+
+namespace pelton::storage {
+
+inline constexpr size_t kMaxStoreWorkers = 64;
+
+// Returns null if no thread can be started.
+std::unique_ptr<StoreBackend> start_store_threads(std::unique_ptr<StoreDriver> driver,
+                                                  std::chrono::milliseconds timeout);
+
+}  // namespace pelton::storage
