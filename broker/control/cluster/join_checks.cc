@@ -60,14 +60,15 @@ std::optional<std::string> find_tiered_replica(const TopicInfo& topic, const Con
   auto is_local = [&](const PartitionInfo& partition) { return std::ranges::count(partition.replicas, node_id) > 0; };
   if (!enables_remote_storage(config) || std::ranges::none_of(topic.partitions, is_local)) return std::nullopt;
   return fmt::format(
-      "topic {} has remote.storage.enable=true and a replica on this broker, but Pelton does not "
-      "support remote segments; reassign the topic to Apache Kafka brokers",
+      "topic {} has remote.storage.enable=true and a replica on this broker, which does not enable tiered storage; "
+      "set remote.log.storage.system.enable=true and the store's keys, or reassign the topic to other brokers",
       printable(topic.name));
 }
 
 std::optional<std::string> find_join_obstacle(const CatalogReplay& state, const storage::LogDirs& directories,
                                               std::string_view controller) {
   if (auto obstacle = find_feature_obstacle(state, controller)) return obstacle;
+  if (state.broker_config()->remote.enabled) return find_foreign_data(state, directories);
   for (const auto& [name, topic] : state.topics()) {
     const ConfigTexts& config = state.config(ConfigResourceType::kTopic, name);
     if (auto obstacle = find_tiered_replica(*topic, config, directories.metadata().node_id())) return obstacle;

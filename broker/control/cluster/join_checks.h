@@ -13,7 +13,7 @@ namespace pelton::broker {
 
 // `controller` is the address for the command that the sentence recommends.
 std::optional<std::string> find_feature_obstacle(const CatalogReplay& state, std::string_view controller);
-// Reports a topic with remote segments that has a replica on this broker.
+// Reports a topic with remote segments that has a replica on this broker, for a broker without tiered storage.
 std::optional<std::string> find_tiered_replica(const TopicInfo& topic, const ConfigTexts& config, int32_t node_id);
 // Combines all checks that precede the registration.
 std::optional<std::string> find_join_obstacle(const CatalogReplay& state, const storage::LogDirs& directories,

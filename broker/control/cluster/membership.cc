@@ -151,6 +151,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     std::shared_ptr<const CatalogSnapshot> next = state.snapshot();
     log_broker_changes(*here_.catalog, *next);
     for (const TopicInfo* topic : next->changes_since(here_.catalog.get()).changed) {
+      if (here_.config.remote.enabled) break;
       auto problem = find_tiered_replica(*topic, topic->config, here_.config.node_id);
       if (uint64_t suppressed = 0; problem && tiered_errors_.allow(now_ns(), suppressed)) log_error("{}", *problem);
     }

@@ -15,6 +15,7 @@
 #include "broker/core/config/dynamic_listeners.h"
 #include "broker/core/config/group_keys.h"
 #include "broker/core/config/keys.h"
+#include "broker/core/config/remote_settings.h"
 #include "broker/core/config/topic_keys.h"
 #include "proto/messages/metadata_records.h"
 
@@ -160,6 +161,9 @@ class Planner {
       return refuse(ErrorCode::kInvalidTopicException, std::move(wrong));
     }
     if (auto done = check_topic_overrides(after_); !done) {
+      return refuse(ErrorCode::kInvalidConfig, done.error());
+    }
+    if (auto done = check_topic_tiering(state_.broker_config()->log_defaults, before_, after_); !done) {
       return refuse(ErrorCode::kInvalidConfig, done.error());
     }
     if (state_.find(std::string_view(name_)) == nullptr) {

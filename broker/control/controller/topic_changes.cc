@@ -8,6 +8,7 @@
 #include "broker/control/controller/metadata_log.h"
 #include "broker/control/controller/writer.h"
 #include "broker/core/config/config_size.h"
+#include "broker/core/config/remote_settings.h"
 #include "broker/core/metadata/protected_topic.h"
 #include "broker/replica/partition/partition_set.h"
 #include "proto/messages/metadata_records.h"
@@ -85,13 +86,14 @@ TopicOutcome take_counts(const NewTopic& topic, const BrokerConfig& defaults, co
 }
 
 // The topic's overrides, checked; the message is empty when they are sound.
-std::string take_configs(const NewTopic& topic, TopicOverrides& overrides) {
+std::string take_configs(const NewTopic& topic, const BrokerConfig& defaults, TopicOverrides& overrides) {
   for (const auto& [name, value] : topic.configs) {
     if (!value) return fmt::format("{} has no value", name);
     overrides[name] = *value;
   }
   if (std::string wrong = check_config_size({}, overrides); !wrong.empty()) return wrong;
   auto checked = check_topic_overrides(overrides);
+  if (checked) checked = check_topic_tiering(defaults.log_defaults, {}, overrides);
   return checked ? std::string() : checked.error();
 }
 
@@ -187,7 +189,7 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
                         fmt::format("the deletion of topic {} still waits for a disk; try again later", topic.name));
   }
   TopicOverrides overrides;
-  if (std::string wrong = take_configs(topic, overrides); !wrong.empty()) {
+  if (std::string wrong = take_configs(topic, defaults, overrides); !wrong.empty()) {
     return refuse_topic(ErrorCode::kInvalidConfig, std::move(wrong));
   }
   TopicOutcome outcome =

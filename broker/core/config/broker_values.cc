@@ -88,6 +88,7 @@ class Checker {
       fail("max.connections.per.ip.overrides", "max.connections.per.ip.overrides: " + limits.error());
     }
     check_cleaner();
+    if (or_default("remote.log.storage.system.enable").flag) check_local_retention();
     return std::move(problems_);
   }
 
@@ -143,6 +144,18 @@ class Checker {
     }
     check_at_least("log.roll.ms", 1, "must be at least 1");
     check_at_least("log.roll.jitter.ms", 0, "must be at least 0");
+  }
+
+  void check_local_retention() {
+    auto check = [&](const Order& keys, int64_t unit) {
+      int64_t local = number(keys.lower), total = number(keys.upper) * unit;
+      if (total >= 0 && (local == -1 || local > total)) blame(keys, "{0} exceeds {1}");
+    };
+    check({"log.local.retention.bytes", "log.retention.bytes"}, 1);
+    constexpr std::string_view kLocal = "log.local.retention.ms";
+    if (value("log.retention.ms") != nullptr) return check({kLocal, "log.retention.ms"}, 1);
+    if (value("log.retention.minutes") != nullptr) return check({kLocal, "log.retention.minutes"}, 60'000);
+    check({kLocal, "log.retention.hours"}, 3'600'000);
   }
 
   void check_cleaner() {

@@ -56,7 +56,7 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kThreads: return "Ignored: Pelton uses one thread per shard instead of Kafka's thread pools.";
     case KeyUse::kReplication: return "Ignored: replication uses its own rate windows.";
     case KeyUse::kSecurity: return "Ignored: Kerberos and delegation tokens are not supported.";
-    case KeyUse::kRemote: return "Ignored: remote storage is not supported.";
+    case KeyUse::kRemote: return "Ignored: tiered storage is built in, and has its own cache and scheduling.";
     case KeyUse::kWarmupTasks: return "Ignored: the assignor of streams groups creates no warm-up tasks.";
     case KeyUse::kTransactionPolling:
       return "Ignored: the transaction coordinator reacts to events and exact timers instead of polling.";

@@ -23,6 +23,7 @@
 #include "broker/core/config/placeholders.h"
 #include "broker/core/config/properties.h"
 #include "broker/core/config/providers.h"
+#include "broker/core/config/remote_settings.h"
 #include "broker/core/config/revocation_settings.h"
 #include "broker/core/config/settings.h"
 #include "broker/core/config/single_node.h"
@@ -40,7 +41,8 @@ namespace {
 bool is_unsafe_to_miss(std::string_view key) {
   return key.starts_with("log.retention.") || key == "log.cleanup.policy" || key == "authorizer.class.name" ||
          key == "ssl.client.auth" || key == kProtocolMapKey || key == "log.dir" || key == "log.dirs" ||
-         key == "metadata.log.dir" || key == "listeners" || key == kCrlLocationKey;
+         key == "metadata.log.dir" || key == "listeners" || key == kCrlLocationKey ||
+         key == "rsm.config.key.prefix";
 }
 
 // A JAAS value that lacks a line continuation turns into keys such as password and user_alice.
@@ -90,6 +92,7 @@ class Loader {
       clamp_replication();
       check_single_node(merged_.settings, config_, findings_);
     }
+    configure_remote(merged_.settings, sources_.environment, config_, findings_);
     check_unsupported();
     apply_java_options(read_java_options(sources_.environment, findings_), config_, findings_);
     check_listener_prefixes();
@@ -120,6 +123,11 @@ class Loader {
 
   // --- each key by itself ---
   void judge(const Setting& setting) {
+    // Apache Kafka does not read these keys either, so a working file may hold any value.
+    if (is_remote_plugin_key(setting.key) && ascii_lowercase(trimmed(text_of(kRemoteSystemKey))) != "true") {
+      return notices_.push_back(
+          fmt::format("{}: {} is ignored without {}=true", setting.place, setting.key, kRemoteSystemKey));
+    }
     const BrokerKey* key = find_broker_key(without_listener(setting.key));
     if (key == nullptr) return judge_unknown(setting);
     if (key->name == kCrlLocationKey && key->name != setting.key)
@@ -328,12 +336,6 @@ class Loader {
   }
 
   void check_unsupported() {
-    auto tiered = values_.find("remote.log.storage.system.enable");
-    if (tiered != values_.end() && tiered->second.flag) {
-      fail(*given(tiered->first),
-           "tiered storage is not supported, and records in remote storage would be lost; if no topic has "
-           "remote.storage.enable=true, set this key to false, and otherwise keep using Apache Kafka");
-    }
     if (config_.authorizer) check_principal_builder();
     if (const Setting* authorizer = given("authorizer.class.name")) {
       constexpr std::string_view kStandard = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

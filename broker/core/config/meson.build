@@ -44,6 +44,7 @@ sources = files(
   'placeholders.cc',
   'properties.cc',
   'providers.cc',
+  'remote_settings.cc',
   'resources.cc',
   'settings.cc',
   'single_node.cc',

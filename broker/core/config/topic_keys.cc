@@ -74,6 +74,14 @@ constexpr TopicKey number(std::string_view name, ValueRule rule, Default default
           synonyms, set_number<Member>, get_number<Member>};
 }
 
+template <auto Member>
+constexpr TopicKey topic_flag(std::string_view name, std::string_view documentation) {
+  return {{name, any(kBoolean), "false", kMedium, kActs, false, documentation},
+          {},
+          [](LogConfig& config, const ConfigValue& value) { config.*Member = value.flag; },
+          [](const LogConfig& config) { return std::string(config.*Member ? "true" : "false"); }};
+}
+
 constexpr TopicKey stored(KeyUse use, std::string_view name, ValueRule rule, Default default_value,
                           std::string_view synonyms = {}) {
   return {{name, rule, default_value, kMedium, use, false, {}}, synonyms, nullptr, nullptr};
@@ -135,8 +143,12 @@ constexpr TopicKey kTopicKeys[] = {
                                                "segment.bytes without its lower bound, for tests.")),
     replicated("leader.replication.throttled.replicas", checked(kList, kThrottledForm, check_throttled), "", "",
                "In a cluster, the replicas to which leader.replication.throttled.rate applies."),
-    stored(kRemote, "local.retention.bytes", at_least(kLong, -2), "-2", "log.local.retention.bytes"),
-    stored(kRemote, "local.retention.ms", at_least(kLong, -2), "-2", "log.local.retention.ms"),
+    number<&LogConfig::local_retention_bytes>(
+        "local.retention.bytes", at_least(kLong, -2), "-2", "log.local.retention.bytes",
+        "Local size of a tiered partition above which uploaded segments leave the disk; -2 = retention.bytes."),
+    number<&LogConfig::local_retention_ms>(
+        "local.retention.ms", at_least(kLong, -2), "-2", "log.local.retention.ms",
+        "Age above which an uploaded segment leaves the disk; -2 = retention.ms."),
     number<&LogConfig::max_compaction_lag_ms>(
         "max.compaction.lag.ms", at_least(kLong, 1), kForever, "log.cleaner.max.compaction.lag.ms",
         "Age of a record at which its log is compacted regardless of min.cleanable.dirty.ratio."),
@@ -169,11 +181,18 @@ constexpr TopicKey kTopicKeys[] = {
     replicated("min.insync.replicas", at_least(kInt, 1), "1", "min.insync.replicas",
                "In a cluster, the minimum number of in-sync replicas for an acks=all write."),
     stored(kPreallocation, "preallocate", any(kBoolean), "false", "log.preallocate"),
-    stored(kRemote, "remote.copy.lag.bytes", at_least(kLong, -1), "-1", "log.remote.copy.lag.bytes"),
-    stored(kRemote, "remote.copy.lag.ms", at_least(kLong, -1), "0", "log.remote.copy.lag.ms"),
-    stored(kRemote, "remote.log.copy.disable", any(kBoolean), "false"),
-    stored(kRemote, "remote.log.delete.on.disable", any(kBoolean), "false"),
-    stored(kRemote, "remote.storage.enable", any(kBoolean), "false"),
+    number<&LogConfig::remote_copy_lag_bytes>(
+        "remote.copy.lag.bytes", at_least(kLong, -1), "-1", "log.remote.copy.lag.bytes",
+        "Bytes of newer records at which a closed segment is uploaded at the latest; -1 = local.retention.bytes."),
+    number<&LogConfig::remote_copy_lag_ms>(
+        "remote.copy.lag.ms", at_least(kLong, -1), "0", "log.remote.copy.lag.ms",
+        "Age at which a closed segment is uploaded at the latest; -1 = local.retention.ms."),
+    topic_flag<&LogConfig::remote_copy_disabled>(
+        "remote.log.copy.disable", "Whether uploads are stopped. The remote records stay readable."),
+    topic_flag<&LogConfig::remote_delete_on_disable>(
+        "remote.log.delete.on.disable", "Must be true to turn remote.storage.enable off. That deletes remote data."),
+    topic_flag<&LogConfig::remote_topic>(
+        "remote.storage.enable", "Whether closed segments are uploaded to the object store."),
     number<&LogConfig::retention_bytes>(
         "retention.bytes", any(kLong), "-1", "log.retention.bytes",
         "Size of a partition above which its oldest segments are deleted; -1 = no limit."),
@@ -203,18 +222,22 @@ Result<void, std::string> check_together(const std::map<std::string_view, Config
     auto found = values.find(key);
     return found == values.end() ? otherwise : found->second.number;
   };
-  auto flag = [&](std::string_view key) {
-    auto found = values.find(key);
-    return found != values.end() && found->second.flag;
-  };
   if (number("min.compaction.lag.ms", 0) >
       number("max.compaction.lag.ms", std::numeric_limits<int64_t>::max())) {
     return std::unexpected("min.compaction.lag.ms must not be above max.compaction.lag.ms");
   }
-  if (flag("remote.storage.enable")) {
-    return std::unexpected("remote.storage.enable=true: remote storage is not supported");
-  }
   return {};
+}
+
+void resolve_tiering(LogConfig& config, bool has_own_policy) {
+  if (!config.remote_topic || !config.remote_system || (config.compact_policy && has_own_policy)) return;
+  config.remote_storage = true;
+  // No check prevents a later change of the broker's default policy, which must not cut a topic off its remote records.
+  config.compact_policy = false;
+  if (config.local_retention_ms == -2) config.local_retention_ms = config.retention_ms;
+  if (config.local_retention_bytes == -2) config.local_retention_bytes = config.retention_bytes;
+  if (config.remote_copy_lag_ms == -1) config.remote_copy_lag_ms = config.local_retention_ms;
+  if (config.remote_copy_lag_bytes == -1) config.remote_copy_lag_bytes = config.local_retention_bytes;
 }
 
 std::string unknown_key(std::string_view name) {
@@ -259,6 +282,7 @@ LogConfig topic_log_config(const LogConfig& defaults, const TopicOverrides& over
     if (key == nullptr || key->set == nullptr) continue;
     if (auto value = parse_value(key->rule, text)) key->set(config, *value);
   }
+  resolve_tiering(config, overrides.contains("cleanup.policy"));
   return config;
 }
 

@@ -323,6 +323,9 @@ void CatalogReplay::refresh(TopicInfo& topic) const {
   topic.log_config = log_config_of(topic, *broker_config_);
   topic.replication = topic_replication(*broker_config_, topic.config);
   topic.internal = is_internal_topic(topic.name);
+  // Apache Kafka accepts remote.storage.enable for these topics, and ignores it.
+  if (topic.internal || topic.name == kRemoteMetadataTopic)
+    topic.log_config.remote_topic = topic.log_config.remote_storage = false;
   for (PartitionInfo& partition : topic.partitions) {
     partition.shard = shard_of(topic.name, partition.index, shards_);
   }

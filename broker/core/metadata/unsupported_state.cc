@@ -153,7 +153,7 @@ std::vector<UnsupportedState> find_unsupported_state(const CatalogReplay& state,
   };
   add(Kind::kZooKeeperMigration, zookeeper_migration(state));
   add(Kind::kCluster, other_nodes(state, node_id, quorum_voters(state, quorum, leader_change)));
-  add(Kind::kTieredStorage, tiered_topic(state));
+  if (!state.broker_config()->remote.enabled) add(Kind::kTieredStorage, tiered_topic(state));
   add(Kind::kNewerFeature, newer_feature(state));
   return found;
 }

@@ -19,6 +19,7 @@
 #include "broker/security/sasl/sasl_setup.h"
 #include "broker/server/service/check_machine.h"
 #include "broker/server/service/check_report.h"
+#include "broker/server/service/check_store.h"
 #include "broker/server/service/command_line.h"
 #include "reactor/base/printable.h"
 #include "reactor/linux/posix_sockets.h"
@@ -131,7 +132,7 @@ void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
 
 }  // namespace
 
-int check_config(const ConfigSources& sources) {
+int check_config(const ConfigSources& sources, bool test_store) {
   CheckReport report;
   std::vector<std::string> notices;
   auto config = load_config(sources, notices);
@@ -152,6 +153,7 @@ int check_config(const ConfigSources& sources) {
   for (const std::string& line : describe_resources(*config)) CheckReport::ok("limits", line);
   for (const std::string& warning : resource_warnings) report.warn("limits", warning);
   check_machine(*config, report);
+  check_store(config->remote, test_store, report);
   return report.finish();
 }
 

@@ -7,7 +7,8 @@
 
 namespace pelton::broker {
 
-// Prints the report on stdout. Returns 0, or the exit code with which startup would fail.
-int check_config(const ConfigSources& sources);
+// Prints the report on stdout. Returns 0, or the exit code with which startup would fail. `test_store` writes and
+// deletes one object in the store of tiered storage.
+int check_config(const ConfigSources& sources, bool test_store);
 
 }  // namespace pelton::broker

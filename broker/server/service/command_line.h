@@ -18,6 +18,7 @@ constexpr int kExitUnclean = 3;  // stopped, but the next start has to recover
 struct CommandLine {
   ConfigSources sources;
   bool check_config = false;
+  bool test_store = false;
 };
 
 // What there is to configure the broker with. Otherwise the process is to end with the exit code given: after

@@ -1,6 +1,7 @@
 sources = files(
   'check_config.cc',
   'check_machine.cc',
+  'check_store.cc',
   'io_backend.cc',
   'own_addresses.cc',
   'start_signals.cc',

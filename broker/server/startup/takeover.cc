@@ -36,8 +36,8 @@ RefusalText refusal_text(UnsupportedState::Kind kind) {
       return {"belongs to a multi-node cluster, but Pelton runs as a single node",
               "reduce the cluster to this one combined node with Apache Kafka first"};
     case UnsupportedState::Kind::kTieredStorage:
-      return {"uses tiered storage, but Pelton does not support remote segments",
-              "remove tiered storage with Apache Kafka first, as docs/migration.md describes"};
+      return {"uses tiered storage, which this broker does not enable",
+              "set remote.log.storage.system.enable=true and the store's keys, as docs/tiered-storage.md describes"};
     case UnsupportedState::Kind::kZooKeeperMigration:
       return {"is in an unfinished migration from ZooKeeper", "finish the migration with Apache Kafka first"};
     case UnsupportedState::Kind::kNewerFeature:
@@ -190,7 +190,7 @@ class Inspection {
     std::string path = parent + "/" + name;
     std::optional<storage::TopicPartition> id = storage::parse_partition_directory(name);
     std::string topic = id ? id->topic : name;
-    if (reported_.contains(topic)) return {};
+    if (config_.remote.enabled || reported_.contains(topic)) return {};
     bool tiered = name == kRemoteIndexCache ? !files_.list(path).value_or(std::vector<DirectoryEntry>()).empty()
                                             : topic == kRemoteMetadataTopic && storage::holds_records(files_, path);
     if (!tiered) return {};

@@ -51,8 +51,6 @@ TEST(TopicKeys, ChecksOverrides) {
             "compression.type=brotli: must be one of uncompressed, zstd, lz4, snappy, gzip, producer");
   EXPECT_EQ(error_of({{"min.compaction.lag.ms", "5"}, {"max.compaction.lag.ms", "4"}}),
             "min.compaction.lag.ms must not be above max.compaction.lag.ms");
-  EXPECT_EQ(error_of({{"remote.storage.enable", "true"}}),
-            "remote.storage.enable=true: remote storage is not supported");
   EXPECT_EQ(error_of({{"compression.gzip.level", "0"}}),
             "compression.gzip.level=0: must be -1 or 1 to 9");
 }
