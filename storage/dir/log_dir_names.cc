@@ -1,10 +1,11 @@
 #include "storage/dir/log_dir_names.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 
 namespace pelton::storage {
 namespace {
@@ -52,7 +53,7 @@ std::optional<TopicPartition> parse_future_directory(std::string_view name) {
 bool is_partition_file(std::string_view name) {
   constexpr size_t kOffsetDigits = 20;
   return name.find_first_not_of("0123456789") == kOffsetDigits || name.starts_with(kPartitionMetadata) ||
-         name.starts_with(kLeaderEpochCheckpoint);
+         name.starts_with(kLeaderEpochCheckpoint) || name.starts_with(kTierMarker);
 }
 
 bool is_deleted_directory(std::string_view name) { return unmarked_name(name, kDeleteMark).has_value(); }

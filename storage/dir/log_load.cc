@@ -190,6 +190,10 @@ Result<std::unique_ptr<Log>, LoadError> LogLoad::finish(Log& old) {
   parts->home = &home_;
   parts->sync.set_directory(*sync);
   loaded_->move_into(*parts);
+  // A periodic checkpoint may have repeated a log start that the load has corrected (tier_marker.h).
+  if (const int64_t start = parts->offsets.start(); start < log_start_offset_) {
+    parts->home->lower_checkpoints(id_.directory_name(), {INT64_MAX, start, INT64_MAX});
+  }
   if (closed_cleanly_) parts->compaction.set_clean_end(std::min(before.compaction.clean_end(), parts->offsets.next()));
   parts->sync.keep_mark(before.sync.take_mark());
   if (!parts->sync.mark()) parts->add_mark(id_.partition, durable_offset_);

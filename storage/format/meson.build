@@ -7,6 +7,7 @@ sources = files(
   'meta_properties.cc',
   'offset_index.cc',
   'placeholders.cc',
+  'tier_marker.cc',
   'time_index.cc',
   'transaction_index.cc',
 )

@@ -4,6 +4,7 @@
 
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/tier_marker.h"
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
@@ -30,14 +31,26 @@ bool directory_was_removed(Log::Parts& log) {
   return log.files.exists(log.directory->substr(0, log.directory->rfind('/')));
 }
 
+// Once the topic is tiered, a load no longer takes the log start from the oldest segment, and the checkpoint may lag.
+void record_start_of_tiering(Log::Parts& log) {
+  if (log.offsets.start() == 0 || log.renames || log.truncation || log.state.frozen()) return;
+  const TierMarker marker = TierMarker::of(log.offsets.start(), log.local_start(), log.epochs.history());
+  log.storage.files->work().run(
+      *log.directory, nullptr,
+      [directory = log.directory, marker](FileSystem& files) { return save_tier_marker(files, *directory, marker); },
+      [directory = log.directory, &unsynced = log.storage.files->unsynced()](Status saved) {
+        if (!saved && saved.error().code == EIO) unsynced.note_failed_sync(*directory, -EIO);
+      });
+}
+
 }  // namespace
 
 Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
     : parts_(std::move(parts)), findings_(std::move(findings)) {}
 Log::~Log() = default;
 
-AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
-                         int64_t now_ms, int16_t transaction_version) {
+AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin, int64_t now_ms,
+                         int16_t transaction_version) {
   return parts_->append(batch, leader_epoch, origin, now_ms, transaction_version);
 }
 
@@ -70,6 +83,7 @@ uint64_t Log::bytes_between(const LogPosition& from, const LogPosition& to) cons
 }
 
 int64_t Log::log_start_offset() const { return parts_->offsets.start(); }
+int64_t Log::local_log_start_offset() const { return parts_->local_start(); }
 int64_t Log::next_offset() const { return parts_->offsets.next(); }
 const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
 const LogPosition& Log::durable_end() const {
@@ -93,7 +107,7 @@ bool Log::unopened() const { return parts_->state.unopened(); }
 int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
 
 std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
-  const int64_t start = parts_->offsets.start();
+  const int64_t start = parts_->local_start();
   const auto gap = std::ranges::upper_bound(findings_.gaps, std::max(offset, start), {}, &OffsetRange::end);
   if (gap == findings_.gaps.end()) return std::nullopt;
   return OffsetRange{std::max(gap->begin, start), gap->end};
@@ -106,8 +120,7 @@ Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(i
   return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
 }
 
-Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
-    const LogPosition& upper) {
+Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(const LogPosition& upper) {
   if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   return LogReader(*parts_).search_max_timestamp(upper);
 }
@@ -116,9 +129,16 @@ std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
   return LogReader(*parts_).first_unstable(high_watermark);
 }
 
-Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
-    int64_t offset, const FileSlice& slice) {
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset,
+                                                                                    const FileSlice& slice) {
   return LogReader(*parts_).aborted_transactions(offset, slice);
+}
+
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset, int64_t upper) {
+  if (parts_->truncation || parts_->state.offline()) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  FileSlice first;
+  first.segment_base = parts_->segments.holding(offset).base_offset();
+  return LogReader(*parts_).aborted_transactions(offset, first, upper);
 }
 
 size_t Log::producer_count() const { return parts_->producers.state().size(); }
@@ -130,8 +150,8 @@ void Log::expire_producers(int64_t now_ms) {
 
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
   int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
-  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
-          entry.transaction_first_offset};
+  return {
+      id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch, entry.transaction_first_offset};
 }
 
 std::vector<ActiveProducer> Log::active_producers() const {
@@ -156,20 +176,22 @@ TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch
   return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
 }
 
-void Log::begin_leader_epoch(int32_t leader_epoch) {
-  parts_->epochs.lead(leader_epoch, parts_->offsets.next());
-}
+void Log::begin_leader_epoch(int32_t leader_epoch) { parts_->epochs.lead(leader_epoch, parts_->offsets.next()); }
 
 EpochEnd Log::end_of_epoch(int32_t leader_epoch) const {
   return parts_->epochs.history().end_of(leader_epoch, parts_->offsets.next());
 }
 
 int32_t Log::epoch_of(int64_t offset) const { return parts_->epochs.history().epoch_of(offset); }
+const std::vector<LeaderEpochEntry>& Log::leader_epochs() const { return parts_->epochs.history().entries(); }
 
 void Log::set_config(const LogConfig& config) {
   if (parts_->config == config) return;
+  const bool starts_tiering = config.remote_topic && !parts_->config.remote_topic;
   parts_->config = config;
+  if (!config.remote_storage) parts_->remote_end = -1;
   if (!parts_->state.running()) return;
+  if (starts_tiering) record_start_of_tiering(*parts_);
   // How much may stay unsynced, and for how long, is judged anew at this turn's end.
   parts_->storage.loop.timers().cancel(parts_->sync.flush_timer());
   parts_->storage.appends->mark_dirty(*parts_);
@@ -188,6 +210,11 @@ void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
 }
 
 void Log::set_log_start_offset(int64_t offset) { parts_->set_log_start_offset(offset); }
+
+void Log::set_remote_end(int64_t offset) {
+  if (!parts_->truncation) parts_->remote_end = offset;
+}
+int64_t Log::remote_end() const { return parts_->remote_end; }
 
 int64_t Log::clean_end() const { return parts_->compaction.clean_end(); }
 void Log::set_clean_end(int64_t offset) { parts_->compaction.set_clean_end(offset); }

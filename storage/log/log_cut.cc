@@ -10,8 +10,10 @@
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/recovery.h"
+#include "storage/log/remote_prefix.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
@@ -71,7 +73,9 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       log_start_offset_(log.offsets.start()),
       offset_(request.offset),
       restart_(request.restart),
-      keep_(request.keep) {
+      keep_(request.keep),
+      prefix_(request.prefix),
+      tiered_(log.has_remote_prefix()) {
   config_.segment_jitter_ms = 0;  // The random numbers belong to the shard.
 }
 
@@ -86,7 +90,15 @@ Status LogCutter::plan() {
   if (!found) return workspace.failure(found.error());
   if (found->segments.empty()) return sys_error(found->damaged_swap ? EBADMSG : ENOENT);
   // Retention may have renamed segments that the log has not dropped yet.
-  log_start_offset_ = std::max(log_start_offset_, found->segments.front().base_offset);
+  const int64_t oldest = found->segments.front().base_offset;
+  if (found->has_tier_marker) {
+    const Result<std::optional<TierMarker>> marker = read_tier_marker(files_, directory_);
+    if (!marker) return std::unexpected(marker.error());
+    if (*marker) log_start_offset_ = std::max(log_start_offset_, std::min((*marker)->log_start_offset, oldest));
+  } else if (!tiered_) {
+    log_start_offset_ = std::max(log_start_offset_, oldest);
+  }
+  tiered_ = tiered_ || found->has_tier_marker || config_.remote_topic;
 
   const auto directory = std::make_shared<const std::string>(directory_);
   for (size_t i = found->segments.size(); i-- > 0 && !restart_ && !kept_end_;) {
@@ -96,13 +108,14 @@ Status LogCutter::plan() {
     if (!end) return std::unexpected(end.error());
     kept_end_ = *end;
   }
+  if (!kept_end_ && !restart_ && log_start_offset_ < oldest && oldest <= offset_) kept_end_ = {oldest, oldest, 0};
   if (kept_end_ && kept_end_->offset >= log_start_offset_) {
     // A recovery point inside the last kept segment makes a startup rebuild that segment's indexes.
     limits_ = {kept_end_->offset - 1, log_start_offset_, kept_end_->offset};
   } else {
     kept_end_.reset();
     const int64_t start = restart_ ? offset_ : std::min(offset_, log_start_offset_);
-    limits_ = {0, start, start};
+    limits_ = {0, prefix_ ? prefix_->log_start_offset : start, start};
   }
   epochs_.truncate_from_end(kept_end_ ? kept_end_->offset : 0);
   for (const SegmentFiles& segment : found->segments) {
@@ -195,6 +208,11 @@ Status LogCutter::remove_newest_segment() {
 
 Status LogCutter::shorten_last_segment() {
   if (!kept_end_) return {};
+  // This segment takes the next batches, so it needs a new file.
+  if (kept_end_->position == 0) {
+    unsynced_.push_back({.path = directory_, .is_directory = true});
+    return replace_file_unsynced(files_, path(kept_end_->segment_base, kLogSuffix), "");
+  }
   const Result<OpenFile> file = OpenFile::open(files_, path(kept_end_->segment_base, kLogSuffix), OpenMode::kReadWrite);
   if (!file) return std::unexpected(file.error());
   unsynced_.push_back({.path = path(kept_end_->segment_base, kLogSuffix)});
@@ -202,6 +220,10 @@ Status LogCutter::shorten_last_segment() {
 }
 
 Status LogCutter::write_epochs() {
+  if (prefix_) return write_remote_prefix(files_, directory_, *prefix_);
+  if (tiered_ && !kept_end_) {
+    if (const Status saved = save_tier_marker(files_, directory_, {limits_.log_start_offset, {}}); !saved) return saved;
+  }
   const std::string epochs = directory_ + "/" + kLeaderEpochCheckpoint;
   // Recovery drops epochs above the end of a log, but it would apply older ones to a log that restarts further on.
   if (!kept_end_) unsynced_ = {{.path = epochs}, {.path = directory_, .is_directory = true}};
@@ -209,7 +231,8 @@ Status LogCutter::write_epochs() {
 }
 
 Status LogCutter::rebuild() {
-  if (const auto file = OpenFile::open(files_, path(limits_.end_offset, kLogSuffix), OpenMode::kCreateNew); !file) {
+  const OpenMode mode = kept_end_ && kept_end_->position == 0 ? OpenMode::kRead : OpenMode::kCreateNew;
+  if (const auto file = OpenFile::open(files_, path(limits_.end_offset, kLogSuffix), mode); !file) {
     return std::unexpected(file.error());
   }
   CutWorkspace workspace(io_);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -62,8 +63,11 @@ class LogCutter {
   int64_t offset_;
   bool restart_;
   KeepCut keep_;
+  std::shared_ptr<const RemotePrefix> prefix_;
+  bool tiered_;
 
-  std::optional<LogPosition> kept_end_;  // It is unset if no batch stays.
+  // It is unset if no batch stays, and has position 0 if only batches in the object store stay.
+  std::optional<LogPosition> kept_end_;
   std::vector<SegmentTail> removed_;
   CheckpointLimits limits_;
   Step step_ = Step::kRemoveIndexes;

@@ -34,6 +34,10 @@ std::vector<EventField> fields_of_reason(DeletionReason reason, const Log::Parts
       return {{"reason", "time"}, {"retention_ms", log.config.retention_ms}};
     case DeletionReason::kSize:
       return {{"reason", "size"}, {"retention_bytes", log.config.retention_bytes}};
+    case DeletionReason::kLocalTime:
+      return {{"reason", "local_time"}, {"retention_ms", log.config.local_retention_ms}};
+    case DeletionReason::kLocalSize:
+      return {{"reason", "local_size"}, {"retention_bytes", log.config.local_retention_bytes}};
     case DeletionReason::kLogStart:
       return {{"reason", "log_start_offset"}, {"log_start_offset", log.offsets.start()}};
     case DeletionReason::kFileRemoved:

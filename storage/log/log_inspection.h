@@ -25,6 +25,7 @@ struct InspectionRequest {
   LoadOptions load;
   bool epochs_missing = false;  // A clean shutdown is not trusted then.
   bool accept_loss = false;     // Every segment is checked, and a refusal comes with the place to cut at.
+  bool tiered = false;          // The records before the oldest segment are not missing.
 };
 
 struct LogCut {

@@ -52,6 +52,8 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   if (offset < log_.offsets.start() || offset > log_.offsets.next()) {
     return std::unexpected(ErrorCode::kOffsetOutOfRange);
   }
+  // The record is in the object store. The reader must neither skip it nor reset its position.
+  if (offset < log_.local_start()) return std::unexpected(ErrorCode::kKafkaStorageError);
   FileSlice slice;
   if (offset >= upper.offset || offset >= log_.offsets.written_end().offset) return slice;
   Result<Found> found = find_batch(offset);
@@ -85,6 +87,7 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
 
 std::optional<LogPosition> LogReader::position_of(int64_t offset) {
   if (offset < log_.offsets.start() || offset > log_.offsets.next()) return std::nullopt;
+  if (offset < log_.local_start()) return LogPosition{offset, log_.local_start(), 0};
   if (offset == log_.offsets.next())
     return LogPosition{log_.offsets.next(), log_.active().base_offset(), log_.active().size()};
   if (offset == log_.offsets.written_end().offset) return log_.offsets.written_end();
@@ -131,23 +134,22 @@ std::optional<LogPosition> LogReader::first_unstable(int64_t high_watermark) {
   return LogPosition{offset, log_.segments.holding(offset).base_offset(), 0};
 }
 
-Result<std::vector<AbortedTransaction>, proto::ErrorCode> LogReader::aborted_transactions(int64_t offset,
-                                                                                          const FileSlice& slice) {
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> LogReader::aborted_transactions(
+    int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
   std::vector<AbortedTransaction> aborted;
   size_t at = log_.segments.index_of(slice.segment_base);
-  std::optional<int64_t> upper;  // Most logs have no aborted transaction and never need it.
   for (size_t i = at; i < log_.segments.size(); ++i) {
     Segment& segment = log_.segments[i];
     // Looking for a lost file in every later segment would read the whole log for one fetch.
     if (Status checked = check_transaction_index(log_, i, i <= at + 1); !checked) return unreadable(checked.error());
     if (segment.transaction_index().file().entries() == 0) continue;
-    if (!upper) {
+    if (!upper) {  // Most logs have no aborted transaction and never need it.
       Result<int64_t> bound = upper_bound_of(at, slice.position + slice.length);
       if (!bound) return unreadable(bound.error());
       upper = *bound;
     }
-    Result<bool> complete = segment.transaction_index().collect(
-        segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
+    Result<bool> complete =
+        segment.transaction_index().collect(segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
     if (!complete && complete.error().code == EBADMSG) {
       segment.transactions_checked = false;  // The client's retry rebuilds the index.
     }

@@ -8,6 +8,7 @@
 #include "storage/log/log_cut.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/remote_prefix.h"
 
 namespace pelton::storage {
 namespace {
@@ -18,7 +19,7 @@ constexpr uint64_t kTruncationRetryNs = 1'000'000'000;
 
 }  // namespace
 
-void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
+void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shared_ptr<const RemotePrefix> prefix) {
   Parts& log = *parts_;
   if (!log.state.running() || log.truncation) return;
   offset = std::max<int64_t>(offset, 0);
@@ -35,11 +36,17 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep) {
   }
   std::erase_if(findings_.gaps, [](const OffsetRange& gap) { return gap.end <= gap.begin; });
   ++log.truncations;
-  log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep});
+  log.remote_end = -1;
+  log.derived_snapshot.reset();
+  log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep, std::move(prefix)});
 }
 
 void Log::truncate(int64_t offset, KeepCut keep) { start_truncation(offset, /*restart=*/false, keep); }
 void Log::restart_at(int64_t offset) { start_truncation(offset, /*restart=*/true, KeepCut::kNothing); }
+void Log::restart_after(RemotePrefix prefix) {
+  const int64_t end = prefix.end_offset;
+  start_truncation(end, /*restart=*/true, KeepCut::kNothing, std::make_shared<RemotePrefix>(std::move(prefix)));
+}
 bool Log::truncating() const { return parts_->truncation && !parts_->state.failed(); }
 uint32_t Log::truncations() const { return parts_->truncations; }
 

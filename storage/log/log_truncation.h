@@ -23,6 +23,7 @@ struct CutRequest {
   int64_t offset = 0;
   bool restart = false;  // No batch stays, and the log continues at `offset`.
   KeepCut keep = KeepCut::kNothing;
+  std::shared_ptr<const RemotePrefix> prefix;  // With it, a restarted log starts before `offset`.
 };
 
 class LogTruncation final : CutBarrier::Member {

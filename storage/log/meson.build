@@ -27,7 +27,9 @@ units += {
     'log_truncation.cc',
     'partition_files.cc',
     'recovery.cc',
+    'remote_prefix.cc',
     'segment_scan.cc',
+    'segment_upload.cc',
     'transaction_check.cc',
   ),
   'log_cleanup' : files(

@@ -12,6 +12,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -106,7 +107,7 @@ class Clearing {
     for (const std::string& name : names_) {
       bool cleaned = name.ends_with(kCleanedSuffix);
       bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name);
-      if (cleaned || deleted || name.ends_with(kTemporarySuffix)) {
+      if (cleaned || deleted || (name.ends_with(kTemporarySuffix) && name != kTierGuard)) {
         doomed.push_back(name);
       }
       std::optional<int64_t> offset = offset_of(name);
@@ -180,6 +181,8 @@ class Clearing {
   PartitionFiles collected() const {
     PartitionFiles found;
     found.finished_swap = !swap_ends_.empty();
+    found.has_tier_marker = names_.contains(kTierMarker);
+    found.has_tier_guard = names_.contains(kTierGuard);
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
       if (!offset) continue;

@@ -25,6 +25,8 @@ struct PartitionFiles {
   std::vector<int64_t> snapshots;      // ascending
   std::vector<int64_t> deleted;        // base offsets of .log.deleted files, ascending
   bool finished_swap = false;
+  bool has_tier_marker = false;
+  bool has_tier_guard = false;
   // Says which .swap file is damaged, and where. If it is set, no segment was touched and the lists are empty.
   std::optional<std::string> damaged_swap;
 };

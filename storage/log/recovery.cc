@@ -1,12 +1,13 @@
 #include "storage/log/recovery.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <limits>
 
-#include <fmt/format.h>
-
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_inspection.h"
@@ -30,7 +31,9 @@ class Loader {
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
     if (Loaded opened = open_segments(); !opened) return opened;
     if (Loaded read = load_epochs(); !read) return read;
-    InspectionRequest request{.load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_};
+    if (Status read = load_tier_marker(); !read) return failed(read.error());
+    InspectionRequest request{
+        .load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_, .tiered = tier_.has_value()};
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (found->refusal && !accept_loss_) return refused(*found->refusal);
@@ -39,6 +42,7 @@ class Loader {
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
     if (!repaired) return repaired;
     if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
+    if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
     if (Loaded settled = settle(); !settled) return settled;
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
@@ -181,6 +185,48 @@ class Loader {
     return {};
   }
 
+  // Finds the log start of a tiered log, and the epochs before its oldest segment. A start that is too low only brings
+  // deleted records back, but one that is too high makes the leader delete remote segments.
+  Status load_tier_marker() {
+    if (!files_.has_tier_marker && !parts_.config.remote_topic) return {};
+    Result<std::optional<TierMarker>> stored = read_tier_marker(parts_.files, *parts_.directory);
+    if (!stored) return std::unexpected(stored.error());
+    tier_ = stored->value_or(TierMarker());
+    int64_t& start = options_.log_start_offset;
+    const LeaderEpochs& listed = parts_.epochs.history();
+    if (!*stored) {
+      // Apache Kafka has tiered the log, or nothing has yet. Both keep the leader epochs from the log start on.
+      if (!listed.entries().empty()) tier_->log_start_offset = listed.entries().front().start_offset;
+    } else if (!files_.has_tier_guard && !options_.after_truncation && start > tier_->log_start_offset) {
+      distrusted_start_ = std::exchange(start, tier_->log_start_offset);
+    }
+    start = tier_->log_start_offset = std::max(start, std::min(tier_->log_start_offset, oldest_base()));
+    tier_->update(listed, oldest_base());
+    tier_outdated_ =
+        *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest() : start < oldest_base();
+    return {};
+  }
+
+  Status renew_tier_marker() {
+    if (distrusted_start_ && parts_.home != nullptr) {
+      log_warn(
+          "{}: {} is missing, so a release without tiered storage may have raised the log start to {}. The log "
+          "starts at offset {} again and keeps its remote segments; repeat any DeleteRecords request",
+          *parts_.directory, kTierGuard, *distrusted_start_, options_.log_start_offset);
+      parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, options_.log_start_offset, INT64_MAX});
+      if (Status lowered = parts_.home->sync_checkpoints(); !lowered) return lowered;
+    }
+    return tier_outdated_ ? save_tier_marker(parts_.files, *parts_.directory, *tier_) : Status();
+  }
+
+  // Recovery may have rebuilt the epochs from the local batches alone.
+  void restore_remote_epochs() {
+    const LeaderEpochs all = tier_->followed_by(parts_.epochs.history(), oldest_base());
+    if (all.entries() != parts_.epochs.history().entries()) parts_.epochs.rewrite().load(all.entries());
+  }
+
+  std::string directory_name() const { return parts_.directory->substr(parts_.directory->rfind('/') + 1); }
+
   Status remove_padding(const Inspection& found) {
     for (const auto& [index, size] : found.padded) {
       Segment& segment = parts_.segments[index];
@@ -292,13 +338,12 @@ class Loader {
     std::string marker = parts_.path(kAcceptLossMarker);
     Status done = parts_.files.sync_directory(*parts_.directory);
     if (const int64_t end = parts_.offsets.next(); done && end < options_.durable_offset && parts_.home != nullptr) {
-      const std::string name = parts_.directory->substr(parts_.directory->rfind('/') + 1);
-      parts_.home->lower_checkpoints(name, {end, parts_.offsets.start(), end});
+      parts_.home->lower_checkpoints(directory_name(), {end, parts_.offsets.start(), end});
       done = parts_.home->sync_checkpoints();
     }
     if (!done) return done;
-    done = left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix))
-                     : parts_.files.unlink(marker);
+    done =
+        left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix)) : parts_.files.unlink(marker);
     if (!done) return done;
     log_info("Removed {} after checking every batch of the partition", marker);
     return parts_.files.sync_directory(*parts_.directory);
@@ -427,14 +472,15 @@ class Loader {
 
   // The rest of the state follows from the segments and the log's end.
   Loaded settle() {
-    int64_t start = std::max(options_.log_start_offset, oldest_base());
+    int64_t start = tier_ ? options_.log_start_offset : std::max(options_.log_start_offset, oldest_base());
     if (start > parts_.offsets.next()) {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
       // A wrong number in the checkpoint looks the same, so the records are kept.
-      log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
-               "kept in files named *{}; delete those if the start is right",
-               *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
+      log_warn(
+          "{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
+          "kept in files named *{}; delete those if the start is right",
+          *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
       parts_.producers.discard(parts_);
       for (auto& segment : parts_.segments) {
         std::string name = segment->path(kLogSuffix);
@@ -451,6 +497,7 @@ class Loader {
     if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
       return failed(done.error());
     }
+    if (start < oldest_base()) restore_remote_epochs();
     parts_.epochs.truncate_from_end(parts_.offsets.next());
     parts_.epochs.truncate_from_start(start);
     if (!parts_.producers.loaded()) {
@@ -470,6 +517,9 @@ class Loader {
   Log::Parts& parts_;
   LoadOptions options_;
   PartitionFiles files_;
+  std::optional<TierMarker> tier_;  // It is set for a tiered log.
+  std::optional<int64_t> distrusted_start_;
+  bool tier_outdated_ = false;
   bool epochs_missing_ = false;
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
   bool accept_loss_ = false;
@@ -478,8 +528,6 @@ class Loader {
 
 }  // namespace
 
-Loaded load_log_parts(Log::Parts& parts, const LoadOptions& options) {
-  return Loader(parts, options).run();
-}
+Loaded load_log_parts(Log::Parts& parts, const LoadOptions& options) { return Loader(parts, options).run(); }
 
 }  // namespace pelton::storage

@@ -8,6 +8,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/tier_marker.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_events.h"
 #include "storage/log/log_parts.h"
@@ -30,19 +31,47 @@ void warn_of_future_timestamp(Log::Parts& log, Segment& segment, int64_t newest_
   uint64_t suppressed = 0;
   if (segment.future_timestamp_logged || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
   segment.future_timestamp_logged = true;
-  log_warn("{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
-           "nor later ones until that time has expired. Check the producers' clocks, limit "
-           "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
-           segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
+  log_warn(
+      "{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
+      "nor later ones until that time has expired. Check the producers' clocks, limit "
+      "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
+      segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
 }
 
 void warn_of_unknown_age(Log::Parts& log, const Segment& segment, SysError error) {
   thread_local LogLimiter limiter;
   uint64_t suppressed = 0;
   if (!says_disk_failed(error) || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
-  log_warn("Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
-           "disk, or use retention.bytes or DeleteRecords to free the space",
-           segment.path(kLogSuffix), to_string(error));
+  log_warn(
+      "Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
+      "disk, or use retention.bytes or DeleteRecords to free the space",
+      segment.path(kLogSuffix), to_string(error));
+}
+
+void warn_of_unreachable_prefix(Log::Parts& log) {
+  thread_local LogLimiter limiter;
+  uint64_t suppressed = 0;
+  if (!limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
+  log_warn(
+      "{} has offsets {} to {} only in an object store, so they cannot be read and retention deletes nothing. "
+      "Configure tiered storage, or give them up with DeleteRecords",
+      *log.directory, log.offsets.start(), log.local_start() - 1);
+}
+
+struct RetentionLimits {
+  int64_t ms = -1;
+  int64_t bytes = -1;
+  bool local = false;  // Only uploaded segments expire, and the log start stays.
+};
+
+// A log with a remote prefix keeps its segments while it does not upload, because the older records have to go first.
+RetentionLimits limits_of(const Log::Parts& log) {
+  const LogConfig& config = log.config;
+  if (config.remote_storage && !config.remote_copy_disabled) {
+    return {config.local_retention_ms, config.local_retention_bytes, true};
+  }
+  if (log.has_remote_prefix()) return {.local = true};
+  return config.delete_policy ? RetentionLimits{config.retention_ms, config.retention_bytes} : RetentionLimits{};
 }
 
 enum class SegmentAge : uint8_t { kKept, kExpired, kFileRemoved };
@@ -51,7 +80,7 @@ enum class SegmentAge : uint8_t { kKept, kExpired, kFileRemoved };
 // enough to keep a segment, but only the batches can show that it has expired.
 SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& budget) {
   auto expired = [&](const Result<std::optional<int64_t>>& newest) {
-    return newest && *newest && now_ms - **newest > log.config.retention_ms;
+    return newest && *newest && now_ms - **newest > limits_of(log).ms;
   };
   Result<std::optional<int64_t>> newest = segment.indexed_newest_ms(budget);
   if (expired(newest)) newest = segment.confirmed_newest_ms(budget);
@@ -69,23 +98,29 @@ SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& b
 // A segment whose .log file keeps its name stays, with all that come after it. Other files that cannot be renamed are
 // unlinked at once, because a later topic of the same name could own that name by the end of the delay.
 Status rename_expired(NameChanges& changes, const std::string& directory, const std::vector<int64_t>& bases,
-                      const std::vector<int64_t>& snapshots) {
+                      const std::vector<int64_t>& snapshots, bool keeps_log_start) {
+  Status ordered;
   auto doom = [&](int64_t offset, const char* suffix) {
     std::string name = directory + "/" + segment_file_name(offset, suffix);
     Status renamed = changes.rename(name, name + kDeletedSuffix);
     if (!renamed && suffix == kLogSuffix && renamed.error().code != ENOENT) return renamed;
     if (renamed) changes.doomed.push_back(name + kDeletedSuffix);
     if (!renamed && renamed.error().code != ENOENT) (void)changes.unlink(name);
+    // A power loss could otherwise leave a hole in the local segments, which readers would skip.
+    if (keeps_log_start && suffix == kLogSuffix) {
+      ordered = sync_once(*changes.files, {.path = directory, .is_directory = true});
+    }
     return Status();
   };
   Status renamed;
-  while (renamed && changes.progress + 1 < bases.size()) {
+  while (renamed && ordered && changes.progress + 1 < bases.size()) {
     for (const char* suffix : kSuffixes) {
       if (renamed) renamed = doom(bases[changes.progress], suffix);
     }
     if (renamed) ++changes.progress;
   }
   if (changes.progress == 0) return renamed;
+  if (!ordered && !is_transient(ordered.error())) return ordered;
   for (int64_t offset : snapshots) {
     if (offset < bases[changes.progress]) (void)doom(offset, kSnapshotSuffix);
   }
@@ -105,8 +140,15 @@ void start_deletion(Log::Parts& log, size_t count) {
   bases.push_back(log.segments[count].base_offset());
   const std::vector<int64_t>& all = log.producers.snapshots();
   std::vector<int64_t> snapshots(all.begin(), std::ranges::lower_bound(all, bases.back()));
-  log.renames->start([directory = log.directory, bases, snapshots](NameChanges& changes) {
-    return rename_expired(changes, *directory, bases, snapshots);
+  const bool keeps_start = log.renames->keeps_log_start = limits_of(log).local;
+  std::optional<TierMarker> marker;
+  if (keeps_start || log.config.remote_topic) {
+    marker = TierMarker::of(keeps_start ? log.offsets.start() : bases.back(), bases.back(), log.epochs.history());
+  }
+  log.renames->start([directory = log.directory, bases, snapshots, marker, keeps_start](NameChanges& changes) {
+    FileSystem& files = *changes.files;
+    const Status marked = marker ? save_tier_marker(files, *directory, *marker) : remove_tier_marker(files, *directory);
+    return marked ? rename_expired(changes, *directory, bases, snapshots, keeps_start) : marked;
   });
 }
 
@@ -124,7 +166,7 @@ int end_deletion(Log::Parts& log) {
   log.producers.forget_snapshots(INT64_MIN, first);
   log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.sync.directory());
   log.sync.advance({first, first, 0});
-  log.set_log_start_offset(first);
+  if (!renames->keeps_log_start) log.set_log_start_offset(first);
   log.storage.appends->mark_dirty(log);  // The append queue saves the leader epochs.
   return static_cast<int>(changes.progress);
 }
@@ -165,10 +207,13 @@ bool start_saving_indexes(Log::Parts& log) {
 // The order of the rules is Kafka's: time, size, log start.
 std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_t high_watermark,
                                          uint64_t& read_budget) {
+  const RetentionLimits limits = limits_of(log);
+  const DeletionReason by_size = limits.local ? DeletionReason::kLocalSize : DeletionReason::kSize;
+  const DeletionReason by_time = limits.local ? DeletionReason::kLocalTime : DeletionReason::kTime;
   uint64_t excess = 0;
-  if (log.config.delete_policy && log.config.retention_bytes >= 0) {
+  if (limits.bytes >= 0) {
     uint64_t size = log.segments.size_bytes();
-    uint64_t keep = static_cast<uint64_t>(log.config.retention_bytes);
+    uint64_t keep = static_cast<uint64_t>(limits.bytes);
     excess = size > keep ? size - keep : 0;
   }
   std::vector<DeletionReason> reasons;
@@ -180,9 +225,11 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
     if (segment.has_swap_names()) break;  // A crash would bring back some of the segments that it replaces.
     bool over = excess > 0 && excess >= segment.size();
     bool before_start = !last && end <= log.offsets.start();
+    // An expired active segment is only rolled. The roll's sync makes the producer snapshot at `end` durable.
+    if (limits.local && !last && !before_start && end > std::min(log.remote_end, log.sync.recovery_point())) break;
     excess -= std::min(excess, segment.size());
     if (!over && !before_start) {
-      if (!log.config.delete_policy || log.config.retention_ms < 0) break;
+      if (limits.ms < 0) break;
       // An empty segment stands for missing ones, and has no age of its own.
       SegmentAge age = segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(log, segment, now_ms, read_budget);
       if (age == SegmentAge::kKept) break;
@@ -190,7 +237,7 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
       if (age == SegmentAge::kFileRemoved) continue;
     }
     reasons.resize(i, DeletionReason::kFileRemoved);
-    reasons.push_back(before_start ? DeletionReason::kLogStart : over ? DeletionReason::kSize : DeletionReason::kTime);
+    reasons.push_back(before_start ? DeletionReason::kLogStart : over ? by_size : by_time);
   }
   reasons.resize(std::min(reasons.size(), kMostAtOnce));
   return reasons;
@@ -259,6 +306,7 @@ int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
   if (!log.state.running() || log.truncation) return 0;
   if (log.producers.loaded() && !log.renames)
     log.producers.state().expire(now_ms, log.config.producer_id_expiration_ms);
+  if (!log.config.remote_system && log.has_remote_prefix()) warn_of_unreachable_prefix(log);
   int result = step(log, now_ms, high_watermark);
   if (result == 0) end_pass();
   return result;

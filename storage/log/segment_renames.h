@@ -23,7 +23,7 @@ namespace pelton::storage {
 
 class Segment;
 
-enum class DeletionReason : uint8_t { kTime, kSize, kLogStart, kFileRemoved };
+enum class DeletionReason : uint8_t { kTime, kSize, kLogStart, kFileRemoved, kLocalTime, kLocalSize };
 
 // The worker changes the directory through this object, which records the changes for the shard.
 struct NameChanges {
@@ -63,6 +63,7 @@ class SegmentRenames {
 
   // With Purpose::kRetention, it has an entry for each segment that is to be deleted.
   std::vector<DeletionReason> deletion_reasons;
+  bool keeps_log_start = false;
 
  private:
   void on_done(Status outcome);

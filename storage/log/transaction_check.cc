@@ -18,29 +18,6 @@ bool has_transactional_producer(const ProducerState& state) {
   return found;
 }
 
-// Unless the replay was `exact`, a transaction may have begun before the first batch of it that the replay saw, or
-// the replay may have seen only its marker.
-bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentAborts& replayed, bool exact) {
-  auto expected = replayed.entries.begin();
-  int64_t previous = -1;
-  for (const AbortedTransaction& entry : indexed) {
-    if (entry.last_offset <= previous || entry.first_offset < 0 || entry.first_offset > entry.last_offset) return false;
-    previous = entry.last_offset;
-    if (expected == replayed.entries.end() || expected->last_offset != entry.last_offset) {
-      if (!std::ranges::binary_search(replayed.other_markers, std::pair(entry.last_offset, entry.producer_id))) {
-        return false;
-      }
-      continue;
-    }
-    bool begins_right =
-        exact ? entry.first_offset == expected->first_offset : entry.first_offset <= expected->first_offset;
-    if (!begins_right || entry.producer_id != expected->producer_id) return false;
-    if (entry.last_stable_offset > expected->last_stable_offset) return false;
-    ++expected;
-  }
-  return expected == replayed.entries.end();
-}
-
 // In place of a removed batch, compaction may leave a header without a producer, which belongs to no transaction.
 Result<bool> has_first_batch(Log::Parts& log, const AbortedTransaction& entry) {
   Result<LogReader::Found> first = LogReader(log).find_batch(entry.first_offset);
@@ -146,6 +123,34 @@ AbortedTransaction abort_entry(const CompletedTransaction& completed, const Prod
           open ? open->offset : completed.last_offset + 1};
 }
 
+bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentAborts& replayed, bool exact) {
+  auto expected = replayed.entries.begin();
+  int64_t previous = -1;
+  for (const AbortedTransaction& entry : indexed) {
+    if (entry.last_offset <= previous || entry.first_offset < 0 || entry.first_offset > entry.last_offset) return false;
+    previous = entry.last_offset;
+    if (expected == replayed.entries.end() || expected->last_offset != entry.last_offset) {
+      if (!std::ranges::binary_search(replayed.other_markers, std::pair(entry.last_offset, entry.producer_id))) {
+        return false;
+      }
+      continue;
+    }
+    bool begins_right =
+        exact ? entry.first_offset == expected->first_offset : entry.first_offset <= expected->first_offset;
+    if (!begins_right || entry.producer_id != expected->producer_id) return false;
+    if (entry.last_stable_offset > expected->last_stable_offset) return false;
+    ++expected;
+  }
+  return expected == replayed.entries.end();
+}
+
+void replay_batch(const proto::BatchView& batch, const LogPosition& place, ProducerState& state,
+                  SegmentAborts& aborts) {
+  auto completed = state.apply(batch, place);
+  if (completed && completed->aborted) aborts.entries.push_back(abort_entry(*completed, state));
+  if (!completed && batch.control()) aborts.other_markers.emplace_back(batch.last_offset(), batch.producer_id());
+}
+
 Result<SegmentAborts> replay_segment(FileSystem& files, Segment& segment, ProducerState& state) {
   SegmentAborts aborts;
   Result<std::optional<BatchPlace>> start = segment.locate(state.end_offset(), segment.written());
@@ -161,9 +166,7 @@ Result<SegmentAborts> replay_segment(FileSystem& files, Segment& segment, Produc
     if (headers.header().base_offset() < state.end_offset() || !headers.header().has_producer_id()) continue;
     Result<proto::BatchView> batch = with_control_record(files, *fd, headers, control);
     if (!batch) return std::unexpected(batch.error());
-    auto completed = state.apply(*batch, {batch->base_offset(), segment.base_offset(), headers.position()});
-    if (completed && completed->aborted) aborts.entries.push_back(abort_entry(*completed, state));
-    if (!completed && batch->control()) aborts.other_markers.emplace_back(batch->last_offset(), batch->producer_id());
+    replay_batch(*batch, {batch->base_offset(), segment.base_offset(), headers.position()}, state, aborts);
   }
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   if (step != ReadStep::kEnd) return sys_error(EBADMSG);

@@ -37,6 +37,12 @@ struct SegmentAborts {
   std::vector<std::pair<int64_t, int64_t>> other_markers;
 };
 
+// Unless the replay was `exact`, a transaction may have begun before the first batch of it that the replay saw, or
+// the replay may have seen only its marker.
+bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentAborts& replayed, bool exact);
+
+// Applies a batch that has a producer id.
+void replay_batch(const proto::BatchView& batch, const LogPosition& place, ProducerState& state, SegmentAborts& aborts);
 // Applies the batches that begin at or after the state's end offset.
 Result<SegmentAborts> replay_segment(FileSystem& files, Segment& segment, ProducerState& state);
 

@@ -14,7 +14,7 @@ Outcome<Catalog> read_catalog(const std::string& path, int32_t node_id) {
   if (!read) return std::unexpected(read.error());
   Catalog catalog{.removed = replay.removed_topics(), .end_offset = replay.end_offset(), .damage = read->damage};
   for (const auto& [name, topic] : replay.topics()) {
-    catalog.topics[name] = {topic->id, topic->log_config.compact_policy};
+    catalog.topics[name] = {topic->id, topic->log_config.compact_policy, topic->log_config.remote_topic};
   }
   const broker::BrokerRegistration* registration = replay.broker(node_id);
   if (registration != nullptr && broker::registrant_of(*registration) == broker::Registrant::kApacheKafka) {

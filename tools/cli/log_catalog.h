@@ -15,6 +15,7 @@ struct Catalog {
   struct Topic {
     Uuid id;
     bool compacted = false;  // A default in the broker's configuration file is not known here.
+    bool tiered = false;
   };
 
   std::map<std::string, Topic> topics;

@@ -12,6 +12,7 @@
 #include "storage/compaction/cleaned_segment.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/kept_files.h"
 #include "tools/cli/log_identity.h"
@@ -281,10 +282,11 @@ class PartitionChecker {
       const Loss loss{durable_end_ - log_start_, durable_end_ - log_start_, 0, false};
       plan_.segments.push_back({.base_offset = durable_end_});
       // A log that begins after its checkpointed start would look like a new loss.
-      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
+      if (!tier_) plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
       plan_.loss.add(loss);
       plan_.note(Kind::kDamage, plan_.path, "there are no segment files",
-                 fmt::format("give up offsets {} to {} ({})", log_start_, durable_end_ - 1, loss.text()));
+                 fmt::format("give up offsets {} to {} ({}){}", log_start_, durable_end_ - 1, loss.text(),
+                             tier_ ? ", except those in the object store" : ""));
       return;
     }
     if (std::max(end_, log_start_) < marked_end_) {
@@ -300,7 +302,8 @@ class PartitionChecker {
     if (log_start_ <= end_) return;
     const std::string problem = fmt::format("the log start offset {} is beyond the log's end {}", log_start_, end_);
     if (clean_ && log_start_ > durable_end_) {
-      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, plan_.segments.front().base_offset);
+      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint,
+                                     tier_ ? tier_->log_start_offset : plan_.segments.front().base_offset);
       plan_.note(Kind::kDamage, plan_.path, problem, "start at the oldest segment, so deleted records may reappear");
     } else {
       plan_.note(Kind::kLeftover, plan_.path, problem, "the broker renames the segments to *.cut and continues empty");
@@ -358,13 +361,28 @@ class PartitionChecker {
     if (!text && text.error().code != ENOENT) return file_error(path, text.error());
     if (text.value_or("").empty()) epochs_.emplace();
     if (const auto entries = storage::parse_leader_epochs(text.value_or(""))) epochs_.emplace().load(*entries);
+    const auto marker = storage::read_tier_marker(files(), plan_.path);
+    if (!marker) return file_error(path_of(storage::kTierMarker), marker.error());
+    tier_ = *marker;
+    if (!tier_ && topic_ != nullptr && topic_->tiered) tier_.emplace();
     return {};
   }
 
   void check_epochs(const EpochRuns& actual) {
     if (epochs_ && actual.agree_with(*epochs_, log_start_)) return;
     const std::string path = path_of(storage::kLeaderEpochCheckpoint);
-    plan_.replacements[path] = storage::format_leader_epochs(actual.epochs().entries());
+    storage::LeaderEpochs rebuilt = actual.epochs();
+    if (tier_ && !plan_.segments.empty()) {
+      const int64_t oldest = plan_.segments.front().base_offset;
+      tier_->update(epochs_.value_or(storage::LeaderEpochs()), oldest);
+      rebuilt = tier_->followed_by(rebuilt, oldest);
+      // Without a marker, the broker would take the log start from the rebuilt epochs.
+      if (!files().exists(path_of(storage::kTierMarker))) {
+        plan_.replacements[path_of(storage::kTierMarker)] = tier_->text();
+        plan_.replacements[path_of(storage::kTierGuard)] = "";
+      }
+    }
+    plan_.replacements[path] = storage::format_leader_epochs(rebuilt.entries());
     plan_.note(clean_ ? Kind::kDamage : Kind::kLeftover, path, "the file is missing or does not match the batches",
                "rebuild it");
   }
@@ -384,6 +402,7 @@ class PartitionChecker {
   std::vector<std::string> names_;
   std::vector<int64_t> swaps_;
   std::optional<storage::LeaderEpochs> epochs_;  // It is missing if the file cannot be parsed.
+  std::optional<storage::TierMarker> tier_;      // It is set for a tiered log.
   std::map<int64_t, IndexFaults> index_faults_;
 };
 

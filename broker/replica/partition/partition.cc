@@ -84,9 +84,10 @@ storage::LogConfig Partition::effective(const storage::LogConfig& config, bool a
 }
 
 void Partition::set_config(const storage::LogConfig& config) {
-  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
-                       config.retention_bytes != config_.retention_bytes ||
-                       config.delete_policy != config_.delete_policy;
+  retention_overdue_ =
+      retention_overdue_ || config.retention_ms != config_.retention_ms ||
+      config.retention_bytes != config_.retention_bytes || config.local_retention_ms != config_.local_retention_ms ||
+      config.local_retention_bytes != config_.local_retention_bytes || config.delete_policy != config_.delete_policy;
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   // Who waits for a sync waits no more when it has become enough that the batch is written.
@@ -95,8 +96,8 @@ void Partition::set_config(const storage::LogConfig& config) {
   advance_high_watermark();
 }
 
-storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
-                                        int64_t now_ms, int16_t transaction_version) {
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
+                                        int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
@@ -134,15 +135,13 @@ void Partition::wait_committed(CommitWaiter& waiter) {
     if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
     return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
   }
-  if (waiter.offset <= high_watermark_.offset)
-    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= high_watermark_.offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(committed_waiters_, waiter);
 }
 
 void Partition::wait_written(CommitWaiter& waiter) {
   if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
-  if (waiter.offset <= log_->written_end().offset)
-    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= log_->written_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(written_waiters_, waiter);
 }
 
@@ -238,8 +237,8 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
-                            id_.directory_name(), to_string(error));
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second", id_.directory_name(),
+                            to_string(error));
   }
   int64_t end = log_->written_end().offset;
   suspended_at_ = end;
@@ -311,7 +310,16 @@ void Partition::raise_log_start(int64_t offset) {
   tell_watches();
 }
 
+void Partition::set_remote_end(int64_t offset) {
+  retention_overdue_ = retention_overdue_ || offset > log_->remote_end();
+  log_->set_remote_end(offset);
+}
+
 int Partition::apply_retention(int64_t now_ms) {
+  // Another broker, or Apache Kafka on this directory, has ended the topic's tiering, and nothing else here notices.
+  if (leads_ && !config_.remote_system && !config_.remote_topic && config_.remote_delete_on_disable) {
+    raise_log_start(log_->local_log_start_offset());
+  }
   int64_t before = log_->log_start_offset();
   int deleted = log_->apply_retention(now_ms, high_watermark_.offset);
   std::optional<SysError> refusal = log_->failed() ? std::nullopt : log_->refusal();

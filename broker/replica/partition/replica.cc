@@ -116,7 +116,7 @@ void Replica::on_log_replaced() {
   // An unopened log keeps the checkpointed offset, which the next checkpoint must repeat.
   if (log.offline()) return;
   const int64_t end = log.written_end().offset;
-  move_high_watermark(std::min(std::max(partition_.high_watermark_.offset, log.log_start_offset()), end));
+  move_high_watermark(std::min(std::max(partition_.high_watermark_.offset, log.local_log_start_offset()), end));
   if (partition_.synced_policy() && log.durable_end().offset < end) log.request_sync();
 }
 
