@@ -16,6 +16,8 @@ namespace {
 
 constexpr int64_t kListLatest = -1;
 constexpr int64_t kListEarliest = -2;
+constexpr int64_t kListEarliestLocal = -4;
+constexpr int64_t kListLastTiered = -5;
 constexpr int16_t kFirstVersionWithReplicaState = 15;
 
 // The other partitions wait this long for one that writes or syncs.
@@ -101,6 +103,11 @@ void Fetcher::list_start(FollowedPartition& partition) {
   need_start_.push_back(partition);
 }
 
+void Fetcher::list_remote(FollowedPartition& partition, bool last_tiered) {
+  withdraw(partition);
+  (last_tiered ? need_last_tiered_ : need_local_start_).push_back(partition);
+}
+
 void Fetcher::advance() {
   if (in_flight_) return;
   const uint64_t now_ns = loop_.now_ns();
@@ -108,6 +115,8 @@ void Fetcher::advance() {
   if (now_ns < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
   if (!need_end_.empty()) return send_list_offsets(need_end_, kListLatest);
   if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
+  if (!need_local_start_.empty()) return send_list_offsets(need_local_start_, kListEarliestLocal);
+  if (!need_last_tiered_.empty()) return send_list_offsets(need_last_tiered_, kListLastTiered);
   if (!throttled_.empty()) {
     const uint64_t delay_ns = shard_.throttle_.delay_ns();
     while (delay_ns > 0 && !throttled_.empty()) {
@@ -208,11 +217,11 @@ void Fetcher::send_list_offsets(Queue& partitions, int64_t timestamp) {
 void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp) {
   in_flight_ = false;
   loop_.at_turn_end(advance_);
-  std::map<std::pair<std::string_view, int32_t>, int64_t> offsets;
+  std::map<std::pair<std::string_view, int32_t>, storage::TimestampOffset> offsets;
   for (const auto& topic : response.topics) {
     for (const auto& row : topic.partitions) {
       const bool valid = row.error_code == 0 && row.offset >= 0 && row.offset < (int64_t{1} << 62);
-      if (valid) offsets[{topic.name, row.partition_index}] = row.offset;
+      if (valid) offsets[{topic.name, row.partition_index}] = {timestamp, row.offset, row.leader_epoch};
     }
   }
   while (!listing_.empty()) {
@@ -222,8 +231,11 @@ void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t time
     if (found == offsets.end()) {
       partition.back_off(proto::ErrorCode::kOffsetOutOfRange);
     } else if (timestamp == kListEarliest) {
-      partition.on_leader_start(found->second);
-    } else if (partition.on_leader_end(found->second)) {
+      partition.on_leader_start(found->second.offset);
+    } else if (timestamp != kListLatest) {
+      const int64_t remote = found->second.offset - (timestamp == kListEarliestLocal ? 1 : 0);
+      partition.on_remote_offset(remote, found->second.leader_epoch);
+    } else if (partition.on_leader_end(found->second.offset)) {
       need_start_.push_back(partition);
     }
   }

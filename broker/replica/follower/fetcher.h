@@ -35,6 +35,8 @@ class Fetcher {
   void list_offsets(FollowedPartition& partition);
   // Withdraws the partition and requests only the leader's log start for it.
   void list_start(FollowedPartition& partition);
+  // Withdraws the partition and requests the leader's last tiered offset, or else its local log start.
+  void list_remote(FollowedPartition& partition, bool last_tiered);
   // Returns the wall clock time at which the last fetch was sent.
   [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
@@ -70,6 +72,8 @@ class Fetcher {
   Queue throttled_;  // They are offered, but the throttle may withdraw them.
   Queue need_end_;
   Queue need_start_;
+  Queue need_local_start_;
+  Queue need_last_tiered_;
   Queue listing_;  // They are in the ListOffsets request in flight.
 
   bool in_flight_ = false;

@@ -6,9 +6,12 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/fetcher.h"
+#include "broker/replica/follower/remote_rebuild.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote/remote_metadata.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
@@ -22,8 +25,10 @@ namespace {
 constexpr int64_t kFirstPartitionBackoffMs = 4;
 constexpr int64_t kReportFailureAfterMs = 10'000;
 constexpr int64_t kLogStartPollMs = 1'000;
+constexpr size_t kMaxRebuildDownloads = 32;
 
 constinit EventKind truncation_event{"replica_truncated", "Truncating a replica"};
+constinit EventKind rebuild_event{"replica_rebuilt", "Continuing a replica after a remote segment"};
 
 int64_t longest_partition_backoff_ms(const BrokerShard& here) {
   return std::max<int64_t>(here.config.cluster.replica_fetch_backoff_ms, kFirstPartitionBackoffMs);
@@ -60,6 +65,8 @@ void FollowedPartition::unfollow() {
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
   repair_.reset();
+  rebuild_wanted_.reset();
+  rebuild_attempts_ = 0;
   leader_high_watermark_ = last_cut_offset_ = -1;
   min_fetch_offset_ = backoff_ms_ = 0;
   failure_logged_ = false;
@@ -165,6 +172,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   const auto error = static_cast<proto::ErrorCode>(row.error_code);
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
+  if (error == proto::ErrorCode::kOffsetMovedToTieredStorage && shard_.remote_ != nullptr) return on_moved_to_remote();
   if (error != proto::ErrorCode::kNone) return back_off(error);
   Bytes records = row.records.bytes;
   if (repair_) {
@@ -176,6 +184,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   records = clip_gap_marker(records);
   if (resolve_overlap(records)) return;
+  rebuild_attempts_ = 0;
   if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
                               shard_.here_.shard.loop().wall_ms())) {
     return request_refill(Refill::kMissedDeletions);
@@ -292,6 +301,53 @@ void FollowedPartition::on_leader_start(int64_t offset) {
   back_off(proto::ErrorCode::kOffsetOutOfRange);
 }
 
+void FollowedPartition::on_moved_to_remote() {
+  if (repair_) return request_refill(Refill::kMissingSegments);
+  if (shard_.remote_->metadata.segments({topic_id(), index()}) == nullptr) {
+    return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+  }
+  const bool skips_uploaded = shard_.here_.catalog->broker_config()->remote.follower_fetch_last_tiered_offset &&
+                              partition_.log().log_start_offset() == offered_end_;
+  // The attempts alternate, because either segment may be damaged or end in another history than the leader's.
+  fetcher_->list_remote(*this, skips_uploaded == (rebuild_attempts_++ % 2 == 0));
+}
+
+void FollowedPartition::on_remote_offset(int64_t offset, int32_t max_epoch) {
+  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  const storage::RemoteSegment* segment =
+      find_rebuild_segment(*shard_.remote_, partition_, max_epoch < 0 ? role_.leader_epoch : max_epoch, offset);
+  const bool busy = shard_.rebuild_downloads_ >= kMaxRebuildDownloads;
+  if (busy) --rebuild_attempts_;
+  if (busy || segment == nullptr || offset < offered_end_) {
+    return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+  }
+  ++shard_.rebuild_downloads_;
+  fetcher_->expect_partition();
+  rebuild_wanted_ = std::make_shared<bool>();
+  auto done = [this, &shard = shard_, wanted = std::weak_ptr(rebuild_wanted_)](auto prefix) {
+    --shard.rebuild_downloads_;
+    if (wanted.expired()) return;
+    if (!prefix || !is_current()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+    rebuild(std::move(*prefix));
+  };
+  download_prefix(*shard_.remote_, partition_, *segment, std::move(done));
+}
+
+void FollowedPartition::rebuild(storage::RemotePrefix prefix) {
+  const int64_t offset = prefix.end_offset;
+  partition_.log().restart_after(std::move(prefix));
+  if (!partition_.log().truncating()) return back_off(proto::ErrorCode::kKafkaStorageError);
+  ++shard_.remote_->health.counters().rebuilt_replicas;
+  if (rebuild_event.admit()) {
+    rebuild_event.log({{"topic", topic()}, {"partition", index()}, {"end_offset", offered_end_}, {"offset", offset}});
+  }
+  min_fetch_offset_ = 0;
+  fetcher_->expect_partition();
+  // The backoff prevents a busy loop with a leader that rejects the result.
+  if (rebuild_attempts_ > 1) back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+  partition_.replica()->begin_truncation(offset, [this] { advance(); });
+}
+
 void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   storage::Log& log = partition_.log();
@@ -359,7 +415,9 @@ void FollowedPartition::back_off(proto::ErrorCode error) {
                           partition_.id().directory_name(), partition_.leader_id(), offered_end_, proto::name(error),
                           old_format ? "the leader's copy for messages in format v0 or v1, which Pelton cannot store"
                           : corrupt  ? "the leader's copy for damage"
-                                     : "the logs and disks of both brokers");
+                          : error == proto::ErrorCode::kOffsetMovedToTieredStorage
+                              ? "this broker's tiered storage"
+                              : "the logs and disks of both brokers");
   }
   pause(ns_of_ms(backoff_ms_));
 }

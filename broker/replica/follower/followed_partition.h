@@ -56,6 +56,8 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   // These two take the results of ListOffsets after OFFSET_OUT_OF_RANGE. The first returns whether the start is needed.
   bool on_leader_end(int64_t offset);
   void on_leader_start(int64_t offset);
+  // The object store has the leader's record at `offset`, whose epoch is at most `max_epoch`.
+  void on_remote_offset(int64_t offset, int32_t max_epoch);
   void back_off(proto::ErrorCode error);
   // Leaves the session until the time has passed.
   void pause(uint64_t delay_ns);
@@ -78,6 +80,8 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
+  void on_moved_to_remote();
+  void rebuild(storage::RemotePrefix prefix);
   Bytes clip_gap_marker(Bytes records);
   bool resolve_overlap(Bytes records);
   void append();
@@ -112,7 +116,9 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   MissedDeletions missed_deletions_;
   std::unique_ptr<GapRepair> repair_;
   int64_t repair_offset_ = 0;
-  std::string repair_directory_;  // It is set while a job of the repair is in flight.
+  uint32_t rebuild_attempts_ = 0;         // It is reset by a fetch that succeeds.
+  std::shared_ptr<bool> rebuild_wanted_;  // A download holds it weakly.
+  std::string repair_directory_;          // It is set while a job of the repair is in flight.
 };
 
 }  // namespace pelton::broker

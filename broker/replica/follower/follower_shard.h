@@ -25,6 +25,7 @@ class PeerShard;
 class CatalogSnapshot;
 class Fetcher;
 class FollowedPartition;
+struct RemoteTier;
 
 struct FollowerCounters {
   uint64_t fetches = 0;
@@ -43,6 +44,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
  public:
   FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle);
   ~FollowerShard() override;
+  // Without it, a replica cannot get past records that its leader has only in the object store.
+  void set_remote(RemoteTier* remote) { remote_ = remote; }
 
   [[nodiscard]] const FollowerCounters& counters() const { return counters_; }
   // It visits every followed partition.
@@ -78,6 +81,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   BrokerShard& here_;
   PeerShard& peers_;
   ReplicationThrottle throttle_;
+  RemoteTier* remote_ = nullptr;
+  size_t rebuild_downloads_ = 0;
   std::shared_ptr<const CatalogSnapshot> applied_;
   FollowerCounters counters_;
   RepeatedNotice failures_;

@@ -36,7 +36,7 @@ bool GapRepair::take(Bytes records, int64_t high_watermark) {
   if (records.empty() && cursor_ >= high_watermark) skip_to(gap->end);
   proto::BatchIterator batches(records);
   for (auto batch = batches.next(); batch && cursor_ < gap->end; batch = batches.next()) {
-    const bool at_log_start = cursor_ == partition_.log().log_start_offset();
+    const bool at_log_start = cursor_ == partition_.log().local_log_start_offset();
     const bool fits = batch->base_offset() >= (at_log_start ? 0 : cursor_) && batch->base_offset() < gap->end &&
                       batch->last_offset() >= std::max(cursor_, batch->base_offset()) &&
                       batch->last_offset() < gap->end;

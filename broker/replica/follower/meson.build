@@ -5,4 +5,5 @@ sources = files(
   'follower_shard.cc',
   'gap_repair.cc',
   'missed_deletions.cc',
+  'remote_rebuild.cc',
 )

@@ -1,0 +1,25 @@
+// The steps with which a follower continues its log after a remote segment, when its leader has deleted the records
+// that it needs next (docs/design/follower.md#tiered-topics).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "broker/replica/partition/partition.h"
+#include "broker/replica/remote/remote_tier.h"
+#include "storage/log/remote_prefix.h"
+#include "storage/remote/remote_segment.h"
+
+namespace pelton::broker {
+
+// Returns the segment that holds `offset` in the latest epoch up to `max_epoch`, or null if none is known yet. If that
+// is not the leader's history, the next fetch reports a divergence.
+const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Partition& partition, int32_t max_epoch,
+                                                   int64_t offset);
+
+// `done` gets nothing after an error, which has then been reported. The partition need not outlive the call.
+void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
+                     std::function<void(std::optional<storage::RemotePrefix>)> done);
+
+}  // namespace pelton::broker
