@@ -145,13 +145,22 @@ bool ChunkCache::evict_from(Chunks& list) {
 
 void ChunkCache::release_file(Chunk& chunk) {
   if (!chunk.file) return;
-  // Dropping the last reference orders the close after the sends of other shards.
-  const FileFd file = std::exchange(chunk.file, nullptr)->release();
-  if (file >= 0) here_.storage.files->close_off_shard(file);
+  released_.push_back(std::move(chunk.file));
+  close_released();
   if (std::exchange(chunk.active, false)) active_usage_ = active_usage_ - chunk;
   chunk.unlink();
   std::erase(pinned_, &chunk);
   set_used(used_ - chunk);
+}
+
+void ChunkCache::close_released() {
+  for (std::shared_ptr<ChunkFile>& file : released_) {
+    if (file.use_count() > 1) continue;
+    // Dropping the last reference orders the close after the sends of other shards.
+    const FileFd fd = std::exchange(file, nullptr)->release();
+    if (fd >= 0) here_.storage.files->close_off_shard(fd);
+  }
+  std::erase(released_, nullptr);
 }
 
 void ChunkCache::erase(Chunk& chunk) {
@@ -175,6 +184,8 @@ void ChunkCache::sweep() {
   while (used_.bytes > limit.bytes || used_.files > limit.files) {
     if (!evict_from(finished_) && (used_.files == 1 || !evict_from(active_))) break;
   }
+  close_released();
+  if (!released_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
   if (chunks_.empty()) return disk_.directory.clear();
   measure_disk();
   schedule();

@@ -75,6 +75,7 @@ class ChunkCache {
   void admit();
   bool evict_from(Chunks& list);
   void release_file(Chunk& chunk);
+  void close_released();
   void erase(Chunk& chunk);
   void sweep();
   void measure_disk();
@@ -104,6 +105,8 @@ class ChunkCache {
   Chunks active_;
   Chunks finished_;
   std::vector<Chunk*> pinned_;  // Releasing a pin notifies nobody, so some of these may be free again.
+  // A thread of the store may still write to the file of a download that has timed out.
+  std::vector<std::shared_ptr<ChunkFile>> released_;
 
   TurnEnd admit_ = TurnEnd::bind<&ChunkCache::admit>(this, kPhaseAnswer);
   Timer blocked_timer_ = Timer::bind<&ChunkCache::schedule>(this);

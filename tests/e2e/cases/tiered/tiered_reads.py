@@ -1,0 +1,254 @@
+"""Fetch, ShareFetch and ListOffsets for records that are only in the object store."""
+
+import concurrent.futures
+import contextlib
+import fcntl
+import json
+import os
+import pathlib
+import signal
+import socket
+import time
+
+from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
+from tests.support import kafka_codec, share_member, tiered, transactional
+from tests.support.connection import Connection, batches
+from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, PER_SEGMENT, Topic
+
+_PELTON = ("pelton",)
+_OFFSET_OUT_OF_RANGE, _REQUEST_TIMED_OUT, _KAFKA_STORAGE_ERROR = 1, 7, 56
+# A fetch then gets its records in one attempt.
+_PATIENT = {"remote.fetch.max.wait.ms": 60_000}
+# Segments are then cut into chunks of 64 KiB.
+_SMALL_CACHE = {"pelton.shards": 2, "pelton.remote.cache.bytes": 4 << 20}
+
+
+def _fetch_request(topic, offsets, max_bytes=1 << 20, **fields):
+    rows = [{"Partition": index, "FetchOffset": at, "PartitionMaxBytes": max_bytes} for index, at in offsets.items()]
+    return {"MinBytes": 1, "SessionEpoch": -1, "Topics": [{"TopicId": topic.id, "Partitions": rows}]} | fields
+
+
+def _fetch(topic, offsets, **fields):
+    return topic.call("Fetch", 17, _fetch_request(topic, offsets, **fields))["Responses"][0]["Partitions"]
+
+
+def _search_request(topic, timestamp, timeout_ms=60_000):
+    topics = [{"Name": topic.name, "Partitions": [{"Timestamp": timestamp}]}]
+    return {"ReplicaId": -1, "TimeoutMs": timeout_ms, "Topics": topics}
+
+
+def _search_error(topic, timestamp, timeout_ms=60_000):
+    response = topic.call("ListOffsets", 11, _search_request(topic, timestamp, timeout_ms))
+    return response["Topics"][0]["Partitions"][0]["ErrorCode"]
+
+
+def _cache_files(broker):
+    """Returns the sizes of the broker's files that have no name."""
+    sizes = []
+    for link in pathlib.Path(f"/proc/{broker.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if link.readlink().name.startswith(("#", ".temporary-")):
+                sizes.append(link.stat().st_size)
+    return sizes
+
+
+@contextlib.contextmanager
+def _stalled(paths):
+    """Takes leases that make every open() of the files wait. Yields a function that counts the requested files."""
+    with contextlib.ExitStack() as stack:
+        files = [stack.enter_context(path.open("rb")) for path in paths]
+        for file in files:
+            fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # Unlike SIGIO, it is ignored by default.
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        yield lambda: sum(fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK for file in files)
+
+
+@case(brokers=_PELTON)
+def offsets_and_times(context):
+    """Reads and searches find batches of several records and sizes at every place in a chunk."""
+    topic = Topic(tiered.own_broker(context, _PATIENT | _SMALL_CACHE), "history")
+    expect_equal(topic.offset(LATEST_TIERED), -1, "the last tiered offset of an empty topic")
+    start_ms, count = int(time.time() * 1000) - 60_000, 300
+    with Connection(topic.broker.port) as connection:
+        for number in range(count):
+            records = [(None, bytes([number % 256]) * (8_000 if number % 3 == 0 else 50))] * 3
+            connection.produce(topic.id, 0, kafka_codec.batch(records, timestamp=start_ms + 10 * number))
+        await_that(lambda: topic.offset(EARLIEST_LOCAL) > 2 * count, "two segments are not tiered")
+        local = topic.offset(EARLIEST_LOCAL)
+        found = [topic.offset(kind) for kind in (EARLIEST, LATEST_TIERED, EARLIEST_PENDING)]
+        expect_equal(found, [0, local - 1, local], "the earliest, last tiered and first pending offsets")
+        for number in range(count - 1, -1, -7):
+            expect_equal(topic.offset(start_ms + 10 * number - 5), 3 * number, "the offset of a time")
+        expect_equal(topic.offset(start_ms + 10 * count), -1, "the offset of a later time")
+        for offset in range(3 * count - 1, -1, -2):
+            response = connection.call("Fetch", 17, _fetch_request(topic, {0: offset}, max_bytes=1))
+            records = response["Responses"][0]["Partitions"][0]["Records"]
+            expect_equal(batches(records), [(offset - offset % 3, 3)], f"the batch of offset {offset}")
+        read = [(batch["base"], batch["records"][2][4][-1]) for batch in connection.read_log(topic.id)]
+        expect_equal(read, [(3 * number, number % 256) for number in range(count)], "the batches")
+    rows = [{"Name": topic.name, "Partitions": [{"Offset": 100}]}]
+    topic.call("DeleteRecords", 2, {"Topics": rows, "TimeoutMs": 30_000})
+    expect_equal(topic.offset(0), 100, "the first offset after DeleteRecords")
+    expect_equal(_fetch(topic, {0: 99})[0]["ErrorCode"], _OFFSET_OUT_OF_RANGE, "the error below the log start")
+
+
+@case(brokers=_PELTON)
+def stalled_store(context):
+    """Downloads run in parallel and outlive their fetch. Neither local reads nor shutdown wait for them."""
+    broker = tiered.own_broker(context, {"pelton.shards": 2, "remote.fetch.max.wait.ms": 50})
+    topic = Topic(broker, "stalled", partitions=2)
+    end, other_end = topic.fill(7), topic.fill(1, partition=1)
+    with _stalled(topic.objects(".log")) as requested:
+        rows = _fetch(topic, {0: 0, 1: 0}, MaxWaitMs=600_000)
+        expect_equal([(row["ErrorCode"], row["Records"]) for row in rows], [(0, b"")] * 2, "the response")
+        await_equal(requested, 6, "downloads for two partitions and for four segments of read-ahead")
+        rows = _fetch(topic, {0: 0, 1: other_end - 1})
+        expect_equal(batches(rows[1]["Records"]), [(other_end - 1, 1)], "the local batches beside a remote partition")
+        expect_equal(_search_error(topic, 0, timeout_ms=20), _REQUEST_TIMED_OUT, "the error of a search")
+    await_equal(lambda: sum(size > 1_000_000 for size in _cache_files(broker)), 6, "downloads without a fetch")
+    topic.expect_values(0, end)
+    topic.fill(1, partition=1)
+    with Connection(broker.port) as connection, _stalled(topic.objects(".log")) as requested:
+        connection.send("Fetch", 17, _fetch_request(topic, {1: PER_SEGMENT}))
+        await_equal(requested, 1, "downloads")
+        broker.stop()
+
+
+@case(brokers=_PELTON)
+def transactions_and_share_groups(context):
+    """The abort markers are in the same segment, many segments later, and in a local segment."""
+    settings = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1}
+    settings |= {"transaction.state.log.num.partitions": 1} | share_member.QUICK_ASSIGNMENT
+    topic = Topic(tiered.own_broker(context, _PATIENT | settings), "orders")
+    with Connection(topic.broker.port) as connection:
+        transactional.wait_for_transaction_coordinators(connection)
+        producers = {}
+        for name in ("near", "far", "local", "committed"):
+            producers[name] = transactional.Producer(transactional.checked_calls(connection), name)
+            producers[name].init()
+            producers[name].produce(topic.name, 0, name.encode())
+        wanted = [b"committed"]
+        for name, records in (("near", 0), ("committed", 4), ("far", 44), ("local", 5)):
+            end = topic.write(records)
+            wanted += map(tiered.value, range(end - records, end))
+            producers[name].end(name == "committed")
+            transactional.wait_until_ended(connection, name)
+        topic.await_offset(EARLIEST_LOCAL, end - 1)
+        for _ in range(2):
+            read = [value for _, value in transactional.read_committed(connection, topic.id)]
+            expect(read == wanted, f"read_committed gives {[value[:10] for value in read]}")
+
+        queue_id = connection.create_topic("dlq.orders", 1, {"errors.deadletterqueue.group.enable": "true"})
+    topic.broker.stop()
+    topic.broker.start(_SMALL_CACHE)
+    with Connection(topic.broker.port) as connection:
+        configs = {"share.auto.offset.reset": "by_duration:PT1H", "share.isolation.level": "read_committed"}
+        configs |= {"errors.deadletterqueue.topic.name": "dlq.orders"}
+        configs |= {"errors.deadletterqueue.copy.record.enable": "true"}
+        share_member.configure_group(connection, "workers", configs)
+        member = share_member.ShareMember(connection, "workers").join(topic.name)
+        read = [each.value for each in member.receive(topic.id, len(wanted))]
+        expect(read == wanted, f"the share group gets {[value[:10] for value in read]}")
+        expect_equal(member.acknowledge(topic.id, [(3, 3, share_member.REJECT)]), 0, "the error of a rejection")
+        await_equal(lambda: share_member.dead_letters(connection, queue_id), [(3, b"committed")], "dead letters")
+
+
+@case(long=True, brokers=_PELTON)
+def damaged_objects(context):
+    """Each kind of damage gives a retriable error for its segment alone, until the object is repaired."""
+    broker = tiered.own_broker(context, _SMALL_CACHE | {"remote.fetch.max.wait.ms": 50})
+    topic = Topic(broker, "damaged")
+    end = topic.fill(7)
+    originals = {path: path.read_bytes() for path in topic.objects()}
+    logs, manifests = topic.objects(".log"), topic.objects(".rsm-manifest")
+    logs[0].unlink()
+    os.truncate(logs[1], 1_000)
+    # These bytes belong to a record, a base offset, and a position in the offset index.
+    for path, position in ((logs[2], 1_000), (logs[3], 5), (topic.objects(".indexes")[4], 4)):
+        path.write_bytes(originals[path][:position] + b"\x7f" + originals[path][position + 1 :])
+    manifests[5].write_text(json.dumps(json.loads(originals[manifests[5]]) | {"compression": True}))
+    for offset in range(0, 6 * PER_SEGMENT, PER_SEGMENT):
+        row = transactional.retry(
+            lambda at=offset: _fetch(topic, {0: at})[0], lambda row: row["ErrorCode"] or row["Records"]
+        )
+        expect_equal((row["ErrorCode"], len(row["Records"])), (_KAFKA_STORAGE_ERROR, 0), f"the result at {offset}")
+    expect_equal(_search_error(topic, 0), _KAFKA_STORAGE_ERROR, "the error of a search")
+    await_log(broker, "Cannot read the remote segment with offsets", "of damaged-0")
+    topic.expect_values(6 * PER_SEGMENT, topic.write(1))
+    for path, content in originals.items():
+        path.write_bytes(content)
+    for offset in range(end):
+        row = transactional.retry(lambda at=offset: _fetch(topic, {0: at})[0], lambda row: row["Records"])
+        expect(tiered.value(offset) in row["Records"], f"offset {offset} is not delivered after the repair")
+
+
+def _expect_progress(topic, check_cache):
+    """Has a reader per partition finish, while other clients request every partition and read nothing."""
+    partitions = range(12)
+    ends = [topic.fill(2, partition) for partition in partitions]
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(ends)) as pool:
+        for partition in partitions:
+            stuck = stack.enter_context(Connection(topic.broker.port))
+            stuck.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            for offset in range(2 * PER_SEGMENT):
+                stuck.send("Fetch", 17, _fetch_request(topic, {partition: offset}))
+        readers = [pool.submit(topic.expect_values, 0, end, partition) for partition, end in enumerate(ends)]
+        while concurrent.futures.wait(readers, timeout=0.02).not_done:
+            check_cache(_cache_files(topic.broker))
+        for reader in readers:
+            reader.result()
+    expect(_cache_files(topic.broker), "no cache file is visible")
+
+
+@case(long=True, brokers=_PELTON)
+def many_readers_with_a_small_cache(context):
+    topic = Topic(tiered.own_broker(context, _PATIENT | _SMALL_CACHE), "crowded", partitions=12)
+    _expect_progress(topic, lambda sizes: expect(sum(sizes) <= 4 << 20, f"the cache has the files {sizes}"))
+
+
+@case(long=True, brokers=_PELTON)
+def many_readers_with_few_descriptors(context):
+    broker = context.own_unstarted()
+    broker.runner = ("prlimit", "--nofile=400:400")
+    broker.start(tiered.settings(context.folder("bucket")) | _PATIENT | {"pelton.shards": 2})
+    topic = Topic(broker, "crowded", partitions=12)
+    _expect_progress(topic, lambda sizes: expect(len(sizes) <= 10, f"the cache has the files {sizes}"))
+
+
+@case(brokers=_PELTON)
+def large_session_with_a_cache_below_one_batch(context):
+    """Remote partitions stay active among idle ones. The cache is in its own directory."""
+    cache = context.folder("cache") / "new"
+    settings = {"pelton.shards": 2, "pelton.remote.cache.bytes": 1, "pelton.remote.cache.dir": cache}
+    topic = Topic(tiered.own_broker(context, settings), "wide", partitions=40)
+    offsets = dict.fromkeys(range(40), 0)
+    ends = offsets | {partition: topic.fill(1, partition) for partition in range(3)}
+    changed, session, epoch, deadline = offsets, 0, 0, time.monotonic() + 60
+    with Connection(topic.broker.port) as connection:
+        while offsets != ends:
+            expect(time.monotonic() < deadline, f"the session has stalled at {offsets}")
+            body = _fetch_request(topic, changed, SessionId=session, SessionEpoch=epoch, MaxWaitMs=500)
+            response = connection.call("Fetch", 17, body)
+            expect_equal(transactional.error_codes(response), set(), "errors")
+            changed, session, epoch = {}, response["SessionId"], epoch + 1
+            for row in (row for each in response["Responses"] for row in each["Partitions"]):
+                index = row["PartitionIndex"]
+                for batch in transactional.whole_batches(row["Records"]):
+                    expect(batch["records"][0][4] == tiered.value(offsets[index]), f"a record of {index} differs")
+                    changed[index] = offsets[index] = offsets[index] + 1
+    expect_equal(list(cache.iterdir()), [], "names in the cache directory")
+
+
+@case(brokers=_PELTON)
+def fetch_quota(context):
+    """A throttled partition has no records and no error, and local records are exempt."""
+    key = "remote.log.manager.fetch.max.bytes.per.second"
+    topic = Topic(tiered.own_broker(context, {key: 1, "remote.fetch.max.wait.ms": 50}), "throttled")
+    end = topic.fill(1)
+    topic.expect_values(0, 1)
+    row = _fetch(topic, {0: 1})[0]
+    expect_equal((row["ErrorCode"], len(row["Records"])), (0, 0), "the result above the quota")
+    topic.expect_values(end - 1, end)
+    rows = [{"Name": key, "Value": str(1 << 30)}]
+    topic.call("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 4, "ResourceName": "", "Configs": rows}]})
+    topic.expect_values(0, end)
