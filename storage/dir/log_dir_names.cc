@@ -1,8 +1,8 @@
 #include "storage/dir/log_dir_names.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+
+#include <fmt/format.h>
 
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"

@@ -49,8 +49,8 @@ Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
     : parts_(std::move(parts)), findings_(std::move(findings)) {}
 Log::~Log() = default;
 
-AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin, int64_t now_ms,
-                         int16_t transaction_version) {
+AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
+                         int64_t now_ms, int16_t transaction_version) {
   return parts_->append(batch, leader_epoch, origin, now_ms, transaction_version);
 }
 
@@ -120,7 +120,8 @@ Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(i
   return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
 }
 
-Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(const LogPosition& upper) {
+Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
+    const LogPosition& upper) {
   if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   return LogReader(*parts_).search_max_timestamp(upper);
 }
@@ -129,8 +130,8 @@ std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
   return LogReader(*parts_).first_unstable(high_watermark);
 }
 
-Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset,
-                                                                                    const FileSlice& slice) {
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
+    int64_t offset, const FileSlice& slice) {
   return LogReader(*parts_).aborted_transactions(offset, slice);
 }
 
@@ -150,8 +151,8 @@ void Log::expire_producers(int64_t now_ms) {
 
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
   int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
-  return {
-      id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch, entry.transaction_first_offset};
+  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
+          entry.transaction_first_offset};
 }
 
 std::vector<ActiveProducer> Log::active_producers() const {
@@ -176,7 +177,9 @@ TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch
   return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
 }
 
-void Log::begin_leader_epoch(int32_t leader_epoch) { parts_->epochs.lead(leader_epoch, parts_->offsets.next()); }
+void Log::begin_leader_epoch(int32_t leader_epoch) {
+  parts_->epochs.lead(leader_epoch, parts_->offsets.next());
+}
 
 EpochEnd Log::end_of_epoch(int32_t leader_epoch) const {
   return parts_->epochs.history().end_of(leader_epoch, parts_->offsets.next());

@@ -148,8 +148,8 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> LogReader::aborted_tra
       if (!bound) return unreadable(bound.error());
       upper = *bound;
     }
-    Result<bool> complete =
-        segment.transaction_index().collect(segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
+    Result<bool> complete = segment.transaction_index().collect(
+        segment.path(kTransactionIndexSuffix), offset, *upper, aborted);
     if (!complete && complete.error().code == EBADMSG) {
       segment.transactions_checked = false;  // The client's retry rebuilds the index.
     }

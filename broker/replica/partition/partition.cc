@@ -84,10 +84,11 @@ storage::LogConfig Partition::effective(const storage::LogConfig& config, bool a
 }
 
 void Partition::set_config(const storage::LogConfig& config) {
-  retention_overdue_ =
-      retention_overdue_ || config.retention_ms != config_.retention_ms ||
-      config.retention_bytes != config_.retention_bytes || config.local_retention_ms != config_.local_retention_ms ||
-      config.local_retention_bytes != config_.local_retention_bytes || config.delete_policy != config_.delete_policy;
+  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
+                       config.retention_bytes != config_.retention_bytes ||
+                       config.local_retention_ms != config_.local_retention_ms ||
+                       config.local_retention_bytes != config_.local_retention_bytes ||
+                       config.delete_policy != config_.delete_policy;
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   // Who waits for a sync waits no more when it has become enough that the batch is written.
@@ -96,8 +97,8 @@ void Partition::set_config(const storage::LogConfig& config) {
   advance_high_watermark();
 }
 
-storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
-                                        int16_t transaction_version) {
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
+                                        int64_t now_ms, int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
@@ -135,13 +136,15 @@ void Partition::wait_committed(CommitWaiter& waiter) {
     if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
     return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
   }
-  if (waiter.offset <= high_watermark_.offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= high_watermark_.offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(committed_waiters_, waiter);
 }
 
 void Partition::wait_written(CommitWaiter& waiter) {
   if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
-  if (waiter.offset <= log_->written_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= log_->written_end().offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(written_waiters_, waiter);
 }
 
@@ -237,8 +240,8 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second", id_.directory_name(),
-                            to_string(error));
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
+                            id_.directory_name(), to_string(error));
   }
   int64_t end = log_->written_end().offset;
   suspended_at_ = end;
