@@ -1,0 +1,34 @@
+#include "broker/replica/tiering/deletion_rules.h"
+
+#include <algorithm>
+
+namespace pelton::broker {
+
+const storage::RemoteSegment* DeletionRules::first_finished() const {
+  for (const storage::RemoteSegment* segment : segments.finished()) {
+    if (allow(*segment)) return segment;
+    if (segment->start_offset > confirmed_start) break;
+  }
+  return nullptr;
+}
+
+bool DeletionRules::allow(const storage::RemoteSegment& segment) const {
+  if (segment.state == storage::RemoteState::kDeleteStarted) return true;
+  const int32_t last_epoch = segment.epochs.back().epoch;
+  if (last_epoch > leader_epoch) return false;
+  if (everything || segment.end_offset < confirmed_start) return true;
+  // An unclean election has cut the segment off, and the log now starts after that election.
+  if (!history.empty() && last_epoch < history.front().epoch) return history.front().start_offset <= confirmed_start;
+  // Another leader may be about to finish an unfinished copy, so finished ones must have all of its records.
+  if (segment.state != storage::RemoteState::kCopyStarted || segment.shared_end(history) <= segment.end_offset) {
+    return false;
+  }
+  for (int64_t offset = std::max(segment.start_offset, confirmed_start); offset <= segment.end_offset;) {
+    const storage::RemoteSegment* other = segments.find(history, offset);
+    if (other == nullptr) return false;
+    offset = std::max(other->shared_end(history), offset + 1);
+  }
+  return true;
+}
+
+}  // namespace pelton::broker

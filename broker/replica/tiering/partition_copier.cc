@@ -1,0 +1,84 @@
+#include "broker/replica/tiering/partition_copier.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "broker/replica/remote/remote_quota.h"
+
+namespace pelton::broker {
+
+PartitionCopier::PartitionCopier(TieringTarget& target)
+    : target_(target), lookups_(target.context.here.storage, [this](const storage::LogHome*) { on_read(); }) {}
+
+bool PartitionCopier::start(Partition& partition, int64_t remote_end) {
+  if (backoff_.active() || reading_) return false;
+  storage::Log& log = partition.log();
+  int64_t next = std::max(remote_end, log.local_log_start_offset());
+  if (!copies_.empty()) {
+    if (failures_ > 0 || copies_.back().cancelled()) return false;
+    next = std::max(next, copies_.back().segment().end_offset + 1);
+  }
+  next = target_.segments()->covered_end(log.leader_epochs(), next);
+  const std::optional<storage::ClosedSegment> segment = log.closed_segment(next);
+  if (!segment || segment->end_offset > partition.last_stable().offset || !is_due(partition, *segment)) return false;
+  // No lookup would find such a copy, so it would be repeated without end.
+  if (log.leader_epochs().empty() || log.leader_epochs().front().start_offset > next) {
+    target_.report_error(RemoteActivity::kCopy, fmt::format("upload the records from offset {}", next),
+                         "leader-epoch-checkpoint does not cover them. Let another replica lead, or delete them");
+    return false;
+  }
+  const TieringContext& context = target_.context;
+  context.tier.quotas.copy.record(segment->size, context.config().copy_bytes_per_second, context.now_ns());
+  copies_.emplace_back(target_, log, *segment);
+  return true;
+}
+
+bool PartitionCopier::is_due(Partition& partition, const storage::ClosedSegment& segment) {
+  storage::Log& log = partition.log();
+  const int64_t lag_ms = partition.config().remote_copy_lag_ms;
+  const int64_t lag_bytes = partition.config().remote_copy_lag_bytes;
+  if (lag_ms == 0 || (lag_bytes >= 0 && std::cmp_greater_equal(log.size_from(segment.end_offset), lag_bytes))) {
+    return true;
+  }
+  if (lag_ms < 0) return false;
+  Result<int64_t> time_ms;
+  reading_ = !lookups_.run(log.home(), [&] { time_ms = log.segment_time_ms(segment.end_offset - 1); });
+  if (reading_) {
+    ++target_.context.copies;  // This bounds the reads in flight.
+    return false;
+  }
+  // As in Apache Kafka, a time that is unknown or in the future does not delay the upload.
+  const int64_t now_ms = target_.context.now_ms();
+  return !time_ms || *time_ms > now_ms || *time_ms <= now_ms - lag_ms;
+}
+
+void PartitionCopier::on_read() {
+  reading_ = false;
+  --target_.context.copies;
+  target_.wake();
+}
+
+std::vector<storage::RemoteSegment> PartitionCopier::advance() {
+  std::vector<storage::RemoteSegment> abandoned;
+  for (; !copies_.empty(); copies_.pop_front()) {
+    SegmentCopy& copy = copies_.front();
+    copy.finish();
+    if (copy.outcome() == SegmentCopy::Outcome::kRunning) break;
+    if (copy.outcome() == SegmentCopy::Outcome::kAbandoned) abandoned.push_back(copy.segment());
+    if (copy.outcome() == SegmentCopy::Outcome::kCopied) {
+      failures_ = 0;
+    } else if (!copy.cancelled()) {
+      // Apache Kafka takes the highest uploaded offset as proof of all earlier ones, so no later copy may finish.
+      cancel();
+      target_.context.here.start_timer(backoff_, target_.context.backoff_ns(++failures_));
+    }
+  }
+  return abandoned;
+}
+
+void PartitionCopier::cancel() {
+  for (SegmentCopy& copy : copies_) copy.cancel();
+}
+
+}  // namespace pelton::broker

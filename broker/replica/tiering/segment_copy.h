@@ -1,0 +1,65 @@
+// SegmentCopy uploads one segment: it records the start, writes the three objects, and records the end.
+//
+// A failed step is repeated a few times with the same id and the same bytes, so a late write changes nothing. The
+// object wakes its partition when it needs finish() and when it has ended. It must live until then.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "broker/replica/tiering/tiering_context.h"
+#include "storage/log/segment_upload.h"
+#include "storage/remote/manifest.h"
+
+namespace pelton::broker {
+
+class SegmentCopy {
+ public:
+  enum class Outcome : uint8_t {
+    kRunning,
+    kCopied,
+    kFailed,     // Nothing has been written, or the copy may still be recorded as finished.
+    kAbandoned,  // The copy can never become finished, so its objects can be deleted.
+  };
+
+  SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source);
+  SegmentCopy(const SegmentCopy&) = delete;
+  SegmentCopy& operator=(const SegmentCopy&) = delete;
+
+  // Records the end if all objects have been written, and does nothing otherwise.
+  void finish();
+  // Ends the copy after the step in flight.
+  void cancel();
+
+  [[nodiscard]] bool cancelled() const { return cancelled_; }
+  [[nodiscard]] Outcome outcome() const { return outcome_; }
+  [[nodiscard]] const storage::RemoteSegment& segment() const { return manifest_.segment; }
+
+ private:
+  enum class Step : uint8_t { kPrepare, kStart, kLog, kIndexes, kManifest, kUploaded, kFinish };
+
+  void on_prepared(Result<storage::SegmentUpload> upload);
+  void run_step();
+  void next_step();
+  void publish(storage::RemoteState state);
+  void on_published(proto::ErrorCode error);
+  void retry(std::string_view cause);
+  void report(std::string_view cause);
+  void give_up();
+  void end(Outcome outcome);
+
+  TieringTarget& target_;
+  storage::Manifest manifest_;
+  std::shared_ptr<storage::OpenFile> file_;
+  std::vector<uint8_t> indexes_;
+  Step step_ = Step::kPrepare;
+  Outcome outcome_ = Outcome::kRunning;
+  bool cancelled_ = false;
+  int failures_ = 0;
+  Timer retry_ = Timer::bind<&SegmentCopy::run_step>(this);
+};
+
+}  // namespace pelton::broker

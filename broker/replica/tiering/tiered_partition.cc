@@ -1,0 +1,212 @@
+#include "broker/replica/tiering/tiered_partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/event_log.h"
+
+namespace pelton::broker {
+namespace {
+
+constinit EventKind remote_start_raised("remote_log_start_raised", "Raised the log start of a tiered partition");
+
+bool uploads_segments(const Partition& partition) {
+  return partition.config().remote_storage && !partition.config().remote_copy_disabled;
+}
+
+bool discards_remote_data(const storage::LogConfig& config) {
+  return !config.remote_storage && config.remote_delete_on_disable;
+}
+
+// Omits a local segment that begins before `offset`, because the chain has counted a part of it.
+uint64_t local_bytes_after(const storage::Log& log, int64_t offset) {
+  const uint64_t bytes = log.size_from(offset);
+  if (offset <= log.local_log_start_offset() || log.size_from(offset - 1) > bytes) return bytes;
+  const std::optional<storage::ClosedSegment> shared = log.closed_segment(offset);
+  return shared ? bytes - shared->size : 0;
+}
+
+}  // namespace
+
+TieredPartition::TieredPartition(TieringContext& context, storage::RemotePartition id)
+    : target_{context, std::move(id), {}} {}
+
+TieredPartition::TermId TieredPartition::term_of(Partition& partition) {
+  return {partition.leader_epoch(), partition.log_generation(), partition.log().truncations(),
+          partition.config().remote_storage};
+}
+
+Partition* TieredPartition::usable_replica() const {
+  Partition* partition = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
+  if (partition == nullptr || partition->retired() || target_.segments() == nullptr) return nullptr;
+  return partition->log().failed() || partition->log().truncating() ? nullptr : partition;
+}
+
+bool TieredPartition::leads(const Partition* partition) const {
+  return partition != nullptr && partition->is_leader() && target_.context.tier.metadata.is_current(target_.key());
+}
+
+Partition* TieredPartition::led_replica() const {
+  Partition* partition = usable_replica();
+  return leads(partition) && term_ && term_->id == term_of(*partition) ? partition : nullptr;
+}
+
+void TieredPartition::update() {
+  if (std::exchange(round_, target_.context.round) != target_.context.round) {
+    retention_due_ = true;
+    cleaner_.begin_round();
+  }
+  Partition* partition = usable_replica();
+  if (led_replica() == nullptr) {
+    copier_.cancel();
+    term_.reset();
+    if (leads(partition)) term_ = Term{term_of(*partition), {}};
+  } else if (!uploads_segments(*partition)) {
+    copier_.cancel();
+  }
+  for (storage::RemoteSegment& segment : copier_.advance()) cleaner_.add_abandoned(std::move(segment));
+  cleaner_.advance();
+  if (partition == nullptr) return;
+
+  const storage::Log& log = partition->log();
+  remote_end_ = target_.segments()->covered_end(log.leader_epochs(), log.local_log_start_offset());
+  partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? remote_end_ : -1);
+  if (!term_) return;
+  follow_deletions(*partition);
+  if (retention_due_ && target_.context.catalog_is_fresh()) apply_retention(*partition);
+  sync_log_start(*partition);
+  measure_lag(*partition);
+}
+
+// A new leader may not know the log start of the previous one. Only a recorded deletion proves that it has risen.
+void TieredPartition::follow_deletions(Partition& partition) {
+  const storage::Log& log = partition.log();
+  const storage::RemoteSegments& segments = *target_.segments();
+  int64_t start = std::min(segments.deleted_end(), log.local_log_start_offset());
+  if (start <= log.log_start_offset()) return;
+  const auto first = std::ranges::find_if(segments.finished(), [&](const storage::RemoteSegment* segment) {
+    return segment->end_offset >= log.log_start_offset();
+  });
+  if (first != segments.finished().end()) start = std::min(start, (*first)->start_offset);
+  raise_log_start(partition, start, "deleted_earlier");
+}
+
+void TieredPartition::apply_retention(Partition& partition) {
+  const storage::Log& log = partition.log();
+  const storage::LogConfig& config = partition.config();
+  if (discards_remote_data(config)) return raise_log_start(partition, log.local_log_start_offset(), "disabled");
+  RemoteChain& chain = term_->chain;
+  if (!chain.extend(*target_.segments(), log.leader_epochs(), log.log_start_offset(), log.local_log_start_offset())) {
+    return target_.wake();
+  }
+  retention_due_ = false;
+  if (config.delete_policy) {
+    const int64_t before_ms = config.retention_ms < 0 ? -1 : target_.context.now_ms() - config.retention_ms;
+    const uint64_t local_bytes = config.retention_bytes < 0 ? 0 : local_bytes_after(log, chain.end());
+    const int64_t upper = partition.high_watermark().offset;
+    raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
+  }
+  if (chain.first_hole_end() <= log.log_start_offset()) return target_.clear_error(RemoteActivity::kMetadata);
+  target_.set_error(RemoteActivity::kMetadata,
+                    fmt::format("{}-{} lacks records before offset {}: they are not local, and __remote_log_metadata has "
+                                "no segment for them. If that topic cannot be repaired, delete the records up to there",
+                                target_.id.topic, target_.id.index, chain.first_hole_end()));
+  target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
+  chain = {};  // A late record may fill the hole.
+}
+
+void TieredPartition::raise_log_start(Partition& partition, int64_t offset, const char* reason) {
+  offset = std::min(offset, partition.high_watermark().offset);
+  if (offset <= partition.log().log_start_offset()) return;
+  partition.raise_log_start(offset);
+  if (!remote_start_raised.admit()) return;
+  remote_start_raised.log(
+      {{"topic", target_.id.topic}, {"partition", target_.id.index}, {"offset", offset}, {"reason", reason}});
+}
+
+void TieredPartition::sync_log_start(Partition& partition) {
+  TieringContext& context = target_.context;
+  const int64_t start = partition.log().log_start_offset();
+  if (syncing_ || start <= term_->durable_start || context.here.partitions->file_users().is_switching(&partition)) {
+    return;
+  }
+  // Noting a log start costs as much as the directory has partitions, so it waits until a deletion may need it.
+  const DeletionRules then{*target_.segments(), partition.log().leader_epochs(), partition.leader_epoch(), start,
+                           discards_remote_data(partition.config())};
+  if (then.first_finished() == nullptr && then.segments.unfinished().empty()) return;
+  syncing_ = true;
+  storage::LogDir* home = partition.log().home();
+  home->note_log_start(checkpoint_of(partition));
+  LogStartSync& sync = context.syncs.try_emplace(home, context.here.shard, context.log_starts, home).first->second;
+  sync.wait(context.guard([this, start, term = term_->id](Status synced) {
+    syncing_ = false;
+    if (!synced) return target_.report_error(RemoteActivity::kDelete, "save the log start", to_string(synced.error()));
+    if (term_ && term_->id == term) term_->durable_start = start;
+    target_.wake();
+  }));
+}
+
+void TieredPartition::measure_lag(Partition& partition) {
+  term_->lag_bytes = term_->lag_segments = 0;
+  const storage::Log& log = partition.log();
+  auto segment = log.closed_segment(std::max(remote_end_, log.local_log_start_offset()));
+  for (; segment && uploads_segments(partition); segment = log.closed_segment(segment->end_offset)) {
+    term_->lag_bytes += segment->size;
+    ++term_->lag_segments;
+  }
+  if (term_->lag_segments == 0) target_.clear_error(RemoteActivity::kCopy);
+}
+
+bool TieredPartition::start_copy() {
+  Partition* partition = led_replica();
+  return partition != nullptr && uploads_segments(*partition) && copier_.start(*partition, remote_end_);
+}
+
+void TieredPartition::start_deletion() { cleaner_.start(deletion_rules()); }
+
+std::optional<DeletionRules> TieredPartition::deletion_rules() const {
+  const TieringContext& context = target_.context;
+  if (topic_deleted() && target_.segments() != nullptr && context.here.catalog->find(target_.id.topic_id) == nullptr) {
+    return DeletionRules{.segments = *target_.segments(), .everything = true};
+  }
+  Partition* partition = led_replica();
+  if (partition == nullptr) return std::nullopt;
+  const storage::Log& log = partition->log();
+  DeletionRules rules{*target_.segments(), log.leader_epochs(), partition->leader_epoch(), term_->durable_start};
+  if (const IsrState* isr = partition->is_replicated() ? partition->replica()->isr_state() : nullptr) {
+    for (const FollowerState& follower : isr->followers()) {
+      if (!isr->maybe_in_isr(follower.id)) continue;
+      rules.confirmed_start = std::min(rules.confirmed_start, follower.log_start_offset);
+    }
+  }
+  rules.everything = discards_remote_data(partition->config()) && context.catalog_is_fresh() &&
+                     rules.confirmed_start >= log.local_log_start_offset();
+  return rules;
+}
+
+void TieredPartition::describe(TieringStatus& status) const {
+  if (led_replica() == nullptr) return;
+  status.copy_lag_bytes = term_->lag_bytes;
+  status.copy_lag_segments = term_->lag_segments;
+  status.last_error = target_.last_error;
+  status.last_error_ms = target_.last_error_ms;
+}
+
+bool TieredPartition::idle() const {
+  if (syncing_ || !copier_.idle() || !cleaner_.idle()) return false;
+  const storage::RemoteSegments* segments = target_.segments();
+  if (topic_deleted()) return segments == nullptr || segments->empty();
+  Partition* partition = usable_replica();
+  return partition == nullptr || !is_tiered(*partition, *segments);
+}
+
+bool is_tiered(Partition& partition, const storage::RemoteSegments& segments) {
+  const storage::Log& log = partition.log();
+  return partition.config().remote_storage || !segments.empty() ||
+         log.log_start_offset() < log.local_log_start_offset();
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,93 @@
+// TieringContext is what the uploads and deletions of one shard share. TieringShard owns it.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/tiering/log_start_sync.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+
+struct TieringContext {
+  [[nodiscard]] const RemoteConfig& config() const { return here.config.remote; }
+  [[nodiscard]] uint64_t now_ns() const { return here.shard.loop().now_ns(); }
+  [[nodiscard]] int64_t now_ms() const { return here.shard.loop().wall_ms(); }
+  // Returns whether the catalog is recent enough to delete records on its word.
+  [[nodiscard]] bool catalog_is_fresh() const { return now_ns() < catalog_lease_ns; }
+  // Returns how long a write that has timed out is expected to be able to take effect. By default that is 1 hour.
+  [[nodiscard]] int64_t settle_ms() const { return 120 * std::min<int64_t>(config().task_interval_ms, 30'000); }
+  [[nodiscard]] uint64_t backoff_ns(int failures) const {
+    const int64_t first_ms = std::clamp<int64_t>(config().retry_backoff_ms, 1, INT32_MAX);
+    return ns_of_ms(std::min(first_ms << std::clamp(failures - 1, 0, 20), config().retry_backoff_max_ms));
+  }
+
+  // Returns a callback that does nothing after shutdown has begun. Until then, its object has to wait for it.
+  template <class Callback>
+  auto guard(Callback callback) const {
+    return [callback = std::move(callback), token = std::weak_ptr(running)](auto result) {
+      if (!token.expired()) callback(std::move(result));
+    };
+  }
+
+  BrokerShard& here;
+  RemoteTier& tier;
+  storage::LogStarts& log_starts;
+  std::map<const storage::LogDir*, LogStartSync> syncs;
+  std::function<void(ReplicaKey)> wake;  // It has the partition updated soon, but not inside the call.
+  std::shared_ptr<bool> running = std::make_shared<bool>();
+  uint64_t round = 0;
+  uint64_t catalog_lease_ns = 0;
+  size_t copies = 0;  // These two count the jobs in progress.
+  size_t deletions = 0;
+};
+
+// TieringTarget is what the uploads and deletions of one partition share.
+struct TieringTarget {
+  [[nodiscard]] ReplicaKey key() const { return {id.topic_id, id.index}; }
+  [[nodiscard]] const storage::RemoteSegments* segments() const { return context.tier.metadata.segments(key()); }
+  [[nodiscard]] const storage::RemoteSegment* find(Uuid segment) const {
+    return segments() != nullptr ? segments()->find(segment) : nullptr;
+  }
+  void wake() const { context.wake(key()); }
+
+  void set_error(RemoteActivity activity, std::string message) {
+    last_error = std::move(message);
+    last_error_ms = context.now_ms();
+    failed_activity = activity;
+  }
+  void clear_error(RemoteActivity activity) {
+    if (activity == failed_activity) last_error.clear();
+  }
+  void report_error(RemoteActivity activity, std::string_view action, std::string_view cause) {
+    set_error(activity, fmt::format("Cannot {} of {}-{}: {}", action, id.topic, id.index, cause));
+    context.tier.health.report_error(activity, last_error);
+  }
+  void report_success(RemoteActivity activity) {
+    clear_error(activity);
+    context.tier.health.report_success(activity);
+  }
+
+  TieringContext& context;
+  storage::RemotePartition id;
+  std::string last_error;
+  int64_t last_error_ms = 0;
+  RemoteActivity failed_activity = RemoteActivity::kCopy;
+};
+
+inline std::string unrecorded_cause(proto::ErrorCode error) {
+  return fmt::format("writing to __remote_log_metadata failed with {}", proto::name(error));
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,178 @@
+#include "broker/replica/tiering/tiering_shard.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/replica/remote/remote_quota.h"
+#include "broker/replica/tiering/tiered_partition.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr size_t kTieringWalkStep = 256;
+constexpr size_t kTieringStepsPerRun = 8;
+
+}  // namespace
+
+void TieringShard::Queue::push(ReplicaKey key) {
+  if (members_.insert(key).second) order_.push_back(key);
+}
+
+ReplicaKey TieringShard::Queue::pop() {
+  const ReplicaKey key = order_.front();
+  order_.pop_front();
+  members_.erase(key);
+  return key;
+}
+
+TieringShard::TieringShard(BrokerShard& here, RemoteTier& tier, storage::LogStarts& log_starts,
+                           std::function<uint64_t()> catalog_lease)
+    : here_(here),
+      context_(std::make_unique<TieringContext>(here, tier, log_starts)),
+      catalog_lease_(std::move(catalog_lease)) {
+  context_->wake = [this](ReplicaKey key) { wake(key); };
+  here.metadata_listeners.push_back(this);
+  tier.metadata.add_listener(*this);
+}
+
+TieringShard::~TieringShard() { stop(); }
+
+void TieringShard::start() { here_.start_timer(round_, 0); }
+
+void TieringShard::stop() { context_->running.reset(); }
+
+// Disabling does not wait for the next round, because the topic may have enabled tiering again by then.
+void TieringShard::on_catalog_applied(BrokerShard&) {
+  const auto before = std::exchange(catalog_, here_.catalog);
+  if (before == nullptr || before == catalog_ || !round_.active()) return;
+  const TopicChanges changes = catalog_->changes_since(before.get());
+  for (const TopicInfo* topic : changes.changed) {
+    const TopicInfo* old = before->find(topic->id);
+    if (old != nullptr && old->log_config.remote_storage && !topic->log_config.remote_storage) start();
+  }
+}
+
+void TieringShard::on_remote_segments_changed(ReplicaKey key) { wake(key); }
+
+void TieringShard::request_lease() {
+  if (context_->running) here_.shard.send(kCatalogShard, read_lease_);
+}
+
+void TieringShard::read_lease(Shard& catalog_shard) {
+  read_lease_ns_ = catalog_lease_();
+  catalog_shard.send(here_.shard.id(), begin_round_);
+}
+
+void TieringShard::begin_round(Shard&) {
+  if (!context_->running) return;
+  context_->catalog_lease_ns = read_lease_ns_;
+  here_.start_timer(round_, ns_of_ms(context_->config().task_interval_ms));
+  if (here_.catalog == nullptr) return;
+  if (catalog_ == nullptr) catalog_ = here_.catalog;
+  ++context_->round;
+  for (const storage::RemotePartition& id : context_->tier.metadata.deleted_partitions()) {
+    if (context_->catalog_is_fresh()) track(id).mark_topic_deleted();
+  }
+  if (walk_.finished()) walk_.start(here_);
+  for (const auto& [key, partition] : partitions_) to_update_.push(key);
+  run_within(0);
+}
+
+void TieringShard::track(Partition& partition) {
+  const ReplicaKey key{partition.topic_id(), partition.id().partition};
+  const storage::RemoteSegments* segments = context_->tier.metadata.segments(key);
+  if (segments == nullptr || partition.retired() || !is_tiered(partition, *segments)) return;
+  track({partition.id().topic, key.topic_id, key.index});
+}
+
+TieredPartition& TieringShard::track(const storage::RemotePartition& id) {
+  std::unique_ptr<TieredPartition>& tracked = partitions_[{id.topic_id, id.index}];
+  if (tracked == nullptr) {
+    tracked = std::make_unique<TieredPartition>(*context_, id);
+    to_update_.push({id.topic_id, id.index});
+  }
+  return *tracked;
+}
+
+TieredPartition* TieringShard::find(ReplicaKey key) const {
+  const auto found = partitions_.find(key);
+  return found != partitions_.end() ? found->second.get() : nullptr;
+}
+
+void TieringShard::wake(ReplicaKey key) {
+  if (!context_->running) return;
+  to_update_.push(key);
+  run_within(0);
+}
+
+void TieringShard::run_within(uint64_t delay_ns) {
+  if (!run_.active() || run_.deadline_ns() > context_->now_ns() + delay_ns) here_.start_timer(run_, delay_ns);
+}
+
+void TieringShard::run() {
+  if (!context_->running || here_.stopping) return;
+  walk_.step(here_, kTieringWalkStep, [this](Partition& partition) { track(partition); });
+  const auto may_delete = [&] {
+    return !to_delete_.empty() && context_->deletions < share_of(context_->config().max_deletions);
+  };
+  for (size_t step = 0; step < kTieringStepsPerRun; ++step) {
+    if (!to_update_.empty()) update(to_update_.pop());
+    if (may_copy()) {
+      const ReplicaKey key = to_copy_.pop();
+      if (TieredPartition* partition = find(key); partition != nullptr && partition->start_copy()) to_copy_.push(key);
+    }
+    if (TieredPartition* partition = may_delete() ? find(to_delete_.pop()) : nullptr) partition->start_deletion();
+  }
+  if (!walk_.finished() || !to_update_.empty() || may_copy() || may_delete()) run_within(0);
+}
+
+void TieringShard::update(ReplicaKey key) {
+  TieredPartition* tracked = find(key);
+  if (tracked == nullptr) {
+    if (Partition* partition = here_.partitions->find(key.topic_id, key.index)) track(*partition);
+    return;
+  }
+  tracked->update();
+  if (tracked->idle()) {
+    partitions_.erase(key);
+    return;
+  }
+  to_copy_.push(key);
+  to_delete_.push(key);
+}
+
+bool TieringShard::may_copy() {
+  const RemoteConfig& config = context_->config();
+  if (to_copy_.empty() || context_->copies >= share_of(config.max_copies)) return false;
+  const uint64_t delay_ns = context_->tier.quotas.copy.delay_ns(config.copy_bytes_per_second, context_->now_ns());
+  // The jitter keeps the shard that has just used the quota from always being the first to use it again.
+  if (delay_ns > 0) run_within(delay_ns + here_.shard.io().random() % ns_of_ms(10));
+  return delay_ns == 0;
+}
+
+// Unless the broker's limit is 1, a shard gets at least two jobs, so that one slow job does not stop all others.
+size_t TieringShard::share_of(int32_t jobs) const {
+  const int32_t shards = here_.shard.count();
+  return static_cast<size_t>(jobs <= 1 ? 1 : std::max(2, jobs / shards));
+}
+
+bool TieringShard::is_loading(const Partition& partition) const {
+  if (!partition.config().remote_storage) return false;
+  const ReplicaKey key{partition.topic_id(), partition.id().partition};
+  const RemoteMetadata& metadata = context_->tier.metadata;
+  return partition.is_leader() ? !metadata.is_current(key) : metadata.segments(key) == nullptr;
+}
+
+std::optional<TieringStatus> TieringShard::status(Partition& partition) const {
+  const ReplicaKey key{partition.topic_id(), partition.id().partition};
+  const storage::RemoteSegments* segments = context_->tier.metadata.segments(key);
+  if (segments == nullptr || !is_tiered(partition, *segments)) return std::nullopt;
+  TieringStatus result;
+  result.remote_bytes = segments->finished_bytes();
+  result.remote_segments = segments->finished().size();
+  result.local_start_offset = partition.log().local_log_start_offset();
+  if (const TieredPartition* tracked = find(key)) tracked->describe(result);
+  return result;
+}
+
+}  // namespace pelton::broker

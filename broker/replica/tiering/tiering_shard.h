@@ -1,0 +1,91 @@
+// TieringShard runs the uploads and remote deletions of one shard (docs/design/tiered-storage.md).
+//
+// A round visits every tiered partition once per remote.log.manager.task.interval.ms. In between, a partition is visited
+// when its segments change or one of its jobs ends. Partitions get the free job slots in turn. The object exchanges
+// messages with the catalog's shard, so it must live until all event loops have stopped.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "broker/core/shard/metadata_listener.h"
+#include "broker/replica/partition/partition_walk.h"
+#include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/tiering/tiering_status.h"
+
+namespace pelton::storage {
+class LogStarts;
+}
+
+namespace pelton::broker {
+
+class TieredPartition;
+struct RemoteTier;
+struct TieringContext;
+
+class TieringShard final : private MetadataListener, private RemoteMetadataListener {
+ public:
+  // `catalog_lease` runs on the catalog's shard. It returns the loop's time until which the catalog counts as fresh.
+  TieringShard(BrokerShard& here, RemoteTier& tier, storage::LogStarts& log_starts,
+               std::function<uint64_t()> catalog_lease);
+  ~TieringShard();
+
+  void start();
+  // Jobs in flight are not awaited. The next leader finds them in the metadata topic.
+  void stop();
+
+  // Returns nothing if the partition is not tiered, or its segments are not known yet.
+  [[nodiscard]] std::optional<TieringStatus> status(Partition& partition) const;
+  // Returns whether the partition is tiered and waits for the replay of its remote segments.
+  [[nodiscard]] bool is_loading(const Partition& partition) const;
+
+ private:
+  // This queue holds each partition at most once.
+  class Queue {
+   public:
+    void push(ReplicaKey key);
+    ReplicaKey pop();
+    [[nodiscard]] bool empty() const { return order_.empty(); }
+
+   private:
+    std::deque<ReplicaKey> order_;
+    std::set<ReplicaKey> members_;
+  };
+
+  void on_catalog_applied(BrokerShard& here) override;
+  void on_remote_segments_changed(ReplicaKey key) override;
+  void request_lease();
+  void read_lease(Shard& catalog_shard);
+  void begin_round(Shard& shard);
+  void track(Partition& partition);
+  TieredPartition& track(const storage::RemotePartition& id);
+  [[nodiscard]] TieredPartition* find(ReplicaKey key) const;
+  void wake(ReplicaKey key);
+  void run_within(uint64_t delay_ns);
+  void run();
+  void update(ReplicaKey key);
+  bool may_copy();
+  [[nodiscard]] size_t share_of(int32_t jobs) const;
+
+  BrokerShard& here_;
+  std::unique_ptr<TieringContext> context_;
+  std::function<uint64_t()> catalog_lease_;
+  uint64_t read_lease_ns_ = 0;  // The catalog's shard owns it between the two messages.
+  std::shared_ptr<const CatalogSnapshot> catalog_;
+  std::map<ReplicaKey, std::unique_ptr<TieredPartition>> partitions_;
+  PartitionWalk walk_;
+  Queue to_update_;
+  Queue to_copy_;
+  Queue to_delete_;
+  Timer round_ = Timer::bind<&TieringShard::request_lease>(this);
+  Timer run_ = Timer::bind<&TieringShard::run>(this);
+  Message read_lease_ = Message::bind<&TieringShard::read_lease>(this);
+  Message begin_round_ = Message::bind<&TieringShard::begin_round>(this);
+};
+
+}  // namespace pelton::broker
