@@ -138,6 +138,36 @@ groups:
         annotations:
           summary: "{{ $labels.listener }} on {{ $labels.instance }} rejected new TLS files and keeps the old ones."
 
+  - name: pelton-tiered-storage
+    rules:
+      - alert: PeltonRemoteDataMissing
+        expr: increase(pelton_remote_data_errors_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found remote data missing or damaged. Its log names the partition."
+
+      - alert: PeltonRemoteErrors
+        expr: increase(pelton_remote_errors_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Remote {{ $labels.activity }} keeps failing on {{ $labels.instance }}. Its log names the cause."
+
+      - alert: PeltonRemoteMetadataNotLoaded
+        expr: pelton_remote_loading_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use tiered storage until it has read __remote_log_metadata."
+
+      # Exclude the topics that delay their uploads with remote.copy.lag.ms or remote.copy.lag.bytes.
+      - alert: PeltonUploadLag
+        expr: max by (instance, topic) (kafka_remote_copy_lag_segments) > 2
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads of {{ $labels.topic }} lag on {{ $labels.instance }}, so its segments stay on the disk."
+
   # These rules combine the brokers of a job, so give each cluster its own job, with a name that starts with "pelton".
   - name: pelton-cluster
     rules:

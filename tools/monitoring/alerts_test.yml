@@ -155,3 +155,21 @@ tests:
         exp_alerts:
           - exp_labels: {consumergroup: stuck, topic: t, severity: warning}
             exp_annotations: {summary: "Group stuck lags in t and commits no progress."}
+
+  - name: A short outage of the object store is tolerated, and missing data is not.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_remote_errors_total{instance="a",activity="copy"}', values: 0+3x3 9x20 9+3x80}
+      - {series: 'kafka_remote_copy_lag_segments{instance="a",topic="t",partition="0"}', values: &down 5x3 0x20 5x80}
+      - {series: 'pelton_remote_loading_partitions{instance="a"}', values: *down}
+      - {series: 'pelton_remote_data_errors_total{instance="a"}', values: 0x99 1x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - expr: *firing
+        eval_time: 101m
+        exp_samples:
+          - {labels: '{alertname="PeltonRemoteDataMissing"}', value: 1}
+          - {labels: '{alertname="PeltonRemoteErrors"}', value: 1}
+          - {labels: '{alertname="PeltonRemoteMetadataNotLoaded"}', value: 1}
+          - {labels: '{alertname="PeltonUploadLag"}', value: 1}

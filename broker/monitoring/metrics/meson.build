@@ -5,6 +5,7 @@ sources = files(
   'metric_text.cc',
   'metrics_page.cc',
   'process_stats.cc',
+  'remote_metrics.cc',
   'replication_summary.cc',
   'resource_metrics.cc',
   'scrape.cc',

@@ -11,6 +11,7 @@
 #include "broker/monitoring/metrics/cluster_metrics.h"
 #include "broker/monitoring/metrics/metric_text.h"
 #include "broker/monitoring/metrics/process_stats.h"
+#include "broker/monitoring/metrics/remote_metrics.h"
 #include "broker/monitoring/metrics/resource_metrics.h"
 #include "broker/monitoring/metrics/share_metrics.h"
 #include "broker/monitoring/metrics/throttle_metrics.h"
@@ -414,6 +415,7 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_disk_metrics(out, disks);
   write_topic_metrics(out, shards);
   write_partitions(out, shards);
+  write_remote_metrics(out, shards);
   write_cluster_metrics(out, shards);
   write_group_counts(out, shards);
   const HighWatermarks ends = current_high_watermarks(shards);

@@ -14,6 +14,8 @@
 #include "broker/data/share/share_shard.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/quota/quota_shard.h"
 
 namespace pelton::broker {
@@ -90,6 +92,7 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.isr = here.services->isr.counters();
   sample_.follower_counters = here.services->followers.counters();
   sample_.followed = here.services->followers.status();
+  if (here.services->remote != nullptr) sample_.remote = here.services->remote->health.report();
   partitions_.start(here);
 }
 
@@ -152,10 +155,14 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
     return;
   }
   if (sample_.impaired.add(partition) || log.failed()) ++sample_.offline_partitions;
+  const TieringShard* tiering = here.services->tiering;
+  if (tiering != nullptr && tiering->is_loading(partition)) ++sample_.tiered_loading;
   if (sample_.partitions.size() == limits_.partitions) {
     ++sample_.left_out;
     return;
   }
+  if (auto status = tiering != nullptr ? tiering->status(partition) : std::nullopt)
+    sample_.tiered.emplace_back(sample_.partitions.size(), std::move(*status));
   sample_.partitions.push_back({.topic = partition.id().topic,
                                 .index = partition.id().partition,
                                 .log_start = log.log_start_offset(),

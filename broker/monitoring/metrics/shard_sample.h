@@ -29,6 +29,8 @@
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_walk.h"
+#include "broker/replica/remote/remote_health.h"
+#include "broker/replica/tiering/tiering_status.h"
 #include "broker/security/quota/throttle_counts.h"
 #include "reactor/workers/helper_threads.h"
 
@@ -142,6 +144,9 @@ struct ShardSample {
   std::shared_ptr<const CatalogSnapshot> catalog;
   std::vector<std::optional<TopicTraffic>> topics;
   std::vector<PartitionSample> partitions;
+  std::optional<RemoteReport> remote;
+  std::vector<std::pair<size_t, TieringStatus>> tiered;  // The number is a position in `partitions`.
+  uint64_t tiered_loading = 0;
   std::vector<OffsetSample> offsets;
   std::vector<SharePartitionSample> share_partitions;
   uint64_t groups = 0;

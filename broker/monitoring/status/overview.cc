@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <fstream>
 #include <utility>
 
@@ -17,6 +18,8 @@
 #include "broker/network/net/connection_limits.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote/remote_tier.h"
 
 namespace pelton::broker::status {
 namespace {
@@ -58,6 +61,7 @@ class OverviewQuery final : public Query {
       check_listeners(here);
     }
     check_memory(here);
+    if (here.services->remote != nullptr) check_remote(here.services->remote->health.report());
     ++shards_;
     connections_ += here.services->connections.open_connections();
     traffic_ += here.partitions->total_traffic();
@@ -203,6 +207,20 @@ class OverviewQuery final : public Query {
     }
   }
 
+  void check_remote(const RemoteReport& report) {
+    constexpr int64_t kRecentMs = 5 * 60'000;
+    const auto recent = [&](int64_t time_ms) { return time_ms > 0 && now_ms_ - time_ms < kRecentMs; };
+    const auto text = [&](int64_t time_ms, const std::string& message) {
+      return fmt::format("{} s ago: {}.", std::max<int64_t>(now_ms_ - time_ms, 0) / 1000, message);
+    };
+    if (recent(report.last_loss_ms)) fail("remote_data_missing", text(report.last_loss_ms, report.last_loss));
+    for (size_t i = 0; i < report.activities.size(); ++i) {
+      const RemoteOutcomes& each = report.activities[i];
+      if (!recent(each.last_error_ms) || each.last_error == report.last_loss) continue;
+      if (!std::exchange(remote_warned_[i], true)) warn("remote_errors", text(each.last_error_ms, each.last_error));
+    }
+  }
+
   void check_listeners(const BrokerShard& here) {
     for (const ConnectionLimits::ListenerCount& listener :
          here.services->catalog_shard->connection_limits.listener_counts()) {
@@ -258,6 +276,7 @@ class OverviewQuery final : public Query {
   LatencyHistogram produce_;
   LatencyHistogram fetch_;
   LatencyHistogram other_;
+  std::array<bool, kRemoteActivityNames.size()> remote_warned_{};  // A store that is down affects every shard.
   std::vector<Warning> warnings_;
 };
 

@@ -6,8 +6,10 @@
 #include <optional>
 #include <string_view>
 
+#include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/tiering/tiering_shard.h"
 
 namespace pelton::broker::status {
 
@@ -51,5 +53,10 @@ struct PartitionState {
   const storage::LogDir* directory = nullptr;
   std::optional<Extent> extent;  // It is empty if the log has not been loaded.
 };
+
+inline std::optional<TieringStatus> tiering_of(const BrokerShard& here, Uuid topic_id, int32_t index) {
+  Partition* partition = here.services->tiering != nullptr ? here.partitions->find(topic_id, index) : nullptr;
+  return partition != nullptr ? here.services->tiering->status(*partition) : std::nullopt;
+}
 
 }  // namespace pelton::broker::status

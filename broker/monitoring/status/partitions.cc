@@ -19,6 +19,7 @@ class PartitionRowsQuery : public Query {
     for (Row& row : rows_) {
       if (row.info->shard != here.shard.id()) continue;
       row.state = PartitionState::of(here, *row.topic, *row.info);
+      row.tiering = tiering_of(here, row.topic->id, row.info->index);
       Partition* partition = here.partitions->find(row.topic->id, row.info->index);
       if (partition != nullptr) row.led.add(*partition, here.shard.loop().now_ns());
     }
@@ -31,6 +32,7 @@ class PartitionRowsQuery : public Query {
     const PartitionInfo* info = nullptr;
     PartitionState state;
     LeaderSummary led;
+    std::optional<TieringStatus> tiering;
   };
 
   Json::array_t items() const {
@@ -57,6 +59,11 @@ class PartitionRowsQuery : public Query {
     item["high_watermark"] = known(&PartitionState::Extent::high_watermark);
     item["log_end_offset"] = known(&PartitionState::Extent::log_end);
     item["size_bytes"] = known(&PartitionState::Extent::bytes);
+    const std::optional<TieringStatus>& tiering = row.tiering;
+    item["local_start_offset"] = tiering ? Json(tiering->local_start_offset) : Json();
+    item["remote_bytes"] = tiering ? Json(tiering->remote_bytes) : Json();
+    item["upload_lag_bytes"] = tiering && row.led.partitions > 0 ? Json(tiering->copy_lag_bytes) : Json();
+    item["remote_error"] = tiering && !tiering->last_error.empty() ? Json(tiering->last_error) : Json();
     item["leader"] = row.info->leader >= 0 ? Json(row.info->leader) : Json();
     item["leader_epoch"] = row.info->leader_epoch;
     item["replicas"] = row.info->replicas;

@@ -34,6 +34,9 @@ class TopicsQuery final : public Query {
         const PartitionInfo& info = row.topic->partitions[partition_];
         if (info.shard != here.shard.id()) continue;
         row.add(PartitionState::of(here, *row.topic, info));
+        if (const auto tiering = tiering_of(here, row.topic->id, info.index)) {
+          row.remote_bytes = row.remote_bytes.value_or(0) + tiering->remote_bytes;
+        }
         if (!here.config.cluster.has_other_brokers()) continue;
         row.leaderless += info.leader < 0 ? 1 : 0;
         row.under_replicated += info.leader >= 0 && is_under_replicated(info) ? 1 : 0;
@@ -58,6 +61,7 @@ class TopicsQuery final : public Query {
       item["leaderless_partitions"] = row.leaderless;
       item["under_replicated_partitions"] = row.under_replicated;
       item["size_bytes"] = row.bytes;
+      item["remote_bytes"] = or_null(row.remote_bytes);
       item["cleanup_policy"] = cleanup_policy(topic.log_config);
       item["retention_ms"] = topic.log_config.retention_ms;
       item["retention_bytes"] = topic.log_config.retention_bytes;
@@ -83,6 +87,7 @@ class TopicsQuery final : public Query {
     uint64_t leaderless = 0;
     uint64_t under_replicated = 0;
     uint64_t bytes = 0;
+    std::optional<uint64_t> remote_bytes;
     TopicTraffic traffic;
   };
 

@@ -56,6 +56,8 @@ int64_t RemoteChain::expired_end(int64_t before_ms, int64_t max_bytes, uint64_t 
   return expired;
 }
 
-int64_t RemoteChain::first_hole_end() const { return holes_ == 0 ? 0 : std::ranges::find_if(links_, &Link::is_hole)->end; }
+int64_t RemoteChain::first_hole_end() const {
+  return holes_ == 0 ? 0 : std::ranges::find_if(links_, &Link::is_hole)->end;
+}
 
 }  // namespace pelton::broker

@@ -13,7 +13,10 @@ constinit EventKind segment_deleted("remote_segment_deleted", "Deleted a segment
 }  // namespace
 
 SegmentDeletion::SegmentDeletion(TieringTarget& target, storage::RemoteSegment segment, Options options)
-    : target_(target), segment_(std::move(segment)), options_(options), settled_(has_settled(segment_, target.context)) {
+    : target_(target),
+      segment_(std::move(segment)),
+      options_(options),
+      settled_(has_settled(segment_, target.context)) {
   const RemoteTier& tier = target.context.tier;
   ++target.context.deletions;
   for (const storage::ObjectKind kind : storage::kObjectKinds) {

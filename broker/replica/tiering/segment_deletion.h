@@ -22,7 +22,7 @@ class SegmentDeletion {
   };
   struct Options {
     bool abandoned = false;     // This broker has given the copy up, so its objects can go without a record.
-    bool repeated = false;  // An earlier attempt has ended with kEmptied.
+    bool repeated = false;      // An earlier attempt has ended with kEmptied.
     int64_t orphans_below = 0;  // Objects of unknown segments that start below this offset are removed too.
   };
 

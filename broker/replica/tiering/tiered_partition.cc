@@ -110,10 +110,11 @@ void TieredPartition::apply_retention(Partition& partition) {
     raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
   }
   if (chain.first_hole_end() <= log.log_start_offset()) return target_.clear_error(RemoteActivity::kMetadata);
-  target_.set_error(RemoteActivity::kMetadata,
-                    fmt::format("{}-{} lacks records before offset {}: they are not local, and __remote_log_metadata has "
-                                "no segment for them. If that topic cannot be repaired, delete the records up to there",
-                                target_.id.topic, target_.id.index, chain.first_hole_end()));
+  target_.set_error(
+      RemoteActivity::kMetadata,
+      fmt::format("{}-{} lacks records before offset {}: they are not local, and __remote_log_metadata has "
+                  "no segment for them. If that topic cannot be repaired, delete the records up to there",
+                  target_.id.topic, target_.id.index, chain.first_hole_end()));
   target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
   chain = {};  // A late record may fill the hole.
 }

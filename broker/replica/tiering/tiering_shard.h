@@ -1,8 +1,8 @@
 // TieringShard runs the uploads and remote deletions of one shard (docs/design/tiered-storage.md).
 //
-// A round visits every tiered partition once per remote.log.manager.task.interval.ms. In between, a partition is visited
-// when its segments change or one of its jobs ends. Partitions get the free job slots in turn. The object exchanges
-// messages with the catalog's shard, so it must live until all event loops have stopped.
+// A round visits every tiered partition once per remote.log.manager.task.interval.ms. In between, a partition is
+// visited when its segments change or one of its jobs ends. Partitions get the free job slots in turn. The object
+// exchanges messages with the catalog's shard, so it must live until all event loops have stopped.
 #pragma once
 
 #include <cstdint>

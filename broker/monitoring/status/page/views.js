@@ -39,6 +39,15 @@ function retention(topic) {
   return limits.join(", ") || "unlimited";
 }
 
+function sizes(item) {
+  if (item.remote_bytes === null) return format.bytes(item.size_bytes);
+  const parts = [`${format.bytes(item.size_bytes)} local`, `${format.bytes(item.remote_bytes)} remote`];
+  if (item.upload_lag_bytes > 0) parts.push(`${format.bytes(item.upload_lag_bytes)} to upload`);
+  return element("div", {}, ...parts.map((part) => element("div", {}, part)));
+}
+
+const remoteError = (partition) => partition.remote_error && visible(partition.remote_error);
+
 function topicName(topic) {
   const { leaderless_partitions: leaderless, under_replicated_partitions: underReplicated } = topic;
   return join(
@@ -62,7 +71,7 @@ function topicsTable(inCluster) {
       column("Name", topicName, "name"),
       column("Retention", retention),
       number("Partitions", "partitions"),
-      number("Size", "size_bytes", format.bytes),
+      column("Size", sizes, "number"),
       column("Records in", (_, rateOf) => format.rate(rateOf("records_in")), "number"),
       column("In", (_, rateOf) => format.byteRate(rateOf("bytes_in")), "number"),
       column("Out", (_, rateOf) => format.byteRate(rateOf("bytes_out")), "number"),
@@ -137,8 +146,8 @@ function partitionsTable(topic, inCluster) {
       number("Log start", "log_start_offset"),
       number("Last stable", "last_stable_offset"),
       number("High watermark", "high_watermark"),
-      number("Size", "size_bytes", format.bytes),
-      column("Directory", (item) => text(item.directory), "wide"),
+      column("Size", sizes, "number"),
+      column("Directory", (item) => withDetail(text(item.directory), remoteError(item)), "wide"),
     ],
   });
 }

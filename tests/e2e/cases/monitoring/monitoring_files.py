@@ -4,9 +4,9 @@ import json
 import re
 import shutil
 
-from tests.e2e.case import Skip, case, expect, expect_equal
+from tests.e2e.case import Skip, await_that, case, expect, expect_equal
 from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
-from tests.support import certificates, kafka_codec, metrics, processes, sasl, share_member, transactional
+from tests.support import certificates, kafka_codec, metrics, processes, sasl, share_member, tiered, transactional
 from tests.support.secured import Secured
 
 _FOLDER = processes.ROOT / "tools/monitoring"
@@ -61,7 +61,8 @@ def _live_page(context):
     site = Secured(
         context.own_unstarted(), mechanisms=[sasl.PLAIN], tls=certificates.Authority(context.folder("tls")).issue("a")
     )
-    site.start(metrics.listener() | share_member.QUICK_ASSIGNMENT | {"offsets.topic.num.partitions": 1})
+    remote = tiered.settings(context.folder("bucket"))
+    site.start(metrics.listener() | remote | share_member.QUICK_ASSIGNMENT | {"offsets.topic.num.partitions": 1})
     record = kafka_codec.batch([(b"k", b"v")])
     with site.admin() as connection:
         broken = connection.create_topic("broken")
@@ -77,6 +78,8 @@ def _live_page(context):
         topics = [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 0}]}]
         call("OffsetCommit", 8, {"GroupId": "group", "GenerationIdOrMemberEpoch": -1, "Topics": topics})
         consume_as_share_group(connection, "workers", "jobs")
+        connection.create_topic("archive", configs=tiered.TOPIC)
+    await_that(lambda: "kafka_remote_log_segments{" in metrics.text(site.broker), "the tiered topic has no series")
     return metrics.text(site.broker)
 
 
