@@ -23,9 +23,11 @@ class IsrShard;
 class Listening;
 class PeerShard;
 class ProduceShard;
+class TieringShard;
 class TlsWatch;
 struct FetchShard;
 struct MembershipStatus;
+struct RemoteTier;
 namespace coordinator {
 class TransactionChannel;
 }
@@ -84,6 +86,8 @@ struct Services {
   const Sharded<ProduceShard>& produce_shards;
   const Sharded<share::ShareShard>& share_shards;
   const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
+  RemoteTier* remote = nullptr;                         // It is null unless the broker enables tiering.
+  TieringShard* tiering = nullptr;                      // It is also null until the partitions are loaded.
 };
 
 }  // namespace pelton::broker

@@ -57,6 +57,11 @@ Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& co
 }
 
 Result<void, std::string> Server::start_up(const Options& options) {
+  if (config_.remote.enabled) {
+    auto tiered = open_tiered_storage(config_.remote, options.make_store);
+    if (!tiered) return std::unexpected(tiered.error());
+    links_.tiered = std::move(*tiered);
+  }
   auto opened = open_log_dirs(*shards_[kCatalogShard], config_);
   if (!opened) return std::unexpected(opened.error());
   log_dirs_ = std::move(opened->directories);
@@ -149,6 +154,7 @@ void Server::start_maintenance() {
   }
   for (auto& each : compactors_) each->start();
   if (disk_space_) disk_space_->start();
+  for (auto& each : shards_) shard(each->id()).start_tiering(*catalog_shard_);
 }
 
 void Server::use_tls(std::vector<ListenerTlsAtStart> loaded) { tls_at_start_ = std::move(loaded); }

@@ -46,6 +46,8 @@ class Server {
     void (*give_up)() = nullptr;
     // A test with one shard can replace the transaction coordinators of a single node with it.
     coordinator::TransactionChannel* transaction_channel = nullptr;
+    // A test can replace the configured object store with it. It is called once for each shard.
+    ObjectStoreFactory make_store;
   };
 
   // One Io for each shard. The error is one sentence for the user.

@@ -95,6 +95,10 @@ void ServerShard::create_replication(ShardLinks& links) {
   isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock));
   followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
                                                ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
+  if (links.tiered) {
+    tiered_ = std::make_unique<TieredShard>(*this, *peer_shard_, links.controllers, *links.tiered);
+    followers_->set_remote(&tiered_->tier());
+  }
   if (config.cluster.enabled) {
     auto remote = std::make_unique<RemoteController>(*this, *peer_shard_);
     start(*peer_shard_);
@@ -116,7 +120,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
   links.connections.add(*connections_);
-  fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options());
+  fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options(), remote_reader());
   links.fetch.add(*fetch_);
   create_share_services(links);
   groups_ = std::make_unique<group::GroupShard>(*this, *share_router_);
@@ -127,6 +131,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
       std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_, *followers_,
                                  *directories_, *sessions_, *produce_, *groups_, *transactions_, channel, *shares_,
                                  *share_states_, *share_router_, *share_lag_, links.fetch, links.produce, links.shares);
+  if (tiered_) services_->remote = &tiered_->tier();
   services = services_.get();
 }
 
@@ -135,10 +140,11 @@ void ServerShard::create_share_services(ShardLinks& links) {
   share_states_ = std::make_unique<share_state::ShareStateShard>(*this);
   metadata_listeners.push_back(share_states_.get());
   share_lag_ = std::make_unique<share_group::LagReader>(*this, *share_router_, *peer_shard_);
-  dead_letters_ = std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.batch_producers);
+  dead_letters_ = std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.batch_producers,
+                                                           remote_reader());
   links.batch_producers.add(dead_letters_->producer());
   shares_ = std::make_unique<share::ShareShard>(*this, links.shares, *share_router_, *dead_letters_, *produce_,
-                                                connections_->send_options());
+                                                connections_->send_options(), remote_reader());
   links.shares.add(*shares_);
 }
 
@@ -146,6 +152,16 @@ void ServerShard::start(ClusterService& service) {
   metadata_listeners.push_back(&service);
   cluster_services_.push_back(&service);
   service.start();
+}
+
+void ServerShard::start_tiering(const CatalogShardServices& shared) {
+  if (!tiered_) return;
+  tiered_->start(shared.log_starts, shared.membership);
+  services_->tiering = tiered_->tiering();
+}
+
+void ServerShard::stop_tiering() {
+  if (tiered_) tiered_->stop();
 }
 
 ServerShard::~ServerShard() {

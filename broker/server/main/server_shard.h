@@ -9,6 +9,7 @@
 #include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/isr/replication_throttle.h"
+#include "broker/server/tiered/tiered_storage.h"
 
 namespace pelton::broker {
 
@@ -35,6 +36,7 @@ struct ShardLinks {
   ThrottleClock leader_clock;
   ThrottleClock follower_clock;
   ThrottleClock move_clock;
+  std::shared_ptr<TieredStorage> tiered;  // It is null unless the broker enables tiering.
 };
 
 class ServerShard final : public BrokerShard {
@@ -46,6 +48,9 @@ class ServerShard final : public BrokerShard {
   ~ServerShard() override;
 
   void provide(const CatalogShardServices& shared) { services_->catalog_shard = &shared; }
+  // These two do nothing unless the broker enables tiering.
+  void start_tiering(const CatalogShardServices& shared);
+  void stop_tiering();
   // Returns the services that shutdown has to stop, in the order in which they were started.
   [[nodiscard]] const std::vector<ClusterService*>& cluster_services() const { return cluster_services_; }
 
@@ -55,6 +60,7 @@ class ServerShard final : public BrokerShard {
   void create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel);
   void create_share_services(ShardLinks& links);
   void start(ClusterService& service);
+  RemoteReader* remote_reader() { return tiered_ ? &tiered_->reader() : nullptr; }
 
   std::vector<ClusterService*> cluster_services_;
   // These two hold only references, and stay valid while the subsystems are destroyed.
@@ -69,6 +75,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<ShareStateRouter> share_router_;
   std::unique_ptr<quota::QuotaShard> quotas_;
   std::unique_ptr<PartitionSet> partitions_;
+  std::unique_ptr<TieredShard> tiered_;
   std::unique_ptr<IsrShard> isr_;
   std::unique_ptr<FollowerShard> followers_;
   std::unique_ptr<ControllerClient> controller_;

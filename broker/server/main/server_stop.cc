@@ -82,6 +82,7 @@ void ServerStop::OneShard::enter(Shard& shard) {
       // An early flush in the last iteration would reap completions that the destructors then wait for.
       shard.loop().set_flush_interval(0);
       if (shard.id() == kCatalogShard) all.server_.connection_limits_->stop();
+      here.stop_tiering();
       here.helpers->stop();
       here.services->connections.stop_accepting();
       // No follower can fetch any more, so waiting for one is useless.
