@@ -28,7 +28,7 @@ broker_units = {
     ['coordinator/streams', 'api/streams'],
     ['api/admin'],
     ['monitoring/status'],
-    ['server/startup', 'server/service'],
+    ['server/startup', 'server/backup', 'server/service'],
   ],
 }
 broker_sources = {}

@@ -4,6 +4,12 @@ cli_log_lib = static_library(
   folder_units ? custom_target(input : log_sources, output : 'cli_log.cc', kwargs : unit_of) : log_sources,
   dependencies : [client_dep, broker_dep],
 )
+cli_restore_lib = static_library(
+  'cli_restore',
+  folder_units ? custom_target(input : restore_sources, output : 'cli_restore.cc', kwargs : unit_of) : restore_sources,
+  dependencies : [client_dep, broker_dep],
+  override_options : cold,
+)
 cli_rules_lib = static_library(
   'cli_rules',
   folder_units ? custom_target(input : rules_sources, output : 'cli_rules.cc', kwargs : unit_of) : rules_sources,
@@ -26,7 +32,7 @@ cli_admin_lib = static_library(
 cli_program = executable(
   'pelton-cli',
   folder_units ? custom_target(input : sources, output : 'cli.cc', kwargs : unit_of) : sources,
-  link_with : [cli_admin_lib, cli_cluster_lib, cli_log_lib, version_lib],
+  link_with : [cli_admin_lib, cli_cluster_lib, cli_log_lib, cli_restore_lib, version_lib],
   dependencies : client_dep,
   install : true,
 )

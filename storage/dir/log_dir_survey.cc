@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"
+#include "storage/dir/restore_marker.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
@@ -67,6 +68,8 @@ Result<LogDirSurvey, std::string> survey_log_dir(FileSystem& files, const LogDir
       survey.marks_files.push_back(options.path + "/" + entry.name);
     } else if (is_journal_file(entry.name)) {
       survey.has_journals = true;
+    } else if (entry.name == kRestoreMarker) {
+      return std::unexpected(unfinished_restore(options.path));
     }
   }
   if (auto owned = survey_properties(files, options, survey); !owned) return std::unexpected(owned.error());

@@ -1,4 +1,5 @@
 sources = files(
+  'backup_format.cc',
   'index_download.cc',
   'manifest.cc',
   'object_names.cc',

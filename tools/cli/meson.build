@@ -53,6 +53,14 @@ log_sources = files(
   'log_segment_bytes.cc',
   'log_transactions.cc',
 )
+# `log restore` needs the broker's code too, and waits for the network.
+restore_sources = files(
+  'restore_bucket.cc',
+  'restore_command.cc',
+  'restore_files.cc',
+  'restore_plan.cc',
+  'restore_report.cc',
+)
 # The commands that operate a cluster form another unit.
 cluster_sources = files(
   'broker_checks.cc',
