@@ -90,6 +90,21 @@ Expected<std::vector<LogDirDescription>> log_dirs_of(const proto::DescribeLogDir
   return result;
 }
 
+Error add_tiered_replicas(const proto::DescribeLogDirsResponse& reply, std::map<TopicPartition, TieredReplica>& all) {
+  for (const auto& directory : reply.results) {
+    for (const auto& topic : directory.topics) {
+      if (topic.name.size() > detail::kMaxTopicNameBytes) return detail::incomplete_response("DescribeLogDirs");
+      for (const auto& row : topic.partitions) {
+        if (row.is_future_key) continue;
+        all[{std::string(topic.name), row.partition_index}] = {
+            std::max<int64_t>(row.partition_size, 0), std::max<int64_t>(row.remote_bytes, -1),
+            std::max<int64_t>(row.copy_lag_bytes, 0), std::string(row.remote_error)};
+      }
+    }
+  }
+  return detail::broker_error(reply.error_code, "describing the log directories");
+}
+
 Error check_replica_broker(int32_t id) {
   return id < 0 ? Error(ErrorCode::kInvalidArgument, "a broker id must not be negative") : Error();
 }
@@ -212,6 +227,27 @@ Expected<LogDirsByBroker> Admin::describe_log_dirs(const std::vector<int32_t>& b
                          });
   }
   for (const std::future<void>& call : pending) call.wait();
+  return result;
+}
+
+Expected<std::map<TopicPartition, TieredReplica>> Admin::describe_tiering(
+    int32_t broker, const std::vector<TopicPartition>& partitions) {
+  using Request = proto::DescribeLogDirsRequest;
+  using Reply = proto::DescribeLogDirsResponse;
+  if (Error error = check_replica_broker(broker)) return error;
+  EntriesByTopic<Request::DescribableLogDirTopic> entries;
+  for (const TopicPartition& partition : partitions) {
+    if (Error error = entries.add(partition, partition.partition)) return error;
+  }
+  std::map<TopicPartition, TieredReplica> result;
+  Error error = core_->caller().run({.timeout_ms = core_->timeout_ms(), .retries = false}, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) { send(Request{.topics = entries.topics()}); };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (Error failure = add_tiered_replicas(reply, result)) call.fail(failure);
+    };
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+  if (error) return error;
   return result;
 }
 

@@ -89,6 +89,7 @@ def check_fields(scope, fields):
         check_type(scope, field)
         check_tag(scope, field, tags)
         check_default(scope, field)
+    tags -= {field.tag for field in fields if field.extension}
     if tags and tags != set(range(len(tags))):
         scope.fail(fields[0].line, f"tags {sorted(tags)} have a gap")
 

@@ -98,6 +98,11 @@ class Field:
     line: int = 0
 
     @property
+    def extension(self):
+        """Whether only Pelton has the field. Apache Kafka numbers its tags from 0, and skips unknown ones."""
+        return self.tag is not None and 80 <= self.tag < 100
+
+    @property
     def tagged(self):
         return NONE if self.tag is None else self.versions
 

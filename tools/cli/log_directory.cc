@@ -10,6 +10,7 @@
 #include "broker/core/metadata/member_file.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
+#include "storage/dir/restore_marker.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
@@ -254,6 +255,7 @@ Outcome<Target> resolve_target(const std::string& path) {
 
 Outcome<LogDirectory> LogDirectory::open(const std::string& path, const std::string& metadata_directory,
                                          bool for_changes) {
+  if (files().exists(path + "/" + storage::kRestoreMarker)) return std::unexpected(storage::unfinished_restore(path));
   LogDirectory directory{.path = path};
   DirectoryReader reader(directory);
   Outcome<> done = reader.lock(for_changes);

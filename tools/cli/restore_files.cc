@@ -184,7 +184,7 @@ class NodeWriter {
 
   void add_remote_segments() {
     const broker::TopicInfo& metadata = *plan_.catalog->find(broker::kRemoteMetadataTopic);
-    const auto count = std::min(static_cast<int32_t>(metadata.partitions.size()), config_.remote.metadata_partitions);
+    const auto count = static_cast<int32_t>(metadata.partitions.size());
     for (const auto& [key, partition] : plan_.partitions) {
       if (partition.chain.segments.empty()) continue;
       const storage::RemotePartition id{plan_.catalog->find(key.first)->name, key.first, key.second};

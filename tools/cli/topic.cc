@@ -3,11 +3,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
+#include "tools/cli/cluster_format.h"
 #include "tools/cli/confirm.h"
 #include "tools/cli/format.h"
 #include "tools/cli/results.h"
@@ -18,8 +20,53 @@ namespace {
 
 std::string broker_list(const std::vector<int32_t>& ids) { return fmt::format("{}", fmt::join(ids, ",")); }
 
+using TieredLeaders = std::map<client::TopicPartition, client::TieredReplica>;
+
+// The rest of the description needs fewer permissions, so a failure is only reported.
+TieredLeaders describe_tiered_leaders(client::Admin& admin, const client::TopicDescription& topic,
+                                      const Arguments::Pairs& configs) {
+  const auto enabled = configs.find("remote.storage.enable");
+  if (enabled == configs.end() || enabled->second != "true") return {};
+  std::map<int32_t, std::vector<client::TopicPartition>> by_leader;
+  for (const client::PartitionInfo& info : topic.partitions) {
+    if (info.leader >= 0) by_leader[info.leader].push_back({topic.name, info.partition});
+  }
+  TieredLeaders all;
+  for (const auto& [leader, partitions] : by_leader) {
+    if (auto described = admin.describe_tiering(leader, partitions)) {
+      all.merge(*described);
+    } else {
+      report(fmt::format("the sizes on broker {} are unknown: {}", leader,
+                         explain_denial(described.error(), "Describe on the cluster").message()));
+    }
+  }
+  return all;
+}
+
+std::string tiering_json(const client::TieredReplica& replica) {
+  const bool known = replica.remote_bytes >= 0;
+  return JsonObject()
+      .integer("local_bytes", replica.local_bytes)
+      .raw("remote_bytes", known ? std::to_string(replica.remote_bytes) : "null")
+      .raw("copy_lag_bytes", known ? std::to_string(replica.copy_lag_bytes) : "null")
+      .raw("last_error", replica.last_error.empty() ? "null" : json_bytes(replica.last_error))
+      .text();
+}
+
+std::string tiering_text(const TieredLeaders& tiered) {
+  if (tiered.empty()) return "";
+  TableRows rows = {{"PARTITION", "LOCAL-SIZE", "REMOTE-SIZE", "UPLOAD-LAG", "LAST-ERROR"}};
+  for (const auto& [id, replica] : tiered) {
+    const bool known = replica.remote_bytes >= 0;
+    rows.push_back({std::to_string(id.partition), size_text(static_cast<uint64_t>(replica.local_bytes)),
+                    known ? size_text(static_cast<uint64_t>(replica.remote_bytes)) : "",
+                    known ? size_text(static_cast<uint64_t>(replica.copy_lag_bytes)) : "", replica.last_error});
+  }
+  return '\n' + table(rows);
+}
+
 std::string topic_json(const client::TopicDescription& topic, const Arguments::Pairs& configs,
-                       const std::vector<int32_t>& down_brokers) {
+                       const std::vector<int32_t>& down_brokers, const TieredLeaders& tiered) {
   JsonObject settings;
   for (const auto& [name, value] : configs) settings.bytes(name, value);
   std::vector<std::string> partitions;
@@ -33,6 +80,8 @@ std::string topic_json(const client::TopicDescription& topic, const Arguments::P
         .raw("replicas", json_array({broker_list(info.replicas)}))
         .raw("isr", json_array({broker_list(info.in_sync_replicas)}));
     if (!down.empty()) object.raw("down_replicas", json_array({broker_list(down)}));
+    const auto leader = tiered.find({topic.name, info.partition});
+    if (leader != tiered.end()) object.raw("tiering", tiering_json(leader->second));
     partitions.push_back(object.text());
   }
   return JsonObject()
@@ -95,8 +144,9 @@ Error run_topic_describe(Arguments& arguments) {
   if (!topic) return topic.error();
   auto configs = admin->topic_configs(name);
   if (!configs) return configs.error();
-  return print(arguments.has("--json") ? topic_json(*topic, *configs, clients.down_brokers())
-                                       : topic_text(*topic, *configs));
+  const TieredLeaders tiered = describe_tiered_leaders(*admin, *topic, *configs);
+  return print(arguments.has("--json") ? topic_json(*topic, *configs, clients.down_brokers(), tiered)
+                                       : topic_text(*topic, *configs) + tiering_text(tiered));
 }
 
 Error add_partitions(Arguments& arguments) {

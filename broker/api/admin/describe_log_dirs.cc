@@ -19,6 +19,7 @@
 #include "broker/replica/directories/log_mover.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/auth/authorize.h"
 #include "storage/file/lookup_files.h"
 
@@ -38,6 +39,7 @@ struct SizeSlot : FanOut<SizeSlot>::SlotBase {
   const storage::LogDir* future_home = nullptr;  // It is null unless the log is being moved.
   uint64_t future_bytes = 0;
   int64_t future_lag = 0;
+  std::unique_ptr<TieringStatus> tiering;  // It is null unless the partition is tiered.
 };
 
 // Holds the result of statvfs for each of LogDirs::places().
@@ -53,6 +55,8 @@ bool look_up(BrokerShard& here, SizeSlot& slot) {
   if (partition == nullptr || partition->retired() || partition->log().offline()) return true;
   slot.home = partition->log().home();
   slot.bytes = partition->log().size_bytes();
+  if (auto status = here.services->tiering ? here.services->tiering->status(*partition) : std::nullopt)
+    slot.tiering = std::make_unique<TieringStatus>(std::move(*status));
   if (const storage::LogMove* move = here.services->directories.mover().find({slot.topic_id, slot.index})) {
     slot.future_home = &move->target();
     slot.future_bytes = move->progress().segment_bytes;
@@ -75,6 +79,11 @@ std::span<DescribeLogDirsResponse::DescribeLogDirsTopic> topics_of(proto::Arena&
     partitions[told].partition_size = static_cast<int64_t>(future ? slot.future_bytes : slot.bytes);
     partitions[told].offset_lag = future ? slot.future_lag : 0;
     partitions[told].is_future_key = future;
+    if (slot.tiering && !future) {
+      partitions[told].remote_bytes = static_cast<int64_t>(slot.tiering->remote_bytes);
+      partitions[told].copy_lag_bytes = static_cast<int64_t>(slot.tiering->copy_lag_bytes);
+      partitions[told].remote_error = slot.tiering->last_error;
+    }
     if (slot.topic != topic) {
       topic = slot.topic;
       topics[topic_count++] = {.name = topic->name, .partitions = partitions.subspan(told, 0)};

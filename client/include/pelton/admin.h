@@ -225,6 +225,10 @@ class Admin {
   // directories list the replicas of the given partitions, or of all partitions if there is no list.
   Expected<LogDirsByBroker> describe_log_dirs(const std::vector<int32_t>& brokers,
                                               const std::optional<std::vector<TopicPartition>>& partitions = {});
+  // Returns the state of tiered storage for the broker's replicas of these partitions, without retries. Apache Kafka
+  // reports only their local sizes.
+  Expected<std::map<TopicPartition, TieredReplica>> describe_tiering(int32_t broker,
+                                                                     const std::vector<TopicPartition>& partitions);
   // Starts to move replicas to other directories of their broker. Naming a replica's present directory cancels its
   // move. A replica that does not exist yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
   Expected<PartitionErrors> alter_replica_log_dirs(int32_t broker, const std::map<TopicPartition, std::string>& paths);

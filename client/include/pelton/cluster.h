@@ -61,6 +61,13 @@ struct StoredReplica {
   bool future = false;  // It is the unfinished copy of a replica that is moving to this directory.
 };
 
+struct TieredReplica {
+  int64_t local_bytes = 0;
+  int64_t remote_bytes = -1;   // It is -1 if the broker does not report it, and the fields below are then unknown too.
+  int64_t copy_lag_bytes = 0;  // The size of the closed segments that a leader has not uploaded yet.
+  std::string last_error{};    // It is empty unless uploads or deletions are failing.
+};
+
 struct LogDirDescription {
   std::string path;
   bool online = true;

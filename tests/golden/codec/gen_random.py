@@ -26,6 +26,8 @@ def fill_function(message, name, fields, versions, top):
     context = cpp.closed(versions, message)
     lines = []
     for field in fields:
+        if field.extension:
+            continue
         here = field.versions & context
         when = cpp.condition(here, context)
         if when is False:

@@ -175,8 +175,8 @@ class OurForm:
         for struct in message.structs.values():
             owner = f"{message.name}.{struct.name}"
             self.places[f"struct {owner}"] = {"versions": str(struct.versions),
-                                              "fields": [f.name for f in struct.fields]}
-            self.fields(owner, struct.fields)
+                                              "fields": [f.name for f in struct.fields if not f.extension]}
+            self.fields(owner, [f for f in struct.fields if not f.extension])
 
     def fields(self, owner, fields):
         for field in fields:
