@@ -136,7 +136,8 @@ sasl.enabled.mechanisms: PLAIN
 {{- define "pelton.controllerFiles" -}}
 {{- /* The controllers create topics and authorize changes, so they need these keys of the brokers too. */}}
 {{- $shared := pick .Values.broker.config "default.replication.factor" "min.insync.replicas" "num.partitions"
-  "unclean.leader.election.enable" "delete.topic.enable" "allow.everyone.if.no.acl.found" -}}
+  "unclean.leader.election.enable" "delete.topic.enable" "allow.everyone.if.no.acl.found"
+  "remote.log.storage.system.enable" -}}
 server.properties: |
   {{- include "pelton.properties" (dict "user" .Values.controller.config
     "fixed" (include "pelton.controllerKeys" . | fromYaml)
