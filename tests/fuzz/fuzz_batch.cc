@@ -1,7 +1,7 @@
 // Batches, records and decompressors. The first byte chooses what the rest is:
 //   0 a range of batches; 1-4 a compressed stream of that codec (the second byte scales the limit);
 //   5 uncompressed records (the second byte is their count); 6 records to build a batch of;
-//   7 a manifest, a record of __remote_log_metadata or an object key.
+//   7 a manifest, a backup, a record of __remote_log_metadata or an object key.
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -11,6 +11,7 @@
 #include "proto/records/record_scan.h"
 #include "proto/records/record_walk.h"
 #include "reactor/base/check.h"
+#include "storage/remote/backup_format.h"
 #include "storage/remote/manifest.h"
 #include "storage/remote/object_names.h"
 #include "storage/remote/remote_record.h"
@@ -126,6 +127,10 @@ void build(Bytes input) {
 void check_remote_formats(Bytes input) {
   using namespace storage;
   (void)parse_object_key("", as_text(input));
+  std::vector<uint8_t> sealed(input.begin(), input.end());
+  sealed.resize(input.size() + sizeof(uint32_t));
+  store_be(&sealed[input.size()], proto::crc32c(input));
+  (void)decode_backup(sealed);
   if (auto manifest = decode_manifest(input))
     CHECK(decode_manifest(encode_manifest(*manifest)).value().segment == manifest->segment);
   auto record = decode_remote_record(input).value_or(std::nullopt);
