@@ -11,6 +11,7 @@
 #include "proto/records/record_scan.h"
 #include "proto/records/record_walk.h"
 #include "reactor/base/check.h"
+#include "proto/records/crc32c.h"
 #include "storage/remote/backup_format.h"
 #include "storage/remote/manifest.h"
 #include "storage/remote/object_names.h"
