@@ -20,6 +20,7 @@
 #include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/maintenance/log_dir_failures.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/server/backup/catalog_backup.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server_shard.h"
 #include "broker/server/startup/lockout_warnings.h"
@@ -80,7 +81,20 @@ Result<void, std::string> Server::start_up(const Options& options) {
   }
   create_network_services();
   if (!config_.cluster.enabled) start_maintenance();
+  if (config_.remote.enabled) start_backup();
   return {};
+}
+
+void Server::start_backup() {
+  BrokerShard& first = shard(kCatalogShard);
+  if (config_.cluster.enabled) {
+    if (config_.remote.backup_enabled) log_warn("pelton.remote.backup.enable has no effect in a cluster");
+  } else if (config_.remote.backup_enabled) {
+    backup_ = std::make_unique<CatalogBackup>(first, *catalog_writer_, *first.services->remote);
+  } else {
+    log_warn("The catalog is not backed up, so tiered topics cannot be restored after the loss of this node's disk; "
+             "set pelton.remote.backup.enable=true");
+  }
 }
 
 void Server::create_shared_services(const Options& options) {

@@ -31,6 +31,7 @@ class HttpListener;  // status/http_listener.h
 struct ListenerTlsAtStart;
 class LogDirFailures;  // log_dir_failures.h
 class CatalogReplay;   // metadata/replay.h
+class CatalogBackup;
 class CatalogWriter;
 class ChangePlanner;
 class ProducerIdAllocator;
@@ -87,6 +88,7 @@ class Server {
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();
   void start_maintenance();
+  void start_backup();
   std::shared_ptr<const CatalogSnapshot> checkpoint_metadata();
   Result<void, std::string> bind_listeners();
 
@@ -112,6 +114,7 @@ class Server {
   std::unique_ptr<ChangePlanner> planner_;
   std::unique_ptr<ProducerIdAllocator> producer_ids_;
   std::unique_ptr<CatalogWriter> catalog_writer_;
+  std::unique_ptr<CatalogBackup> backup_;  // It is null unless a single node enables it.
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
   std::optional<CatalogShardServices> catalog_shard_;
