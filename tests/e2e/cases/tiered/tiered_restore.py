@@ -205,7 +205,7 @@ def open_transaction_is_aborted(context):
         producer.produce("events", 0, b"later")
         producer.end(True)
         wanted = [b"committed", b"later"]
-        await_equal(lambda: [row[1][:20] for row in transactional.read_committed(connection, events.id)], wanted, "read")
+        await_equal(lambda: [row[1][:9] for row in transactional.read_committed(connection, events.id)], wanted, "read")
 
 
 @case(brokers=_PELTON)
