@@ -24,6 +24,10 @@ const PartitionInfo* partition_in(const CatalogSnapshot& catalog, ReplicaKey key
   return topic == nullptr ? nullptr : topic->partition(key.index);
 }
 
+bool is_led_by_this_broker(const BrokerShard& here, const PartitionInfo& partition) {
+  return !here.config.cluster.has_other_brokers() || partition.leader == here.config.node_id;
+}
+
 }  // namespace
 
 bool is_on_shard(const BrokerShard& here, const PartitionInfo& partition) {
@@ -52,15 +56,16 @@ void MetadataReplay::deleted_partitions(std::vector<storage::RemotePartition>& o
 }
 
 bool MetadataReplay::leads() const {
-  const BrokerConfig& config = context_.here.config;
-  return is_on_shard(context_.here, partition()) &&
-         (!config.cluster.has_other_brokers() || partition().leader == config.node_id);
+  return is_on_shard(context_.here, partition()) && is_led_by_this_broker(context_.here, partition());
 }
 
-bool MetadataReplay::needs(ReplicaKey key) const {
-  if (context_.catalog->find(key.topic_id) == nullptr) return leads();
+// Apache Kafka deletes only what it has led itself, so the last leader cannot leave a deleted topic to another broker.
+bool MetadataReplay::needs(ReplicaKey key, Entry& entry) const {
+  if (context_.catalog->find(key.topic_id) == nullptr) return leads() || (entry.led && !is_led_by_this_broker(context_.here, partition()));
   const PartitionInfo* replica = partition_in(*context_.catalog, key);
-  return replica != nullptr && is_on_shard(context_.here, *replica);
+  const bool on_shard = replica != nullptr && is_on_shard(context_.here, *replica);
+  entry.led = on_shard && is_led_by_this_broker(context_.here, *replica);
+  return on_shard;
 }
 
 void MetadataReplay::on_partition_changed(ReplicaKey key) {
@@ -79,7 +84,7 @@ void MetadataReplay::on_topic_changed() {
 }
 
 void MetadataReplay::review(ReplicaKey key, Entry& entry) {
-  if (needs(key)) {
+  if (needs(key, entry)) {
     if (entry.stage == Stage::kSkipped) entry.stage = Stage::kWanted;
     unsettled_.insert(key);
     return;
@@ -212,7 +217,7 @@ void MetadataReplay::apply(int64_t offset, Bytes value) {
   if (is_new) {
     entry.first_offset = offset;
     if (context_.catalog->find(key.topic_id) == nullptr) entry.unproven_since = context_.freshness.now();
-    if (!needs(key)) return;
+    if (!needs(key, entry)) return;
     entry.stage = Stage::kReady;
     entry.kept = std::make_unique<Kept>();
   }

@@ -70,6 +70,7 @@ class MetadataReplay {
     int64_t first_offset = 0;
     // It is the moment of the first record, until the catalog is known to have seen the creation of the topic.
     std::optional<uint64_t> unproven_since;
+    bool led = false;  // This shard led the partition in the last catalog that had it.
     Stage stage = Stage::kSkipped;
     std::unique_ptr<Kept> kept;  // It exists in the stages kLoading and kReady.
   };
@@ -81,7 +82,8 @@ class MetadataReplay {
 
   [[nodiscard]] const PartitionInfo& partition() const { return *context_.topic->partition(index_); }
   [[nodiscard]] bool leads() const;
-  [[nodiscard]] bool needs(ReplicaKey key) const;
+  // Returns whether the shard needs the segments, and updates Entry::led.
+  [[nodiscard]] bool needs(ReplicaKey key, Entry& entry) const;
   void review(ReplicaKey key, Entry& entry);
   [[nodiscard]] bool settle(ReplicaKey key, Entry& entry);
 

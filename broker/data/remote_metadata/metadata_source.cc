@@ -41,7 +41,7 @@ struct MetadataSource::Transfer {
 };
 
 struct MetadataSource::LocalRead {
-  LocalRead(BrokerShard& here, const Query& query) : reader(here, query.topic_id, query.index) {}
+  LocalRead(BrokerShard& here, const Query& query) : reader(here, nullptr, query.topic_id, query.index) {}
 
   share::SourceReader reader;
   bool finished = false;

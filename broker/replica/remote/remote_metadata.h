@@ -52,7 +52,7 @@ class RemoteMetadata {
   virtual void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment, Published done) = 0;
 
   // Returns the partitions of deleted topics whose remaining segments this shard has to delete. The job belongs to the
-  // broker that leads their metadata partition. A partition leaves the list with its last segment or that leadership.
+  // broker that leads their metadata partition, and to their last leader until it restarts, so two may do it at once.
   [[nodiscard]] virtual std::vector<storage::RemotePartition> deleted_partitions() const = 0;
 };
 
