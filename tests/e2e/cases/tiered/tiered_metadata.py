@@ -1,6 +1,9 @@
 """__remote_log_metadata: its creation, its protection, and its replay after restarts and reassignments."""
 
+import base64
 import pathlib
+import shutil
+import time
 
 from tests.e2e.case import await_equal, await_log, case, expect_equal
 from tests.support import kafka_codec, tiered
@@ -59,7 +62,8 @@ def follows_the_cluster(context):
     """A new replica replays records that its broker had skipped, also after partitions were added to the topic. The
     objects of a topic that was deleted while no broker ran are removed, and no others."""
     bucket = pathlib.Path(context.folder("bucket"))
-    cluster = own_cluster(context, 3, tiered.settings(bucket) | {_PARTITIONS: 1, "pelton.shards": 2})
+    settings = tiered.settings(bucket) | {_PARTITIONS: 1, "pelton.shards": 2}
+    cluster = own_cluster(context, 3, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
     end = 2 * tiered.PER_SEGMENT + 1
     for name, owner in {"moved": 1, "deleted": 2, "kept": 3}.items():
         # With two partitions, both shards of each broker read the metadata partition.
@@ -70,8 +74,8 @@ def follows_the_cluster(context):
         await_equal(lambda folder=directory: len(list(folder.glob("*.log"))), 1, f"the local segments of {name}")
 
     cluster.change(*_more_partitions(16))
+    cluster.move_leader(_TOPIC, 2)
     for owner in (2, 3):
-        cluster.move_leader(_TOPIC, 2)
         cluster.reassign("moved", [owner])
         tiered.expect_values(cluster.await_leader("moved", owner).port, cluster.topic_id("moved"), 0, end)
 
@@ -82,3 +86,33 @@ def follows_the_cluster(context):
     await_equal(lambda: tiered.objects(bucket, "deleted"), [], "the objects of the deleted topic", 120)
     for name in ("moved", "kept"):
         tiered.expect_values(cluster.leader(name).port, cluster.topic_id(name), 0, end)
+    _expect_unknown_topic_waits(cluster, bucket)
+    _expect_objects_outlive_metadata(cluster, bucket)
+
+
+def _expect_unknown_topic_waits(cluster, bucket):
+    """Without a controller, a broker cannot tell a deleted topic from one that it has not heard of yet."""
+    cluster.await_in_sync()
+    kept, unknown = cluster.topic_id("kept"), bytes(range(16))
+    leader = cluster.leader(_TOPIC)
+    with leader.connect() as connection:
+        values = [batch["records"][0][4] for batch in connection.read_log(cluster.topic_id(_TOPIC))]
+    copies = [value.replace(b"kept" + kept, b"late" + unknown) for value in values if kept in value]
+    shutil.copytree(next(bucket.glob("kept-*")), bucket / f"late-{base64.urlsafe_b64encode(unknown).decode()[:22]}")
+    cluster.controllers[0].pause()
+    cluster.produce(_TOPIC, copies, node=leader)
+    time.sleep(2)  # This is several polls of the metadata topic.
+    expect_equal(len(tiered.objects(bucket, "late")), 6, "the objects of the unknown topic")
+    cluster.controllers[0].resume()
+    await_equal(lambda: tiered.objects(bucket, "late"), [], "the objects once the catalog is known to be fresh", 120)
+
+
+def _expect_objects_outlive_metadata(cluster, bucket):
+    """The controllers allow the deletion of the metadata topic. The objects are then the only way to recover."""
+    before = set(tiered.objects(bucket, "kept"))
+    cluster.change("DeleteTopics", 5, {"TopicNames": [_TOPIC], "TimeoutMs": 60_000})
+    await_log(cluster.brokers[3], f"{_TOPIC} has been deleted")
+    for offset in range(tiered.PER_SEGMENT):
+        cluster.produce("kept", [tiered.value(offset)])
+    cluster.until(lambda: set(tiered.objects(bucket, "kept")), lambda now: now > before, "a further upload")
+    expect_equal(cluster.offsets("kept")[0], 0, "the log start")
