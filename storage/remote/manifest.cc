@@ -106,7 +106,8 @@ std::vector<uint8_t> encode_manifest(const Manifest& manifest) {
   for (size_t i = 0; i < kRemoteIndexCount; ++i) {
     const auto [position, size] = manifest.indexes[i];
     indexes += fmt::format(R"({}"{}":)", i == 0 ? "" : ",", kIndexMembers[i]);
-    indexes += i == kOptionalIndex && size == 0 ? "null" : fmt::format(R"({{"position":{},"size":{}}})", position, size);
+    indexes +=
+        i == kOptionalIndex && size == 0 ? "null" : fmt::format(R"({{"position":{},"size":{}}})", position, size);
   }
   const uint32_t size = manifest.segment.size_bytes;
   const uint32_t last_chunk = size == 0 ? 0 : (size - 1) % manifest.chunk_size + 1;

@@ -23,8 +23,8 @@ inline constexpr uint64_t kMaxRemoteIndexBytes = 256 << 20;  // decode_manifest(
 
 struct Manifest {
   RemotePartition partition;
-  RemoteSegment segment;          // Its state and custom metadata are not stored.
-  uint32_t chunk_size = 4 << 20;  // The plug-in downloads the segment in pieces of this size.
+  RemoteSegment segment;                                 // Its state and custom metadata are not stored.
+  uint32_t chunk_size = 4 << 20;                         // The plug-in downloads the segment in pieces of this size.
   std::array<ObjectRange, kRemoteIndexCount> indexes{};  // A missing transaction index has length 0.
 
   [[nodiscard]] ObjectRange range_of(RemoteIndex index) const { return indexes[std::to_underlying(index)]; }

@@ -61,7 +61,8 @@ bool MetadataReplay::leads() const {
 
 // Apache Kafka deletes only what it has led itself, so the last leader cannot leave a deleted topic to another broker.
 bool MetadataReplay::needs(ReplicaKey key, Entry& entry) const {
-  if (context_.catalog->find(key.topic_id) == nullptr) return leads() || (entry.led && !is_led_by_this_broker(context_.here, partition()));
+  if (context_.catalog->find(key.topic_id) == nullptr)
+    return leads() || (entry.led && !is_led_by_this_broker(context_.here, partition()));
   const PartitionInfo* replica = partition_in(*context_.catalog, key);
   const bool on_shard = replica != nullptr && is_on_shard(context_.here, *replica);
   entry.led = on_shard && is_led_by_this_broker(context_.here, *replica);
@@ -233,7 +234,8 @@ void MetadataReplay::continue_round() {
   completed_ = started_;
   failing_since_ns_.reset();
   std::set<ReplicaKey> changed;
-  for (ReplicaKey key : std::exchange(unsettled_, {})) (settle(key, entries_.at(key)) ? changed : unsettled_).insert(key);
+  for (ReplicaKey key : std::exchange(unsettled_, {}))
+    (settle(key, entries_.at(key)) ? changed : unsettled_).insert(key);
   if (repeat_) begin_round();
   context_.on_round_ended(index_, changed);
 }

@@ -103,7 +103,8 @@ class MetadataReplay {
   int32_t leader_epoch_ = -1;
   int64_t position_ = 0;
   std::map<ReplicaKey, Entry> entries_;
-  std::set<ReplicaKey> unsettled_;  // The end of a round looks at these entries, and announces them when they are ready.
+  std::set<ReplicaKey>
+      unsettled_;  // The end of a round looks at these entries, and announces them when they are ready.
   std::set<ReplicaKey> deleted_;
   std::shared_ptr<Round> round_;  // Dropping it cancels the query in flight.
   uint64_t started_ = 0;

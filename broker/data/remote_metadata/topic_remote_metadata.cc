@@ -35,7 +35,8 @@ TopicRemoteMetadata::TopicRemoteMetadata(BrokerShard& here, PeerShard& peers,
       source_(here, peers, links.sources),
       producer_(here, peers, links.producers),
       context_{here, source_, links.freshness},
-      publisher_(context_, producer_, [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
+      publisher_(context_, producer_,
+                 [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
   context_.on_round_ended = [this](int32_t index, const auto& changed) { on_round_ended(index, changed); };
   context_.report = [&health](const std::string& problem) { health.report_error(RemoteActivity::kMetadata, problem); };
   links.sources.add(source_);

@@ -20,7 +20,11 @@ def _describe(connection):
 
 
 def _more_partitions(count):
-    return "CreatePartitions", 3, {"TimeoutMs": 60_000, "Topics": [{"Name": _TOPIC, "Count": count, "Assignments": None}]}
+    return (
+        "CreatePartitions",
+        3,
+        {"TimeoutMs": 60_000, "Topics": [{"Name": _TOPIC, "Count": count, "Assignments": None}]},
+    )
 
 
 @case(brokers=("pelton",))

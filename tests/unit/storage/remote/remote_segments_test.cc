@@ -60,7 +60,8 @@ TEST(RemoteSegments, LookupsAgreeWithAScan) {
     std::vector<RemoteSegment> finished;
     for (uint64_t number = random() % 12; number > 0; --number) {
       const auto start = static_cast<int64_t>(random() % 100);
-      const auto segment = segment_of(number, start, start + static_cast<int64_t>(random() % 30), histories[random() % 2]);
+      const auto segment =
+          segment_of(number, start, start + static_cast<int64_t>(random() % 30), histories[random() % 2]);
       ASSERT_TRUE(index.apply(segment) && move_to(index, segment, kCopyFinished));
       if (random() % 4 > 0 || !move_to(index, segment, kDeleteStarted)) finished.push_back(segment);
     }
