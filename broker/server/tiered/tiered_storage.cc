@@ -49,6 +49,7 @@ void TieredShard::start(storage::LogStarts& log_starts, const MembershipStatus& 
   const bool in_cluster = here_.config.cluster.enabled;
   auto lease = [&membership, in_cluster, session_ns = ns_of_ms(here_.config.cluster.session_timeout_ms)]() -> uint64_t {
     if (!in_cluster) return UINT64_MAX;
+    if (membership.applied_end < membership.high_watermark) return 0;
     return membership.state == MemberState::kRunning && !membership.fenced ? membership.last_fetch_ns + session_ns : 0;
   };
   tiering_ = std::make_unique<TieringShard>(here_, *tier_, log_starts, lease);
