@@ -26,8 +26,10 @@ int64_t consume(KafkaClient& client, const Topic& topic, int64_t records) {
   int64_t next = 0;
   while (next < records) {
     send_fetch(client, topic, 0, next, {.max_bytes = kFetchBytes});
-    next = offset_after(fetched_records(client.receive<proto::FetchResponse>()), -1);
-    require(next > 0, "the partition has too few records");
+    const auto response = client.receive<proto::FetchResponse>();
+    next = offset_after(fetched_records(response), next);  // A response is empty while a remote read is slow.
+    require(!response.responses.empty() && response.responses[0].partitions[0].high_watermark >= records,
+            "the partition has too few records");
   }
   return next;
 }

@@ -11,6 +11,7 @@ from bench.load.report import (
     manual,
     security_tables,
     share_tables,
+    tiered_tables,
 )
 from bench.load.suite import (
     client_rows,
@@ -21,6 +22,7 @@ from bench.load.suite import (
     results,
     security_rows,
     share_rows,
+    tiered_rows,
 )
 from bench.load.suite.comparisons import Comparison, Run
 
@@ -47,7 +49,8 @@ CLUSTER = Comparison(
 FAILOVER = Comparison(
     "failover", failover_rows.CASES, cluster_rows.take_sample, goals.FAILOVER_GOALS, failover_tables.markdown
 )
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER)
+TIERED = Comparison("tiered", tiered_rows.CASES, cluster_rows.take_sample, goals.TIERED_GOALS, tiered_tables.markdown)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED)
 
 
 def marker_of(comparison: Comparison) -> str:

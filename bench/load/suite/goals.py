@@ -183,6 +183,13 @@ CLUSTER_GOALS = [
 FAILOVER_GOALS = [Limit("kill", f"{role}_ms", 500, "ms", text=f"a write within 500 ms of the {role}'s death")
                   for role in ("leader", "follower")]
 
+# These are the targets of bench/load/compare_tiered.
+TIERED_GOALS = [
+    Target("read", "mb_per_s", 0.8, "raw", "at least 0.8 of the raw download", ">="),
+    Target("tail", "p99_us", 2, "raw", "p99 at most 2 times that beside the raw download"),
+    Growth("replica-10x", "replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data"),
+]
+
 WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
 QUOTA_MB_PER_S = 10
 # These are the targets of bench/load/compare_security.

@@ -18,7 +18,7 @@ FACTS = ["cores", "processor", "kernel", "pelton", "librdkafka", "franz_go", "ap
 METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99_us", "cpu_s_per_gb"]
 METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_ms_to_stable"]
 METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
-METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms"]
+METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms", "mb_per_s"]
 CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
@@ -108,6 +108,12 @@ class Publishing(unittest.TestCase):
         section = self.page.read_text().partition(published.marker_of(self.comparison))[2].partition(published.END)[0]
         self.assertIn("accepted (synced), ns: 16 members | 777 | 777 |", section)
         self.assertIn("`flush.messages=1`", section)
+        self.assertNotIn(self.page, published.stale_files(self.root))
+
+    def test_publishes_the_tiered_storage_figures(self) -> None:
+        self.comparison = published.TIERED
+        self.publish(all_samples(777, self.comparison))
+        self.assertIn("| Remote read, MB/s | 777 | 777 | 777 |", self.page.read_text())
         self.assertNotIn(self.page, published.stale_files(self.root))
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
