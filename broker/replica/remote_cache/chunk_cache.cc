@@ -20,6 +20,8 @@ constexpr uint64_t kMaxChunkBytes = 4 << 20;
 constexpr uint64_t kChunksInSmallCache = 32;
 constexpr size_t kMaxChunkFiles = 8192;
 constexpr size_t kMaxQueuedChunks = 4096;
+// The store duplicates the target, and opens a connection or a directory and the object.
+constexpr size_t kStoreFilesPerDownload = 3;
 
 constexpr uint64_t kProtectedUnreadNs = ns_of_ms(5'000);
 constexpr uint64_t kProtectedAfterReadNs = ns_of_ms(1'000);
@@ -113,7 +115,7 @@ void ChunkCache::move_to(Chunks& list, Chunk& chunk) {
 
 void ChunkCache::set_used(Usage used) {
   used_ = used;
-  here_.storage.descriptors->set_remote_files(used.files);
+  here_.storage.descriptors->set_remote_files(used.files + kStoreFilesPerDownload * static_cast<size_t>(downloading_));
   tier_.health.counters().cache_bytes = used.bytes;
 }
 
@@ -207,7 +209,7 @@ void ChunkCache::measure_disk() {
   auto choose = [best, dedicated, directories = std::move(candidates)](FileSystem& files) {
     // If the directory is not usable, the creation of a file reports why.
     *best = {directories.front(), 0};
-    if (dedicated && !files.exists(best->directory)) (void)files.make_directory(best->directory);
+    if (dedicated && !files.exists(best->directory) && !files.make_directory(best->directory)) return Status();
     for (const std::string& directory : directories) {
       const Result<FileSystemSpace> space = files.space(directory);
       if (space && space->usable_bytes > best->free_bytes) *best = {directory, space->usable_bytes};
@@ -227,8 +229,8 @@ void ChunkCache::start(Chunk& chunk) {
   chunk.state = Download::State::kLoading;
   chunk.file = std::make_shared<ChunkFile>();
   move_to(active_, chunk);
-  set_used(used_ + chunk);
   ++downloading_;
+  set_used(used_ + chunk);
   const bool has_space = chunk.bounds.range.length <= disk_.free_bytes / 2 / here_.shard.count();
   auto create = [file = chunk.file, directory = disk_.directory, has_space](FileSystem& files) -> Status {
     const Status created = file->create(files, directory);
@@ -246,6 +248,7 @@ void ChunkCache::download(Chunk& chunk) {
   auto done = [this, &chunk, pin = chunk.file](const storage::StoreResult<void>& outcome) {
     if (here_.stopping) return;
     --downloading_;
+    set_used(used_);
     if (!outcome) return finish(chunk, outcome);
     ++tier_.health.counters().downloads;
     tier_.health.counters().downloaded_bytes += chunk.bounds.range.length;

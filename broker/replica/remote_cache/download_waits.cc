@@ -42,9 +42,10 @@ std::unexpected<RemoteWait> DownloadWaits::pause(ReplicaKey key, ErrorCode error
 }
 
 std::unexpected<RemoteWait> DownloadWaits::missing_segment(const Partition& partition, int64_t offset) {
-  // After tiering has been disabled, the log start is about to move past the offset.
-  if (!partition.is_leader() || !partition.config().remote_storage ||
-      !tier_.metadata.is_current({partition.topic_id(), partition.id().partition})) {
+  const ReplicaKey key{partition.topic_id(), partition.id().partition};
+  // If tiering has been disabled or an earlier leader has deleted the segment, the log start is about to rise.
+  if (!partition.is_leader() || !partition.config().remote_storage || !tier_.metadata.is_current(key) ||
+      offset < tier_.metadata.segments(key)->deleted_end()) {
     return pause(partition, ErrorCode::kReplicaNotAvailable);
   }
   tier_.health.report_lost(RemoteActivity::kFetch, fmt::format("No local or remote segment of {} holds offset {}",
@@ -70,9 +71,9 @@ void DownloadWaits::report(const Download& download, const storage::StoreError& 
   const storage::RemoteSegments* segments = tier_.metadata.segments(download.replica());
   const storage::RemoteSegment* segment = segments != nullptr ? segments->find(download.segment.id) : nullptr;
   if (segment == nullptr || segment->state != storage::RemoteState::kCopyFinished) return;
-  std::string message = fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}",
-                                    segment->start_offset, segment->end_offset, partition->id().directory_name(),
-                                    error.message);
+  std::string message =
+      fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}", segment->start_offset,
+                  segment->end_offset, partition->id().directory_name(), error.message);
   if (is_lost_object(error)) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
   tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
 }

@@ -30,7 +30,8 @@ bool parse_cuts(Bytes bytes, uint32_t chunk_bytes, CachedIndex& index) {
     const int64_t offset = segment.start_offset + relative;
     if (offset <= std::exchange(previous, offset)) return false;
     const storage::ObjectRange range{rest.range.position, position - rest.range.position};
-    index.cuts.push_back({{range, rest.min_offset, offset - 1, std::min(rest.max_offset_of_first, offset - 1)}, offset});
+    index.cuts.push_back(
+        {{range, rest.min_offset, offset - 1, std::min(rest.max_offset_of_first, offset - 1)}, offset});
     rest.range = {position, segment.size_bytes - position};
     rest.max_offset_of_first = offset;
   }
@@ -132,8 +133,8 @@ void IndexCache::on_downloaded(CachedIndex& index, const storage::StoreResult<st
                      : index.kind == storage::RemoteIndex::kTimestamp ? parse_times(*bytes, index)
                                                                       : parse_aborted(*bytes, index);
   if (valid) return waits_.finish(index, {});
-  waits_.finish(index, std::unexpected(storage::StoreError{storage::StoreError::Kind::kDamaged,
-                                                           "its .indexes object is damaged"}));
+  waits_.finish(index, std::unexpected(
+                           storage::StoreError{storage::StoreError::Kind::kDamaged, "its .indexes object is damaged"}));
 }
 
 void IndexCache::sweep() {

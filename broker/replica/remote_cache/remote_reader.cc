@@ -85,7 +85,8 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
     if (*chunk != nullptr) {
       const Result<ChunkFile::Batch> first = (*chunk)->file->find(*here_.storage.files, offset);
       if (!first) return unreadable(**chunk, first.error());
-      if (first->base_offset < shared_end) return slice_of(**chunk, *first, std::min(shared_end, request_.upper.offset));
+      if (first->base_offset < shared_end)
+        return slice_of(**chunk, *first, std::min(shared_end, request_.upper.offset));
     }
     offset = shared_end;
   }
@@ -182,7 +183,8 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::slice_of(Chunk& chunk, const Ch
 Result<ChunkFile::Batch> RemoteReader::Attempt::find_end(const ChunkFile& file, const ChunkFile::Batch& first,
                                                          int64_t upper, uint32_t max_bytes) {
   uint64_t limit = uint64_t{first.position} + std::max(max_bytes, first.size);
-  const Result<ChunkFile::Batch> last = file.find(*here_.storage.files, std::max(request_.last_offset, first.base_offset));
+  const Result<ChunkFile::Batch> last =
+      file.find(*here_.storage.files, std::max(request_.last_offset, first.base_offset));
   if (!last) return last;
   limit = std::min<uint64_t>(limit, last->position + last->size);
   return file.find(*here_.storage.files, upper, limit);
@@ -246,7 +248,8 @@ RemoteResult<void> RemoteReader::skip_older(Partition& partition, int64_t timest
     }
     const CachedIndex* layout = caches_->indexes.prefetch(partition, *segment, storage::RemoteIndex::kOffset);
     if (layout != nullptr && layout->cuts.size() <= 1) return {};
-    const RemoteResult<CachedIndex*> index = caches_->indexes.get(partition, *segment, storage::RemoteIndex::kTimestamp);
+    const RemoteResult<CachedIndex*> index =
+        caches_->indexes.get(partition, *segment, storage::RemoteIndex::kTimestamp);
     if (!index) return std::unexpected(index.error());
     const auto& times = (*index)->times;
     const auto newer = std::ranges::lower_bound(times, timestamp, {}, &storage::TimeIndexEntry::timestamp);

@@ -8,10 +8,11 @@ import os
 import pathlib
 import signal
 import socket
+import subprocess
 import time
 
-from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_codec, share_member, tiered, transactional
+from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
+from tests.support import kafka_codec, page_cache, share_member, tiered, transactional
 from tests.support.connection import Connection, batches
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, PER_SEGMENT, Topic
 
@@ -42,14 +43,22 @@ def _search_error(topic, timestamp, timeout_ms=60_000):
     return response["Topics"][0]["Partitions"][0]["ErrorCode"]
 
 
-def _cache_files(broker):
-    """Returns the sizes of the broker's files that have no name."""
-    sizes = []
+def _cache_links(broker):
+    """Yields the broker's descriptors of files that have no name."""
     for link in pathlib.Path(f"/proc/{broker.pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
             if link.readlink().name.startswith(("#", ".temporary-")):
-                sizes.append(link.stat().st_size)
-    return sizes
+                yield link
+
+
+def _cache_files(broker):
+    """Returns their sizes at one instant. A file has two descriptors during its download."""
+    os.kill(broker.pid, signal.SIGSTOP)
+    try:
+        os.waitid(os.P_PID, broker.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        return list({status.st_ino: status.st_size for status in map(os.stat, _cache_links(broker))}.values())
+    finally:
+        os.kill(broker.pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager
@@ -115,6 +124,19 @@ def stalled_store(context):
 
 
 @case(brokers=_PELTON)
+def read_ahead_grows(context):
+    """A consumer that has to wait a second time gets remote.log.reader.threads downloads, across segments."""
+    topic = Topic(tiered.own_broker(context, {"pelton.shards": 1, "remote.fetch.max.wait.ms": 50}), "sequential")
+    end = topic.fill(13)
+    with _stalled(topic.objects(".log")[1:]) as requested:
+        topic.expect_values(0, PER_SEGMENT)
+        await_equal(requested, 4, "downloads after the first miss")
+        _fetch(topic, {0: PER_SEGMENT})
+        await_equal(requested, 10, "downloads after the second miss")
+    topic.expect_values(PER_SEGMENT, end)
+
+
+@case(brokers=_PELTON)
 def transactions_and_share_groups(context):
     """The abort markers are in the same segment, many segments later, and in a local segment."""
     settings = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1}
@@ -134,10 +156,11 @@ def transactions_and_share_groups(context):
             producers[name].end(name == "committed")
             transactional.wait_until_ended(connection, name)
         topic.await_offset(EARLIEST_LOCAL, end - 1)
-        for _ in range(2):
-            read = [value for _, value in transactional.read_committed(connection, topic.id)]
-            expect(read == wanted, f"read_committed gives {[value[:10] for value in read]}")
-
+        read = [value for _, value in transactional.read_committed(connection, topic.id)]
+        expect(read == wanted, f"read_committed gives {[value[:10] for value in read]}")
+        page_cache.drop(_cache_links(topic.broker))
+        read = [value for _, value in transactional.read_committed(connection, topic.id)]
+        expect(read == wanted, "read_committed gives other records when the cache files are not in memory")
         queue_id = connection.create_topic("dlq.orders", 1, {"errors.deadletterqueue.group.enable": "true"})
     topic.broker.stop()
     topic.broker.start(_SMALL_CACHE)
@@ -213,6 +236,33 @@ def many_readers_with_few_descriptors(context):
     broker.start(tiered.settings(context.folder("bucket")) | _PATIENT | {"pelton.shards": 2})
     topic = Topic(broker, "crowded", partitions=12)
     _expect_progress(topic, lambda sizes: expect(len(sizes) <= 10, f"the cache has the files {sizes}"))
+
+
+@case(long=True, brokers=_PELTON)
+def cache_on_a_small_disk(context):
+    """The cache takes at most a quarter of the free space, and returns it when the disk fills."""
+    disk = context.folder("disk")
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "none", disk], check=False).returncode != 0:
+        raise Impossible("no file system can be mounted")
+    try:
+        broker = tiered.own_broker(context, {"pelton.shards": 1, "pelton.remote.cache.dir": disk})
+        topic = Topic(broker, "large")
+        end = topic.fill(20)
+        topic.expect_values(0, end)
+        expect(0 < sum(sizes := _cache_files(broker)) <= 4 << 20, f"the cache has the files {sizes}")
+
+        def fill_and_count():
+            with contextlib.suppress(OSError), open(disk / "filler", "ab") as filler:
+                filler.write(bytes(16 << 20))
+            return len(_cache_files(broker))
+
+        await_equal(fill_and_count, 0, "cache files on a full disk")
+        fill_and_count()
+        await_equal(lambda: _fetch(topic, {0: 0})[0]["ErrorCode"], _KAFKA_STORAGE_ERROR, "the error on a full disk")
+        (disk / "filler").unlink()
+        await_that(lambda: _fetch(topic, {0: 0})[0]["Records"], "remote reads do not resume")
+    finally:
+        subprocess.run(["umount", "-l", disk], check=False)
 
 
 @case(brokers=_PELTON)
