@@ -47,6 +47,10 @@ Admin& Admin::operator=(Admin&& other) noexcept {
   return *this;
 }
 
+void Admin::close() {
+  if (!core_->caller().inherited()) core_->caller().close();
+}
+
 Expected<std::vector<int32_t>> Admin::list_brokers() {
   return core_->query<std::vector<int32_t>>([](detail::Call& call, std::vector<int32_t>& result) {
     detail::query_metadata(call, std::vector<std::string>(), false, [&](const proto::MetadataResponse& reply) {

@@ -1,6 +1,7 @@
 #include "tools/cli/clients.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
@@ -9,6 +10,7 @@
 #include <mutex>
 
 #include "tools/cli/client_properties.h"
+#include "tools/cli/first_contact.h"
 #include "tools/cli/password.h"
 #include "tools/cli/terminal.h"
 
@@ -16,7 +18,6 @@ namespace pelton::cli {
 namespace {
 
 constexpr const char* kDefaultAddress = "127.0.0.1:9092";
-constexpr const char* kFirstContactTimeoutMs = "5000";
 
 // Prints the library's warnings, such as a lost connection, but at most one in 5 s.
 client::LogSink warning_printer() {
@@ -61,11 +62,14 @@ std::string Clients::get(const std::string& name) const {
 }
 
 template <class Client, class Options>
-Expected<Client> Clients::create(const client::Properties& properties) {
+Expected<Client> Clients::create(ClientKind kind) {
   if (arguments_.error()) return arguments_.error();
-  Expected<Client> created = Client::create(properties, Options{.log = warning_printer()});
+  auto build = [&] { return Client::create(properties_for(kind, properties_), Options{.log = warning_printer()}); };
+  Expected<Client> created = build();
   if (!created) return created;
+  const std::string servers = get("bootstrap.servers");
   if (Error error = check_reachable()) return error;
+  if (servers != get("bootstrap.servers")) return build();
   return created;
 }
 
@@ -81,44 +85,42 @@ Expected<client::Producer> Clients::producer() {
     arguments_.fail("this command does not write transactions; remove the property transactional.id");
   }
   warn_of_classes({"interceptor.classes", "partitioner.class"});
-  return create<client::Producer, client::ProducerOptions>(properties_for(ClientKind::kProducer, properties_));
+  return create<client::Producer, client::ProducerOptions>(ClientKind::kProducer);
 }
 
 Expected<client::Consumer> Clients::consumer() {
   warn_of_classes({"interceptor.classes"});
-  return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kConsumer, properties_));
+  return create<client::Consumer, client::ConsumerOptions>(ClientKind::kConsumer);
 }
 
 Expected<client::Consumer> Clients::group_member() {
   warn_of_classes({"interceptor.classes"});
-  return create<client::Consumer, client::ConsumerOptions>(properties_for(ClientKind::kGroupMember, properties_));
+  return create<client::Consumer, client::ConsumerOptions>(ClientKind::kGroupMember);
 }
 
 Expected<client::ShareConsumer> Clients::share_consumer() {
   warn_of_classes({"interceptor.classes"});
-  return create<client::ShareConsumer, client::ConsumerOptions>(properties_for(ClientKind::kShareMember, properties_));
+  return create<client::ShareConsumer, client::ConsumerOptions>(ClientKind::kShareMember);
 }
 
-Expected<client::Admin> Clients::admin() {
-  return create<client::Admin, client::AdminOptions>(properties_for(ClientKind::kAdmin, properties_));
-}
+Expected<client::Admin> Clients::admin() { return create<client::Admin, client::AdminOptions>(ClientKind::kAdmin); }
 
 Error Clients::check_reachable() {
   if (reachable_) return {};
-  Arguments::Pairs settings = properties_;
-  settings.emplace("default.api.timeout.ms", kFirstContactTimeoutMs);
-  settings["request.timeout.ms"] = settings["default.api.timeout.ms"];
-  // The probe logs nothing, because its error names the cause.
-  auto probe = client::Admin::create(properties_for(ClientKind::kAdmin, settings));
-  // The real client has accepted the properties. If only the probe rejects one, the command runs without the check.
-  if (!probe) return {};
-  // This is the cheapest request, and it needs no permission. An error code from the broker is a response too.
-  Error error = probe->list_brokers().error();
-  reachable_ = error.code() >= ErrorCode::kUnknownServerError;
-  if (!error) warn_of_down_brokers(*probe);
-  if (reachable_) return {};
-  if (error.code() == ErrorCode::kAuthentication) return error;
-  return {error.code(), fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), error.message())};
+  auto contact = make_first_contact(properties_);
+  if (!contact) {
+    const Error& error = contact.error();
+    if (error.code() == ErrorCode::kAuthentication) return error;
+    return {error.code(), fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), error.message())};
+  }
+  reachable_ = true;
+  // A client tries the addresses in random order, and would wait for request.timeout.ms at a silent one.
+  if (!contact->silent.empty()) {
+    report(fmt::format("warning: no response from {}", fmt::join(contact->silent, ",")));
+    set("bootstrap.servers", fmt::format("{}", fmt::join(contact->usable, ",")));
+  }
+  if (contact->admin) warn_of_down_brokers(*contact->admin);
+  return {};
 }
 
 // A broker that is down explains many timeouts and incomplete lists, so every command names it first.

@@ -12,6 +12,7 @@
 #include "pelton/consumer.h"
 #include "pelton/producer.h"
 #include "pelton/share_consumer.h"
+#include "tools/cli/client_properties.h"
 #include "tools/cli/command.h"
 
 namespace pelton::cli {
@@ -40,7 +41,7 @@ class Clients {
 
  private:
   template <class Client, class Options>
-  Expected<Client> create(const client::Properties& properties);
+  Expected<Client> create(ClientKind kind);
   void warn_of_classes(std::initializer_list<const char*> names);
   Error check_reachable();
   void warn_of_down_brokers(client::Admin& admin);

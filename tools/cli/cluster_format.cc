@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -20,8 +21,11 @@ const char* health_name(Health health) {
 
 std::vector<std::string> comma_separated(std::string_view text) {
   std::vector<std::string> words;
-  for (size_t start = 0; start <= text.size(); start += words.back().size() + 1) {
-    words.emplace_back(text.substr(start, text.find(',', start) - start));
+  for (size_t start = 0, end = 0; start <= text.size(); start = end + 1) {
+    end = std::min(text.find(',', start), text.size());
+    std::string& word = words.emplace_back(text.substr(start, end - start));
+    word.erase(word.find_last_not_of(" \t") + 1);
+    word.erase(0, word.find_first_not_of(" \t"));
   }
   return words;
 }

@@ -22,30 +22,15 @@ Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignme
   return Error(error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message()));
 }
 
-Expected<client::Admin> impatient_admin(Clients clients) {
+}  // namespace
+
+Expected<client::Admin> cluster_admin(Clients clients) {
   clients.set_default("socket.connection.setup.timeout.ms", "3000");
   clients.set_default("request.timeout.ms", "10000");
   // The first contact has an even shorter timeout, which the next default would override.
   if (auto first = clients.admin(); !first) return first;
   clients.set_default("default.api.timeout.ms", "15000");
-  auto admin = clients.admin();
-  // This client picks an address of its own.
-  if (Error error = admin ? admin->list_brokers().error() : Error()) return error;
-  return admin;
-}
-
-}  // namespace
-
-Expected<client::Admin> cluster_admin(Clients clients) {
-  auto admin = impatient_admin(clients);
-  const std::vector<std::string> servers = comma_separated(clients.get("bootstrap.servers"));
-  if (admin.error().code() != ErrorCode::kTimedOut || servers.size() < 2) return admin;
-  // A broker that accepts connections but hangs can use up the whole timeout, so each address gets its own.
-  for (const std::string& server : servers) {
-    clients.set("bootstrap.servers", server);
-    if (auto single = impatient_admin(clients)) return single;
-  }
-  return admin;
+  return clients.admin();
 }
 
 Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed) {

@@ -24,6 +24,7 @@ admin_sources = files(
   'acl_options.cc',
   'config.cc',
   'feature.cc',
+  'first_contact.cc',
   'group.cc',
   'group_reset.cc',
   'quota.cc',

@@ -131,6 +131,9 @@ class Admin {
   Admin& operator=(Admin&& other) noexcept;
   ~Admin();
 
+  // Makes all waiting and later calls fail with kClosed. Do not call it from the log sink.
+  void close();
+
   // Returns the ids of the brokers in ascending order. It needs no permission.
   Expected<std::vector<int32_t>> list_brokers();
   // Returns all topics, sorted by name.
