@@ -39,8 +39,14 @@ StopEffect ClusterState::stop_effect(const PartitionState& partition, int32_t br
   const size_t remaining = without_ids(live_isr(partition), {broker}).size();
   if (remaining >= partition.min_isr) return StopEffect::kNone;
   const size_t possible = without_ids(partition.original(), {broker}).size();
-  const bool avoidable = possible >= partition.min_isr || (remaining == 0 && possible > 0);
-  return avoidable ? StopEffect::kHarmful : StopEffect::kUnavoidable;
+  return remaining < possible ? StopEffect::kHarmful : StopEffect::kUnavoidable;
+}
+
+bool ClusterState::needs_adding_replicas(const PartitionState& partition) const {
+  const BrokerIds live = live_isr(partition);
+  const size_t needed = std::min({partition.min_isr, live.size(), partition.original().size()});
+  return without_ids(live, partition.adding).size() < needed ||
+         (!partition.isr.empty() && without_ids(partition.isr, partition.adding).empty());
 }
 
 bool replica_lags(const PartitionState& partition, int32_t broker) {

@@ -64,6 +64,8 @@ struct ClusterState {
   [[nodiscard]] BrokerIds live_isr(const PartitionState& partition) const;
   [[nodiscard]] Health health(const PartitionState& partition) const;
   [[nodiscard]] StopEffect stop_effect(const PartitionState& partition, int32_t broker) const;
+  // A cancellation drops the replicas that are being added, even if the minimum ISR depends on them.
+  [[nodiscard]] bool needs_adding_replicas(const PartitionState& partition) const;
 };
 
 // A replica does not lag if it has no leader to copy from, or if a reassignment is still adding it.

@@ -89,7 +89,7 @@ class StatusReport {
     PartitionList unhealthy;
     for (const auto& entry : ranked) unhealthy.push_back(entry.second);
     if (!unhealthy.empty()) {
-      add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} under-replicated.",
+      add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} only under-replicated.",
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],
                               counts[Health::kUnderReplicated]));
     }

@@ -39,9 +39,10 @@ std::map<std::string, int16_t> read_feature_levels(Arguments& arguments) {
   std::map<std::string, int16_t> levels;
   for (const auto& [name, text] : arguments.pairs("--feature")) {
     int64_t level = parse_integer(text).value_or(-1);
-    auto named = std::ranges::find(kMetadataVersionNames, std::string_view(text));
-    if (name == kMetadataVersion && named != kMetadataVersionNames.end()) {
-      level = kFirstNamedLevel + (named - kMetadataVersionNames.begin());
+    // A release such as 4.4 means its highest level.
+    for (size_t i = 0; name == kMetadataVersion && i < kMetadataVersionNames.size(); ++i) {
+      const std::string_view known = kMetadataVersionNames[i];
+      if (known == text || known.starts_with(text + "-")) level = kFirstNamedLevel + static_cast<int64_t>(i);
     }
     if (level < 0 || level > INT16_MAX) arguments.fail(fmt::format("'{}' is not a level of {}", text, name));
     levels[name] = static_cast<int16_t>(level);

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -103,17 +104,62 @@ Expected<std::vector<Move>> plan_moves(const ClusterState& cluster, const MoveRe
   return moves;
 }
 
-Error list_or_cancel(const Arguments& arguments, client::Admin& admin, const ClusterState& cluster,
-                     const PlanGoal& goal) {
+Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, const PlanGoal& goal) {
   std::vector<Move> moves = running_moves(cluster);
   std::erase_if(moves, [&](const Move& move) { return !goal.only.contains(move.partition->id); });
   const bool cancel = arguments.has("--cancel");
+  PartitionList kept;
+  if (cancel && !arguments.has("--force")) {
+    if (Error error = read_min_isr(admin, cluster, &PartitionState::reassigning)) return error;
+    std::erase_if(moves, [&](const Move& move) {
+      if (!cluster.needs_adding_replicas(*move.partition)) return false;
+      kept.push_back(move.partition);
+      return true;
+    });
+  }
   if (Error error = cancel ? cancel_moves(admin, cluster, moves) : Error())
     return explain_denial(error, kMovePermissions);
-  if (arguments.has("--json")) return print(moves_json(cluster, moves));
-  if (moves.empty()) return print("No move is in progress.\n");
-  return print(moves_table(cluster, moves) +
-               (cancel ? fmt::format("Cancelled {}.\n", count_text(moves.size(), "move")) : ""));
+  std::string text = moves_table(cluster, moves);
+  if (cancel) text += fmt::format("Cancelled {}.\n", count_text(moves.size(), "move"));
+  if (moves.empty() && kept.empty()) text = "No move is in progress.\n";
+  if (Error error = print(arguments.has("--json") ? moves_json(cluster, moves) : text)) return error;
+  if (kept.empty()) return {};
+  print_to_stderr(health_table(cluster, kept));
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("did not cancel {}, because the minimum ISR depends on the new replicas; wait until the old "
+                      "replicas are in sync, or add --force",
+                      count_text(kept.size(), "move"))};
+}
+
+// A plan that only deletes replicas copies nothing, and would otherwise seem harmless.
+Error warn_of_fewer_replicas(client::Admin& admin, ClusterState& cluster, std::vector<Move> moves) {
+  std::erase_if(moves, [](const Move& move) { return move.to.size() >= move.partition->original().size(); });
+  if (moves.empty()) return {};
+  std::set<const PartitionState*> shrinking;
+  for (const Move& move : moves) shrinking.insert(move.partition);
+  if (Error error = read_min_isr(admin, cluster, [&](const auto& each) { return shrinking.contains(&each); }))
+    return error;
+  const auto below =
+      std::ranges::count_if(moves, [](const Move& move) { return move.to.size() < move.partition->min_isr; });
+  report(fmt::format("warning: the plan deletes replicas and lowers the replication factor of {}{}",
+                     count_text(moves.size(), "partition"),
+                     below > 0 ? fmt::format(", {} of them below min.insync.replicas", below) : ""));
+  return {};
+}
+
+// Partitions can be created on a broker while it is being drained.
+Error check_drained(client::Admin& admin, const PlanGoal& goal, const PartitionSelection& selection) {
+  if (goal.drained.empty()) return {};
+  auto cluster = read_cluster(admin, kNoReplicas);
+  if (!cluster) return cluster.error();
+  for (const PartitionState& partition : cluster->partitions) {
+    if (goal.only.contains(partition.id) || !selection.contains(partition.id)) continue;
+    if (without_ids(partition.replicas, goal.drained) == partition.replicas) continue;
+    return {ErrorCode::kInvalidArgument,
+            fmt::format("{} was placed on a drained broker in the meantime; repeat the command",
+                        partition_label(partition.id))};
+  }
+  return {};
 }
 
 std::string plan_text(const ClusterState& cluster, const std::vector<Move>& moves, MoveLimits limits, bool execute) {
@@ -133,6 +179,7 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
       arguments.number("--throttle", 1024).value_or(kDefaultThrottle),
       static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize))};
   arguments.exclusive({"--execute", "--cancel", "--list"});
+  if (arguments.has("--force") && !arguments.has("--cancel")) arguments.fail("--force needs --cancel");
   auto admin = cluster_admin(Clients(arguments));
   if (!admin) return admin.error();
   auto cluster = read_for_planning(*admin);
@@ -151,8 +198,10 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   const bool json = arguments.has("--json"), execute = arguments.has("--execute");
   if (Error error = print(json ? moves_json(*cluster, *moves) : plan_text(*cluster, *moves, limits, execute)))
     return error;
+  if (Error error = warn_of_fewer_replicas(*admin, *cluster, *moves)) return error;
   if (!execute) return {};
   if (Error error = execute_moves(*admin, *moves, limits)) return explain_denial(error, kMovePermissions);
+  if (Error error = check_drained(*admin, goal, selection)) return error;
   return json || moves->empty() ? Error() : print(fmt::format("Moved {}.\n", count_text(moves->size(), "partition")));
 }
 
@@ -196,6 +245,7 @@ std::vector<Option> with_move_options(std::vector<Option> options) {
       {"--throttle", "BYTES", "The bytes per second that each broker may copy (default: 52428800)."},
       {"--batch-size", "N", "The number of partitions that are copied at a time (default: 100)."},
       {"--cancel", "", "Cancel the moves of these partitions that are in progress."},
+      {"--force", "", "Cancel even if the minimum ISR depends on the new replicas. This can lose records."},
       kJsonReportOption,
   };
   for (const Option& option : kShared) options.push_back(option);
@@ -232,7 +282,7 @@ Command partition_reassign_command() {
       .summary = "Change the brokers, the replication factor or the log directories of partitions.",
       .positional = "--topic",
       .options = with_move_options({
-          {"--topic", "TOPIC", "A topic to change.", true},
+          {"--topic", "TOPIC[:N,N...]", "A topic to change.", true},
           {"--all-topics", "", "Change all topics, including the internal ones."},
           {"--partition", "N", "Change only this partition."},
           {"--replicas", "ID,...", "The new brokers. The first one becomes the leader."},

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "tools/cli/cluster_format.h"
@@ -67,7 +68,10 @@ std::vector<Move> running_moves(const ClusterState& cluster) {
 std::string moves_table(const ClusterState& cluster, std::span<const Move> moves) {
   const ReplicaLocations locations(cluster);
   TableRows rows = {{"PARTITION", "FROM", "TO", "TO-COPY", "COPIED"}};
-  for (const Move& move : moves) {
+  // A long table is cut off, so the largest copies come first.
+  std::vector<Move> sorted(moves.begin(), moves.end());
+  std::ranges::stable_sort(sorted, std::greater(), [](const Move& move) { return bytes_to_copy({&move, 1}); });
+  for (const Move& move : sorted) {
     std::string to = ids_text(move.to);
     for (const auto& [broker, path] : move.log_dirs) to += fmt::format(" {}={}", broker, path);
     rows.push_back({partition_label(move.partition->id), ids_text(move.partition->original()), to,

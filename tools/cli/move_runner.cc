@@ -138,6 +138,8 @@ class MoveRunner {
     // The directories come first, so that new replicas are created in them.
     if (Error error = request_directories(admin_, directories)) return error;
     if (Error error = first_failure(admin_.alter_reassignments(changes), proto::ErrorCode::kNone)) return error;
+    // Another command that has just ended may have removed the throttles, which no running move needed yet.
+    if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     idle_since_.clear();
     return true;
   }

@@ -99,7 +99,7 @@ Command partition_elect_command() {
       .positional = "--topic",
       .options =
           {
-              {"--topic", "TOPIC", "A topic whose leaders to elect (default: all).", true},
+              {"--topic", "TOPIC[:N,N...]", "A topic whose leaders to elect (default: all).", true},
               {"--partition", "N", "Elect only the leader of this partition."},
               {"--unclean", "", "Let an out-of-sync replica lead where there is no leader. This can lose records."},
               kYesOption,

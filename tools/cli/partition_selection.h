@@ -2,41 +2,48 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "tools/cli/clients.h"
 #include "tools/cli/cluster_format.h"
 #include "tools/cli/cluster_state.h"
 #include "tools/cli/command.h"
+#include "tools/cli/topic_selection.h"
 
 namespace pelton::cli {
 
 class PartitionSelection {
  public:
-  explicit PartitionSelection(Arguments& arguments) : index_(arguments.number("--partition", 0, INT32_MAX)) {
-    for (const std::string& topic : arguments.texts("--topic")) topics_.insert(topic);
-    if (index_ && topics_.size() != 1) arguments.fail("--partition needs exactly one topic");
+  explicit PartitionSelection(Arguments& arguments) {
+    std::vector<SelectedTopic> topics = read_selected_topics(arguments);
+    const auto index = arguments.number("--partition", 0, INT32_MAX);
+    if (index && (topics.size() != 1 || !topics[0].partitions.empty())) {
+      arguments.fail("--partition needs exactly one topic, without a list of partitions");
+    }
+    for (auto& [name, numbers] : topics) {
+      if (numbers.empty()) numbers.push_back(static_cast<int32_t>(index.value_or(kWholeTopic)));
+      for (int32_t number : numbers) selected_.insert({name, number});
+    }
   }
 
   [[nodiscard]] bool contains(const client::TopicPartition& id) const {
-    return topics_.empty() || (topics_.contains(id.topic) && (!index_ || id.partition == *index_));
+    return selected_.empty() || selected_.contains(id) || selected_.contains({id.topic, kWholeTopic});
   }
 
   [[nodiscard]] Error check_exists(ClusterState& cluster) const {
-    for (const std::string& topic : topics_) {
-      if (cluster.find({topic, 0}) == nullptr) return no_such_topic(topic);
-      const client::TopicPartition id{topic, static_cast<int32_t>(index_.value_or(0))};
-      if (cluster.find(id) != nullptr) continue;
+    for (const client::TopicPartition& id : selected_) {
+      if (cluster.find({id.topic, 0}) == nullptr) return no_such_topic(id.topic);
+      if (id.partition == kWholeTopic || cluster.find(id) != nullptr) continue;
       return {ErrorCode::kUnknownTopicOrPartition, "partition " + partition_label(id) + " does not exist"};
     }
     return {};
   }
 
  private:
-  std::set<std::string> topics_;
-  std::optional<int64_t> index_;
+  static constexpr int32_t kWholeTopic = -1;
+  std::set<client::TopicPartition> selected_;
 };
 
 }  // namespace pelton::cli

@@ -50,10 +50,11 @@ class ReplicaPlanner {
     for (Item* item : movable_) {
       if (resize_and_drain(*item)) continue;
       const client::TopicPartition& id = item->state->id;
-      return client::Error(client::ErrorCode::kInvalidArgument,
-                           fmt::format("too few brokers are available for the {} replicas of {}-{}; add a broker or "
-                                       "lower the replication factor",
-                                       std::max(goal_.replication_factor, item->nodes.size()), id.topic, id.partition));
+      return client::Error(
+          client::ErrorCode::kInvalidArgument,
+          fmt::format("too few brokers are available for replication factor {} of {}-{}; add a broker or "
+                      "lower the replication factor",
+                      std::max(goal_.replication_factor, item->nodes.size()), id.topic, id.partition));
     }
     if (goal_.rebalance && !receivers_.empty()) rebalance();
     std::vector<BrokerIds> result;

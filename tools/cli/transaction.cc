@@ -179,6 +179,9 @@ Error abort_in_partition(Arguments& arguments) {
   if (!partitions) return partitions.error();
   auto hanging = hanging_at(*admin, partitions->front(), offset);
   if (!hanging) return hanging.error();
+  if (!arguments.has("--force")) {
+    if (Error error = check_not_hidden(*admin, hanging->front().producer_id)) return error;
+  }
   ResultTable plan = producer_table(*hanging);
   if (Error error = confirm(arguments, "This aborts the hanging transaction in one partition.", plan.text()))
     return error;
@@ -192,6 +195,7 @@ Error abort_in_partition(Arguments& arguments) {
 Error run_transaction_abort(Arguments& arguments) {
   arguments.exclusive({"--transactional-id", "--topic"});
   arguments.exclusive({"--transactional-id", "--start-offset"});
+  arguments.exclusive({"--transactional-id", "--force"});
   if (arguments.has("--transactional-id")) {
     return explain_denial(abort_through_coordinator(arguments), "Write on the transactional id");
   }
@@ -263,11 +267,12 @@ Command transaction_abort_command() {
               {"--transactional-id", "ID", "Abort the open transaction of this id, and fence its producer."},
               {"--topic", "TOPIC:N", "Abort a hanging transaction in this partition instead."},
               {"--start-offset", "OFFSET", "The first offset of the hanging transaction."},
+              {"--force", "", "Abort it even if ACLs may hide its transactional id."},
               kYesOption,
               kJsonLinesOption,
           },
       .notes =
-          "With --topic, the user needs Describe on all transactional ids, or a live transaction could be aborted in "
+          "With --force, the user needs Describe on all transactional ids, or a live transaction could be aborted in "
           "part.",
       .run = run_transaction_abort,
   };

@@ -73,4 +73,15 @@ Expected<ActiveProducers> hanging_among(client::Admin& admin, const ActiveProduc
   return hanging;
 }
 
+Error check_not_hidden(client::Admin& admin, int64_t producer_id) {
+  auto listings = admin.list_transactions({.producer_ids = {producer_id}});
+  if (!listings || !listings->empty()) return listings.error();
+  const Error error = admin.list_acls({.resource_type = client::AclResourceType::kCluster}).error();
+  if (error) return error.code() == ErrorCode::kSecurityDisabled ? Error() : error;
+  return {ErrorCode::kInvalidTxnState,
+          fmt::format("the transaction may be live, because ACLs can hide the transactional id of producer {}; add "
+                      "--force if this user may describe all transactional ids",
+                      producer_id)};
+}
+
 }  // namespace pelton::cli

@@ -18,4 +18,7 @@ Expected<ActiveProducers> open_transactions(client::Admin& admin,
 // if the user may not describe its transactional id.
 Expected<ActiveProducers> hanging_among(client::Admin& admin, const ActiveProducers& open);
 
+// Fails unless the producer's transactional id is visible, or the cluster has no authorizer that could hide it.
+Error check_not_hidden(client::Admin& admin, int64_t producer_id);
+
 }  // namespace pelton::cli

@@ -38,6 +38,18 @@ TEST(ClusterState, AStopWaitsOnlyForRedundancyThatCanReturn) {
   EXPECT_EQ(cluster.stop_effect(partition({1}, {1}), 1), StopEffect::kUnavoidable);
   EXPECT_EQ(cluster.stop_effect(partition({1, 2}, {1, 2}), 1), StopEffect::kUnavoidable);
   EXPECT_EQ(cluster.stop_effect(partition({1, 2}, {1}), 1), StopEffect::kHarmful);
+  PartitionState strict = partition({1, 2, 3}, {1, 2});
+  strict.min_isr = 3;
+  EXPECT_EQ(cluster.stop_effect(strict, 1), StopEffect::kHarmful);
+}
+
+TEST(ClusterState, ACancellationMustLeaveTheMinimumIsr) {
+  const ClusterState cluster = with_up({1, 2, 4, 5});
+  EXPECT_FALSE(cluster.needs_adding_replicas(partition({1, 2, 3, 4, 5}, {1, 2, 4}, {4, 5})));
+  EXPECT_FALSE(cluster.needs_adding_replicas(partition({1, 2, 3, 4, 5}, {1}, {4, 5})));
+  EXPECT_FALSE(cluster.needs_adding_replicas(partition({1, 4, 5}, {1, 4}, {4, 5})));
+  EXPECT_TRUE(cluster.needs_adding_replicas(partition({1, 2, 3, 4, 5}, {1, 3, 4}, {4, 5})));
+  EXPECT_TRUE(cluster.needs_adding_replicas(partition({1, 5, 6}, {6}, {5, 6})));
 }
 
 TEST(ClusterState, NewAndLeaderlessReplicasDoNotLag) {

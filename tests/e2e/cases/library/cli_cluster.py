@@ -81,6 +81,9 @@ def single_node(context):
         ("partition elect missing-topic", "does not exist", 1),
         (f"{reassign} --replicas 7", "broker 7 is not registered", 1),
         (f"{reassign} --partition 1 --replicas 1", f"{name}-1 does not exist", 1),
+        (f"{reassign}:0,1 --replicas 1", f"{name}-1 does not exist", 1),
+        (f"{reassign}:0 --partition 0 --replicas 1", "without a list of partitions", 2),
+        ("cluster rebalance --force", "needs --cancel", 2),
         (f"{reassign} --log-dir 1=/missing", "has no log directory", 1),
         (f"{reassign} --replicas 1,1", "distinct broker ids", 2),
         (f"{reassign} --log-dir one=/data", "needs a broker id", 2),
@@ -104,6 +107,8 @@ def moves(context):
     rebalance = f"cluster rebalance --topic {topic}"
     expect("The plan changes 2 partitions" in tool.text(rebalance), "the plan is not printed")
     expect_equal([move[0] for move in _moves(tool, rebalance)], [0, 2], "the smallest partitions")
+    plan = tool.text(f"partition reassign {topic}:0,1 --replicas", "2, 3").split()
+    expect_equal([word for word in plan if topic in word], [f"{topic}-1", f"{topic}-0"], "the largest copy first")
     expect_equal(sorted(_apply(cluster, tool, topic, f"{rebalance} --batch-size 1")), [[1], [2], [3]], "replicas")
     doubled = _apply(cluster, tool, topic, f"partition reassign {topic} --replication-factor 2")
     expect_equal([len(replicas) for replicas in doubled], [2] * 3, "replication factors")
@@ -138,6 +143,24 @@ def resume_and_cancel(context):
         cluster.await_replicas(topic, replicas)
         await_equal(lambda: _throttles(cluster.brokers, topic), set(), "throttles")
     expect(cluster.read(topic) == _LARGE, "the records differ")
+    cluster.delete_topic(topic)
+
+
+@case(long=True)
+def drain_with_new_partitions(context):
+    """A drain does not succeed if the broker has received partitions in the meantime."""
+    cluster, topic = shared_cluster(context), context.topic("growing")
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic(topic, [[1]], {"min.insync.replicas": 1})
+    for value in _LARGE:
+        cluster.produce(topic, [value])
+    with tool.started(f"broker drain 1 --topic {topic} --exclude 3 --execute --throttle 1024") as child:
+        expect(b"moved 0 of 1" in _error_line(child), "the drain has not started")
+        grown = {"Name": topic, "Count": 2, "Assignments": [{"BrokerIds": [1, 2]}]}
+        cluster.change("CreatePartitions", 3, {"Topics": [grown], "TimeoutMs": 60_000})
+        tool.run(f"partition reassign {topic}:0 --replicas 2 --execute")
+        errors = child.communicate(timeout=60)[1].decode()
+    expect(child.returncode == 1 and f"{topic}-1 was placed" in errors, f"the drain printed {errors!r}")
     cluster.delete_topic(topic)
 
 
@@ -186,6 +209,15 @@ def silent_bootstrap_servers(context):
         tool = _Tool("--bootstrap-server", ",".join([*silent, context.shared().bootstrap]))
         for _ in range(3):  # The client tries the addresses in random order.
             expect(_result(tool, "broker caught-up 1")["ok"], "the broker has not caught up")
+        # A client that tried a silent address would outlast the deadline.
+        patient = "--command-property request.timeout.ms=100000"
+        topic = _Topic(context)
+        for command in ("topic list", f"produce {topic.name}", f"consume {topic.name} --exit-at-end"):
+            errors = tool.run(f"{command} {patient}", given=b"x\n")[1]
+            expect(f"no response from {','.join(silent)}\n" in errors, f"`{command}` printed {errors!r}")
+        expect_equal(topic.values(), [b"x"], "records")
+        unreachable = _Tool("--bootstrap-server", ",".join(silent * 10))
+        unreachable.fails("cluster status --command-property default.api.timeout.ms=200", "cannot reach a broker")
 
 
 @case(long=True)
@@ -212,7 +244,18 @@ def failures(context):
     for command in ("broker log-dirs", "cluster rebalance", "partition elect c-lone"):
         tool.fails(command, "roker 3 is down")
 
+    warning = tool.run("partition reassign a-wide --replicas 1")[1]
+    expect("1 of them below min.insync.replicas" in warning, f"the plan warns with {warning!r}")
+
+    cluster.create_topic("d-moving", [[2]], {"min.insync.replicas": 1, "unclean.leader.election.enable": "true"})
+    cluster.reassign("d-moving", [1, 3])
+    cluster.await_isr("d-moving", [1, 2])
     cluster.brokers[2].stop()
+    tool.fails("partition reassign d-moving --cancel", "did not cancel 1 move")
+    expect_equal(_moves(tool, "partition reassign d-moving --cancel --force"), [(0, [2], [1, 3])], "cancelled moves")
+    cluster.await_replicas("d-moving", [2])
+    cluster.delete_topic("d-moving")
+
     cluster.brokers[3].launch()
     tool.run("broker caught-up 3 --wait 55")
     cluster.await_brokers([1, 3])

@@ -10,8 +10,8 @@ import shlex
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _DEADLINE_S, _PELTON, _join, _Tool, _Topic
-from tests.e2e.cases.library.cli_admin import _committed
-from tests.support import processes, transactional
+from tests.e2e.cases.library.cli_admin import _committed, _SecuredSite
+from tests.support import processes, secured, transactional
 from tests.support.built import built
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
@@ -151,6 +151,8 @@ def features(context):
     tool.fails("feature upgrade absent=1", "there is no feature 'absent'")
     name = re.search(r"metadata\.version +(\d\.\d-IV\d)", tool.text("feature list"))[1]
     tool.fails(f"feature upgrade metadata.version={name}", _UNCONFIRMED)
+    (release,) = tool.json("feature upgrade --dry-run", f"metadata.version={name.split('-')[0]}")
+    expect_equal(release["new_level"], before["metadata.version"], "the level of the release")
     changed = tool.json("feature downgrade transaction.version=1 --yes")
     expect_equal(changed, [{"feature": "transaction.version", "old_level": 2, "new_level": 1}], "the change")
     await_equal(levels, before | {"transaction.version": 1}, "levels after the downgrade")
@@ -218,6 +220,27 @@ def hanging_transaction(context):
         await_equal(lambda: transactional.read_committed(connection, topic.id), [(None, b"held back")], "records")
         expect(transactional.has_open_transaction(connection, topic.id, 1), "the other partition was changed")
         expect_equal(tool.json(find), [], "hanging transactions at the end")
+        # No coordinator knows this producer, and no authorizer can hide it.
+        producer.produce(name, 0, version=9, producer_id=producer.id + 1, sequence=0)
+        tool.run(f"{abort} 3 --yes")
+        await_that(lambda: not transactional.has_open_transaction(connection, topic.id), "the transaction is open")
+
+
+@case(long=True)
+def hidden_transaction(context):
+    """A live transaction is not aborted merely because the user may not describe its id."""
+    site = _SecuredSite(context)
+    topic, tool = _Topic(context, broker=site.broker), site.tool("alice")
+    abort = f"transaction abort --topic {topic.name}:0 --start-offset 0 --yes"
+    with site.admin() as admin:
+        acls = [secured.acl("alice", "ALTER", "CLUSTER"), secured.acl("alice", "READ", "TOPIC", "*")]
+        secured.create_acls(admin, acls)
+        _producer(admin, "hidden").produce(topic.name, 0)
+        await_that(lambda: "may be live" in tool.run(abort, code=1)[1], "the refusal is not explained")
+        site.tool("admin").fails(f"{abort} --force", "does not hang")
+        expect(transactional.has_open_transaction(admin, topic.id), "a refused command ended the transaction")
+        tool.run(f"{abort} --force")
+        await_that(lambda: not transactional.has_open_transaction(admin, topic.id), "the transaction is open")
 
 
 def _on_terminal(broker, command, reply, job_control=True):
