@@ -114,6 +114,7 @@ void tell_idle(BrokerShard& here, const ConfigChange& change) {
   const BrokerKey* first = nullptr;
   size_t count = 0;
   for (const ConfigAlteration& alteration : change.alterations) {
+    if (alteration.operation == static_cast<int8_t>(AlterOperation::kDelete)) continue;
     const BrokerKey* key = find_broker_key(without_listener(alteration.name));
     if (key == nullptr || key->acts_in(here.config.cluster)) continue;
     if (count++ == 0) first = key;
