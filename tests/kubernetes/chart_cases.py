@@ -53,6 +53,8 @@ def settings_keep_their_values():
     text = _render("--set=mode=cluster", f"--set-json=broker.config={config}")
     _expect_lines(text, "log.retention.ms=604800000", "pelton.failover.fast=false", r"broker.rack=a\\b\nc")
     expect_equal(text.count("num.partitions=4"), 2, "files with the default number of partitions")
+    text = _render(r"--set=mode=cluster,broker.config.broker\.session\.timeout\.ms=6000")
+    expect_equal(text.count("broker.session.timeout.ms=6000"), 2, "files with the session timeout")
 
 
 def rendering_is_repeatable():
@@ -63,6 +65,9 @@ def rendering_is_repeatable():
 def invalid_values_are_refused():
     for values, message in {
         "mode=clustered": "/mode",
+        "mode=null": "mode",
+        r"mode=cluster,broker.config.min\.insync\.replicas=4": "must not exceed broker.replicas",
+        f"{_SECURED},external.type=NodePort,external.firstNodePort=65534": "one port for each broker",
         "brokers.replicas=3": "'brokers' not allowed",
         "clusterId=mine": "/clusterId",
         "mode=cluster,broker.replicas=2": "/broker/replicas",

@@ -134,9 +134,10 @@ sasl.enabled.mechanisms: PLAIN
 {{- end }}
 
 {{- define "pelton.controllerFiles" -}}
-{{- /* The controllers create topics and authorize changes, so they need these keys of the brokers too. */}}
+{{- /* The controllers create topics, authorize changes and end sessions, so they need these keys too. */}}
 {{- $shared := pick .Values.broker.config "default.replication.factor" "min.insync.replicas" "num.partitions"
-  "unclean.leader.election.enable" "delete.topic.enable" "allow.everyone.if.no.acl.found" -}}
+  "unclean.leader.election.enable" "delete.topic.enable" "allow.everyone.if.no.acl.found"
+  "broker.session.timeout.ms" "broker.heartbeat.interval.ms" -}}
 server.properties: |
   {{- include "pelton.properties" (dict "user" .Values.controller.config
     "fixed" (include "pelton.controllerKeys" . | fromYaml)

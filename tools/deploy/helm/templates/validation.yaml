@@ -6,6 +6,15 @@
   {{- if and (eq .mode "single") (ne (int .broker.replicas) 3) }}
     {{- fail "broker.replicas needs mode=cluster." }}
   {{- end }}
+  {{- $brokers := eq .mode "cluster" | ternary (int .broker.replicas) 1 }}
+  {{- range $key, $value := pick .broker.config "default.replication.factor" "min.insync.replicas" }}
+    {{- if and (gt $brokers 1) (gt (int $value) $brokers) }}
+      {{- fail (printf "%s must not exceed broker.replicas." $key) }}
+    {{- end }}
+  {{- end }}
+  {{- if and (eq .external.type "NodePort") (gt (add .external.firstNodePort $brokers) 65536) }}
+    {{- fail "external.firstNodePort must leave one port for each broker." }}
+  {{- end }}
   {{- if and (eq .mode "cluster") .auth.enabled (not .tls.secretName) }}
     {{- fail "In a cluster, auth.enabled needs tls.secretName, because the nodes send each other their password." }}
   {{- end }}
