@@ -37,6 +37,8 @@ if compiler.get_id() == 'gcc'
   add_project_arguments('--param=ggc-min-heapsize=524288', language : 'cpp')
 else
   add_project_arguments(compiler.get_supported_arguments('-fpch-instantiate-templates'), language : 'cpp')
+  # Clang 19 reports a deprecated call inside the stable_sort of libstdc++ 12. The g++ builds keep this warning.
+  add_project_arguments('-Wno-deprecated-declarations', language : 'cpp')
 endif
 # Code that neither produces nor fetches records nor serves a group is built with these options, which compile faster.
 cold = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
