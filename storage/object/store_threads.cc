@@ -57,14 +57,14 @@ struct WorkerPool {
       if (stopping) return;
       auto entry = waiting.begin();
       running.splice(running.end(), waiting, entry);
-      std::shared_ptr<StoreOperation> operation = *entry;
+      StoreOperation& operation = **entry;
       lock.unlock();
-      StoreResult<void> result = run(*operation);
-      operation->file.reset(-1);
+      StoreResult<void> result = run(operation);
+      operation.file.reset(-1);
+      operation.finish(result ? StoreResult<StoreOutput>(std::move(operation.output))
+                              : std::unexpected(std::move(result.error())));
       lock.lock();
       running.erase(entry);
-      operation->finish(result ? StoreResult<StoreOutput>(std::move(operation->output))
-                               : std::unexpected(std::move(result.error())));
     }
   }
 
