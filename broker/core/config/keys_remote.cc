@@ -80,7 +80,7 @@ constexpr BrokerKey kRemoteTable[] = {
          kReadOnly),
     idle(kRemote, "remote.log.reader.max.pending.tasks", at_least(kInt, 1), "100", kMedium, kReadOnly),
     acts("remote.log.reader.threads", at_least(kInt, 1), "10", kMedium, kClusterWide,
-         "Maximum number of downloads in flight.",
+         "Maximum number of downloads in flight on each shard.",
          remote_setting<&RemoteConfig::max_downloads>),
     acts("remote.log.storage.manager.class.name", not_empty(kString), kNull, kMedium, kReadOnly,
          "Optional. Only io.aiven.kafka.tieredstorage.RemoteStorageManager is accepted, whose object layout is "
