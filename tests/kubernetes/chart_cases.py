@@ -55,6 +55,8 @@ def settings_keep_their_values():
     expect_equal(text.count("num.partitions=4"), 2, "files with the default number of partitions")
     text = _render(r"--set=mode=cluster,broker.config.broker\.session\.timeout\.ms=6000")
     expect_equal(text.count("broker.session.timeout.ms=6000"), 2, "files with the session timeout")
+    text = _render("--set=mode=cluster", '--set-json=broker.config={"remote.log.storage.system.enable":true}')
+    expect_equal(text.count("remote.log.storage.system.enable=true"), 2, "files that enable tiered storage")
 
 
 def rendering_is_repeatable():

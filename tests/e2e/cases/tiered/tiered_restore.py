@@ -1,5 +1,6 @@
 """The catalog backup, `pelton-cli log restore`, and the tiered sizes in `topic describe`."""
 
+import contextlib
 import json
 import shutil
 import struct
@@ -7,7 +8,7 @@ import subprocess
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, log_tool, tiered, transactional
+from tests.support import brokers, log_tool, s3_server, tiered, transactional
 from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, LATEST, Topic
@@ -17,6 +18,7 @@ _BACKUP = {
     "pelton.remote.backup.enable": "true",
     "pelton.remote.backup.interval.ms": 100,
     "pelton.shards": 2,
+    "group.initial.rebalance.delay.ms": 0,
     "offsets.topic.num.partitions": 3,
     "transaction.state.log.num.partitions": 1,
     "remote.fetch.max.wait.ms": 60_000,
@@ -33,15 +35,17 @@ def _cli(broker, command, given=""):
 
 def _await_backup(broker):
     """Returns the file of a backup that began after this call."""
-    now = time.time() * 1000
+    now, found = time.time() * 1000, []
 
     def fresh():
         files = broker.bucket.glob(f"**/pelton-backup/{'?' * 22}")
         # The time follows the version, a cluster id of 22 characters, and the node id.
-        return [path for path in files if struct.unpack_from(">q", path.read_bytes(), 30)[0] > now]
+        with contextlib.suppress(FileNotFoundError):  # An S3 server may replace a file in two steps.
+            found.extend(path for path in files if struct.unpack_from(">q", path.read_bytes(), 30)[0] > now)
+        return found
 
     await_that(fresh, "no backup is written")
-    return fresh()[0]
+    return found[0]
 
 
 def _lose_disk(broker):
@@ -81,7 +85,7 @@ def _expect_successor(before, after):
     expect(before[0] == after[0] and before[1] < after[1] and before[2] < after[2], f"{after} follows {before}")
 
 
-def restore_twice(broker):
+def _restore_twice(broker):
     events, plain = Topic(broker, "events", partitions=2), Topic(broker, "plain", _LOCAL)
     Topic(broker, "state", _LOCAL | {"cleanup.policy": "compact"})
     events.fill(3)
@@ -100,10 +104,10 @@ def restore_twice(broker):
     _await_backup(broker)
     _lose_disk(broker)
 
-    stored = log_tool.contents(broker.bucket)
+    stored = events.objects()
     expect("Nothing was written" in _restore(broker) and not broker.data_dir.exists(), "the default is a dry run")
     output = _restore(broker, "--execute", "--json")
-    expect(log_tool.contents(broker.bucket) == stored, "the restore has changed the store")
+    expect(events.objects() == stored, "the restore has changed the store")
     expect_equal(
         _rows(output, "partition", "topic", "storage", "segments", "start_offset", "end_offset", "lost_offsets"),
         [
@@ -138,14 +142,26 @@ def restore_twice(broker):
     with Connection(broker.port) as connection:
         for group, offset in groups.items():
             expect_equal(transactional.stable_offsets(connection, group, "events", [0]), [min(offset, 12)], group)
-        expect_equal(transactional.stable_offsets(connection, "group-0", "plain", [0]), [2], "an empty log's offset")
+        expect_equal(transactional.stable_offsets(connection, "group-0", "plain", [0]), [3], "an empty log's offset")
+    consumed = _cli(broker, "consume events --group group-11 --max-messages 5").split()
+    expect_equal([int(value[:9]) for value in consumed], [*range(12, 17)], "what a group reads after its lost offset")
     _cli(broker, "topic delete events")
     await_equal(events.objects, [], "the objects of a deleted topic")
 
 
 @case(brokers=_PELTON)
 def twice(context):
-    restore_twice(tiered.own_broker(context, _BACKUP | {"rsm.config.key.prefix": "site/"}))
+    _restore_twice(tiered.own_broker(context, _BACKUP | {"rsm.config.key.prefix": "site/"}))
+
+
+@case(long=True, brokers=_PELTON)
+def twice_from_s3(context):
+    server = context.adopt(s3_server.S3Server(context.folder("s3"))).start()
+    broker = tiered.own_broker(context, _BACKUP | server.settings(), server.bucket)
+    _restore_twice(broker)
+    _lose_disk(broker)
+    server.close()
+    _expect_refusal(broker, "cannot list the objects", "--accept-loss")
 
 
 @case(brokers=_PELTON)
@@ -236,9 +252,11 @@ def refusals_and_damage(context):
     events.objects(".log")[4].write_bytes(b"short")
     _expect_refusal(broker, "wrong size", code=log_tool.DAMAGE)
     events.objects(".rsm-manifest")[4].unlink()
+    stored = log_tool.contents(broker.bucket)
     _expect_refusal(broker, "offsets 20 to 23 are dropped", code=log_tool.DAMAGE)
     expect(not broker.data_dir.exists(), "a refused restore has written files")
     _restore(broker, "--execute", "--accept-loss")
+    expect(log_tool.contents(broker.bucket) == stored, "the restore has changed the store")
     broker.start()
     expect_equal(events.write(5), 21, "the end")
     events.await_offset(EARLIEST_LOCAL, 20)
