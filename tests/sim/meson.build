@@ -66,6 +66,7 @@ sources = files(
   'merge_crash_test.cc',
   'replica_crash_test.cc',
   'shared_sync_test.cc',
+  'tiered_log_test.cc',
   'truncation_crash_test.cc',
 )
 unit = folder_units ? custom_target(input : sources, output : 'sim_world_test.cc', kwargs : unit_of) : sources
