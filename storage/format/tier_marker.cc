@@ -13,11 +13,12 @@ namespace pelton::storage {
 TierMarker TierMarker::of(int64_t log_start, int64_t local_start, LeaderEpochs history) {
   history.truncate_from_start(log_start);
   history.truncate_from_end(local_start);
-  return {log_start, std::move(history)};
+  return {log_start, local_start, std::move(history)};
 }
 
 std::string TierMarker::text() const {
-  return std::to_string(log_start_offset) + "\n" + format_leader_epochs(epochs.entries());
+  return std::to_string(log_start_offset) + " " + std::to_string(local_start_offset) + "\n" +
+         format_leader_epochs(epochs.entries());
 }
 
 void TierMarker::update(const LeaderEpochs& listed, int64_t local_start) {
@@ -44,9 +45,12 @@ Result<std::optional<TierMarker>> read_tier_marker(FileSystem& files, const std:
   if (!read && read.error().code != EFBIG) return std::unexpected(read.error());
   const std::string_view text = read ? std::string_view(*read) : std::string_view();
   const size_t line_end = text.find('\n');
-  const std::optional<int64_t> start = parse_number<int64_t>(text.substr(0, line_end));
+  const std::string_view line = text.substr(0, line_end);
+  const std::optional<int64_t> start = parse_number<int64_t>(line.substr(0, line.find(' ')));
+  const std::optional<int64_t> local_start = parse_number<int64_t>(line.substr(line.find(' ') + 1));
   TierMarker marker;
-  if (const auto entries = parse_leader_epochs(text.substr(line_end + 1)); entries && start >= 0) {
+  if (const auto entries = parse_leader_epochs(text.substr(line_end + 1)); entries && start >= 0 && local_start) {
+    marker.local_start_offset = *local_start;
     marker.log_start_offset = entries->empty() ? *start : std::min(*start, entries->front().start_offset);
     marker.epochs.load(*entries);
   }

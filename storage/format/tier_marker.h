@@ -2,7 +2,7 @@
 //
 // It is durable before local retention deletes a segment, so a load needs neither the topic's configuration nor a
 // checkpoint to keep the log start. It also holds the leader epochs that recovery cannot find in local batches. The
-// first line is a lower bound of the log start, and a leader epoch checkpoint follows. Apache Kafka ignores the file.
+// first line has the two offsets, and a leader epoch checkpoint follows. Apache Kafka ignores the file.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,8 @@ inline constexpr const char* kTierMarker = "pelton-tiered";
 inline constexpr const char* kTierGuard = "pelton-tiered.guard.tmp";
 
 struct TierMarker {
-  int64_t log_start_offset = 0;
+  int64_t log_start_offset = 0;            // It is a lower bound.
+  int64_t local_start_offset = INT64_MAX;  // Pelton has deleted no segment from here on.
   LeaderEpochs epochs;
 
   // Keeps the epochs of `history` from the log start up to `local_start`.
@@ -33,7 +34,7 @@ struct TierMarker {
   [[nodiscard]] LeaderEpochs followed_by(LeaderEpochs local, int64_t local_start) const;
 };
 
-// These block. A damaged marker has log start 0 and no epochs.
+// These block. A damaged marker has the default values.
 Result<std::optional<TierMarker>> read_tier_marker(FileSystem& files, const std::string& directory);
 // The marker and its guard are durable on return.
 Status save_tier_marker(FileSystem& files, const std::string& directory, const TierMarker& marker);

@@ -222,7 +222,8 @@ Status LogCutter::shorten_last_segment() {
 Status LogCutter::write_epochs() {
   if (prefix_) return write_remote_prefix(files_, directory_, *prefix_);
   if (tiered_ && !kept_end_) {
-    if (const Status saved = save_tier_marker(files_, directory_, {limits_.log_start_offset, {}}); !saved) return saved;
+    const TierMarker empty = TierMarker::of(limits_.log_start_offset, limits_.end_offset, {});
+    if (const Status saved = save_tier_marker(files_, directory_, empty); !saved) return saved;
   }
   const std::string epochs = directory_ + "/" + kLeaderEpochCheckpoint;
   // Recovery drops epochs above the end of a log, but it would apply older ones to a log that restarts further on.

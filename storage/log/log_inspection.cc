@@ -292,7 +292,7 @@ class Inspector {
     // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
     const auto& epochs = log_.epochs.history().entries();
     int64_t end = log_.segments[0].base_offset();
-    if (!epochs.empty() && !request_.tiered) end = std::min(end, epochs.front().start_offset);
+    if (!epochs.empty()) end = std::min(end, std::max(epochs.front().start_offset, request_.remote_end));
     size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
     for (size_t i = 0; i <= last; ++i) {
       if (i < last && log_.segments[i + 1].base_offset() <= load_.log_start_offset) {

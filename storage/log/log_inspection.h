@@ -25,7 +25,8 @@ struct InspectionRequest {
   LoadOptions load;
   bool epochs_missing = false;  // A clean shutdown is not trusted then.
   bool accept_loss = false;     // Every segment is checked, and a refusal comes with the place to cut at.
-  bool tiered = false;          // The records before the oldest segment are not missing.
+  // In a tiered log, the records below this offset need no local segment.
+  int64_t remote_end = 0;
 };
 
 struct LogCut {

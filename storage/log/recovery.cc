@@ -33,7 +33,7 @@ class Loader {
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
     InspectionRequest request{
-        .load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_, .tiered = tier_.has_value()};
+        .load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_, .remote_end = remote_end_};
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (found->refusal && !accept_loss_) return refused(*found->refusal);
@@ -192,6 +192,12 @@ class Loader {
     Result<std::optional<TierMarker>> stored = read_tier_marker(parts_.files, *parts_.directory);
     if (!stored) return std::unexpected(stored.error());
     tier_ = stored->value_or(TierMarker());
+    // Apache Kafka deletes uploaded segments without updating the marker.
+    if (parts_.home != nullptr && parts_.home->inherited) {
+      remote_end_ = INT64_MAX;
+    } else if (*stored || files_.has_tier_guard) {
+      remote_end_ = tier_->local_start_offset;
+    }
     int64_t& start = options_.log_start_offset;
     const LeaderEpochs& listed = parts_.epochs.history();
     if (!*stored) {
@@ -215,7 +221,9 @@ class Loader {
       parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, options_.log_start_offset, INT64_MAX});
       if (Status lowered = parts_.home->sync_checkpoints(); !lowered) return lowered;
     }
-    return tier_outdated_ ? save_tier_marker(parts_.files, *parts_.directory, *tier_) : Status();
+    if (!tier_outdated_) return {};
+    tier_->local_start_offset = oldest_base();
+    return save_tier_marker(parts_.files, *parts_.directory, *tier_);
   }
 
   // Recovery may have rebuilt the epochs from the local batches alone.
@@ -517,6 +525,7 @@ class Loader {
   PartitionFiles files_;
   std::optional<TierMarker> tier_;  // It is set for a tiered log.
   std::optional<int64_t> distrusted_start_;
+  int64_t remote_end_ = 0;
   bool tier_outdated_ = false;
   bool epochs_missing_ = false;
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.

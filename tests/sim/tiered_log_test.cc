@@ -32,7 +32,9 @@ constexpr const char* kStarts = "/data/log-start-offset-checkpoint";
 constexpr const char* kEpochs = "/data/t-0/leader-epoch-checkpoint";
 
 int32_t epoch_at(int64_t offset) { return static_cast<int32_t>(offset / 4); }
-std::string path_of(int64_t base, const char* suffix) { return "/data/t-0/" + storage::segment_file_name(base, suffix); }
+std::string path_of(int64_t base, const char* suffix) {
+  return "/data/t-0/" + storage::segment_file_name(base, suffix);
+}
 
 // A segment holds three offsets, and a leader epoch four.
 struct Replica {
@@ -53,11 +55,12 @@ struct Replica {
     if (log) log->set_config(config);
   }
 
-  void start() {
+  void start(bool inherited = false) {
     io.wait_in_poll(false);
     loop = std::make_unique<Loop>(io);
     shard = std::make_unique<storage::ShardStorage>(*loop, 100);
     directory = storage::LogDir::open(io, {.path = "/data"}).value();
+    directory->inherited = inherited;
     if (directory->partitions().empty()) {
       log = directory->create_log(*shard, observer, {"t", 0}, Uuid{{1}}, config).value();
       return;
@@ -222,6 +225,28 @@ TEST(TieredLog, AnyOneFileMayBeLostOrDamaged) {
       EXPECT_TRUE(replica.disk.unlink(kEpochs));
       replica.set_tiered(false);
       replica.start();
+      replica.expect_whole();
+    }
+  }
+}
+
+TEST(TieredLog, ALostOldestSegmentIsAGapUnlessItIsRemote) {
+  for (const int64_t oldest : {0, 6}) {
+    for (const bool deleted_by_kafka : {false, true}) {
+      Replica replica;
+      replica.retain(oldest);
+      replica.directory->note_checkpoints({{.id = {"t", 0}, .recovery_point = kEnd}});
+      EXPECT_TRUE(replica.directory->save_checkpoints());
+      replica.crash(CrashKind::kProcessKill);
+      EXPECT_TRUE(replica.disk.unlink(path_of(oldest, ".log")));
+      replica.config.local_retention_bytes = -1;
+      replica.start(deleted_by_kafka);
+      if (!deleted_by_kafka) {
+        replica.retain(oldest);
+        EXPECT_EQ(replica.log->gap_from(0), (storage::OffsetRange{oldest, oldest + 3}));
+        EXPECT_FALSE(replica.upload(oldest));
+        replica.retain(oldest + 3);
+      }
       replica.expect_whole();
     }
   }
