@@ -114,6 +114,7 @@ Status LogCutter::plan() {
     limits_ = {kept_end_->offset - 1, log_start_offset_, kept_end_->offset};
   } else {
     kept_end_.reset();
+    if (log_start_offset_ < oldest) prefix_snapshot_ = segment_file_name(oldest, kSnapshotSuffix);
     const int64_t start = restart_ ? offset_ : std::min(offset_, log_start_offset_);
     limits_ = {0, prefix_ ? prefix_->log_start_offset : start, start};
   }
@@ -190,7 +191,7 @@ Status LogCutter::remove_later_indexes() {
     if (!offset || name != segment_file_name(*offset, name.substr(dot))) continue;
     if (kept_end_ && *offset <= kept_end_->segment_base) continue;
     if (name.substr(dot) == kLogSuffix) later_segments_.push_back(*offset);
-    if (!accompanies_segment(name.substr(dot))) continue;
+    if (!accompanies_segment(name.substr(dot)) || name == prefix_snapshot_) continue;
     if (const Status removed = files_.unlink(directory_ + "/" + entry.name); !removed) return removed;
   }
   std::ranges::sort(later_segments_);
@@ -220,6 +221,10 @@ Status LogCutter::shorten_last_segment() {
 }
 
 Status LogCutter::write_epochs() {
+  if (!prefix_snapshot_.empty()) {
+    const Status removed = files_.unlink(directory_ + "/" + prefix_snapshot_);
+    if (!removed && removed.error().code != ENOENT) return removed;
+  }
   if (prefix_) return write_remote_prefix(files_, directory_, *prefix_);
   if (tiered_ && !kept_end_) {
     const TierMarker empty = TierMarker::of(limits_.log_start_offset, limits_.end_offset, {});

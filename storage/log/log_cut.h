@@ -69,6 +69,8 @@ class LogCutter {
   // It is unset if no batch stays, and has position 0 if only batches in the object store stay.
   std::optional<LogPosition> kept_end_;
   std::vector<SegmentTail> removed_;
+  // No local batch can replace this snapshot of the remote records, so it is removed after the segments.
+  std::string prefix_snapshot_;
   CheckpointLimits limits_;
   Step step_ = Step::kRemoveIndexes;
   std::vector<int64_t> later_segments_;  // These base offsets ascend.

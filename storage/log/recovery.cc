@@ -101,7 +101,8 @@ class Loader {
     if (!found) return failed(found.error());
     if (found->damaged_swap) return refused_swap(*found->damaged_swap);
     files_ = std::move(*found);
-    if (files_.segments.empty() && !files_.deleted.empty()) {
+    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
+    if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
       if (Loaded back = bring_back_last(); !back) return back;
     }
     parts_.producers.note_found_snapshots(files_.snapshots);

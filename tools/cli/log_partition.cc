@@ -278,7 +278,7 @@ class PartitionChecker {
     if (plan_.segments.empty()) {
       const bool deleted = std::ranges::any_of(names_, [](const auto& name) { return name.ends_with(".log.deleted"); });
       end_ = std::max(log_start_, durable_end_);
-      if (deleted || durable_end_ <= log_start_) return;
+      if ((deleted && !tier_) || durable_end_ <= log_start_) return;
       const Loss loss{durable_end_ - log_start_, durable_end_ - log_start_, 0, false};
       plan_.segments.push_back({.base_offset = durable_end_});
       // A log that begins after its checkpointed start would look like a new loss.
