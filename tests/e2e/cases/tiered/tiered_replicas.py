@@ -77,7 +77,9 @@ def rebuilt_follower_leads(context):
 
     # Only remote segments have this producer and the first two epochs. An epoch begins at the local start.
     now = int(time.time() * 1000)
-    first = kafka_codec.batch([(None, tiered.value(0))], timestamp=now, producer_id=1 << 40, producer_epoch=0, sequence=0)
+    first = kafka_codec.batch(
+        [(None, tiered.value(0))], timestamp=now, producer_id=1 << 40, producer_epoch=0, sequence=0
+    )
     cluster.produce(_NAME, first)
     write_up_to(6)
     cluster.move_leader(_NAME, 2)
