@@ -50,7 +50,7 @@ class _History:
             return checked_calls(connection)(api, version, body)
 
     def write(self, coordinator, commit_last=False):
-        """Closes three segments. An aborted transaction spans all three, and the last one ends in the active segment."""
+        """Closes three segments. One transaction spans all three, and the last one ends in the active segment."""
         with Connection(coordinator.port, timeout=60) as connection:
             outer, inner = (Producer(checked_calls(connection), f"{self.name}-{role}") for role in ("outer", "inner"))
 
@@ -250,6 +250,8 @@ def directory_moves(context):
         history.verify()
         drained.verify()
         _expect_same({broker.name: before, successor.name: listed_offsets()}, f"ListOffsets after {broker.name}")
+    pelton.stop()
+    expect("a release without tiered storage" not in pelton.log_file.read_text(), "a move is taken for a downgrade")
 
 
 def _topic_settings():
