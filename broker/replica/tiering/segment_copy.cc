@@ -54,10 +54,7 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
 }
 
 void SegmentCopy::finish() {
-  if (outcome_ != Outcome::kRunning || step_ != Step::kUploaded) return;
-  // A newer leader may have deleted the copy before its objects arrived.
-  const storage::RemoteSegment* recorded = target_.find(segment().id);
-  recorded != nullptr && recorded->state == storage::RemoteState::kCopyStarted ? next_step() : give_up();
+  if (outcome_ == Outcome::kRunning && step_ == Step::kUploaded) next_step();
 }
 
 void SegmentCopy::cancel() {
@@ -66,7 +63,8 @@ void SegmentCopy::cancel() {
 }
 
 void SegmentCopy::next_step() {
-  if (cancelled_) return give_up();
+  // A newer leader may have deleted the copy before its objects arrived.
+  if (cancelled_ || (step_ != Step::kPrepare && !is_recorded())) return give_up();
   step_ = static_cast<Step>(std::to_underlying(step_) + 1);
   run_step();
 }
@@ -101,11 +99,15 @@ void SegmentCopy::publish(storage::RemoteState state) {
   context.tier.metadata.publish(target_.id, segment(), context.guard([this](auto error) { on_published(error); }));
 }
 
+// The replica may have left this broker, so false is no proof of a deletion.
+bool SegmentCopy::is_recorded() const {
+  const storage::RemoteSegment* recorded = target_.find(segment().id);
+  return recorded != nullptr && recorded->state == segment().state;
+}
+
 void SegmentCopy::on_published(proto::ErrorCode error) {
   if (error != proto::ErrorCode::kNone) return retry(unrecorded_cause(error));
-  // The replica may have left this broker, so an unknown segment is no proof of a deletion.
-  const storage::RemoteSegment* recorded = target_.find(segment().id);
-  if (recorded == nullptr || recorded->state != segment().state) return give_up();
+  if (!is_recorded()) return give_up();
   if (step_ == Step::kStart) return next_step();
   RemoteCounters& counters = target_.context.tier.health.counters();
   ++counters.copied_segments;

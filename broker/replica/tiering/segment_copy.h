@@ -29,7 +29,8 @@ class SegmentCopy {
   SegmentCopy(const SegmentCopy&) = delete;
   SegmentCopy& operator=(const SegmentCopy&) = delete;
 
-  // Records the end if all objects have been written, and does nothing otherwise.
+  // Writes the manifest and records the end, if the other objects have been written. A restore sees only manifests,
+  // so they have to appear in order too.
   void finish();
   // Ends the copy after the step in flight.
   void cancel();
@@ -39,12 +40,13 @@ class SegmentCopy {
   [[nodiscard]] const storage::RemoteSegment& segment() const { return manifest_.segment; }
 
  private:
-  enum class Step : uint8_t { kPrepare, kStart, kLog, kIndexes, kManifest, kUploaded, kFinish };
+  enum class Step : uint8_t { kPrepare, kStart, kLog, kIndexes, kUploaded, kManifest, kFinish };
 
   void on_prepared(Result<storage::SegmentUpload> upload);
   void run_step();
   void next_step();
   void publish(storage::RemoteState state);
+  [[nodiscard]] bool is_recorded() const;
   void on_published(proto::ErrorCode error);
   void retry(std::string_view cause);
   void report(std::string_view cause);
