@@ -104,6 +104,7 @@ unit_programs += {
     'config/cluster_member_test.cc',
     'isr/replication_throttle_test.cc',
     'partition/isr_state_test.cc',
+    'tiering/remote_retention_test.cc',
     'transaction/remote_queue_test.cc',
   ],
 }
