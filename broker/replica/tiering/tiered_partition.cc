@@ -69,7 +69,12 @@ void TieredPartition::update() {
   }
   for (storage::RemoteSegment& segment : copier_.advance()) cleaner_.add_abandoned(std::move(segment));
   cleaner_.advance();
-  if (partition == nullptr) return;
+  if (partition == nullptr) {
+    // The metadata topic may have been deleted, and then the copies are of no use.
+    Partition* replica = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
+    if (replica != nullptr && !replica->retired()) replica->set_remote_end(-1);
+    return;
+  }
 
   const storage::Log& log = partition->log();
   remote_end_ = target_.segments()->covered_end(log.leader_epochs(), log.local_log_start_offset());

@@ -11,6 +11,8 @@ namespace {
 
 constexpr size_t kTieringWalkStep = 256;
 constexpr size_t kTieringStepsPerRun = 8;
+// A round with a stale catalog applies no retention, so the next one follows sooner.
+constexpr int64_t kStaleRoundMs = 3000;
 
 }  // namespace
 
@@ -65,8 +67,10 @@ void TieringShard::read_lease(Shard& catalog_shard) {
 
 void TieringShard::begin_round(Shard&) {
   if (!context_->running) return;
-  context_->catalog_lease_ns = read_lease_ns_;
-  here_.start_timer(round_, ns_of_ms(context_->config().task_interval_ms));
+  context_->catalog_lease_ns = std::max(context_->catalog_lease_ns, read_lease_ns_);
+  const int64_t interval_ms = context_->config().task_interval_ms;
+  here_.start_timer(round_,
+                    ns_of_ms(context_->catalog_is_fresh() ? interval_ms : std::min(interval_ms, kStaleRoundMs)));
   if (here_.catalog == nullptr) return;
   if (catalog_ == nullptr) catalog_ = here_.catalog;
   ++context_->round;
