@@ -12,7 +12,7 @@ import time
 
 from tests.e2e.case import Skip, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
-from tests.support import browser, certificates, metrics, processes, sasl, secured, share_member, status
+from tests.support import browser, certificates, metrics, processes, sasl, secured, share_member, status, tiered
 from tests.support.built import built
 from tests.support.connection import Connection
 
@@ -176,3 +176,22 @@ def in_a_browser(context):
         await_that(lambda: page.text("#health") in ("Healthy", "Warning"), "the page has not recovered")
         expect_equal([error for error in tab.errors if error[0] != "network"], [], "errors during the restart")
         expect_equal([url for url in tab.requests if not url.startswith(origin)], [], "foreign requests")
+
+
+@case(long=True, brokers=("pelton",))
+def tiered_topic(context):
+    """The page shows both sizes, the upload lag and the last error."""
+    if not browser.program():
+        raise Skip("chromium is not installed")
+    broker = tiered.own_broker(context)
+    topic = tiered.Topic(broker, "archive", partitions=2)
+    topic.fill(2)
+    topic.objects()[0].parent.with_name("1").touch()  # The directory of the other partition cannot be created.
+    topic.write(5, partition=1)
+    with contextlib.closing(browser.Browser(context.folder("browser"))) as tab:
+        page = Page(tab)
+        tab.call("Page.navigate", url=f"http://{processes.LOOPBACK}:{metrics.port(broker)}/#topics")
+        page.check("tiered-topics", "MiB local", "MiB remote")
+        page.click("archive")
+        page.check("tiered-partitions", "KiB to upload", "of archive-1")
+        expect_equal(tab.errors, [], "errors in the console")

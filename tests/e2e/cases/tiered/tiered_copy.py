@@ -237,8 +237,8 @@ def old_state(context):
         for source in (path for pattern in patterns for path in old.glob(pattern)):
             shutil.rmtree(broker.data_dir / source.name)
             shutil.copytree(source, broker.data_dir / source.name)
-        for checkpoint in broker.data_dir.glob("*-checkpoint"):
-            checkpoint.unlink()
+        for path in (*broker.data_dir.glob("*-checkpoint"), *broker.data_dir.glob(".durable-offsets-*")):
+            path.unlink()  # These files would reveal the rollback.
         broker.start()
 
     broker.start()
@@ -267,7 +267,8 @@ def leader_changes(context):
     """A leader wakes up deposed in the middle of its uploads, and an unclean election cuts a remote segment."""
     bucket = context.folder("bucket")
     settings = tiered.settings(bucket) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1}
-    cluster = own_cluster(context, 3, settings, session_ms=8000)
+    enabled = {"remote.log.storage.system.enable": "true"}
+    cluster = own_cluster(context, 3, settings, controller_overrides=enabled, session_ms=8000)
     first, second = cluster.brokers[1], cluster.brokers[2]
     topic_id = cluster.create_topic("orders", [[1, 2]], tiered.TOPIC | {"min.insync.replicas": 1})
 
@@ -310,6 +311,19 @@ def leader_changes(context):
     tiered.expect_values(second.port, topic_id, 4, 17)
     cluster.configure(TOPIC, "orders", {"retention.bytes": 1})
     _await_segments(bucket, "orders", [])
+
+    # Without a controller, uploads continue and retention waits.
+    cluster.controllers[0].pause()
+    cluster.until(lambda: metrics.value(second, "kafka_metadata_age_seconds"), lambda age: age > 9, "a stale catalog")
+    for end in (21, 25):
+        write(second, range(end - 4, end))
+        await_local_start(second, end - 1)
+    expect_equal(_row(second, "orders")["log_start_offset"], 16, "the log start with a stale catalog")
+    cluster.controllers[0].resume()
+    _await_segments(bucket, "orders", [])
+    cluster.await_in_sync()
+
+    # Another broker cleans up after a topic whose only replica is down.
     cluster.create_topic("short", [[3]], tiered.TOPIC | {"min.insync.replicas": 1})
     for offset in range(5):
         cluster.produce("short", [tiered.value(offset)])
