@@ -23,9 +23,10 @@ void PartitionCleaner::begin_round() {
 void PartitionCleaner::start(const std::optional<DeletionRules>& rules) {
   if (deletion_ || paused_) return;
   const storage::RemoteSegment* segment = rules ? rules->first_finished() : nullptr;
-  deletes_live_ = segment != nullptr && rules->everything && segment->end_offset >= rules->confirmed_start;
   if (rules && segment == nullptr) segment = next_unfinished(*rules);
   if (segment != nullptr) {
+    deletes_live_ = rules->everything && segment->end_offset >= rules->confirmed_start &&
+                    segment->state != storage::RemoteState::kDeleteStarted;
     const SegmentDeletion::Options options{.repeated = emptied_.contains(segment->id),
                                            .orphans_below = orphan_bound(*rules, *segment)};
     deletion_ = std::make_unique<SegmentDeletion>(target_, *segment, options);

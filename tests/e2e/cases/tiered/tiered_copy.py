@@ -136,6 +136,25 @@ def failing_store(context):
     topic.expect_values(0, end)
 
 
+@case(long=True, brokers=_PELTON)
+def damaged_segment(context):
+    """Neither a damaged segment nor a later one is uploaded, until its records are deleted."""
+    broker = tiered.own_broker(context)
+    topic = tiered.Topic(broker, "orders", {"remote.storage.enable": "false"})
+    end = topic.write(13)
+    with (broker.data_dir / f"orders-0/{4:020}.log").open("r+b") as segment:
+        segment.seek(1000)
+        segment.write(b"damage")
+    topic.configure({"remote.storage.enable": "true"})
+    _await_error(broker, "orders", "offsets 4 to 7 of orders-0: it is damaged")
+    _pass_rounds(context, broker)
+    _await_stored(topic, [0])
+    topic.await_offset(EARLIEST_LOCAL, 4)
+    _delete_records(topic, 8)
+    _await_stored(topic, [8])
+    topic.expect_values(8, end)
+
+
 @case(brokers=_PELTON)
 def disabling(context):
     """A topic can become read-only in the store, leave it, and return."""
@@ -280,16 +299,18 @@ def leader_changes(context):
         await_equal(lambda: _row(node, "orders")["local_start_offset"], offset, f"the local start of {node.name}")
 
     obstacle = _block_uploads(bucket, first, "orders")
-    write(first, range(10))
+    write(first, range(5))
     _await_error(first, "orders", "Cannot ")
     first.pause()
     obstacle.unlink()
     cluster.await_leader("orders", 2, seen_by=[2, 3])
+    write(second, range(5, 10))
     await_local_start(second, 8)
     first.resume()
     cluster.await_in_sync()
     await_local_start(first, 8)
-    _await_segments(bucket, "orders", [0, 4])
+    # The deposed leader may have finished a duplicate of the first segment, which retention removes below.
+    tiered.expect_values(second.port, topic_id, 0, 10)
 
     first.stop()
     write(second, range(10, 21), lambda _: b"x" * VALUE_BYTES)
