@@ -40,6 +40,7 @@ StoreResult<std::string> request_credentials(const StoreSettings& settings, Stor
   if (!token.error.empty())
     return store_failure(StoreError::Kind::kRefused, fmt::format("cannot read {}: {}", from.token_file, token.error));
   if (from.source == CredentialSettings::Source::kContainer) {
+    if (!from.token.empty()) call.headers["authorization"] = from.token;
     if (!token.bytes.empty()) call.headers["authorization"] = trim(token.bytes);
     return send("GET", "");
   }

@@ -26,21 +26,25 @@ std::optional<uint64_t> parse_byte_count(std::string_view text) {
   return error == std::errc() && end == text.end() ? std::optional(count) : std::nullopt;
 }
 
-}  // namespace
-
-std::string s3_error_code(std::string_view body) {
+// Returns an element of an error document if it is a short word, which is safe to show.
+std::string error_word(std::string_view body, const char* name) {
   pugi::xml_document document;
   if (!document.load_buffer(body.data(), body.size())) return {};
   pugi::xml_node wrapper = document.child("ErrorResponse");  // Only STS has this element.
-  std::string code = (wrapper.empty() ? document.root() : wrapper).child("Error").child_value("Code");
-  return code.size() <= 64 && uri_encode(code) == code ? code : "";
+  std::string word = (wrapper.empty() ? document.root() : wrapper).child("Error").child_value(name);
+  return word.size() <= 64 && uri_encode(word) == word ? word : "";
 }
+
+}  // namespace
+
+std::string s3_error_code(std::string_view body) { return error_word(body, "Code"); }
 
 StoreError s3_error(const HttpReply& reply) {
   using enum StoreError::Kind;
-  constexpr std::array kTransientCodes = {"BadDigest",        "IDPCommunicationError", "IncompleteBody",
-                                          "OperationAborted", "RequestTimeout",        "SlowDown",
-                                          "Throttling"};
+  // InvalidIdentityToken can be temporary, and the next attempt reads the token file again.
+  constexpr std::array kTransientCodes = {
+      "BadDigest",        "IDPCommunicationError", "IncompleteBody", "InvalidIdentityToken",
+      "OperationAborted", "RequestTimeout",        "SlowDown",       "Throttling"};
   std::string code = s3_error_code(reply.body);
   long status = reply.status;
   std::string message = fmt::format("HTTP status {}{}{}", status, code.empty() ? "" : " ", code);
@@ -50,7 +54,11 @@ StoreError s3_error(const HttpReply& reply) {
   if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
       std::ranges::count(kTransientCodes, code) > 0)
     return {kUnavailable, message};
-  if (status <= 400 && !reply.bucket_region.empty()) message += "; the bucket is in the region " + reply.bucket_region;
+  std::string region = reply.bucket_region.empty() ? error_word(reply.body, "Region") : reply.bucket_region;
+  if (status <= 400 && !region.empty()) message += "; the bucket is in the region " + region;
+  if (code == "AuthorizationHeaderMalformed") message += "; check rsm.config.storage.s3.region";
+  if (code == "SignatureDoesNotMatch") message += "; check the secret access key";
+  if (status / 100 == 3) message += "; redirects are not followed, so check the endpoint and the region";
   if (code == "RequestTimeTooSkewed") message += "; correct the clock of this machine";
   return {kRefused, message};
 }

@@ -30,6 +30,14 @@ std::string without_last_slash(std::string url) {
   return url;
 }
 
+// A host without a port is valid too.
+bool has_valid_port(std::string_view host) {
+  if (!host.contains(':') || host.ends_with(']')) return true;
+  host.remove_prefix(host.rfind(':') + 1);
+  uint16_t port = 0;
+  return std::from_chars(host.begin(), host.end(), port).ptr == host.end() && port != 0;
+}
+
 // Keys are named without kStoreKeyPrefix here. The first error is kept.
 class StoreSettingsParser {
  public:
@@ -95,19 +103,31 @@ class StoreSettingsParser {
             "key.prefix", "must be a relative path without empty, '.' or '..' parts");
   }
 
+  // A forgotten or misnamed endpoint must not send records and the access key to Amazon S3.
+  void require_choice_of_amazon(std::string_view region) {
+    for (const auto& [name, value] : properties_) {
+      if (!name.starts_with(kStoreKeyPrefix) || !name.contains("endpoint")) continue;
+      require(trim(value).empty(), name.substr(kStoreKeyPrefix.size()),
+              "is unknown; did you mean rsm.config.storage.s3.endpoint.url?");
+    }
+    require(!region.empty(), "storage.s3.endpoint.url", "must be set, or rsm.config.storage.s3.region for Amazon S3");
+  }
+
   void read_endpoint() {
     const std::string& bucket = settings_.bucket;
     require(uri_encode(bucket) == bucket && !bucket.starts_with('.'), "storage.s3.bucket.name",
             "must be only the name of a bucket");
-    settings_.region =
-        first_text({text("storage.s3.region"), variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), "us-east-1"});
+    std::string region =
+        first_text({text("storage.s3.region"), variable("AWS_REGION"), variable("AWS_DEFAULT_REGION")});
+    settings_.region = first_text({region, "us-east-1"});
     require(uri_encode(settings_.region) == settings_.region, "storage.s3.region", "must be the name of a region");
     std::string custom =
         first_text({text("storage.s3.endpoint.url"), variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL")});
+    if (custom.empty()) require_choice_of_amazon(region);
     std::string url = without_last_slash(first_text({custom, aws_url("s3")}));
     settings_.scheme = url.starts_with("http:") ? "http" : "https";
     std::string host = url.starts_with(settings_.scheme + "://") ? url.substr(settings_.scheme.size() + 3) : "";
-    require(!host.empty() && uri_encode(host, ":[]") == host, "storage.s3.endpoint.url",
+    require(!host.empty() && uri_encode(host, ":[]") == host && has_valid_port(host), "storage.s3.endpoint.url",
             "must have the form https://host[:port] or http://host[:port]");
     // Proxies remove a default port from the Host header, which would invalidate the signature.
     if (host.ends_with(settings_.scheme == "http" ? ":80" : ":443")) host.erase(host.rfind(':'));
@@ -153,6 +173,7 @@ class StoreSettingsParser {
       result.source = kContainer;
       result.endpoint = variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
       result.token_file = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+      if (result.token_file.empty()) result.token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
     } else if (provider == "InstanceProfileCredentialsProvider") {
       result.source = kInstanceMetadata;
       result.endpoint =

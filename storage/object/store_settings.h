@@ -26,6 +26,7 @@ struct CredentialSettings {
   S3Credentials keys;    // Only kStatic has them.
   std::string endpoint;  // The URL from which the other sources obtain temporary keys.
   std::string token_file;
+  std::string token;  // Only kContainer has it, in place of the file.
   std::string role_arn;
   std::string session_name;
 };

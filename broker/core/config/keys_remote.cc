@@ -159,7 +159,7 @@ constexpr BrokerKey kRemoteTable[] = {
                   "Whether the bucket is in the URL's path instead of its host name. The default is true with a "
                   "custom endpoint.")),
     internal(acts("rsm.config.storage.s3.region", any(kString), kNull, kLow, kReadOnly,
-                  "Region of the bucket. The default is AWS_REGION, and then us-east-1.")),
+                  "Region of the bucket. The default is AWS_REGION, and then us-east-1 if an endpoint is set.")),
     internal(acts("rsm.config.storage.s3.storage.class", any(kString), kNull, kLow, kReadOnly,
                   "Storage class of uploaded objects, such as STANDARD_IA.")),
 };

@@ -50,6 +50,13 @@ bool resembles_secret(std::string_view name) {
   return name.contains("jaas") || name.contains("password") || name.contains("secret") || name.starts_with("user");
 }
 
+// A secret that is pasted on the line after its key becomes a long key without dots. Base64 padding becomes its value.
+bool resembles_wrapped_secret(const Setting& setting) {
+  constexpr size_t kMinLength = 12;
+  return setting.source != SettingSource::kEnvironment && setting.key.size() >= kMinLength &&
+         !setting.key.contains('.') && (setting.value.empty() || setting.value == "=");
+}
+
 // Keys that restrict clients in Apache Kafka through a Java class, and what happens without that class.
 constexpr std::pair<std::string_view, std::string_view> kIgnoredGuards[] = {
     {"alter.config.policy.class.name", "the policy is not enforced, and every valid configuration change is accepted"},
@@ -199,9 +206,9 @@ class Loader {
       return;
     }
     // The key is not kept, because DescribeConfigs would report its name.
-    if (misplaced) {
+    if (misplaced || resembles_wrapped_secret(setting)) {
       notices_.push_back(fmt::format("{}: an unknown key is ignored, and not shown because it may hold a password; to "
-                                     "continue a JAAS value, end the previous line with a backslash",
+                                     "continue a value, end the previous line with a backslash",
                                      setting.place));
       return;
     }

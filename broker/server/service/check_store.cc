@@ -1,8 +1,10 @@
 #include "broker/server/service/check_store.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <random>
 #include <span>
@@ -50,6 +52,18 @@ std::string test_store_operations(storage::BlockingStore& store, const std::stri
   return gone.error().kind == storage::StoreError::Kind::kNotFound ? "" : gone.error().message;
 }
 
+// The broker first uses the directory for a remote read, which may be long after startup. It creates no parents.
+void check_cache_directory(const std::string& path, CheckReport& report) {
+  constexpr int kMode = W_OK | X_OK;
+  if (path.empty() || ::access((path + "/.").c_str(), kMode) == 0) return;
+  const bool missing = errno == ENOENT;
+  const std::string parent = path.substr(0, path.rfind('/', path.find_last_not_of('/')) + 1) + ".";
+  if (missing && ::access(parent.c_str(), kMode) == 0) return;
+  report.warn(
+      "pelton.remote.cache.dir",
+      fmt::format("remote reads will fail, because {} is not a writable directory and cannot be created", path));
+}
+
 }  // namespace
 
 void check_store(const RemoteConfig& config, bool write, CheckReport& report) {
@@ -57,6 +71,7 @@ void check_store(const RemoteConfig& config, bool write, CheckReport& report) {
     if (write) report.error(kExitConfig, "object store", "--test-store needs remote.log.storage.system.enable=true");
     return;
   }
+  check_cache_directory(config.cache_dir, report);
   const std::string subject = "object store " + config.store->location();
   auto backend = storage::open_store(*config.store);
   if (!backend) return report.error(kExitStart, subject, backend.error());

@@ -71,6 +71,9 @@ def permanent_faults_are_reported(context):
     moved = {"x-amz-bucket-region": "eu-west-1", "Location": setup.mock.url}
     for kind, fault, text in (
         ("put", error(301, "PermanentRedirect", moved), "the bucket is in the region eu-west-1"),
+        ("put", Reply(400, b"<Error><Region>eu-west-2</Region></Error>"), "the bucket is in the region eu-west-2"),
+        ("put", error(307, "TemporaryRedirect", moved), "redirects are not followed"),
+        ("put", error(403, "RequestTimeTooSkewed"), "correct the clock"),
         ("get", Reply(body=bytes(1001)), "larger than expected"),
         ("range", Reply(body=bytes(1000)), "ignores the Range header"),
         ("range", Reply(206, bytes(100), {"Content-Range": "bytes 100-199/200"}), "unexpected size 200"),
@@ -88,16 +91,15 @@ def sources_of_credentials(context):
     mock = setup.mock
     setup.check({}, code=2, text="to use instance metadata, set")
     expect_equal(mock.requests, {}, "requests without credentials")
+    setup.check(s3_server.key_settings("") | {s3_server.SECRET_KEY: ""}, code=2, text="may hold a password")
     instance = {"rsm.config.storage.aws.credentials.provider.class": "InstanceProfileCredentialsProvider"}
-    container = {
-        "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{mock.url}/container",
-        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(setup.token_file),
-    }
+    container = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{mock.url}/container"}
     for settings, variables, requests in (
         ({}, {"AWS_ACCESS_KEY_ID": s3_server.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": s3_server.SECRET_KEY}, 0),
         (_STATIC, setup.web_identity, 0),
         ({}, setup.web_identity, 1),
-        ({}, container, 1),
+        ({}, container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(setup.token_file)}, 1),
+        ({}, container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN": mock.identity_token}, 1),
         (instance, {}, 3),
     ):
         setup.check(settings, variables)
@@ -173,6 +175,9 @@ def real_server(context):
     setup.check(server.settings(), code=1, text="SSL certificate problem")
     setup.check(settings | s3_server.key_settings("wrong"), code=1, text="403 SignatureDoesNotMatch")
     setup.check(settings | {"rsm.config.storage.s3.bucket.name": "missing"}, code=1, text="404 NoSuchBucket")
+    setup.check(
+        settings | {"rsm.config.storage.s3.region": "eu-west-1"}, code=1, text="check rsm.config.storage.s3.region"
+    )
 
     broker = tiered.own_broker(context, settings | _PREFIX, server.bucket)
     topic = tiered.Topic(broker, "real")

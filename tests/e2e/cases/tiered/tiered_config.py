@@ -54,6 +54,7 @@ def broker_rules(context):
     for settings, code, text in (
         ({}, 0, "an object was written"),
         ({"rsm.config.storage.root": root / "unmounted"}, 1, "cannot open the directory"),
+        ({"pelton.remote.cache.dir": root / "unmounted" / "cache"}, 0, "remote reads will fail"),
         ({"rsm.config.storage.root": ""}, 2, "rsm.config.storage.root must be set"),
         ({"rsm.config.compression.enabled": "true"}, 2, "--override: rsm.config.compression.enabled is not supported"),
         ({"rsm.config.key.prefx": "a/"}, 2, "did you mean rsm.config.key.prefix"),

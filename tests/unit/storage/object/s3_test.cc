@@ -30,6 +30,7 @@ TEST(S3, OnlyNoSuchKeyMeansThatAnObjectIsMissing) {
   EXPECT_EQ(kind(404, "NoSuchBucket"), kRefused);
   EXPECT_EQ(kind(404, "<"), kRefused);
   EXPECT_EQ(kind(400, "RequestTimeout"), kUnavailable);
+  EXPECT_EQ(kind(400, "InvalidIdentityToken"), kUnavailable);
   EXPECT_EQ(kind(416, "InvalidRange"), kDamaged);
 }
 
@@ -63,6 +64,9 @@ TEST(S3, SettingsSelectTheUrlOrNameTheWrongKey) {
   for (const auto& [key, value] : {std::pair<std::string, std::string>{"key.prefix", "a/../"},
                                    {"storage.s3.endpoint.url", "localhost:9000"},
                                    {"storage.s3.endpoint.url", "http://user:secret@localhost"},
+                                   {"storage.s3.endpoint.url", "http://localhost:90000"},
+                                   {"storage.s3.endpoint.url", "http://localhost:port"},
+                                   {"storage.s3.endpoint", "http://localhost"},
                                    {"storage.s3.bucket.name", "s3://b"},
                                    {"storage.s3.storage.class", "GLACIER"},
                                    {"storage.aws.access.key.id", "without a secret"},
@@ -72,6 +76,13 @@ TEST(S3, SettingsSelectTheUrlOrNameTheWrongKey) {
                                    {"segment.format", "iceberg"}}) {
     EXPECT_EQ(url_with(key, value), "rsm.config." + key);
   }
+}
+
+TEST(S3, AmazonIsNotUsedWithoutARegion) {
+  auto parsed = parse_store_settings({{"rsm.config.storage.s3.bucket.name", "b"}},
+                                     {{"AWS_ACCESS_KEY_ID", "k"}, {"AWS_SECRET_ACCESS_KEY", "s"}});
+  ASSERT_FALSE(parsed);
+  EXPECT_TRUE(parsed.error().starts_with("rsm.config.storage.s3.endpoint.url must be set"));
 }
 
 }  // namespace
