@@ -56,7 +56,8 @@ void RemoteSegments::link(const RemoteSegment& segment) {
   for (size_t position = 0; position < segment.epochs.size(); ++position) {
     const auto [first, end] = segment.offsets_of(position);
     if (first >= end) continue;
-    runs_.emplace(RunKey{segment.epochs[position].epoch, end - 1, segment.id}, Run{first, &segment});
+    runs_.emplace(RunKey{segment.epochs[position].epoch, end - 1, segment.end_offset, segment.id},
+                  Run{first, &segment});
     longest_run_ = std::max(longest_run_, end - first);
   }
 }
@@ -67,7 +68,7 @@ void RemoteSegments::unlink(const RemoteSegment& segment) {
   finished_bytes_ -= segment.size_bytes;
   deleted_end_ = std::max(deleted_end_, segment.end_offset + 1);
   for (size_t position = 0; position < segment.epochs.size(); ++position)
-    runs_.erase({segment.epochs[position].epoch, segment.offsets_of(position).end - 1, segment.id});
+    runs_.erase({segment.epochs[position].epoch, segment.offsets_of(position).end - 1, segment.end_offset, segment.id});
 }
 
 const RemoteSegments::Run* RemoteSegments::first_run(int32_t epoch, int64_t offset) const {
@@ -119,6 +120,23 @@ int64_t RemoteSegments::highest_offset(EpochHistory history) const {
 
 int64_t RemoteSegments::covered_end(EpochHistory history, int64_t from) const {
   while (const RemoteSegment* segment = find(history, from)) from = segment->shared_end(history);
+  return from;
+}
+
+const RemoteSegment* RemoteSegments::find_whole(EpochHistory history, int64_t offset) const {
+  const size_t count = epochs_up_to(history, offset);
+  if (count == 0) return nullptr;
+  const int32_t epoch = history[count - 1].epoch;
+  for (auto at = runs_.lower_bound({epoch, offset, {}}); at != runs_.end() && at->first.epoch == epoch; ++at) {
+    if (at->first.last_offset - offset >= longest_run_) break;
+    const auto [first_offset, segment] = at->second;
+    if (first_offset <= offset && segment->shared_end(history) > segment->end_offset) return segment;
+  }
+  return nullptr;
+}
+
+int64_t RemoteSegments::copied_end(EpochHistory history, int64_t from) const {
+  while (const RemoteSegment* segment = find_whole(history, from)) from = segment->end_offset + 1;
   return from;
 }
 

@@ -45,6 +45,8 @@ class RemoteSegments {
   [[nodiscard]] int64_t highest_offset(EpochHistory history) const;
   // Returns the first offset at or after `from` that no segment holds. It costs one lookup per segment on the way.
   [[nodiscard]] int64_t covered_end(EpochHistory history, int64_t from) const;
+  // Works like covered_end(), but ignores segments that end in another history. No follower can continue after those.
+  [[nodiscard]] int64_t copied_end(EpochHistory history, int64_t from) const;
 
   [[nodiscard]] const Ordered& finished() const { return finished_; }
   // Returns the segments in the states kCopyStarted and kDeleteStarted.
@@ -60,6 +62,7 @@ class RemoteSegments {
   struct RunKey {
     int32_t epoch = 0;
     int64_t last_offset = 0;
+    int64_t segment_end = 0;  // Lookups prefer the shorter segment, because the longer may continue in another history.
     Uuid id;
 
     friend auto operator<=>(const RunKey&, const RunKey&) = default;
@@ -73,6 +76,8 @@ class RemoteSegments {
   void unlink(const RemoteSegment& segment);
   // Returns a run of the epoch that holds the offset, or else the one that starts first after it, or null.
   [[nodiscard]] const Run* first_run(int32_t epoch, int64_t offset) const;
+  // Returns a segment that holds the offset and ends in the history, or null.
+  [[nodiscard]] const RemoteSegment* find_whole(EpochHistory history, int64_t offset) const;
 
   std::unordered_map<Uuid, RemoteSegment> by_id_;
   Ordered finished_;

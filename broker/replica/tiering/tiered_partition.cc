@@ -77,7 +77,10 @@ void TieredPartition::update() {
   }
 
   const storage::Log& log = partition->log();
-  remote_end_ = target_.segments()->covered_end(log.leader_epochs(), log.local_log_start_offset());
+  // A follower accepts any copy, because its leader may no longer have the records to upload them again.
+  const int64_t local_start = log.local_log_start_offset();
+  remote_end_ = partition->is_leader() ? target_.segments()->copied_end(log.leader_epochs(), local_start)
+                                       : target_.segments()->covered_end(log.leader_epochs(), local_start);
   partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? remote_end_ : -1);
   if (!term_) return;
   follow_deletions(*partition);

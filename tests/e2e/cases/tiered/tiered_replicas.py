@@ -140,3 +140,28 @@ def rebuilt_follower_leads(context):
     cluster.await_isr(_NAME, {1, 2, 3})
     expect(25 in _bases(cluster.brokers[2]), "the leader has deleted its local segments")
     expect_equal(_bases(third), [37], "the segments of a replica that skips the uploaded ones")
+
+
+@case(long=True, brokers=("pelton",))
+def follower_returns_after_unclean_election(context):
+    """The new leader's log ends inside a remote segment of the old one, and no further record is written."""
+    settings = tiered.settings(context.folder("bucket")) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1}
+    cluster = own_cluster(context, 3, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
+    topic_id = cluster.create_topic(_NAME, [[1, 2]], tiered.TOPIC | {"min.insync.replicas": 1})
+    cluster.await_isr("__remote_log_metadata", {1, 2, 3})
+    old, new = cluster.brokers[1], cluster.brokers[2]
+    for offset in range(5):
+        if offset == 2:
+            new.stop()
+        cluster.produce(_NAME, [tiered.value(offset)])
+    cluster.until(lambda: _bases(old), lambda bases: bases == [4], "the old leader's upload")
+    old.stop()
+    new.start()
+    cluster.await_brokers({2, 3})
+    cluster.elect(_NAME, unclean=True)
+    cluster.configure(TOPIC, _NAME, {"local.retention.ms": 1})
+    cluster.until(lambda: _bases(new), lambda bases: bases == [2], "the new leader's local retention")
+    old.start()
+    cluster.move_leader(_NAME, 1)
+    expect_equal(cluster.offsets(_NAME), (0, 2), "the offsets of the returned replica")
+    tiered.expect_values(old.port, topic_id, 0, 2)

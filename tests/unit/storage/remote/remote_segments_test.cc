@@ -50,6 +50,21 @@ TEST(RemoteSegments, OnlyFinishedCopiesCountAndStatesNeverGoBack) {
   EXPECT_EQ(index.deleted_end(), 10);
 }
 
+TEST(RemoteSegments, ASegmentThatEndsInAnotherHistoryIsNoCopy) {
+  const History history{{0, 0}, {2, 5}};
+  RemoteSegments index;
+  for (const RemoteSegment& other : {segment_of(1, 0, 9, {{0, 0}}), segment_of(2, 0, 9, {{0, 0}, {1, 3}})})
+    ASSERT_TRUE(index.apply(other) && move_to(index, other, kCopyFinished));
+  EXPECT_EQ(index.covered_end(history, 0), 5);
+  EXPECT_EQ(index.copied_end(history, 0), 0);
+  const RemoteSegment own = segment_of(3, 0, 6, history);
+  ASSERT_TRUE(index.apply(own) && move_to(index, own, kCopyFinished));
+  EXPECT_EQ(index.copied_end(history, 0), 7);
+  const RemoteSegment shorter = segment_of(4, 0, 2, {{0, 0}});
+  ASSERT_TRUE(index.apply(shorter) && move_to(index, shorter, kCopyFinished));
+  EXPECT_TRUE(index.find(0, 2)->id == shorter.id);
+}
+
 // The segments overlap, leave gaps, and come from two histories that diverge at offset 40. Epoch 1 has no records.
 TEST(RemoteSegments, LookupsAgreeWithAScan) {
   const std::vector<History> histories{{{0, 0}, {1, 20}, {2, 20}, {3, 55}}, {{0, 0}, {2, 20}, {4, 40}, {5, 70}}};
