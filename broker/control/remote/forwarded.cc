@@ -12,7 +12,9 @@
 #include "broker/control/controller/config_request.h"
 #include "broker/control/forward/forward_request.h"
 #include "broker/core/acl/acl_binding.h"
+#include "broker/core/metadata/well_known.h"
 #include "broker/security/auth/audit.h"
+#include "broker/security/auth/authorize.h"
 #include "proto/messages/add_raft_voter.h"
 #include "proto/messages/alter_client_quotas.h"
 #include "proto/messages/alter_partition_reassignments.h"
@@ -192,6 +194,28 @@ class Audit {
   size_t entries_ = 0;
 };
 
+bool alters_topic(const auto& /*decoded*/, const TopicInfo& /*topic*/) { return false; }
+bool alters_topic(const proto::CreatePartitionsRequest& decoded, const TopicInfo& topic) {
+  return std::ranges::any_of(decoded.topics, [&](const auto& row) { return row.name == topic.name; });
+}
+bool alters_topic(const proto::DeleteTopicsRequest& decoded, const TopicInfo& topic) {
+  const auto matches = [&](const auto& row) { return row.name == topic.name || row.topic_id == topic.id; };
+  return std::ranges::count(decoded.topic_names, topic.name) > 0 || std::ranges::any_of(decoded.topics, matches);
+}
+
+// The controllers treat __remote_log_metadata as an ordinary topic. They do refuse a client that may not see it.
+bool endangers_remote_records(Request& request, const auto& decoded) {
+  const CatalogSnapshot& catalog = *request.here().catalog;
+  const TopicInfo* topic = catalog.find(kRemoteMetadataTopic);
+  if (topic == nullptr || !alters_topic(decoded, *topic)) return false;
+  if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, topic->name) &&
+      !authorize_quietly(request, Operation::kDelete, ResourceType::kCluster, kClusterResource)) {
+    return false;
+  }
+  return std::any_of(catalog.topics().begin(), catalog.topics().end(),
+                     [](const auto& entry) { return entry.second->log_config.remote_topic; });
+}
+
 template <class Decoded, class Response>
 void relay(Forwarder& forwarder, Request& request) {
   const auto* decoded = request.decode<Decoded>();
@@ -203,6 +227,10 @@ void relay(Forwarder& forwarder, Request& request) {
     Audit(request).log(*decoded, *response);
     request.respond(*response);
   };
+  if (endangers_remote_records(request, *decoded)) {
+    return respond(nullptr, {proto::ErrorCode::kInvalidRequest,
+                             "tiered topics need __remote_log_metadata as it is; repeat the request without it"});
+  }
   hold_connection(request);
   forward_request<Response>(forwarder, request, request.body(), timeout_ms, respond);
 }

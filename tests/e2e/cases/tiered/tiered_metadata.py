@@ -9,6 +9,7 @@ from tests.e2e.case import await_equal, await_log, case, expect_equal
 from tests.support import kafka_codec, tiered
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
+from tests.support.transactional import error_codes
 
 _TOPIC = "__remote_log_metadata"
 _PARTITIONS = "rlmm.config.remote.log.metadata.topic.num.partitions"
@@ -77,6 +78,9 @@ def follows_the_cluster(context):
         directory = cluster.brokers[owner].log_dirs()[0] / f"{name}-0"
         await_equal(lambda folder=directory: len(list(folder.glob("*.log"))), 1, f"the local segments of {name}")
 
+    by_name, by_id = {"TopicNames": ["kept", _TOPIC]}, {"Topics": [{"TopicId": cluster.topic_id(_TOPIC)}]}
+    for request in (_more_partitions(16), ("DeleteTopics", 5, by_name), ("DeleteTopics", 6, by_id)):
+        expect_equal(error_codes(cluster.brokers[1].call(*request)), {_INVALID_REQUEST}, f"a broker's {request}")
     cluster.change(*_more_partitions(16))
     cluster.move_leader(_TOPIC, 2)
     for owner in (2, 3):
