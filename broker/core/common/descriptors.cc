@@ -14,6 +14,10 @@ constexpr size_t kSetAsideOfShard = 26;
 constexpr size_t kFewestSegments = 16;  // of a shard
 constexpr size_t kFewestConnections = 32;
 constexpr size_t kParts = 15;
+// Each of the store's 64 threads has a connection and libcurl's socket pair. The rest is for the files of uploads.
+constexpr size_t kSetAsideOfStore = 256;
+
+size_t store_descriptors = 0;  // Like the limit, it belongs to the process and is set before the shards start.
 
 size_t limit_now() {
   rlimit limit{};
@@ -22,11 +26,12 @@ size_t limit_now() {
 }
 
 // What nobody shares: taken by the broker itself, whatever its clients do.
-size_t needed(size_t shards) { return kSetAside + shards * (kSetAsideOfShard + kFewestSegments); }
+size_t needed(size_t shards) { return kSetAside + store_descriptors + shards * (kSetAsideOfShard + kFewestSegments); }
 
 }  // namespace
 
-std::expected<void, std::string> raise_descriptor_limit(size_t shards) {
+std::expected<void, std::string> raise_descriptor_limit(size_t shards, bool tiered) {
+  store_descriptors = tiered ? kSetAsideOfStore : 0;
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
     limit.rlim_cur = limit.rlim_max;

@@ -11,8 +11,8 @@
 namespace pelton::broker {
 
 // Takes as many as the process is allowed to have at all. The error says that these are too few for so many shards, and
-// what to do. Before anything counts them.
-std::expected<void, std::string> raise_descriptor_limit(size_t shards);
+// what to do. Before anything counts them. With `tiered`, the shares leave room for the object store from then on.
+std::expected<void, std::string> raise_descriptor_limit(size_t shards, bool tiered);
 
 struct DescriptorShares {
   size_t segments;     // of each shard

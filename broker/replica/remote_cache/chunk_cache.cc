@@ -20,8 +20,8 @@ constexpr uint64_t kMaxChunkBytes = 4 << 20;
 constexpr uint64_t kChunksInSmallCache = 32;
 constexpr size_t kMaxChunkFiles = 8192;
 constexpr size_t kMaxQueuedChunks = 4096;
-// The store duplicates the target, and opens a connection or a directory and the object.
-constexpr size_t kStoreFilesPerDownload = 3;
+// The store duplicates the target. Its other descriptors are set aside (broker/core/common/descriptors.h).
+constexpr size_t kStoreFilesPerDownload = 1;
 
 constexpr uint64_t kProtectedUnreadNs = ns_of_ms(5'000);
 constexpr uint64_t kProtectedAfterReadNs = ns_of_ms(1'000);

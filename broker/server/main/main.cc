@@ -129,7 +129,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   });
 
   for (const std::string& warning : fit_to_limits(config)) log_warn("{}", warning);
-  if (auto enough = raise_descriptor_limit(static_cast<size_t>(config.shards)); !enough) {
+  if (auto enough = raise_descriptor_limit(static_cast<size_t>(config.shards), config.remote.enabled); !enough) {
     log_fatal("pelton: " + enough.error());
     return kExitStart;
   }

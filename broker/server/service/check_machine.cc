@@ -64,7 +64,7 @@ constexpr std::array<FileSystemKind, 15> kFileSystemKinds = {{
 bool check_descriptor_limit(const BrokerConfig& config, CheckReport& report) {
   constexpr std::string_view kSubject = "open files";
   auto shards = static_cast<size_t>(config.shards);
-  if (auto enough = raise_descriptor_limit(shards); !enough) {
+  if (auto enough = raise_descriptor_limit(shards, config.remote.enabled); !enough) {
     report.error(kExitStart, kSubject, enough.error());
     return false;
   }
