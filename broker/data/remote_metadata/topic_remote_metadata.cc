@@ -116,18 +116,6 @@ void TopicRemoteMetadata::on_round_ended(int32_t index, const std::set<ReplicaKe
     for (RemoteMetadataListener* listener : listeners_) listener->on_remote_segments_changed(key);
   }
   publisher_.on_round_completed(index, replays_[static_cast<size_t>(index)]->completed_round());
-  Waiters waiting;
-  waiting.swap(waiters_);
-  while (!waiting.empty()) {
-    RemoteMetadataWaiter& waiter = waiting.front();
-    waiting.pop_front();
-    if (segments(waiter.key) == nullptr) {
-      waiters_.push_back(waiter);
-    } else {
-      const std::function<void()> ready = waiter.ready;
-      ready();
-    }
-  }
 }
 
 void TopicRemoteMetadata::poll() {

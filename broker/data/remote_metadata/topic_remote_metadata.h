@@ -34,7 +34,6 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
 
   [[nodiscard]] const storage::RemoteSegments* segments(ReplicaKey key) const override;
   [[nodiscard]] bool is_current(ReplicaKey key) const override;
-  void wait(RemoteMetadataWaiter& waiter) override { waiters_.push_back(waiter); }
   void add_listener(RemoteMetadataListener& listener) override { listeners_.push_back(&listener); }
   void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment, Published done) override;
   [[nodiscard]] std::vector<storage::RemotePartition> deleted_partitions() const override;
@@ -42,8 +41,6 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   void on_catalog_applied(BrokerShard& here) override;
 
  private:
-  using Waiters = IntrusiveList<RemoteMetadataWaiter, RemoteMetadataWaiter>;
-
   [[nodiscard]] MetadataReplay& replay_of(ReplicaKey key) const;
   // Returns whether the replays have started over.
   bool use_topic(const TopicInfo* topic);
@@ -60,7 +57,6 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   MetadataPublisher publisher_;
   std::vector<std::unique_ptr<MetadataReplay>> replays_;  // There is one for each partition of the metadata topic.
   std::vector<RemoteMetadataListener*> listeners_;
-  Waiters waiters_;
   bool in_use_ = false;  // The catalog has had a tiered topic.
   uint64_t creation_attempts_ = 0;
   Timer poll_ = Timer::bind<&TopicRemoteMetadata::poll>(this);

@@ -9,7 +9,6 @@
 
 #include "broker/core/metadata/replica_key.h"
 #include "proto/messages/error_code.h"
-#include "reactor/base/intrusive_list.h"
 #include "storage/remote/remote_segments.h"
 
 namespace pelton::broker {
@@ -24,12 +23,6 @@ class RemoteMetadataListener {
   ~RemoteMetadataListener() = default;
 };
 
-// Unlinking or destroying the waiter ends the wait.
-struct RemoteMetadataWaiter : ListHook<RemoteMetadataWaiter> {
-  ReplicaKey key;
-  std::function<void()> ready;  // It may destroy the waiter.
-};
-
 class RemoteMetadata {
  public:
   using Published = std::move_only_function<void(proto::ErrorCode)>;
@@ -41,8 +34,6 @@ class RemoteMetadata {
   // Returns whether segments() has all that was committed before the replica's present leader epoch began. A leader
   // uploads and deletes nothing until then. It is also true for deleted_partitions().
   [[nodiscard]] virtual bool is_current(ReplicaKey key) const = 0;
-  // Call it while segments() is null. `ready` runs once that has changed, so the caller needs its own timeout.
-  virtual void wait(RemoteMetadataWaiter& waiter) = 0;
   // The listener must live until the event loop has stopped.
   virtual void add_listener(RemoteMetadataListener& listener) = 0;
 
