@@ -23,6 +23,18 @@ void RemoteHealth::report_lost(RemoteActivity activity, std::string message) {
   record(activity, std::move(message));
 }
 
+void RemoteHealth::note_read_error(ReplicaKey key, std::string message) {
+  constexpr size_t kMaxPartitions = 1024;
+  if (read_errors_.size() >= kMaxPartitions) read_errors_.clear();
+  read_errors_[key] = {loop_.wall_ms(), std::move(message)};
+}
+
+const RemoteHealth::ReadError* RemoteHealth::read_error(ReplicaKey key) const {
+  constexpr int64_t kShownMs = 60'000;
+  const auto found = read_errors_.find(key);
+  return found != read_errors_.end() && loop_.wall_ms() - found->second.time_ms < kShownMs ? &found->second : nullptr;
+}
+
 void RemoteHealth::record(RemoteActivity activity, std::string message) {
   RemoteOutcomes& outcomes = report_.activities[std::to_underlying(activity)];
   ++outcomes.errors;

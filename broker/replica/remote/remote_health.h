@@ -3,9 +3,11 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
+#include "broker/core/metadata/replica_key.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {
@@ -56,6 +58,14 @@ class RemoteHealth {
   // Works like report_error() for an object that is missing or damaged, which a retry does not repair.
   void report_lost(RemoteActivity activity, std::string message);
 
+  struct ReadError {
+    int64_t time_ms = 0;
+    std::string message;
+  };
+  void note_read_error(ReplicaKey key, std::string message);
+  // Returns null unless a read of the partition has failed in the last minute.
+  [[nodiscard]] const ReadError* read_error(ReplicaKey key) const;
+
  private:
   void record(RemoteActivity activity, std::string message);
   bool may_log(uint64_t& quiet_until_ns);
@@ -63,6 +73,7 @@ class RemoteHealth {
   Loop& loop_;
   RemoteReport report_;
   std::array<uint64_t, kRemoteActivityNames.size()> quiet_until_ns_{};
+  std::map<ReplicaKey, ReadError> read_errors_;
   uint64_t loss_quiet_until_ns_ = 0;
 };
 

@@ -74,6 +74,7 @@ void DownloadWaits::report(const Download& download, const storage::StoreError& 
   std::string message =
       fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}", segment->start_offset,
                   segment->end_offset, partition->id().directory_name(), error.message);
+  tier_.health.note_read_error(download.replica(), message);
   if (is_lost_object(error)) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
   tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
 }

@@ -176,6 +176,10 @@ std::optional<TieringStatus> TieringShard::status(Partition& partition) const {
   result.remote_segments = segments->finished().size();
   result.local_start_offset = partition.log().local_log_start_offset();
   if (const TieredPartition* tracked = find(key)) tracked->describe(result);
+  if (const auto* read = context_->tier.health.read_error(key); read != nullptr && result.last_error.empty()) {
+    result.last_error = read->message;
+    result.last_error_ms = read->time_ms;
+  }
   return result;
 }
 

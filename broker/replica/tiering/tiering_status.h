@@ -14,7 +14,7 @@ struct TieringStatus {
   uint64_t copy_lag_bytes = 0;
   uint64_t copy_lag_segments = 0;
   int64_t local_start_offset = 0;
-  std::string last_error;  // It is empty once the failed activity has succeeded again.
+  std::string last_error;  // It stays until the failed activity succeeds, or for 1 minute after a failed read.
   int64_t last_error_ms = 0;
 };
 
