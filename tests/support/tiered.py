@@ -8,7 +8,7 @@ from tests.support import kafka_codec, metrics
 from tests.support.connection import Connection
 from tests.support.transactional import whole_batches
 
-LATEST, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING = -1, -2, -4, -5, -6
+LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING = -1, -2, -3, -4, -5, -6
 # A segment holds PER_SEGMENT records of value(), each in its own batch.
 PER_SEGMENT = 4
 VALUE_BYTES = 250_000

@@ -1,6 +1,7 @@
 #include "broker/data/fetch/timestamp_lookup.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "broker/core/common/helper_context.h"
@@ -54,6 +55,38 @@ bool TimestampLookup::start(int64_t timestamp, const storage::LogPosition& upper
 }
 
 bool TimestampLookup::go_on() {
+  while (run_search()) {
+    if (!begin_next_search()) return true;
+  }
+  return false;
+}
+
+// The metadata gives a ceiling for the remote timestamps, and the first search normally finds a record with it. If
+// DeleteRecords or an unclean election has removed that record, further searches bisect the range.
+bool TimestampLookup::begin_next_search() {
+  if (!found_ || (timestamp_ != kLargest && !largest_)) return false;
+  searching_ = false;
+  searched_to_ = -1;
+  if (!largest_) {
+    Partition* partition = here_.partitions->find(topic_id_, index_);
+    if (partition == nullptr || !is_only_remote(partition->log(), partition->log().log_start_offset())) return false;
+    largest_ = Largest{*found_, std::max<int64_t>(found_->timestamp, 0)};
+    return true;
+  }
+  auto& [best, floor, ceiling] = *largest_;
+  if (found_->offset >= 0) {
+    if (found_->timestamp >= ceiling) return false;
+    best = *found_;
+    floor = std::max(best.timestamp, timestamp_) + 1;
+  } else if (timestamp_ != kLargest) {
+    ceiling = timestamp_ - 1;
+  }
+  found_ = best;
+  timestamp_ = timestamp_ == kLargest ? ceiling : std::midpoint(floor, ceiling);
+  return floor <= ceiling;
+}
+
+bool TimestampLookup::run_search() {
   while (true) {
     if (!searching_) {
       Next next = find_segment();
@@ -80,6 +113,7 @@ TimestampLookup::Next TimestampLookup::find_segment() {
     found_ = std::unexpected(ErrorCode::kNotLeaderOrFollower);
     return Next::kEnd;
   }
+  if (timestamp_ == kLargest && largest_) return find_ceiling(*partition);
   storage::Log& log = partition->log();
   if (timestamp_ != kLargest && is_only_remote(log, std::max(searched_to_, log.log_start_offset()))) {
     if (const std::optional<Next> remote = find_remote(*partition)) return *remote;
@@ -130,6 +164,17 @@ std::optional<TimestampLookup::Next> TimestampLookup::find_remote(Partition& par
   search_->from_offset = log.log_start_offset();
   queue_ = "search:" + log.directory();
   return Next::kSegment;
+}
+
+TimestampLookup::Next TimestampLookup::find_ceiling(Partition& partition) {
+  if (remote_ == nullptr) {
+    found_ = std::unexpected(ErrorCode::kKafkaStorageError);
+    return Next::kEnd;
+  }
+  found_ = TimestampOffset{};
+  searched_to_ = std::max(searched_to_, partition.log().log_start_offset());
+  const RemoteResult<void> raised = remote_->raise_to_largest(partition, largest_->ceiling, searched_to_);
+  return raised ? Next::kEnd : wait_for_store(partition, raised.error());
 }
 
 TimestampLookup::Next TimestampLookup::wait_for_store(Partition& partition, RemoteWait wait) {
@@ -218,7 +263,7 @@ void TimestampLookup::worked(Shard&) { continue_off_shard(); }
 
 void TimestampLookup::continue_off_shard() {
   cold_.reset();
-  if (take_step()) return done_(owner_);
+  if (take_step()) return begin_next_search() ? resume() : done_(owner_);
   if (search_->position < search_->end) return prefetch();
   searching_ = false;
   resume();

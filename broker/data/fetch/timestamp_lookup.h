@@ -38,7 +38,6 @@ class TimestampLookup {
   ~TimestampLookup();
 
   // Makes the lookup cover remote segments, unless `remote` is null. A timeout of 0 selects the broker's setting.
-  // As in Apache Kafka, the largest timestamp is always that of the local segments.
   void include_remote(RemoteReader* remote, int64_t timeout_ms = 0);
   // The first record at or after `timestamp` that lies before `upper`; with kLargest the one with the largest
   // timestamp. True: found() is there.
@@ -50,12 +49,24 @@ class TimestampLookup {
  private:
   using Step = Result<std::optional<storage::TimestampOffset>>;
 
+  // The state of a lookup of the largest timestamp, once the local segments have been searched.
+  struct Largest {
+    storage::TimestampOffset best;
+    int64_t floor = 0;  // A better record has a timestamp from `floor` to `ceiling`.
+    int64_t ceiling = -1;
+  };
+
   // True: found_ is final.
   bool go_on();
+  // Returns whether the search for timestamp_ has ended.
+  bool run_search();
+  // Takes the result of a search. Returns whether the largest timestamp needs a further one, which is then set up.
+  bool begin_next_search();
   enum class Next : uint8_t { kSegment, kEnd, kLater };
   Next find_segment();
   // Returns nothing if the search continues in the local segments.
   std::optional<Next> find_remote(Partition& partition);
+  Next find_ceiling(Partition& partition);
   Next wait_for_store(Partition& partition, RemoteWait wait);
   void end_search();
   // False: the disk is asked, and read_ goes on.
@@ -83,6 +94,7 @@ class TimestampLookup {
   storage::LogPosition upper_;
   std::optional<storage::TimestampSearch> search_;
   int64_t searched_to_ = -1;
+  std::optional<Largest> largest_;
   RemoteReader* remote_ = nullptr;
   uint64_t remote_deadline_ns_ = 0;
   std::unique_ptr<RemoteWaiter> remote_waiter_;

@@ -259,6 +259,20 @@ RemoteResult<void> RemoteReader::skip_older(Partition& partition, int64_t timest
   return {};
 }
 
+RemoteResult<void> RemoteReader::raise_to_largest(Partition& partition, int64_t& timestamp, int64_t& offset) {
+  const storage::RemoteSegments* segments = tier_.metadata.segments({partition.topic_id(), partition.id().partition});
+  if (segments == nullptr) return caches_->waits.pause(partition, ErrorCode::kReplicaNotAvailable);
+  const storage::Log& log = partition.log();
+  for (size_t visited = 0; offset < log.local_log_start_offset(); ++visited) {
+    if (visited == kMaxSegmentsPerSkip) return caches_->waits.pause(partition, ErrorCode::kNone, 0);
+    const storage::RemoteSegment* segment = segments->find(log.leader_epochs(), offset);
+    if (segment == nullptr) return caches_->waits.missing_segment(partition, offset);
+    timestamp = std::max(timestamp, segment->max_timestamp_ms);
+    offset = segment->shared_end(log.leader_epochs());
+  }
+  return {};
+}
+
 int64_t RemoteReader::highest_offset(Partition& partition) const {
   const storage::RemoteSegments* segments = tier_.metadata.segments({partition.topic_id(), partition.id().partition});
   if (segments == nullptr) return -1;

@@ -52,6 +52,9 @@ class RemoteReader {
   RemoteResult<RemoteSlice> read(Partition& partition, const RemoteRead& request);
   // Raises `offset` past remote records that are known to be older than the timestamp. After a wait, call it again.
   RemoteResult<void> skip_older(Partition& partition, int64_t timestamp, int64_t& offset);
+  // Raises `timestamp` to the largest that the metadata lists for the remote segments from `offset` on. After a wait,
+  // call it again with both values.
+  RemoteResult<void> raise_to_largest(Partition& partition, int64_t& timestamp, int64_t& offset);
   // Returns the last offset of the partition in the store, or -1 if none is known.
   [[nodiscard]] int64_t highest_offset(Partition& partition) const;
 

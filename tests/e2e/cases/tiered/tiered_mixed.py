@@ -116,7 +116,13 @@ class _History:
         self._await_remote_metadata()
         special = itertools.product(range(-7, 0), range(6, 12), (0, 1))
         times = itertools.product(range(self._first_time, self._first_time + self.end + 5), [11], (0, 1))
-        return {query: self.list_offset(*query) for query in (*special, *times)}
+        rows = {query: self.list_offset(*query) for query in (*special, *times)}
+        # Apache Kafka seeks the largest timestamp only locally. Pelton must find what its searches by time find.
+        if getattr(self.leader, "kind", self.leader.name) == "kafka":
+            for version, isolation in itertools.product(range(7, 12), (0, 1)):
+                searches = [row for query, row in rows.items() if query[0] >= 0 and query[2] == isolation]
+                rows[tiered.MAX_TIMESTAMP, version, isolation] = max(searches, key=lambda row: row[2])
+        return rows
 
     def _await_remote_metadata(self):
         await_equal(lambda: self.list_offset(tiered.LATEST_TIERED)[1], self.local_start - 1, "the last tiered offset")

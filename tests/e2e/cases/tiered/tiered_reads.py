@@ -12,8 +12,9 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_codec, page_cache, share_member, tiered, transactional
+from tests.support import kafka_codec, metrics, page_cache, share_member, tiered, transactional
 from tests.support.connection import Connection, batches
+from tests.support.status import items as status_items
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, PER_SEGMENT, Topic
 
 _PELTON = ("pelton",)
@@ -99,6 +100,27 @@ def offsets_and_times(context):
     topic.call("DeleteRecords", 2, {"Topics": rows, "TimeoutMs": 30_000})
     expect_equal(topic.offset(0), 100, "the first offset after DeleteRecords")
     expect_equal(_fetch(topic, {0: 99})[0]["ErrorCode"], _OFFSET_OUT_OF_RANGE, "the error below the log start")
+
+
+@case(brokers=_PELTON)
+def largest_timestamp(context):
+    """The first record with the largest timestamp is found in either tier, and is never a deleted one."""
+    topic = Topic(tiered.own_broker(context), "unordered")
+    times = [10, 9000, 20, 700, 30, 701, 40, 500, 500]
+    for timestamp in times:
+        topic.write(1, timestamp=timestamp)
+    topic.await_offset(EARLIEST_LOCAL, 8)
+    for start in range(len(times)):
+        rows = [{"Name": topic.name, "Partitions": [{"Offset": start}]}]
+        topic.call("DeleteRecords", 2, {"Topics": rows, "TimeoutMs": 30_000})
+        wanted = times.index(max(times[start:]), start)
+        expect_equal(topic.offset(tiered.MAX_TIMESTAMP), wanted, f"the result with log start {start}")
+    topic.write(3, timestamp=600)
+    end = topic.write(1, timestamp=601)
+    for local_start in (end - 1, end):
+        topic.await_offset(EARLIEST_LOCAL, local_start)
+        expect_equal(topic.offset(tiered.MAX_TIMESTAMP), end - 1, f"the result with local start {local_start}")
+        topic.configure({"local.retention.ms": 1})
 
 
 @case(brokers=_PELTON)
@@ -197,6 +219,8 @@ def damaged_objects(context):
         expect_equal((row["ErrorCode"], len(row["Records"])), (_KAFKA_STORAGE_ERROR, 0), f"the result at {offset}")
     expect_equal(_search_error(topic, 0), _KAFKA_STORAGE_ERROR, "the error of a search")
     await_log(broker, "Cannot read the remote segment with offsets", "of damaged-0")
+    shown = status_items(broker, "partitions", topic="damaged")[0]["remote_error"]
+    expect("Cannot read the remote segment" in (shown or ""), f"the partition's last error is {shown}")
     topic.expect_values(6 * PER_SEGMENT, topic.write(1))
     for path, content in originals.items():
         path.write_bytes(content)
@@ -232,8 +256,9 @@ def many_readers_with_a_small_cache(context):
 @case(long=True, brokers=_PELTON)
 def many_readers_with_few_descriptors(context):
     broker = context.own_unstarted()
-    broker.runner = ("prlimit", "--nofile=400:400")
-    broker.start(tiered.settings(context.folder("bucket")) | _PATIENT | {"pelton.shards": 2})
+    broker.runner = ("prlimit", "--nofile=656:656")  # The store takes 256 of them.
+    broker.start(tiered.settings(context.folder("bucket")) | _PATIENT | {"pelton.shards": 2} | metrics.listener())
+    expect(metrics.value(broker, "pelton_connections_limit") < 400, "connections may take the store's descriptors")
     topic = Topic(broker, "crowded", partitions=12)
     _expect_progress(topic, lambda sizes: expect(len(sizes) <= 10, f"the cache has the files {sizes}"))
 
