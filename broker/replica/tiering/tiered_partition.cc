@@ -21,6 +21,12 @@ bool discards_remote_data(const storage::LogConfig& config) {
   return !config.remote_storage && config.remote_delete_on_disable;
 }
 
+// In a cluster, tiering may be enabled again and another replica may rely on a copy before its deletion is recorded.
+// Copies of local records therefore stay until the log start passes them, unless compaction makes them outdated.
+bool discards_live_copies(const Partition& partition) {
+  return discards_remote_data(partition.config()) && (!partition.is_replicated() || partition.config().compact_policy);
+}
+
 // Omits a local segment that begins before `offset`, because the chain has counted a part of it.
 uint64_t local_bytes_after(const storage::Log& log, int64_t offset) {
   const uint64_t bytes = log.size_from(offset);
@@ -144,7 +150,7 @@ void TieredPartition::sync_log_start(Partition& partition) {
   }
   // Noting a log start costs as much as the directory has partitions, so it waits until a deletion may need it.
   const DeletionRules then{*target_.segments(), partition.log().leader_epochs(), partition.leader_epoch(), start,
-                           discards_remote_data(partition.config())};
+                           discards_live_copies(partition)};
   if (then.first_finished() == nullptr && then.segments.unfinished().empty()) return;
   syncing_ = true;
   storage::LogDir* home = partition.log().home();
@@ -191,7 +197,7 @@ std::optional<DeletionRules> TieredPartition::deletion_rules() const {
       rules.confirmed_start = std::min(rules.confirmed_start, follower.log_start_offset);
     }
   }
-  rules.everything = discards_remote_data(partition->config()) && context.catalog_is_fresh() &&
+  rules.everything = discards_live_copies(*partition) && context.catalog_is_fresh() &&
                      rules.confirmed_start >= log.local_log_start_offset();
   return rules;
 }

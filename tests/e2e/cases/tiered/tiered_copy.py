@@ -352,3 +352,31 @@ def leader_changes(context):
     cluster.brokers[3].stop()
     cluster.delete_topic("short")
     _await_segments(bucket, "short", [])
+
+
+@case(long=True, brokers=_PELTON)
+def disabling_in_a_cluster(context):
+    """Copies of local records stay, so no late deletion can remove one on which a later leader relies."""
+    bucket = context.folder("bucket")
+    enabled = {"remote.log.storage.system.enable": "true"}
+    cluster = own_cluster(context, 3, tiered.settings(bucket), controller_overrides=enabled)
+    topic_id = cluster.create_topic("orders", [[1, 2]], tiered.TOPIC | {"local.retention.bytes": 9 * VALUE_BYTES})
+
+    def await_local_start(offset):
+        for node in (cluster.brokers[1], cluster.brokers[2]):
+            await_equal(lambda each=node: int(each.segments("orders")[0].stem), offset, "the local start")
+
+    for offset in range(13):
+        cluster.produce("orders", [tiered.value(offset)])
+    _await_segments(bucket, "orders", [0, 4, 8])
+    await_local_start(4)
+    copies = tiered.objects(bucket, "orders")[3:]
+    cluster.configure(TOPIC, "orders", _DISABLE)
+    _await_segments(bucket, "orders", [4, 8])
+    leader = cluster.move_leader("orders", 2)
+    cluster.configure(TOPIC, "orders", {"remote.storage.enable": "true", "local.retention.bytes": 5 * VALUE_BYTES})
+    await_local_start(8)
+    tiered.expect_values(leader.port, topic_id, 4, 13)
+    expect_equal(tiered.objects(bucket, "orders"), copies, "the objects")
+    cluster.configure(TOPIC, "orders", _DISABLE | {"cleanup.policy": "compact"})
+    _await_segments(bucket, "orders", [])
