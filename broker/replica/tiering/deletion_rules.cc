@@ -17,8 +17,11 @@ bool DeletionRules::allow(const storage::RemoteSegment& segment) const {
   const int32_t last_epoch = segment.epochs.back().epoch;
   if (last_epoch > leader_epoch) return false;
   if (everything || segment.end_offset < confirmed_start) return true;
-  // An unclean election has cut the segment off, and the log now starts after that election.
-  if (!history.empty() && last_epoch < history.front().epoch) return history.front().start_offset <= confirmed_start;
+  // An unclean election has cut the segment off, and the log now starts after that election. A log that began
+  // again from nothing must first expire records of its own, which leaves an operator the time to save the objects.
+  if (!history.empty() && last_epoch < history.front().epoch) {
+    return confirmed_start > 0 && history.front().start_offset <= confirmed_start;
+  }
   // Another leader may be about to finish an unfinished copy, so finished ones must have all of its records.
   if (segment.state != storage::RemoteState::kCopyStarted || segment.shared_end(history) <= segment.end_offset) {
     return false;

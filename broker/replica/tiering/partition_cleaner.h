@@ -26,7 +26,10 @@ class PartitionCleaner {
   void add_abandoned(storage::RemoteSegment segment);
 
   // Returns whether a finished segment above the log start may be about to disappear.
-  [[nodiscard]] bool copies_in_doubt() const { return target_.context.now_ns() < doubt_until_ns_ || deletes_live_; }
+  [[nodiscard]] bool copies_in_doubt() const {
+    return deletes_live_ || target_.context.now_ns() < doubt_until_ns_ ||
+           target_.context.late_deletions_until_ns.contains(target_.id.topic_id);
+  }
   [[nodiscard]] bool idle() const { return !deletion_ && abandoned_.empty() && !copies_in_doubt(); }
 
  private:

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
@@ -51,6 +52,8 @@ struct TieringContext {
   uint64_t catalog_lease_ns = 0;
   size_t copies = 0;  // These two count the jobs in progress.
   size_t deletions = 0;
+  // Until these times, a former leader's deletion of a topic's outdated copies may still be recorded.
+  std::unordered_map<Uuid, uint64_t> late_deletions_until_ns;
 };
 
 // TieringTarget is what the uploads and deletions of one partition share.

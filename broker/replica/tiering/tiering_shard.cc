@@ -46,11 +46,16 @@ void TieringShard::stop() { context_->running.reset(); }
 // Disabling does not wait for the next round, because the topic may have enabled tiering again by then.
 void TieringShard::on_catalog_applied(BrokerShard&) {
   const auto before = std::exchange(catalog_, here_.catalog);
-  if (before == nullptr || before == catalog_ || !round_.active()) return;
+  if (before == nullptr || before == catalog_) return;
   const TopicChanges changes = catalog_->changes_since(before.get());
   for (const TopicInfo* topic : changes.changed) {
     const TopicInfo* old = before->find(topic->id);
-    if (old != nullptr && old->log_config.remote_storage && !topic->log_config.remote_storage) start();
+    if (old == nullptr) continue;
+    const storage::LogConfig& was = old->log_config;
+    if (was.compact_policy && was.remote_delete_on_disable && here_.config.cluster.has_other_brokers()) {
+      context_->late_deletions_until_ns[topic->id] = context_->now_ns() + ns_of_ms(context_->settle_ms());
+    }
+    if (was.remote_storage && !topic->log_config.remote_storage && round_.active()) start();
   }
 }
 
@@ -67,6 +72,7 @@ void TieringShard::read_lease(Shard& catalog_shard) {
 
 void TieringShard::begin_round(Shard&) {
   if (!context_->running) return;
+  std::erase_if(context_->late_deletions_until_ns, [&](const auto& each) { return each.second <= context_->now_ns(); });
   context_->catalog_lease_ns = std::max(context_->catalog_lease_ns, read_lease_ns_);
   const int64_t interval_ms = context_->config().task_interval_ms;
   here_.start_timer(round_,

@@ -380,3 +380,10 @@ def disabling_in_a_cluster(context):
     expect_equal(tiered.objects(bucket, "orders"), copies, "the objects")
     cluster.configure(TOPIC, "orders", _DISABLE | {"cleanup.policy": "compact"})
     _await_segments(bucket, "orders", [])
+    # Such a deletion may be recorded late, so both replicas keep their segments for 120 task intervals.
+    enabled_at = time.monotonic()
+    again = {"cleanup.policy": "delete", "remote.storage.enable": "true", "local.retention.bytes": 1}
+    cluster.configure(TOPIC, "orders", again)
+    for node in (cluster.brokers[1], cluster.brokers[2]):
+        await_equal(lambda each=node: int(each.segments("orders")[0].stem) > 8, True, "a local deletion", 90)
+        expect(time.monotonic() - enabled_at >= 12, "a local segment was deleted while its copy was in doubt")

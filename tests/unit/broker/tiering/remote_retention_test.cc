@@ -110,6 +110,13 @@ TEST_F(RemoteRetention, AnotherHistoryStaysUntilTheLogStartsAfterIt) {
   EXPECT_TRUE(rules(15).allow(cut));
 }
 
+TEST_F(RemoteRetention, TheElectionOfAnEmptyReplicaDeletesNothing) {
+  const RemoteSegment lost = add(10, 50);
+  history_ = {{1, 0}};
+  EXPECT_FALSE(rules(0).allow(lost));
+  EXPECT_TRUE(rules(5).allow(lost));
+}
+
 TEST(RemoteQuotaTest, ALargeTransferIsPaidInFullAtTheCurrentRate) {
   constexpr uint64_t kSecond = 1'000'000'000;
   RemoteQuota quota;
