@@ -309,6 +309,11 @@ int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
   if (log.producers.loaded() && !log.renames)
     log.producers.state().expire(now_ms, log.config.producer_id_expiration_ms);
   if (!log.config.remote_system && log.has_remote_prefix()) warn_of_unreachable_prefix(log);
+  // A recovery can leave closed segments unsynced. Their upload must not wait for the next append.
+  if (log.config.remote_storage && log.sync.has_unsynced_roll()) {
+    log.storage.syncs->want(log, log.sync.goal());
+    log.storage.syncs->start();
+  }
   int result = step(log, now_ms, high_watermark);
   if (result == 0) end_pass();
   return result;
