@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -28,7 +29,7 @@ struct RemoteCounters {
   uint64_t cache_misses = 0;
   uint64_t cache_bytes = 0;  // It is the present size.
   uint64_t rebuilt_replicas = 0;
-  uint64_t lost_objects = 0;  // It counts the calls of report_lost().
+  uint64_t lost_objects = 0;  // Only report_lost() raises it.
 };
 
 struct RemoteOutcomes {
@@ -47,7 +48,9 @@ struct RemoteReport {
 
 class RemoteHealth {
  public:
-  explicit RemoteHealth(Loop& loop) : loop_(loop) {}
+  // After `in_contact_until_ns`, the broker has not heard from a controller for a whole session.
+  RemoteHealth(Loop& loop, const std::atomic<uint64_t>& in_contact_until_ns)
+      : loop_(loop), in_contact_until_ns_(in_contact_until_ns) {}
 
   RemoteCounters& counters() { return report_.counters; }
   [[nodiscard]] const RemoteReport& report() const { return report_; }
@@ -71,6 +74,7 @@ class RemoteHealth {
   bool may_log(uint64_t& quiet_until_ns);
 
   Loop& loop_;
+  const std::atomic<uint64_t>& in_contact_until_ns_;
   RemoteReport report_;
   std::array<uint64_t, kRemoteActivityNames.size()> quiet_until_ns_{};
   std::map<ReplicaKey, ReadError> read_errors_;

@@ -1,5 +1,6 @@
 #include "broker/server/tiered/tiered_storage.h"
 
+#include <atomic>
 #include <utility>
 
 #include "broker/control/cluster/membership_status.h"
@@ -16,6 +17,7 @@ struct TieredStorage {
   std::unique_ptr<storage::StoreBackend> backend;  // It is null if there is a factory.
   ObjectStoreFactory make_store;
   RemoteQuotas quotas;
+  std::atomic<uint64_t> in_contact_until_ns{UINT64_MAX};
   TopicRemoteMetadata::Links links;
 };
 
@@ -34,7 +36,7 @@ TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<Cont
                          TieredStorage& shared)
     : here_(here),
       shared_(shared),
-      health_(here.shard.loop()),
+      health_(here.shard.loop(), shared.in_contact_until_ns),
       metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, health_, shared.links)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
   here.metadata_listeners.push_back(metadata_.get());
@@ -63,10 +65,11 @@ void TieredShard::stop() {
 
 void TieredShard::observe_membership() {
   constexpr int64_t kIntervalMs = 500;
+  here_.start_timer(observe_, ns_of_ms(kIntervalMs));
+  shared_.in_contact_until_ns = membership_->last_fetch_ns + ns_of_ms(here_.config.cluster.session_timeout_ms);
   // A catalog that has skipped a record may lack a topic for good.
   if (membership_->skipped_records > 0) return;
   shared_.links.freshness.observe(membership_->high_watermark, membership_->applied_end);
-  here_.start_timer(observe_, ns_of_ms(kIntervalMs));
 }
 
 }  // namespace pelton::broker
