@@ -88,8 +88,9 @@ void TieredPartition::update() {
   remote_end_ = partition->is_leader() ? target_.segments()->copied_end(log.leader_epochs(), local_start)
                                        : target_.segments()->covered_end(log.leader_epochs(), local_start);
   partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? remote_end_ : -1);
+  // Disabling deletes the copies of records that the leader keeps locally, and that a follower may have dropped.
+  if (term_ || (!partition->is_leader() && !uploads_segments(*partition))) follow_deletions(*partition);
   if (!term_) return;
-  follow_deletions(*partition);
   if (retention_due_ && target_.context.catalog_is_fresh()) apply_retention(*partition);
   sync_log_start(*partition);
   measure_lag(*partition);
