@@ -14,6 +14,8 @@
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"
 #include "tests/sim/share_workload.h"
+#include "tests/sim/tiered/sim_store.h"
+#include "tests/sim/tiered/tiered_settings.h"
 
 namespace pelton::sim {
 namespace {
@@ -49,7 +51,7 @@ SimIo::Shape drawn_shape(World& world) {
   return shape;
 }
 
-broker::BrokerConfig sim_config(World& world, int shards, int transaction_version) {
+broker::BrokerConfig sim_config(World& world, int shards, int transaction_version, bool tiered) {
   broker::ConfigSources sources;
   sources.file_name = "simulation";
   sources.overrides = {
@@ -75,6 +77,7 @@ broker::BrokerConfig sim_config(World& world, int shards, int transaction_versio
       "log.cleaner.delete.retention.ms=" + std::to_string(world.between(0, 3000)),
   };
   add_share_overrides(sources.overrides);
+  if (tiered) add_tiered_overrides(world, sources.overrides);
   std::vector<std::string> notices;
   auto config = broker::load_config(sources, notices);
   CHECK(config.has_value(), "the simulation's configuration is valid");
@@ -102,12 +105,13 @@ broker::BrokerConfig sim_config(World& world, int shards, int transaction_versio
 }
 
 BrokerProcess::BrokerProcess(World& world, SimDisk& disk, SimNetwork& network,
-                             broker::BrokerConfig config, const SimIo::Shape& shape)
+                             broker::BrokerConfig config, const SimIo::Shape& shape, SimBucket* bucket)
     : world_(world),
       disk_(disk),
       network_(network),
       config_(std::move(config)),
       shape_(shape),
+      bucket_(bucket),
       tls_(config_.cluster.enabled ? nullptr : make_broker_tls(world.between(0, 1) == 1)) {}
 
 // ---------------------------------------------------------------- start and end
@@ -135,6 +139,7 @@ Result<void, std::string> BrokerProcess::start() {
   uint64_t growth = disk_.segment_growth();
   broker::Server::Options options{.has_threads = false, .shuffle = true};
   if (config_.cluster.enabled) options.give_up = [] { give_up_requested = true; };
+  options.make_store = [this](Shard& shard) { return open_sim_store(*bucket_, shard, shape_.machine); };
   gave_up_ = false;
   auto server = broker::Server::open(config_, ios, options);
   // Only a replay appends to a segment during startup.

@@ -20,13 +20,16 @@
 
 namespace pelton::sim {
 
+class SimBucket;
+
 class BrokerProcess {
  public:
   static constexpr uint16_t kPort = 9092;  // the listener with TLS has the next
 
   BrokerProcess(World& world, SimDisk& disk, SimNetwork& network, broker::BrokerConfig config,
-                const SimIo::Shape& shape);
+                const SimIo::Shape& shape, SimBucket* bucket = nullptr);
 
+  const SimDisk& disk() const { return disk_; }
   bool running() const { return alive_ != nullptr; }
   bool ready() const { return running() && !stopping() && alive_->server->ready(); }
   bool stopping() const { return running() && alive_->stopping; }
@@ -87,6 +90,7 @@ class BrokerProcess {
   SimNetwork& network_;
   broker::BrokerConfig config_;
   SimIo::Shape shape_;
+  SimBucket* bucket_;
   std::shared_ptr<const TlsContext> tls_;  // of its second listener
   std::unique_ptr<Process> alive_;
   std::vector<std::unique_ptr<Process>> dead_;
@@ -103,6 +107,6 @@ std::vector<std::string> journal_files(const SimDisk& disk);
 SimIo::Shape drawn_shape(World& world);
 
 // What a simulated broker is configured with: small segments, few offsets partitions, short intervals.
-broker::BrokerConfig sim_config(World& world, int shards, int transaction_version = 2);
+broker::BrokerConfig sim_config(World& world, int shards, int transaction_version = 2, bool tiered = false);
 
 }  // namespace pelton::sim

@@ -8,6 +8,8 @@
 
 namespace pelton::sim {
 
+inline constexpr int64_t kMaxClockOffsetMs = 10'000;
+
 class ExpectedErrors {
  public:
   // Returns whether storage errors are possible.

@@ -1,5 +1,7 @@
 // sim_test: the single-node simulation. seed_runner.h describes its arguments.
+// With `--tiered` before them, the topics use tiered storage.
 #include <cstdio>
+#include <string_view>
 
 #include "reactor/base/log.h"
 #include "tests/sim/seed_runner.h"
@@ -37,9 +39,25 @@ SeededRun run_with(SimulationOptions options) {
   };
 }
 
+SeedProgram tiered_program(const std::string& path) {
+  const auto planted = [](TierFault fault) { return run_with({.tiered = true, .tier_fault = fault}); };
+  SeedProgram program{.command = path + " --tiered",
+                      .run = planted(TierFault::kNone),
+                      .default_seeds = 50,
+                      .first_fault = kFirstTieredFault,
+                      .end_fault = kFirstTieredClusterFault};
+  program.planted = {{"a store that loses uploads", planted(TierFault::kLostUploads)},
+                     {"a store that ignores deletions", planted(TierFault::kIgnoredDeletions)},
+                     {"a store that loses transaction indexes", planted(TierFault::kLostAborts)},
+                     {"retention that deletes too early", planted(TierFault::kEarlyRetention)}};
+  return program;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
+  if (count > 1 && std::string_view(arguments[1]) == "--tiered")
+    return run_seed_program(tiered_program(arguments[0]), {arguments + 2, arguments + count});
   SeedProgram program{.command = arguments[0], .run = run_with({}), .end_fault = kFirstClusterFault};
   program.planted = {{"a disk whose syncs lie", run_with({.sync_lies = true})},
                      {"a disk whose journal writes lie", run_with({.durable_write_lies = true})},

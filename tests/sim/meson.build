@@ -50,6 +50,16 @@ sim_sources = {
     'share_model.cc',
     'share_workload.cc',
   ),
+  'tiered' : files(
+    'client/partition_requests.cc',
+    'tiered/sim_bucket.cc',
+    'tiered/sim_store.cc',
+    'tiered/tier_checks.cc',
+    'tiered/tiered_settings.cc',
+    'tiered/tiered_trimmer.cc',
+    'tiered/tiered_workload.cc',
+    'tiered/topic_admin.cc',
+  ),
 }
 sim_libs = []
 foreach name, sources : sim_sources

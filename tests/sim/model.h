@@ -94,6 +94,10 @@ class Model {
   // A client saw what no broker may do, whatever was promised.
   void violation(const std::string& what) { violation_(what); }
   // A promise was broken.
+  void breach(const std::string& what) {
+    broken_ = true;
+    violation_(what);
+  }
   bool broken() const { return broken_; }
 
   uint64_t records_acked() const { return records_acked_; }
@@ -118,10 +122,6 @@ class Model {
     int64_t acked = -1;
   };
 
-  void breach(const std::string& what) {
-    broken_ = true;
-    violation_(what);
-  }
   Partition& part(size_t topic, int32_t partition) { return partitions_[topic][partition]; }
   std::string name(size_t topic, int32_t partition) const;
   void place(size_t topic, int32_t partition, int64_t offset, const RecordId& id, bool strong,

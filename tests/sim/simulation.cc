@@ -49,11 +49,12 @@ Simulation::Simulation(const SimulationOptions& options)
       context_{world_, network_, model_, trouble_, BrokerProcess::kPort},
       shape_(drawn_shape(world_)),
       transaction_version_(world_.chance(0.8) ? 2 : 1),
-      broker_(world_, disk_, network_, sim_config(world_, options.shards, transaction_version_), shape_),
+      broker_(world_, disk_, network_, sim_config(world_, options.shards, transaction_version_, options.tiered), shape_,
+              &bucket_),
       library_(context_, kLibrary, options.library_is_idempotent) {
   if (trouble_.possible()) model_.groups().writes_may_fail();
   disk_.vary_sharing(options.seed);
-  add_clients();
+  options.tiered ? add_tiered_clients() : add_clients();
   if (has_share_groups(options.seed, options.share_fault)) add_share_groups();
 }
 
@@ -97,6 +98,23 @@ void Simulation::add_clients() {
   add<CommittedReader>(false);
   for (const char* name : {"heartbeat-a", "heartbeat-b", "heartbeat-c"}) add<HeartbeatMember>(name, false);
   add<HeartbeatMember>("heartbeat-static", true);
+}
+
+// Consumer groups have no part in tiered storage, so these runs spend no time on them.
+void Simulation::add_tiered_clients() {
+  context_.bucket = &bucket_;
+  add<Admin>();
+  for (size_t topic : {kSynced, kPageCache}) {
+    add<Producer>(fmt::format("producer-{}", topic), topic);
+    add<Consumer>(fmt::format("consumer-{}", topic), topic);
+  }
+  add<PlainProducer>("plain-one", kSynced, int16_t{1});
+  trimmers_.push_back(&add<Trimmer>("trimmed-a"));
+  auto& delayed = add<DelayedRequests>();
+  for (const char* name : {"transactional-a", "transactional-b"})
+    add<TransactionalProducer>(name, delayed, transaction_version_ == 2);
+  add<CommittedReader>(false);
+  tiered_.emplace(context_, std::vector{&broker_}, std::make_unique<TopicAdmin>());
 }
 
 void Simulation::add_share_groups() {
@@ -178,6 +196,20 @@ void Simulation::run_into_disk_work() {
   while (!failed() && world_.now_ns() < end && !in_flight()) step();
 }
 
+// The time after a response is that in which the broker records the step, or deletes the local segment.
+void Simulation::run_into_store_request() {
+  const Fault wanted = kTierSteps[world_.below(kTierSteps.size())];
+  uint64_t end = world_.now_ns() + 2 * kSecond;
+  bool reached = false;
+  bucket_.on_step = [&](Fault current, MachineId, const storage::RemotePartition&) {
+    if (current != wanted || world_.chance(0.5) || std::exchange(reached, true)) return;
+    world_.count(wanted);
+    end = world_.now_ns() + world_.below(kMilli << world_.below(6));
+  };
+  for (; !failed() && world_.now_ns() < end; trouble_.look()) step();
+  bucket_.on_step = nullptr;
+}
+
 // A shutdown writes producer snapshots, which keep only the last batch of each producer. The broker then rejects the
 // retry of an earlier batch as out of order, and the library writes that batch again under a new epoch.
 bool Simulation::drain_library() {
@@ -187,6 +219,10 @@ bool Simulation::drain_library() {
 
 void Simulation::interrupt_broker() {
   uint64_t choice = world_.below(10);
+  if (tiered_ && world_.chance(0.7)) {
+    run_into_store_request();
+    return choice < 2 ? shut_down_broker() : crash_broker();
+  }
   if (choice < 3 && drain_library()) shut_down_broker();
   library_.set_paused(false);
   if (!broker_.running()) return;
@@ -237,7 +273,7 @@ void Simulation::crash_disk(CrashKind kind) {
 bool Simulation::run() {
   start_broker();
   for (auto& client : clients_) client->start();
-  library_.start();
+  if (!tiered_) library_.start();
   disturb_until(world_.now_ns() + world_.between(25, 45) * kSecond);
   if (!failed()) recover();
   if (!failed()) settle();
@@ -273,7 +309,7 @@ void Simulation::disturb_until(uint64_t end_ns) {
       }
       // Now and then it dies before it has done much.
       next_crash = world_.now_ns() + (world_.chance(0.3) ? world_.below(kMilli << world_.between(1, 10))
-                                                         : world_.between(2, 10) * kSecond);
+                                                         : world_.between(2, tiered_ ? 4 : 10) * kSecond);
     }
     if (world_.now_ns() >= next_break) {
       network_.break_one();
@@ -287,6 +323,7 @@ void Simulation::disturb_until(uint64_t end_ns) {
 void Simulation::recover() {
   bool restart = broker_.running() && (disk_.io_errors() > 0 || trouble_.bad_start());
   trouble_.end_all();
+  bucket_.end_faults();
   if (restart) crash_broker();
   if (!broker_.running()) start_broker();
   if (!trouble_.possible()) return;
@@ -302,12 +339,15 @@ void Simulation::recover() {
 void Simulation::settle() {
   context_.producing = false;
   auto settled = [this] {
-    return library_.settled() && std::ranges::all_of(clients_, [](auto& each) { return each->settled(); });
+    return (tiered_ ? tiered_->settled() : library_.settled()) &&
+           std::ranges::all_of(clients_, [](auto& each) { return each->settled(); });
   };
   if (!run_until(120 * kSecond, settled) && !failed())
     for (auto& client : clients_)
       if (!client->settled()) violate(client->name() + " gets no answer from a broker in good health");
-  if (!library_.settled()) violate("the library's producer does not finish closing, although the broker is healthy");
+  if (tiered_ && !tiered_->settled()) violate("a trimmed, tiered topic cannot be read");
+  if (!tiered_ && !library_.settled())
+    violate("the library's producer does not finish closing, although the broker is healthy");
   for (auto& client : clients_) client->stop();
 }
 
@@ -332,6 +372,7 @@ void Simulation::end_broker() {
 }
 
 void Simulation::verify() {
+  if (tiered_) tiered_->verify([this](uint64_t duration_ns) { run_until(duration_ns, [] { return false; }); });
   std::vector<Client*> verifiers = {&add<Verifier>(), &add<CommittedReader>(true)};
   for (Trimmer* trimmer : trimmers_) {
     trimmer->check_again();

@@ -17,6 +17,7 @@
 #include "tests/sim/disk_trouble.h"
 #include "tests/sim/model.h"
 #include "tests/sim/share_workload.h"
+#include "tests/sim/tiered/tiered_workload.h"
 #include "tests/sim/world/world.h"
 
 namespace pelton::sim {
@@ -28,6 +29,8 @@ struct SimulationOptions {
   bool durable_write_lies = false;  // This planted fault makes the broker acknowledge what no journal holds yet.
   bool library_is_idempotent = true;  // Turning it off is another planted fault.
   ShareFault share_fault = ShareFault::kNone;
+  bool tiered = false;
+  TierFault tier_fault = TierFault::kNone;
   int shards = 2;
 };
 
@@ -45,6 +48,7 @@ class Simulation {
 
  private:
   void add_clients();
+  void add_tiered_clients();
   void add_share_groups();
   template <class Kind, class... Args>
   Kind& add(Args&&... args);
@@ -66,6 +70,7 @@ class Simulation {
   bool start_broker_in_danger();
   void run_into_commit();
   void run_into_disk_work();
+  void run_into_store_request();
   bool drain_library();
   void interrupt_broker();
   void shut_down_broker();
@@ -78,6 +83,7 @@ class Simulation {
   World world_;
   SimDisk disk_;
   SimNetwork network_;
+  SimBucket bucket_{world_, options_.tier_fault};
   Model model_;
   DiskTrouble trouble_;
   Context context_;
@@ -88,6 +94,7 @@ class Simulation {
   std::vector<Trimmer*> trimmers_;
   LibraryProducer library_;
   std::optional<ShareWorkload> shares_;
+  std::optional<TieredWorkload> tiered_;
   std::string violation_;
 };
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "proto/messages/error_code.h"
+#include "tests/sim/tiered/tiered_settings.h"
 
 namespace pelton::sim {
 
@@ -42,7 +43,7 @@ void Admin::next() {
 
 void Admin::create(const std::string& name) {
   const Known& wanted = topics_[name];
-  proto::CreateTopicsRequest::CreatableTopicConfig configs[3];
+  std::vector<proto::CreateTopicsRequest::CreatableTopicConfig> configs(3);
   configs[0].name = "flush.messages";
   configs[0].value = wanted.synced ? "1" : "9223372036854775807";
   // Some topics take what comes, some write every batch anew.
@@ -53,6 +54,8 @@ void Admin::create(const std::string& name) {
   std::string max_message_bytes = std::to_string(wanted.max_message_bytes);
   configs[2].name = "max.message.bytes";
   configs[2].value = max_message_bytes;
+  const Configs tiering = context_.bucket != nullptr ? draw_tiered_configs(world_) : Configs();
+  for (const auto& [key, value] : tiering) configs.push_back({.name = key, .value = value});
   proto::CreateTopicsRequest::CreatableTopic topic;
   topic.name = name;
   topic.num_partitions = wanted.partitions;

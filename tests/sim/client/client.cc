@@ -2,7 +2,14 @@
 
 #include <utility>
 
+#include "tests/sim/tiered/sim_bucket.h"
+
 namespace pelton::sim {
+
+bool Context::store_explains(proto::ErrorCode error) const {
+  return bucket != nullptr && (error == proto::ErrorCode::kReplicaNotAvailable ||
+                               (error == proto::ErrorCode::kKafkaStorageError && bucket->recently_failed()));
+}
 
 Client::Client(Context& context, std::string name)
     : context_(context),

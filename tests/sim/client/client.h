@@ -16,6 +16,8 @@
 
 namespace pelton::sim {
 
+class SimBucket;
+
 struct Context {
   World& world;
   SimNetwork& network;
@@ -28,6 +30,10 @@ struct Context {
   std::vector<Uuid> topic_ids;  // of the model's topics, once they exist
   size_t max_batch_filler = SIZE_MAX;  // It limits the record values of one batch of a Producer.
   const Routes* routes = nullptr;  // It is null unless the brokers form a cluster.
+  SimBucket* bucket = nullptr;     // It is null unless the topics of the model are tiered.
+
+  // Returns whether a read of remote records may get this error now.
+  bool store_explains(proto::ErrorCode error) const;
 };
 
 class Client {

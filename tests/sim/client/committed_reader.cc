@@ -86,11 +86,13 @@ void CommittedReader::on_fetched(const PartitionData& data) {
     bool may_be_behind = context_.routes != nullptr && !final_;
     if (may_be_behind && data.error_code == proto::wire(ErrorCode::kOffsetOutOfRange)) return restart();
     if (context_.trouble.explains(static_cast<ErrorCode>(data.error_code))) return restart();
+    if (context_.store_explains(static_cast<ErrorCode>(data.error_code))) return restart();
     return bug(fmt::format("{}: error {} at offset {}", partition, data.error_code, positions_[current_]));
   }
   if (!deliver(data)) return;
   if (!final_) {
     current_ = world_.below(partitions_.size());
+    if (context_.bucket != nullptr && world_.chance(0.05)) positions_[current_] = 0;
     return later(world_.latency(kMilli, 200 * kMilli), [this] { fetch(); });
   }
   if (positions_[current_] >= data.high_watermark) {

@@ -90,6 +90,7 @@ void Consumer::on_answer(const proto::FetchResponse& response, const std::vector
   for (const auto& topic : response.responses)
     for (const auto& data : topic.partitions)
       if (!on_partition(data, sent[static_cast<size_t>(data.partition_index)])) return;
+  if (context_.bucket != nullptr && world_.chance(0.15)) choose_positions();
   later(world_.chance(0.02) ? world_.below(2 * kSecond) : world_.latency(kMilli, 40 * kMilli), [this] { fetch(); });
 }
 
@@ -104,6 +105,7 @@ bool Consumer::on_partition(const proto::FetchResponse::PartitionData& data, con
     restart();
     return false;
   }
+  if (context_.store_explains(error)) return true;
   if (context_.trouble.explains(error)) {
     restart();
     return false;

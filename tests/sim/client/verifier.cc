@@ -50,7 +50,7 @@ void Verifier::fetch() {
     if (static_cast<int64_t>(log_.size()) >= data.high_watermark) {
       model_.compare(topic_, partition_, log_, data.high_watermark);
       next_partition();
-    } else if (batches->empty()) {
+    } else if (batches->empty() && context_.bucket == nullptr) {
       return bug(fmt::format("{}-{}: nothing at {}, high watermark {}", model_.topics()[topic_].name,
                              partition_, log_.size(), data.high_watermark));
     }

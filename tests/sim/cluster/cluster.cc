@@ -11,12 +11,14 @@
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
 #include "tests/sim/share_workload.h"
+#include "tests/sim/tiered/tiered_settings.h"
 
 namespace pelton::sim {
 namespace {
 
 // The intervals are short and the segments small, so that a few simulated seconds contain many elections and rolls.
-broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool two_directories, bool fast_failover) {
+broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool two_directories, bool fast_failover,
+                                   bool tiered) {
   broker::ConfigSources sources;
   sources.overrides = {
       "process.roles=broker",
@@ -52,6 +54,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
       "log.cleaner.min.cleanable.ratio=0.1",
   };
   add_share_overrides(sources.overrides);
+  if (tiered) add_tiered_overrides(world, sources.overrides);
   if (world.chance(0.2)) {
     sources.overrides.emplace_back("replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector");
   }
@@ -74,21 +77,29 @@ SimIo::Shape member_shape(World& world, MachineId id) {
 }  // namespace
 
 // The braces fix the order in which the arguments draw random numbers.
-Machine::Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover)
+Machine::Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover,
+                 SimBucket* bucket)
     : id(broker_id),
       has_two_directories(world.chance(0.3)),
       disk(world),
-      process{world, disk, network, member_config(world, id, shards, has_two_directories, fast_failover),
-              member_shape(world, id)} {
+      process{world,
+              disk,
+              network,
+              member_config(world, id, shards, has_two_directories, fast_failover, bucket != nullptr),
+              member_shape(world, id),
+              bucket} {
   network.assign_port(broker_port(id), id);
 }
 
-Cluster::Cluster(uint64_t seed, bool verbose, bool with_fast_failover)
+Cluster::Cluster(uint64_t seed, bool verbose, bool with_fast_failover, bool with_tiering, TierFault planted)
     : fast_failover(with_fast_failover),
+      tiered(with_tiering),
       world(seed, verbose && std::getenv("PELTON_SIM_EVENTS") != nullptr),
-      report(world, seed, verbose) {
+      report(world, seed, verbose),
+      bucket(world, planted) {
   auto rotation = static_cast<int>(world.below(3));
-  for (int32_t id : kBrokerIds) machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3, fast_failover);
+  for (int32_t id : kBrokerIds)
+    machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3, fast_failover, tiered ? &bucket : nullptr);
   for (Machine& each : machines_) each.disk.vary_sharing(seed + static_cast<uint64_t>(each.id));
   for (int32_t id : kBrokerIds) start(id);
   await_healthy();
@@ -100,6 +111,10 @@ std::vector<Route> Cluster::partitions() const {
     for (size_t i = 0; i < topic.partitions.size(); ++i) all.push_back({name, static_cast<int32_t>(i)});
   }
   return all;
+}
+
+std::vector<BrokerProcess*> Cluster::processes() {
+  return {&machine(1).process, &machine(2).process, &machine(3).process};
 }
 
 broker::Partition* Cluster::replica(int32_t id, const Route& route) {
@@ -198,7 +213,7 @@ void Cluster::adopt(int32_t id, const Route& route) {
 
 void Cluster::run_for(uint64_t duration_ns) {
   controller.flush();
-  for (uint64_t end_ns = world.now_ns() + duration_ns; world.now_ns() < end_ns;) {
+  for (run_end_ns_ = world.now_ns() + duration_ns; world.now_ns() < run_end_ns_;) {
     report.running_broker = 0;
     world.fire_due();
     bool ran = false;
@@ -207,7 +222,7 @@ void Cluster::run_for(uint64_t duration_ns) {
       ran |= each.process.turn_one();
     }
     if (ran) continue;
-    uint64_t next_ns = std::min(end_ns, world.next_event_ns());
+    uint64_t next_ns = std::min(run_end_ns_, world.next_event_ns());
     for (Machine& each : machines_) next_ns = std::min(next_ns, each.process.next_wake_ns());
     world.advance_to(next_ns);
   }

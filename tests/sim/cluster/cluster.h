@@ -3,6 +3,7 @@
 // A Cluster is never destroyed: its Report ends the process.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -12,6 +13,7 @@
 
 #include "tests/sim/broker_process.h"
 #include "tests/sim/cluster/controller_quorum.h"
+#include "tests/sim/tiered/sim_bucket.h"
 
 namespace pelton::broker {
 class Partition;
@@ -25,7 +27,7 @@ inline constexpr uint64_t kReplicaLagNs = 2 * kSecond;
 inline uint16_t broker_port(int32_t id) { return static_cast<uint16_t>(9'000 + id); }
 
 struct Machine {
-  Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover);
+  Machine(World& world, SimNetwork& network, int32_t broker_id, int shards, bool fast_failover, SimBucket* bucket);
 
   const int32_t id;  // It is the broker id and the MachineId.
   const bool has_two_directories;
@@ -36,11 +38,14 @@ struct Machine {
 class Cluster {
  public:
   // Returns when all brokers serve clients.
-  Cluster(uint64_t seed, bool verbose, bool with_fast_failover = false);
+  Cluster(uint64_t seed, bool verbose, bool with_fast_failover = false, bool with_tiering = false,
+          TierFault planted = TierFault::kNone);
 
   const bool fast_failover;
+  const bool tiered;
   World world;
   Report report;
+  SimBucket bucket;
   SimNetwork network{world};
   QuorumLog log{world};
   ModelController controller{world, report, log};
@@ -49,6 +54,7 @@ class Cluster {
   Machine& machine(int32_t id) { return machines_.at(static_cast<size_t>(id - 1)); }
   int32_t any_broker() { return kBrokerIds[world.below(kBrokerIds.size())]; }
   std::vector<Route> partitions() const;
+  std::vector<BrokerProcess*> processes();
   // Returns null unless the broker runs and has an open, healthy log of the partition.
   broker::Partition* replica(int32_t id, const Route& route);
   // Describes a broker or partition that is not fully replicating, or returns an empty text.
@@ -67,6 +73,8 @@ class Cluster {
   void adopt(int32_t id, const Route& route);
 
   void run_for(uint64_t duration_ns);
+  // Makes the run_for() in progress return at this time at the latest. An event or a broker may call it.
+  void end_run_by(uint64_t time_ns) { run_end_ns_ = std::min(run_end_ns_, time_ns); }
   // These run the cluster, and fail the run if the condition does not come true.
   void await(const std::string& what, const std::function<bool()>& done);
   void await_none(const std::function<std::string()>& obstacle);
@@ -76,6 +84,7 @@ class Cluster {
 
  private:
   std::deque<Machine> machines_;
+  uint64_t run_end_ns_ = 0;
 };
 
 }  // namespace pelton::sim

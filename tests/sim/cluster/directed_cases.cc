@@ -457,6 +457,7 @@ std::vector<DirectedCase> directed_cases() {
   std::vector<DirectedCase> all(std::begin(kDirectedCases), std::end(kDirectedCases));
   std::ranges::copy(disk_cases(), std::back_inserter(all));
   std::ranges::copy(failover_cases(), std::back_inserter(all));
+  std::ranges::copy(tiered_cases(), std::back_inserter(all));
   return all;
 }
 

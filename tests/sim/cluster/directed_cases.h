@@ -13,6 +13,7 @@ struct DirectedCase {
   std::string_view name;
   void (*run)(Script& script);
   bool fast_failover = false;
+  bool tiered = false;
 };
 
 std::vector<DirectedCase> directed_cases();
@@ -20,5 +21,7 @@ std::vector<DirectedCase> directed_cases();
 std::span<const DirectedCase> disk_cases();
 // Returns the part of them in which brokers report each other.
 std::span<const DirectedCase> failover_cases();
+// Returns the part of them with tiered storage.
+std::span<const DirectedCase> tiered_cases();
 
 }  // namespace pelton::sim

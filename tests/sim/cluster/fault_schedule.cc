@@ -23,6 +23,12 @@ void FaultSchedule::run(uint64_t duration_ns) {
     if (world_.chance(0.5)) kinds.push_back(kind);
   }
   if (cluster_.fast_failover) kinds.insert(kinds.end(), 3, &Self::reject_connections);
+  if (cluster_.tiered) {
+    const size_t share = kinds.size() / 2 + 1;
+    kinds.insert(kinds.end(), share, &Self::aim_at_store_request);
+    kinds.insert(kinds.end(), share / 2 + 1, &Self::aim_at_rebuild);
+    cluster_.bucket.on_step = std::bind_front(&Self::on_store_step, this);
+  }
   // These faults last long, so fewer seeds have them.
   for (auto kind :
        {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away}) {
@@ -38,6 +44,8 @@ void FaultSchedule::run(uint64_t duration_ns) {
     return !cluster_.machine(id).process.running() || cluster_.machine(id).process.stopping();
   };
   while (!actions_.empty() || std::ranges::any_of(kBrokerIds, is_down)) step();
+  cluster_.bucket.on_step = nullptr;
+  cluster_.bucket.end_faults();
   cluster_.report.note("the faults have ended");
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
@@ -147,7 +155,7 @@ void FaultSchedule::pause(int32_t id) {
 void FaultSchedule::jump_clock(int32_t id) {
   world_.count(Fault::kClockJump);
   workload_.clocks_jumped = true;
-  int64_t offset_ms = static_cast<int64_t>(world_.below(20'000)) - 10'000;
+  int64_t offset_ms = static_cast<int64_t>(world_.below(2 * kMaxClockOffsetMs)) - kMaxClockOffsetMs;
   cluster_.report.note(fmt::format("the clock of broker {} is off by {} ms", id, offset_ms));
   cluster_.machine(id).process.set_clock_offset(offset_ms);
 }
@@ -413,6 +421,52 @@ void FaultSchedule::reassign(int32_t) {
     }
   }
   if (world_.chance(0.5)) after(world_.latency(30 * kMilli, kSecond), [this] { reassign(0); });
+}
+
+// ---------------------------------------------------------------- tiered storage
+
+void FaultSchedule::aim_at_store_request(int32_t) { aims_.insert(kTierSteps[world_.below(kTierSteps.size())]); }
+
+void FaultSchedule::aim_at_rebuild(int32_t id) {
+  aims_.insert(world_.chance(0.3) ? Fault::kAtRebuildStart : Fault::kAtRebuildEnd);
+  may_lose_files() && world_.chance(0.3) ? wipe(id) : reassign(id);
+}
+
+// The time after a response is that in which the broker records the step, or replaces its log.
+void FaultSchedule::on_store_step(Fault step, int32_t id, const storage::RemotePartition& partition) {
+  if (world_.chance(0.5) || aims_.erase(step) == 0) return;
+  const uint64_t delay_ns = world_.below(kMilli << world_.below(6));
+  cluster_.end_run_by(world_.now_ns() + delay_ns);
+  after(delay_ns, [this, step, id, route = Route{partition.topic, partition.index}] {
+    if (interrupt(id, route)) return world_.count(step);
+    aims_.insert(step);
+  });
+}
+
+bool FaultSchedule::interrupt(int32_t id, const Route& route) {
+  ModelController& controller = cluster_.controller;
+  const uint64_t choice = world_.below(10);
+  if (may_lose_files() && world_.chance(0.4)) {
+    world_.count(Fault::kAimedWipe);
+    wipe(id);
+  } else if (choice < 4) {
+    if (refilling_ && id != damaged_broker_) return false;
+    world_.count(Fault::kAimedCrash);
+    take_down(id, choice == 0 ? CrashKind::kProcessKill : CrashKind::kPowerLoss);
+  } else if (choice < 9) {
+    if (!cluster_.quorum.available() || !controller.image().topics.contains(route.topic)) return false;
+    const int32_t leader = controller.partition(route).leader;
+    controller.elect(route, {.preferred = cluster_.any_broker()});
+    if (controller.partition(route).leader == leader) return false;
+    world_.count(Fault::kAimedElection);
+  } else {
+    // The broker is deposed without knowing it, and still reaches the store and its peers.
+    world_.count(Fault::kAimedIsolation);
+    cluster_.report.note(fmt::format("broker {} cannot reach the controller", id));
+    cluster_.network.block(id, kControllerMachine);
+    after(kSessionNs + draw_duration(), [this, id] { cluster_.network.unblock(id, kControllerMachine); });
+  }
+  return true;
 }
 
 }  // namespace pelton::sim

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "tests/sim/cluster/workload.h"
@@ -63,6 +64,11 @@ class FaultSchedule {
   void move_leaders(int32_t id);
   void reassign(int32_t);
   void move_logs(int32_t);
+  void aim_at_store_request(int32_t);
+  void aim_at_rebuild(int32_t id);
+  void on_store_step(Fault step, int32_t id, const storage::RemotePartition& partition);
+  // Returns whether the drawn fault was possible.
+  bool interrupt(int32_t id, const Route& route);
 
   Cluster& cluster_;
   World& world_;
@@ -71,6 +77,7 @@ class FaultSchedule {
   std::map<int32_t, BrokerState> brokers_;
   // These run between the brokers' event loop iterations, which an event of the World does not guarantee.
   std::multimap<uint64_t, std::function<void()>> actions_;
+  std::set<Fault> aims_;  // One of the next brokers to reach such a step of tiered storage is interrupted.
   bool refilling_ = false;
   int32_t damaged_broker_ = 0;  // This broker was the last to lose files.
 };

@@ -1,5 +1,6 @@
 // cluster_sim_test: the cluster simulation. seed_runner.h describes its arguments.
 // With `--case NAME` before them, it runs a directed case instead of random faults.
+// With `--tiered` before them, the topics use tiered storage.
 #include <fmt/format.h>
 
 #include <span>
@@ -18,6 +19,18 @@ int run_random_faults(uint64_t seed, bool verbose) {
   if (has_share_groups(seed, kShareFault)) workload.add_share_groups(kShareFault);
   FaultSchedule faults(cluster, workload);
   faults.run(10 * kSecond);
+  cluster.report.pass(workload.finish());
+}
+
+template <TierFault kPlanted>
+int run_tiered(uint64_t seed, bool verbose) {
+  Cluster cluster(seed, verbose, /*with_fast_failover=*/seed % 5 < 2, /*with_tiering=*/true, kPlanted);
+  Workload workload(cluster);
+  if (has_share_groups(seed, ShareFault::kNone)) workload.add_share_groups(ShareFault::kNone);
+  // The faults begin when some records are only in the store.
+  cluster.run_for(3 * kSecond);
+  FaultSchedule faults(cluster, workload);
+  faults.run(12 * kSecond);
   cluster.report.pass(workload.finish());
 }
 
@@ -53,7 +66,7 @@ int run_directed_case(std::span<char*> arguments) {
   for (const DirectedCase& directed : directed_cases()) {
     if (directed.name != arguments[2]) continue;
     auto run = [&](uint64_t seed, bool verbose) -> int {
-      Script script(seed, verbose, directed.fast_failover);
+      Script script(seed, verbose, directed.fast_failover, directed.tiered);
       directed.run(script);
       script.report.pass(arguments[2]);
     };
@@ -66,13 +79,25 @@ int run_directed_case(std::span<char*> arguments) {
   return kFailed;
 }
 
+int run_tiered_program(std::span<char*> arguments) {
+  SeedProgram program{.command = fmt::format("{} --tiered", arguments[0]),
+                      .run = run_tiered<TierFault::kNone>,
+                      .default_seeds = 50,
+                      .first_fault = kFirstTieredFault,
+                      .end_fault = Fault::kCount};
+  program.planted = {{"a store that loses uploads", run_tiered<TierFault::kLostUploads>},
+                     {"a store that ignores deletions", run_tiered<TierFault::kIgnoredDeletions>}};
+  return run_seed_program(program, arguments.subspan(2));
+}
+
 int run_program(std::span<char*> arguments) {
+  if (arguments.size() > 1 && std::string_view(arguments[1]) == "--tiered") return run_tiered_program(arguments);
   if (arguments.size() > 2 && std::string_view(arguments[1]) == "--case") return run_directed_case(arguments);
   SeedProgram program{.command = arguments[0],
                       .run = run_random_faults<ShareFault::kNone>,
                       .default_seeds = 50,
                       .first_fault = kFirstShareFault,
-                      .end_fault = Fault::kCount};
+                      .end_fault = kFirstTieredFault};
   program.planted = {{"the election of a stale replica", run_with_stale_leader},
                      {"a damaged follower", run_with_damaged_follower},
                      {"a share group that skips records", run_random_faults<ShareFault::kSkippedRecords>},

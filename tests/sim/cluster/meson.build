@@ -14,6 +14,7 @@ sources = files(
   'report.cc',
   'requests.cc',
   'script.cc',
+  'tiered_cases.cc',
   'workload.cc',
 )
 cluster_sim_test = executable(
@@ -84,9 +85,25 @@ foreach name : [
   'no_report_with_old_evidence',
   'no_report_while_fenced',
   'no_report_after_listener_change',
+  'store_outage',
+  'power_loss_in_rebuild',
+  'oldest_local_segment_missing',
+  'tiered_unclean_election',
+  'idle_log_uploads_after_crash',
+  'deposed_leader_raises_no_alert',
+  'disabled_with_shorter_follower',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
+endforeach
+
+foreach name, program : {'tiered simulation' : sim_test, 'tiered cluster simulation' : cluster_sim_test}
+  test(name, program, args : ['--tiered', '--seeds', sanitized ? '1' : '1-8'], suite : 'sim', timeout : 600)
+  seeds = sanitized ? '2-8' : '1-50'
+  test('more seeds of the ' + name, program, args : ['--tiered', '--seeds', seeds], suite : 'more_seeds', timeout : 1200)
+  foreach check : sanitized ? [] : ['--check-replay', '--check-checker']
+    test(name + ' ' + check, program, args : ['--tiered', check], suite : 'more_seeds', timeout : 300)
+  endforeach
 endforeach
 
 if sanitized

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 #include <vector>
 
 #include "broker/replica/partition/partition.h"
@@ -32,7 +33,7 @@ bool add_stored_records(Bytes segment, std::map<int64_t, StoredRecord>& out) {
 // Retention renames a segment before it raises the log start, and compaction replaces segments in several steps.
 bool has_stable_segments(const SimDisk& disk, const storage::Log& log) {
   auto covers_start = [&](const std::string& name) {
-    return name.ends_with(".log") && std::stoll(name) <= log.log_start_offset();
+    return name.ends_with(".log") && std::stoll(name) <= log.local_log_start_offset();
   };
   return !log.has_unfinished_swap() &&
          (!log.has_files() || std::ranges::any_of(disk.names_in(log.directory()), covers_start));
@@ -108,7 +109,7 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
                                       route.topic, route.partition, id, describe_keys(log), describe_keys(all)),
                           kPromiseBroken);
     }
-    for (auto at = all.lower_bound(cluster.replica(id, route)->log().log_start_offset()); at != all.end(); ++at) {
+    for (auto at = all.lower_bound(cluster.replica(id, route)->log().local_log_start_offset()); at != all.end(); ++at) {
       auto own = log.find(at->first);
       const bool may_lack = may_miss_deletions || (compacted && may_be_compacted(all, at->first));
       if (own != log.end() ? own->second == at->second : may_lack) continue;
@@ -116,6 +117,26 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
                                       own == log.end() ? "is missing" : "differs", id),
                           kPromiseBroken);
     }
+  }
+}
+
+// A rebuilt follower gets its producers from the store. Those of deleted records may differ.
+void compare_producers(Cluster& cluster, const Route& route) {
+  const auto producers_on = [&](int32_t id) {
+    std::set<std::string> found;
+    for (const storage::ActiveProducer& each : cluster.replica(id, route)->log().active_producers()) {
+      found.insert(fmt::format("{}/{} at sequence {}", each.producer_id, each.epoch, each.last_sequence));
+    }
+    return found;
+  };
+  const PartitionState& state = cluster.controller.partition(route);
+  for (int32_t id : state.replicas) {
+    broker::Partition& replica = *cluster.replica(id, route);
+    if (!replica.config().remote_storage || replica.log().log_start_offset() > 0) continue;
+    if (producers_on(id) == producers_on(state.leader)) continue;
+    cluster.report.fail(fmt::format("{}-{}: broker {} has the producers {}, but its leader has {}", route.topic,
+                                    route.partition, id, producers_on(id), producers_on(state.leader)),
+                        kPromiseBroken);
   }
 }
 
@@ -137,7 +158,10 @@ std::map<int64_t, StoredRecord> stored_records(Cluster& cluster, int32_t broker,
 
 void compare_replicas(Cluster& cluster, bool tombstones_lasted) {
   cluster.await_none([&] { return unsettled_replica(cluster); });
-  for (const Route& route : cluster.partitions()) compare_partition(cluster, route, tombstones_lasted);
+  for (const Route& route : cluster.partitions()) {
+    compare_partition(cluster, route, tombstones_lasted);
+    compare_producers(cluster, route);
+  }
 }
 
 CommitWatch::Committed& CommitWatch::committed(const Route& route) {

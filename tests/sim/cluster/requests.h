@@ -1,29 +1,13 @@
 // Single requests to a chosen broker. No request waits behind another on its connection.
-//
-// The requests have the form of those in client/transaction_requests.h, so both kinds can be sent in the same way.
 #pragma once
 
 #include <cstdint>
 #include <deque>
-#include <functional>
-#include <string>
-#include <vector>
 
-#include "proto/messages/metadata.h"
-#include "tests/sim/client/transaction_requests.h"
+#include "tests/sim/client/partition_requests.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace pelton::sim {
-
-// The offset in the response is the base offset.
-TransactionRequest append_request(const Route& route, const std::vector<uint8_t>& batch, int16_t acks);
-TransactionRequest latest_offset_request(const Route& route);
-// `on_records` runs before the handler. The offset in the response is the high watermark.
-TransactionRequest read_request(const Route& route, int64_t offset, const std::function<void(Bytes)>& on_records);
-// An offset of -1 stands for the high watermark.
-TransactionRequest delete_records_request(const Route& route, int64_t offset);
-TransactionRequest move_log_request(const Route& route, const std::string& directory);
-TransactionRequest metadata_request(const std::function<void(const proto::MetadataResponse&)>& on_metadata);
 
 class Caller {
  public:

@@ -42,6 +42,12 @@ void Script::append(int32_t broker, std::string_view letters) {
 }
 
 std::string Script::read(int32_t broker) {
+  const std::optional<std::string> letters = try_read(broker, 0);
+  require(letters.has_value(), "a fetch succeeds");
+  return *letters;
+}
+
+std::optional<std::string> Script::try_read(int32_t broker, int64_t offset) {
   std::string letters;
   auto collect = [&](Bytes bytes) {
     proto::BatchIterator batches(bytes);
@@ -50,7 +56,7 @@ std::string Script::read(int32_t broker) {
       for (proto::RecordView record; records.next(record);) letters += as_text(*record.value);
     }
   };
-  require(caller.call(broker, read_request(route, 0, collect)).error == proto::ErrorCode::kNone, "a fetch succeeds");
+  if (caller.call(broker, read_request(route, offset, collect)).error != proto::ErrorCode::kNone) return std::nullopt;
   return letters;
 }
 

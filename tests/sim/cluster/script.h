@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,8 @@ class Script : public Cluster {
   void append(int32_t broker, std::string_view letters);
   // Returns what the broker serves to a consumer.
   std::string read(int32_t broker);
+  // Returns the letters that one fetch has from the offset on, or nothing after an error.
+  std::optional<std::string> try_read(int32_t broker, int64_t offset);
   // Returns what the broker has in its segment files, with + for a commit marker and - for an abort marker.
   std::string stored(int32_t broker);
   int64_t log_start(int32_t broker);

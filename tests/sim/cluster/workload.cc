@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/workload.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <functional>
@@ -35,6 +36,40 @@ std::vector<TopicSpec> modeled_topics() {
           {.name = "transactional", .partitions = 2, .transactional = true}};
 }
 
+class ControllerAdmin final : public TopicAdmin {
+ public:
+  explicit ControllerAdmin(Cluster& cluster) : cluster_(cluster), controller_(cluster.controller) {}
+
+  TransactionRequest create(const std::string& name, const Configs& configs) override {
+    BrokerIds replicas(kBrokerIds.begin(), kBrokerIds.end());
+    std::swap(replicas[0], replicas[cluster_.world.below(replicas.size())]);
+    return when_available([=, this] { controller_.create_topic(name, {replicas}, configs); });
+  }
+  TransactionRequest configure(const std::string& name, const Configs& configs) override {
+    return when_available([=, this] {
+      cluster_.report.note(fmt::format("{} gets {}", name, configs));
+      controller_.configure(ConfigOwner::kTopic, name, configs);
+    });
+  }
+  TransactionRequest remove(const std::string& name) override {
+    return when_available([=, this] { controller_.delete_topic(name); });
+  }
+
+ private:
+  TransactionRequest when_available(const std::function<void()>& change) {
+    return [=, this](Link&, const TransactionHandler& handler) {
+      const auto active = std::ranges::count_if(kBrokerIds, [this](int32_t id) { return controller_.is_active(id); });
+      if (!cluster_.quorum.available() || active < 2) return handler({.error = ErrorCode::kNotController});
+      change();
+      controller_.flush();
+      handler({});
+    };
+  }
+
+  Cluster& cluster_;
+  ModelController& controller_;
+};
+
 }  // namespace
 
 BrokerIds draw_replicas(World& world) {
@@ -55,7 +90,8 @@ Workload::Workload(Cluster& cluster)
                .model = model_,
                .trouble = *this,
                .port = 0,
-               .routes = &routes_} {
+               .routes = &routes_,
+               .bucket = cluster.tiered ? &cluster.bucket : nullptr} {
   model_.groups().writes_may_fail();
   cluster_.controller.on_unclean_election = [this](const Route& route) { on_unclean_election(route); };
   for (const TopicSpec& topic : model_.topics()) {
@@ -67,6 +103,7 @@ Workload::Workload(Cluster& cluster)
   recreate_scratch_topic();
   caller_.create_internal_topics();
   add_clients();
+  if (cluster.tiered) tiered_.emplace(context_, cluster.processes(), std::make_unique<ControllerAdmin>(cluster));
   for (const Route& route : cluster_.partitions()) {
     const PartitionState& state = cluster_.controller.partition(route);
     learn(route, state.leader_epoch, state.leader);
@@ -77,6 +114,7 @@ Workload::Workload(Cluster& cluster)
 void Workload::create_topic(const std::string& name, int32_t partitions, bool synced, Configs configs) {
   // Only the topics of the model get large batches.
   configs.try_emplace("internal.segment.bytes", std::to_string((configs.empty() ? 32'768 : 4'096) << world_.below(2)));
+  if (cluster_.tiered && !configs.contains("cleanup.policy")) configs.merge(draw_tiered_configs(world_));
   if (!synced) configs["flush.messages"] = std::to_string(INT64_MAX);
   std::vector<BrokerIds> assignment(static_cast<size_t>(partitions));
   for (BrokerIds& replicas : assignment) replicas = draw_replicas(world_);
@@ -107,8 +145,9 @@ void Workload::add_clients() {
   }
   add<Committer>(group_route("group-a"), "group-a", size_t{0});
   eager_clients_.push_back(&add<Committer>(group_route("group-b"), "group-b", size_t{0}));
-  for (const char* name : {"member-a", "member-b"})
-    eager_clients_.push_back(&add<Member>(group_route("members"), name, "members", false));
+  for (const char* name : {"member-a", "member-b"}) {
+    if (!cluster_.tiered) eager_clients_.push_back(&add<Member>(group_route("members"), name, "members", false));
+  }
   auto& delayed = add<DelayedRequests>({});
   for (const char* name : {"transactional-a", "transactional-b"}) {
     eager_clients_.push_back(&add<TransactionalProducer>(transaction_route(name), name, delayed, true));
@@ -173,7 +212,9 @@ bool Workload::uses_deposed_coordinator(uint16_t port, std::string_view transact
 }
 
 void Workload::tick() {
-  world_.after(world_.between(20 * kMilli, 100 * kMilli), [this] { tick(); });
+  // A tiered run ends with a long, idle wait for late writes.
+  const uint64_t slowdown = tiered_ && !context_.producing ? 8 : 1;
+  world_.after(world_.between(20 * kMilli, 100 * kMilli) * slowdown, [this] { tick(); });
   commits_.check();
   if (world_.chance(0.4)) refresh_routes();
   if (!context_.producing) return;
@@ -229,6 +270,7 @@ void Workload::check_latest(size_t topic) {
 // Followers and deposed leaders may be behind, but every record that they serve must be committed.
 void Workload::read_from_any_replica(size_t topic) {
   int64_t offset = std::max<int64_t>(model_.known_end(topic, 0) - static_cast<int64_t>(world_.latency(3, 60)), 0);
+  if (tiered_ && world_.chance(0.5)) offset = static_cast<int64_t>(world_.below(static_cast<uint64_t>(offset)));
   caller_.send(cluster_.any_broker(), read_request({model_.topics()[topic].name}, offset, [this, topic](Bytes bytes) {
                  auto batches = read_batches(bytes);
                  if (!batches) cluster_.report.fail(batches.error());
@@ -268,8 +310,10 @@ std::string Workload::finish() {
   context_.producing = false;
   for (const auto& client : clients_) cluster_.await(client->name(), [&] { return client->settled(); });
   for (const auto& client : clients_) client->stop();
+  if (tiered_) cluster_.await("the readers of the trimmed topics", [this] { return tiered_->settled(); });
   // A leader whose clock jumps forward can remove a tombstone at once.
   compare_replicas(cluster_, /*tombstones_lasted=*/!clocks_jumped);
+  if (tiered_) tiered_->verify([this](uint64_t duration_ns) { cluster_.run_for(duration_ns); });
   for (const Route& route : cluster_.partitions()) {
     if (route.topic == "scratch") continue;
     cluster_.await("current metadata",

@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/requests.h"
 #include "tests/sim/share_workload.h"
+#include "tests/sim/tiered/tiered_workload.h"
 
 namespace pelton::sim {
 
@@ -67,6 +68,7 @@ class Workload final : private ExpectedErrors {
   // These clients leave a deposed leader as soon as any client knows its successor. The others stay until an error.
   std::vector<Client*> eager_clients_;
   std::optional<ShareWorkload> shares_;
+  std::optional<TieredWorkload> tiered_;
 };
 
 }  // namespace pelton::sim

@@ -76,7 +76,7 @@ enum class Fault : size_t {
   kDroppedShareSession,
   kRejectedRecord,        // This kind and the next count dead letters.
   kExhaustedRecord,
-  // Only the cluster simulation has the remaining kinds.
+  // Only the cluster simulation has the next kinds.
   kBrokerCrash,
   kBlackout,
   kControlledShutdown,
@@ -104,11 +104,51 @@ enum class Fault : size_t {
   kLongAbsence,
   kRejectingFirewall,
   kPeerReport,
+  // Only tiered runs have the remaining kinds.
+  kFailedStoreRequest,
+  kStalledStoreRequest,
+  kLostStoreResponse,
+  kLateStoreWrite,
+  kDamagedDownload,
+  kUpload,
+  kRemoteDeletion,
+  kDownload,
+  kDownloadOfLaterRange,
+  kDownloadOfAborts,
+  kRemoteRetentionByTime,
+  kRemoteRetentionBySize,
+  kTieredDeleteRecords,
+  kTieredTimeSearch,
+  kPausedCopy,
+  kDisabledTier,
+  kDeletedTieredTopic,
+  // These count the faults that were aimed at a step of tiered storage.
+  kAtLogUpload,
+  kAtIndexesUpload,
+  kAtManifestUpload,
+  kAtLogDeletion,
+  kAtIndexesDeletion,
+  kAtManifestDeletion,
+  kAtDownload,
+  // Only a tiered cluster has the remaining kinds.
+  kAtRebuildStart,
+  kAtRebuildEnd,
+  kRebuild,
+  kAimedCrash,
+  kAimedElection,
+  kAimedIsolation,
+  kAimedWipe,
   kCount
 };
 
 inline constexpr Fault kFirstShareFault = Fault::kExpiredLock;
 inline constexpr Fault kFirstClusterFault = Fault::kBrokerCrash;
+inline constexpr Fault kFirstTieredFault = Fault::kFailedStoreRequest;
+inline constexpr Fault kFirstTieredClusterFault = Fault::kAtRebuildStart;
+// A single node has these steps. A cluster also has the two of a rebuild.
+inline constexpr std::array kTierSteps = {
+    Fault::kAtLogUpload,       Fault::kAtIndexesUpload,    Fault::kAtManifestUpload, Fault::kAtLogDeletion,
+    Fault::kAtIndexesDeletion, Fault::kAtManifestDeletion, Fault::kAtDownload};
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)> kFaultNames = {
     "kills",         "power losses", "power losses at a start", "torn files",
@@ -133,6 +173,14 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "unclean elections", "reassignments", "cancelled reassignments", "moves between log directories",
     "full disks", "hung disks", "unmounted disks", "restored disks", "missing segments", "long absences",
     "rejecting firewalls", "reports of peers",
+    "failed store requests", "stalled store requests", "lost store responses", "late store writes", "damaged downloads",
+    "uploads", "remote deletions", "downloads", "downloads of later ranges", "downloads of transaction indexes",
+    "remote expiries by time", "remote expiries by size", "tiered DeleteRecords requests", "tiered searches by time",
+    "pauses of uploads", "topics that disable tiering", "deleted tiered topics", "faults at a log upload",
+    "faults at an index upload", "faults at a manifest upload", "faults at a log deletion",
+    "faults at an index deletion", "faults at a manifest deletion", "faults at a download",
+    "faults at the start of a rebuild", "faults at the end of a rebuild", "rebuilt followers", "aimed crashes",
+    "aimed elections", "aimed isolations", "aimed wipes",
 };
 
 struct Tally {

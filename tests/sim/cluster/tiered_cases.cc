@@ -1,0 +1,214 @@
+// The directed cases of tiered storage.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "broker/replica/partition/partition.h"
+#include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
+#include "tests/sim/tiered/tier_checks.h"
+
+namespace pelton::sim {
+namespace {
+
+// A segment holds two letters.
+void create_tiered(Script& s) {
+  s.create({{"remote.storage.enable", "true"},
+            {"retention.ms", "-1"},
+            {"local.retention.ms", "500"},
+            {"internal.segment.bytes", "150"},
+            {"min.insync.replicas", "1"}});
+}
+
+void commit_singly(Script& s, std::string_view letters) {
+  for (size_t i = 0; i < letters.size(); ++i) s.commit(letters.substr(i, 1));
+}
+
+void await_local_start(Script& s, const BrokerIds& brokers, int64_t offset) {
+  for (int32_t id : brokers) {
+    s.await(fmt::format("the local log of broker {} to start at {}", id, offset), [&] {
+      return s.replica(id, s.route) != nullptr && s.replica(id, s.route)->log().local_log_start_offset() >= offset;
+    });
+  }
+}
+
+// Failing uploads keep writing to the metadata topic, so Script::require_log() would not find the cluster idle.
+void await_stored(Script& s, std::string_view letters) {
+  for (int32_t id : kBrokerIds) {
+    s.await(fmt::format("broker {} to store '{}'", id, letters), [&] { return s.stored(id) == letters; });
+  }
+  s.await_healthy();
+}
+
+void require_served(Script& s, int32_t broker, std::string_view letters) {
+  std::string found;
+  s.await(fmt::format("broker {} to serve '{}'", broker, letters), [&] {
+    found += s.try_read(broker, std::ssize(found)).value_or("");
+    return found.size() >= letters.size();
+  });
+  s.require(found == letters, fmt::format("broker {} serves '{}', but it serves '{}'", broker, letters, found));
+}
+
+// Every broker has to serve the letters from the store.
+void require_remote_log(Script& s, std::string_view letters) {
+  compare_replicas(s);
+  await_local_start(s, {1, 2, 3}, std::ssize(letters));
+  const std::string violation = TierChecks(s.bucket, s.processes(), [](const auto&) { return 0; }).violation();
+  if (!violation.empty()) s.report.fail(violation, kPromiseBroken);
+  for (int32_t id : kBrokerIds) {
+    s.move_leader(id);
+    require_served(s, id, letters);
+  }
+}
+
+void store_outage(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abc");
+  await_local_start(s, {1, 2, 3}, 3);
+  s.bucket.down = true;
+  commit_singly(s, "def");
+  s.require(s.try_read(1, 0).value_or("").empty(), "no remote record is served");
+  s.move_leader(2);
+  commit_singly(s, "ghi");
+  s.run_for(5 * kSecond);
+  await_stored(s, "defghi");
+  s.bucket.down = false;
+  require_remote_log(s, "abcdefghi");
+  TierChecks checks(s.bucket, s.processes(), {});
+  s.await_none([&] { return checks.unfinished_work(); });
+}
+
+// Each round lets a few more changes reach the disk, until a rebuild completes.
+void power_loss_in_rebuild(Script& s) {
+  create_tiered(s);
+  SimDisk& disk = s.machine(3).disk;
+  std::string letters;
+  bool completed = false;
+  for (uint64_t changes = s.world.below(5); !completed; changes += 5) {
+    s.shut_down(3);
+    s.move_leader(s.state().leader == 1 ? 2 : 1);
+    letters += static_cast<char>('A' + letters.size());
+    s.commit(letters.substr(letters.size() - 1));
+    await_local_start(s, {1, 2}, std::ssize(letters));
+    s.bucket.on_step = [&](Fault step, MachineId, const storage::RemotePartition&) {
+      if (step == Fault::kAtRebuildEnd && !disk.lost_power()) disk.lose_power_after(changes);
+    };
+    s.start(3);
+    s.await("the rebuild", [&] { return disk.lost_power() || has(s.state().isr, 3); });
+    s.bucket.on_step = nullptr;
+    completed = !disk.lost_power();
+    s.crash(3, CrashKind::kPowerLoss);
+    s.start(3);
+    compare_replicas(s);
+    require_served(s, 3, letters);
+  }
+  s.require(letters.size() > 2, "the power has failed during several rebuilds");
+  require_remote_log(s, letters);
+}
+
+// The segment was never uploaded, so only the other replicas have its records.
+void oldest_local_segment_missing(Script& s) {
+  create_tiered(s);
+  const std::string uploaded = s.world.chance(0.5) ? "ab" : "";
+  commit_singly(s, uploaded);
+  await_local_start(s, {1, 2, 3}, std::ssize(uploaded));
+  s.bucket.down = true;
+  commit_singly(s, "cdefg");
+  s.shut_down(3);
+  s.remove_segment(3, s.route, std::ssize(uploaded));
+  s.start(3);
+  await_stored(s, "cdefg");
+  s.move_leader(3);
+  s.bucket.down = false;
+  require_remote_log(s, uploaded + "cdefg");
+}
+
+// The store keeps both histories, and the followers truncate to an offset below their local logs.
+void tiered_unclean_election(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abc");
+  s.shut_down(3);
+  commit_singly(s, "defg");
+  await_local_start(s, {1, 2}, 7);
+  for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
+  s.start(3);
+  s.run_for(2 * kSessionNs);
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(3);
+  const std::string later = std::string("uvwxyz").substr(s.world.below(6));
+  commit_singly(s, later);
+  for (int32_t id : {1, 2}) s.start(id);
+  require_remote_log(s, "abc" + later);
+}
+
+// Recovery rewrites the segment's transaction index, and no later write causes the sync that the upload waits for.
+void idle_log_uploads_after_crash(Script& s) {
+  create_tiered(s);
+  s.caller.create_internal_topics();
+  s.bucket.down = true;
+  const Route coordinator = transaction_route("idle");
+  const TransactionResponse producer = s.caller.call_leader(coordinator, init_producer_request("idle", 60'000));
+  const TransactionIdentity identity{"idle", producer.producer_id, producer.epoch, true};
+  const proto::BatchOptions options{
+      .producer_id = producer.producer_id, .producer_epoch = producer.epoch, .base_sequence = 0, .transactional = true};
+  s.caller.call_leader(s.route, produce_request(identity, s.route.topic, 0, s.batch("a", options)));
+  s.caller.call_leader(coordinator, end_transaction_request(identity, false));
+  s.await("a roll", [&] { return s.segments(1, s.route).back() == 2; });
+  for (int32_t id : kBrokerIds) s.crash(id, CrashKind::kProcessKill);
+  s.bucket.down = false;
+  for (int32_t id : kBrokerIds) s.start(id);
+  await_local_start(s, {1, 2, 3}, 2);
+}
+
+// Only a broker that hears from the controller can tell a lost object from one that another leader has deleted.
+void deposed_leader_raises_no_alert(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abcd");
+  await_local_start(s, {1, 2, 3}, 4);
+  s.cut(1, {2, 3, kControllerMachine});
+  s.await_isr({2, 3});
+  s.run_for(kSessionNs);
+  const auto is_log = [](const auto& object) { return object.first.ends_with(".log"); };
+  const std::string first = std::ranges::find_if(s.bucket.objects(), is_log)->first;
+  s.caller.call_leader(s.route, delete_records_request(s.route, 2));
+  s.await("the deletion", [&] { return s.bucket.find(first) == nullptr; });
+  s.await("the deposed leader to fail a fetch", [&] { return !s.try_read(1, 0); });
+  TierChecks checks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; });
+  s.require(checks.violation().empty(), "there is no alert, but " + checks.violation());
+  while (!s.bucket.objects().empty()) s.bucket.remove(std::string(s.bucket.objects().begin()->first));
+  s.await("the leader to fail a fetch", [&] { return !s.try_read(s.state().leader, 2); });
+  s.require(checks.violation().contains("alert"), "a real loss raises an alert");
+}
+
+// The follower must stop offering the records that it had only in the store, although the leader's log start stays.
+void disabled_with_shorter_follower(Script& s) {
+  create_tiered(s);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"local.retention.ms", "100000"}});
+  s.machine(3).process.set_clock_offset(200'000);
+  commit_singly(s, "abcde");
+  await_local_start(s, {3}, 2);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic,
+                         {{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}});
+  s.await("the follower's log start to rise", [&] {
+    return s.bucket.objects().empty() && s.log_start(3) == s.replica(3, s.route)->log().local_log_start_offset();
+  });
+  require_served(s, 1, "abcde");
+}
+
+constexpr DirectedCase kTieredCases[] = {
+    {.name = "store_outage", .run = store_outage, .tiered = true},
+    {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
+    {.name = "oldest_local_segment_missing", .run = oldest_local_segment_missing, .tiered = true},
+    {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
+    {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
+    {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
+    {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
+};
+
+}  // namespace
+
+std::span<const DirectedCase> tiered_cases() { return kTieredCases; }
+
+}  // namespace pelton::sim
