@@ -36,7 +36,11 @@ std::string unfinished_replica_work(broker::Partition& replica, const storage::R
   const storage::LogConfig& config = replica.config();
   const int64_t covered = segments.covered_end(log.leader_epochs(), log.log_start_offset());
   if (covered < log.local_log_start_offset()) return fmt::format("finds no remote segment for offset {}", covered);
-  if (!config.remote_storage) return segments.empty() ? "" : "has remote segments although tiering is disabled";
+  if (!config.remote_storage) {
+    // A cluster keeps the copies of the leader's local records.
+    const bool has_prefix = replica.is_leader() && log.log_start_offset() < log.local_log_start_offset();
+    return has_prefix || !(replica.is_replicated() || segments.empty()) ? "keeps remote data after disabling" : "";
+  }
   if (config.retention_ms >= 0 && log.log_start_offset() < log.next_offset()) return "keeps expired records";
   if (config.remote_copy_disabled) return {};
   if (covered < log.next_offset()) return fmt::format("waits for the upload of offset {}", covered);
@@ -52,7 +56,7 @@ std::string unfinished_deletion(broker::Partition& leader, const storage::Remote
   const storage::RemotePartition id{leader.id().topic, leader.topic_id(), leader.id().partition};
   for (const auto* list : {&segments.finished(), &segments.unfinished()}) {
     for (const storage::RemoteSegment* segment : *list) {
-      const bool replaced = segment->state == storage::RemoteState::kCopyStarted &&
+      const bool replaced = segment->state == storage::RemoteState::kCopyStarted && leader.config().remote_storage &&
                             !leader.config().remote_copy_disabled &&
                             segment->shared_end(leader.log().leader_epochs()) > segment->end_offset;
       if (replaced || segment->state == storage::RemoteState::kDeleteStarted ||
