@@ -308,6 +308,7 @@ void FollowedPartition::on_moved_to_remote() {
   }
   const bool skips_uploaded = shard_.here_.catalog->broker_config()->remote.follower_fetch_last_tiered_offset &&
                               partition_.log().log_start_offset() == offered_end_;
+  if (rebuild_attempts_ == 0) rebuild_missed_object_ = false;
   // The attempts alternate, because either segment may be damaged or end in another history than the leader's.
   fetcher_->list_remote(*this, skips_uploaded == (rebuild_attempts_++ % 2 == 0));
 }
@@ -324,13 +325,14 @@ void FollowedPartition::on_remote_offset(int64_t offset, int32_t max_epoch) {
   ++shard_.rebuild_downloads_;
   fetcher_->expect_partition();
   rebuild_wanted_ = std::make_shared<bool>();
-  auto done = [this, &shard = shard_, wanted = std::weak_ptr(rebuild_wanted_)](auto prefix) {
+  auto done = [this, &shard = shard_, wanted = std::weak_ptr(rebuild_wanted_)](auto prefix, bool missing) {
     --shard.rebuild_downloads_;
     if (wanted.expired()) return;
+    rebuild_missed_object_ = rebuild_missed_object_ || missing;
     if (!prefix || !is_current()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
     rebuild(std::move(*prefix));
   };
-  download_prefix(*shard_.remote_, partition_, *segment, std::move(done));
+  download_prefix(*shard_.remote_, partition_, *segment, rebuild_missed_object_, std::move(done));
 }
 
 void FollowedPartition::rebuild(storage::RemotePrefix prefix) {

@@ -117,6 +117,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   std::unique_ptr<GapRepair> repair_;
   int64_t repair_offset_ = 0;
   uint32_t rebuild_attempts_ = 0;         // It is reset by a fetch that succeeds.
+  bool rebuild_missed_object_ = false;    // One of those attempts has not found its object.
   std::shared_ptr<bool> rebuild_wanted_;  // A download holds it weakly.
   std::string repair_directory_;          // It is set while a job of the repair is in flight.
 };

@@ -24,7 +24,7 @@ struct PrefixDownload {
     auto prefix = storage::parse_remote_prefix(log_start, segment.end_offset + 1, *epochs, *snapshot);
     if (!prefix) return fail({Kind::kDamaged, "its leader epochs or its producer snapshot are damaged"});
     tier.health.report_success(RemoteActivity::kRebuild);
-    done(std::move(prefix));
+    done(std::move(prefix), false);
   }
 
   void fail(const storage::StoreError& error) const {
@@ -34,12 +34,12 @@ struct PrefixDownload {
     const storage::RemoteSegments* all = tier.metadata.segments({partition.topic_id, partition.index});
     const storage::RemoteSegment* now = all != nullptr ? all->find(segment.id) : nullptr;
     const bool needed = now != nullptr && now->state == storage::RemoteState::kCopyFinished;
-    if (needed && (error.kind == Kind::kNotFound || error.kind == Kind::kDamaged)) {
+    if (needed && ((error.kind == Kind::kNotFound && missed_before) || error.kind == Kind::kDamaged)) {
       tier.health.report_lost(RemoteActivity::kRebuild, std::move(message));
     } else if (needed) {
       tier.health.report_error(RemoteActivity::kRebuild, std::move(message));
     }
-    done(std::nullopt);
+    done(std::nullopt, error.kind == Kind::kNotFound);
   }
 
   void get(storage::RemoteIndex index, storage::ObjectStore::Callback<std::vector<uint8_t>> then) const {
@@ -50,7 +50,8 @@ struct PrefixDownload {
   storage::RemotePartition partition;
   storage::RemoteSegment segment;
   int64_t log_start;
-  std::function<void(std::optional<storage::RemotePrefix>)> done;
+  bool missed_before;
+  PrefixCallback done;
 };
 
 }  // namespace
@@ -66,11 +67,11 @@ const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Parti
 }
 
 // The replica keeps its own log start, which the next fetch raises to the leader's.
-void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
-                     std::function<void(std::optional<storage::RemotePrefix>)> done) {
+void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
+                     PrefixCallback done) {
   const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
   const auto download = std::make_shared<PrefixDownload>(
-      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), std::move(done)});
+      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(done)});
   download->get(storage::RemoteIndex::kLeaderEpoch, [download](const PrefixDownload::Index& epochs) {
     if (!epochs) return download->fail(epochs.error());
     download->get(storage::RemoteIndex::kProducerSnapshot,

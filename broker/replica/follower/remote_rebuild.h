@@ -18,8 +18,11 @@ namespace pelton::broker {
 const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Partition& partition, int32_t max_epoch,
                                                    int64_t offset);
 
+using PrefixCallback = std::function<void(std::optional<storage::RemotePrefix>, bool object_is_missing)>;
+
 // `done` gets nothing after an error, which has then been reported. The partition need not outlive the call.
-void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
-                     std::function<void(std::optional<storage::RemotePrefix>)> done);
+// A follower may not have replayed a recent deletion, so a missing object counts as lost only if `missed_before`.
+void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
+                     PrefixCallback done);
 
 }  // namespace pelton::broker

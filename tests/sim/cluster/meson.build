@@ -92,6 +92,7 @@ foreach name : [
   'idle_log_uploads_after_crash',
   'deposed_leader_raises_no_alert',
   'disabled_with_shorter_follower',
+  'rebuild_misses_an_object',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)

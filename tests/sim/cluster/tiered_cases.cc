@@ -182,6 +182,7 @@ void deposed_leader_raises_no_alert(Script& s) {
   s.require(checks.violation().contains("alert"), "a real loss raises an alert");
 }
 
+// Only compaction makes a cluster delete the copies of local records.
 // The follower must stop offering the records that it had only in the store, although the leader's log start stays.
 void disabled_with_shorter_follower(Script& s) {
   create_tiered(s);
@@ -189,12 +190,37 @@ void disabled_with_shorter_follower(Script& s) {
   s.machine(3).process.set_clock_offset(200'000);
   commit_singly(s, "abcde");
   await_local_start(s, {3}, 2);
-  s.controller.configure(ConfigOwner::kTopic, s.route.topic,
-                         {{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}});
+  s.controller.configure(
+      ConfigOwner::kTopic, s.route.topic,
+      {{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}, {"cleanup.policy", "compact"}});
   s.await("the follower's log start to rise", [&] {
     return s.bucket.objects().empty() && s.log_start(3) == s.replica(3, s.route)->log().local_log_start_offset();
   });
   require_served(s, 1, "abcde");
+}
+
+// To a follower, a deletion that it has not replayed looks like an object that is missing for one attempt.
+void rebuild_misses_an_object(Script& s) {
+  create_tiered(s);
+  s.shut_down(3);
+  s.commit("a");
+  await_local_start(s, {1, 2}, 1);
+  const auto objects = s.bucket.objects();
+  int steps = 0;
+  s.bucket.on_step = [&](Fault, MachineId, const storage::RemotePartition&) {
+    ++steps;
+    for (const auto& [key, bytes] : objects) steps == 1 ? s.bucket.remove(key) : s.bucket.put(key, bytes);
+  };
+  s.start(3);
+  require_remote_log(s, "a");
+  s.require(s.bucket.recently_failed(), "a download has failed");
+  s.bucket.on_step = nullptr;
+  s.shut_down(3);
+  s.machine(3).disk.wipe();
+  for (const auto& [key, bytes] : objects) s.bucket.remove(key);
+  s.start(3);
+  TierChecks checks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; });
+  s.await("the alert for a real loss", [&] { return checks.violation().contains("alert"); });
 }
 
 constexpr DirectedCase kTieredCases[] = {
@@ -205,6 +231,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
+    {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
 };
 
 }  // namespace
