@@ -50,12 +50,13 @@ class ObjectDownload {
                      : store_failure(kRefused, "the server ignores the Range header");
     }
     buffer_.append(as_text(data));
-    return buffer_.size() >= kStoreBufferBytes ? flush() : StoreResult<void>();
+    // Aligned writes let the page cache use large folios.
+    return buffer_.size() >= kStoreBufferBytes ? flush(kStoreBufferBytes) : StoreResult<void>();
   }
 
   StoreResult<void> finish(const HttpReply& reply) {
     if (auto valid = check_head(reply); !valid) return valid;
-    if (whole() || reply.received == operation_.range.length) return flush();
+    if (whole() || reply.received == operation_.range.length) return flush(buffer_.size());
     return reply.status == 200 ? store_failure(kDamaged, "the object is shorter than expected")
                                : store_failure(kUnavailable, "the response is incomplete");
   }
@@ -71,10 +72,10 @@ class ObjectDownload {
     return whole() ? StoreResult<void>() : check_content_range(reply, operation_.range);
   }
 
-  StoreResult<void> flush() {
-    auto done = operation_.write_target(written_, as_bytes(buffer_));
-    written_ += buffer_.size();
-    buffer_.clear();
+  StoreResult<void> flush(size_t size) {
+    auto done = operation_.write_target(written_, as_bytes(buffer_).first(size));
+    written_ += size;
+    buffer_.erase(0, size);
     return done;
   }
 
