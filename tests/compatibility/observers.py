@@ -10,7 +10,7 @@ import signal
 import ssl
 
 from tests.compatibility import cli_observers, monitoring_observers
-from tests.support import brokers, certificates, kafka_codec, kraft, metrics, processes, wire
+from tests.support import brokers, certificates, kafka_codec, kraft, metrics, processes, tiered, wire
 from tests.support.cluster import Cluster
 from tests.support.connection import Connection
 
@@ -157,6 +157,10 @@ def metric_families(work_dir):
     with _all_listener_kinds(work_dir) as (broker, connections):
         monitoring_observers.create_samples(connections["ssl"])
         yield from monitoring_observers.metric_families(broker)
+    (bucket := work_dir / "bucket").mkdir()
+    with _running(brokers.Pelton(work_dir / "tiered"), metrics.listener() | tiered.settings(bucket)) as broker:
+        tiered.Topic(broker, "topic").fill(1)
+        yield from (entry for entry in monitoring_observers.metric_families(broker) if "_remote_" in entry[0])
 
 
 def cluster_member(work_dir):

@@ -4,6 +4,7 @@ import functools
 import os
 import re
 import subprocess
+import tempfile
 
 from tests.docs import checkout, links, private_network, transcript
 from tests.e2e.case import Impossible
@@ -57,8 +58,9 @@ def share_groups():
 
 def metric_names():
     """The monitoring page names exactly the metrics that the broker exports."""
-    with _checkout() as place:
-        place.start_broker("tools/run")
+    with tempfile.TemporaryDirectory() as bucket, _checkout() as place:
+        tiering = f"--override remote.log.storage.system.enable=true --override rsm.config.storage.root={bucket}"
+        place.start_broker(f"tools/run {tiering}")
         exported = set(re.findall(r"^# TYPE (\w+)", checkout.http_get("/metrics")[1], re.MULTILINE))
     reference = (ROOT / "docs" / "monitoring.md").read_text().partition("\n## Metrics\n")[2]
     documented = set(re.findall(r"`((?:kafka|pelton|process)_\w+)`", reference))
