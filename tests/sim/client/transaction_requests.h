@@ -33,10 +33,11 @@ using TransactionRequest = std::function<void(Link&, TransactionHandler)>;
 // Sends the request, and passes what `read` extracts from the response to the handler.
 template <class Response, class Request, class Read>
 void call_with(Link& link, const Request& request, int16_t version, TransactionHandler handler, Read read) {
-  link.call(request, version, [&link, version, handler = std::move(handler), read](proto::WireReader& in) {
-    Response response;
-    if (link.decode(in, version, response)) handler(read(response));
-  });
+  link.call(request, version,
+            [&link, version, handler = std::move(handler), read = std::move(read)](proto::WireReader& in) {
+              Response response;
+              if (link.decode(in, version, response)) handler(read(response));
+            });
 }
 
 template <class List>

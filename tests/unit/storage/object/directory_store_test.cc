@@ -47,7 +47,7 @@ struct Store {
     while (pending > 0) shard.loop().run_turn(true);
   }
 
-  test::TempDir dir;
+  pelton::test::TempDir dir;
   std::string root = dir / "root";
   std::string uploads = root + "/" + kUploadDirectory + "/";
   test::TestIo io;
