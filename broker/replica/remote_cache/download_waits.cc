@@ -75,7 +75,12 @@ void DownloadWaits::report(const Download& download, const storage::StoreError& 
       fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}", segment->start_offset,
                   segment->end_offset, partition->id().directory_name(), error.message);
   tier_.health.note_read_error(download.replica(), message);
-  if (is_lost_object(error)) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
+  // Only a leader whose replay has caught up knows every deletion.
+  const bool may_be_deleted = error.kind == storage::StoreError::Kind::kNotFound &&
+                              (!partition->is_leader() || !tier_.metadata.is_current(download.replica()));
+  if (is_lost_object(error) && !may_be_deleted) {
+    return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
+  }
   tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
 }
 
