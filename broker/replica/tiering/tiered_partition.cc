@@ -35,6 +35,18 @@ uint64_t local_bytes_after(const storage::Log& log, int64_t offset) {
   return shared ? bytes - shared->size : 0;
 }
 
+// Returns the end of the copies that the log has durably reached. If a replica relied on a copy that reaches further
+// and won an unclean election, its local log would start inside that copy, where no follower can continue.
+int64_t end_of_reached_copies(const storage::RemoteSegments& segments, const storage::Log& log) {
+  int64_t end = log.local_log_start_offset();
+  while (const storage::RemoteSegment* segment = segments.find(log.leader_epochs(), end)) {
+    const int64_t next = segment->shared_end(log.leader_epochs());
+    if (next > log.durable_end().offset) break;
+    end = next;
+  }
+  return end;
+}
+
 }  // namespace
 
 TieredPartition::TieredPartition(TieringContext& context, storage::RemotePartition id)
@@ -87,7 +99,13 @@ void TieredPartition::update() {
   const int64_t local_start = log.local_log_start_offset();
   remote_end_ = partition->is_leader() ? target_.segments()->copied_end(log.leader_epochs(), local_start)
                                        : target_.segments()->covered_end(log.leader_epochs(), local_start);
-  partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? remote_end_ : -1);
+  const int64_t deletable_end =
+      remote_end_ <= log.durable_end().offset ? remote_end_ : end_of_reached_copies(*target_.segments(), log);
+  partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? deletable_end : -1);
+  // The copy may end in the active segment, which an idle page-cache topic would never sync.
+  if (deletable_end < remote_end_ && remote_end_ <= log.written_end().offset && log.closed_segment(deletable_end)) {
+    partition->log().request_sync();
+  }
   // Disabling deletes the copies of records that the leader keeps locally, and that a follower may have dropped.
   if (term_ || (!partition->is_leader() && !uploads_segments(*partition))) follow_deletions(*partition);
   if (!term_) return;
