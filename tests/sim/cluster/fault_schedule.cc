@@ -11,6 +11,20 @@
 #include "broker/replica/partition/replica.h"
 
 namespace pelton::sim {
+namespace {
+
+// In-sync replicas count against a throttle, so no replica can catch up while their traffic alone exceeds it. The
+// tiered workload can send more than twice the rate that change_configs() sets.
+void raise_throttles(Cluster& cluster) {
+  cluster.await("a controller", [&] { return cluster.quorum.available(); });
+  for (int32_t id : kBrokerIds) {
+    cluster.controller.configure(
+        ConfigOwner::kBroker, std::to_string(id),
+        {{"leader.replication.throttled.rate", "1000000"}, {"follower.replication.throttled.rate", "1000000"}});
+  }
+}
+
+}  // namespace
 
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
@@ -49,6 +63,7 @@ void FaultSchedule::run(uint64_t duration_ns) {
   cluster_.report.note("the faults have ended");
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
+  if (cluster_.tiered) raise_throttles(cluster_);
   cluster_.await_none([this] {
     replace_lost_leaders();
     return cluster_.degradation();

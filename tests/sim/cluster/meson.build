@@ -93,6 +93,8 @@ foreach name : [
   'deposed_leader_raises_no_alert',
   'disabled_with_shorter_follower',
   'rebuild_misses_an_object',
+  'unclean_leader_ends_inside_copy',
+  'stale_replica_raises_no_alert',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
@@ -105,6 +107,11 @@ foreach name, program : {'tiered simulation' : sim_test, 'tiered cluster simulat
   foreach check : sanitized ? [] : ['--check-replay', '--check-checker']
     test(name + ' ' + check, program, args : ['--tiered', check], suite : 'more_seeds', timeout : 300)
   endforeach
+endforeach
+
+# Seed 91 has an idle follower whose last copy ends in unsynced records. The others saturate a throttle.
+foreach seed : sanitized ? [] : ['91', '162', '183']
+  test('tiered cluster seed ' + seed, cluster_sim_test, args : ['--tiered', '--seed', seed], suite : 'more_seeds')
 endforeach
 
 if sanitized

@@ -223,6 +223,53 @@ void rebuild_misses_an_object(Script& s) {
   s.await("the alert for a real loss", [&] { return checks.violation().contains("alert"); });
 }
 
+// Broker 3 has rolled after "a", and the only copy holds "ab". No follower could continue in the middle of that copy.
+void unclean_leader_ends_inside_copy(Script& s) {
+  create_tiered(s);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic,
+                         {{"local.retention.ms", "100000"}, {"leader.replication.throttled.replicas", "*"}});
+  s.machine(3).process.set_clock_offset(200'000);
+  s.commit("a");
+  s.await("a roll", [&] { return s.segments(3, s.route).back() == 1; });
+  s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1"}});
+  s.shut_down(3);
+  commit_singly(s, "bc");
+  s.start(3);
+  s.await("the upload", [&] { return s.replica(1, s.route)->log().remote_end() == 2; });
+  s.run_for(3 * kSecond);
+  s.require(s.replica(3, s.route)->log().next_offset() == 1, "the throttle has held broker 3 back");
+  for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
+  s.run_for(2 * kSessionNs);
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(3);
+  s.machine(2).disk.wipe();
+  for (int32_t id : {1, 2}) s.start(id);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"local.retention.ms", "500"}});
+  require_remote_log(s, "a");
+}
+
+// The broker hears from the controller, but cannot replay the deletion.
+void stale_replica_raises_no_alert(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abcd");
+  await_local_start(s, {1, 2, 3}, 4);
+  s.cut(1, {2, 3, kControllerMachine});
+  s.await_isr({2, 3});
+  s.run_for(kSessionNs);
+  const auto is_log = [](const auto& object) { return object.first.ends_with(".log"); };
+  const std::string first = std::ranges::find_if(s.bucket.objects(), is_log)->first;
+  s.caller.call_leader(s.route, delete_records_request(s.route, 2));
+  s.await("the deletion", [&] { return s.bucket.find(first) == nullptr; });
+  for (int32_t id : {2, 3}) s.crash(id, CrashKind::kProcessKill);
+  s.mend(1, {kControllerMachine});
+  s.run_for(3 * kSessionNs);
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(1);
+  s.await("a download to fail", [&] { return !s.try_read(1, 0) && s.bucket.recently_failed(); });
+  TierChecks checks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; });
+  s.require(checks.violation().empty(), "there is no alert, but " + checks.violation());
+}
+
 constexpr DirectedCase kTieredCases[] = {
     {.name = "store_outage", .run = store_outage, .tiered = true},
     {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
@@ -232,6 +279,8 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
     {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
+    {.name = "unclean_leader_ends_inside_copy", .run = unclean_leader_ends_inside_copy, .tiered = true},
+    {.name = "stale_replica_raises_no_alert", .run = stale_replica_raises_no_alert, .tiered = true},
 };
 
 }  // namespace
