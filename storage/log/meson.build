@@ -30,6 +30,7 @@ units += {
     'remote_prefix.cc',
     'segment_scan.cc',
     'segment_upload.cc',
+    'start_snapshots.cc',
     'transaction_check.cc',
   ),
   'log_cleanup' : files(

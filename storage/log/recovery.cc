@@ -37,6 +37,7 @@ class Loader {
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (found->refusal && !accept_loss_) return refused(*found->refusal);
+    if (Loaded known = found->recover_from == 0U ? check_start_snapshot() : Loaded(); !known) return known;
     parts_.offsets.note_found_end(found->next_offset);
     if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
@@ -212,6 +213,20 @@ class Loader {
     tier_outdated_ = *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest()
                              : start < oldest_base();
     return {};
+  }
+
+  // A recovery of the oldest segment needs the transactions that began in the object store (start_snapshots.h).
+  Loaded check_start_snapshot() {
+    if (!tier_ || options_.log_start_offset >= oldest_base()) return {};
+    const std::string path = parts_.path(segment_file_name(oldest_base(), kSnapshotSuffix));
+    const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
+    if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
+    if (accept_loss_ || decode_producer_snapshot(as_bytes(*text))) return {};
+    parts_.state.note_load_error({EBADMSG});
+    return std::unexpected(fmt::format(
+        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or delete the "
+        "file. Without it, transactions that were open at offset {} may appear committed",
+        path, oldest_base()));
   }
 
   Status renew_tier_marker() {

@@ -12,6 +12,7 @@
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_events.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/start_snapshots.h"
 #include "storage/log/segment_renames.h"
 
 namespace pelton::storage {
@@ -135,15 +136,24 @@ void start_deletion(Log::Parts& log, size_t count) {
     }
   }
   bases.push_back(log.segments[count].base_offset());
+  const bool keeps_start = log.renames->keeps_log_start = limits_of(log).local;
+  const bool leaves_prefix = keeps_start && bases.back() > log.offsets.start();
+  if (leaves_prefix) {
+    std::vector<int64_t> secured;
+    std::ranges::set_union(log.producers.snapshots(), bases, std::back_inserter(secured));
+    log.producers.note_found_snapshots(secured);
+  }
   const std::vector<int64_t>& all = log.producers.snapshots();
   std::vector<int64_t> snapshots(all.begin(), std::ranges::lower_bound(all, bases.back()));
-  const bool keeps_start = log.renames->keeps_log_start = limits_of(log).local;
   std::optional<TierMarker> marker;
   if (keeps_start || log.config.remote_topic) {
     marker = TierMarker::of(keeps_start ? log.offsets.start() : bases.back(), bases.back(), log.epochs.history());
   }
-  log.renames->start([directory = log.directory, bases, snapshots, marker, keeps_start](NameChanges& changes) {
+  log.renames->start([directory = log.directory, bases, snapshots, marker, keeps_start, leaves_prefix,
+                      replicated = log.config.replicated](NameChanges& changes) {
     FileSystem& files = *changes.files;
+    const Status secured = leaves_prefix ? secure_start_snapshots(files, *directory, bases, replicated) : Status();
+    if (!secured) return secured;
     const Status marked = marker ? save_tier_marker(files, *directory, *marker) : remove_tier_marker(files, *directory);
     return marked ? rename_expired(changes, *directory, bases, snapshots, keeps_start) : marked;
   });

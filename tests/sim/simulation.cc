@@ -149,7 +149,14 @@ bool Simulation::run_until(uint64_t timeout_ns, Done done) {
 
 void Simulation::start_broker() {
   trouble_.started(false);
-  if (auto started = broker_.start(); !started) violate("the broker does not start: " + started.error());
+  const uint64_t known_errors = disk_.io_errors();
+  auto started = broker_.start();
+  // The disk reports a writeback error from before a kill to the next process, which must not retry that sync.
+  if (!started && disk_.io_errors() > known_errors) {
+    crash_disk(CrashKind::kProcessKill);
+    started = broker_.start();
+  }
+  if (!started) violate("the broker does not start: " + started.error());
 }
 
 bool Simulation::start_broker_in_danger() {

@@ -230,6 +230,31 @@ TEST(TieredLog, AnyOneFileMayBeLostOrDamaged) {
   }
 }
 
+TEST(TieredLog, LocalRetentionSecuresTheSnapshotAtTheNewStart) {
+  for (const bool missing : {false, true}) {
+    const auto retain = [&](Replica& replica) {
+      for (const int64_t base : {6, 9}) {
+        const std::string path = path_of(base, ".snapshot");
+        std::ignore = missing ? replica.disk.unlink(path) : write_file_atomically(replica.disk, path, "");
+      }
+      replica.retain(9);
+    };
+    crash_at_every_change({.end = 11, .act = retain, .min_end = 11, .result = {9, 11}});
+  }
+}
+
+TEST(TieredLog, ARecoveryRefusesADamagedSnapshotAtTheLocalStart) {
+  Replica replica(1, 11);
+  replica.retain(9);
+  replica.log.reset();
+  EXPECT_TRUE(write_file_atomically(replica.disk, path_of(9, ".snapshot"), ""));
+  replica.directory.reset();
+  replica.directory = storage::LogDir::open(replica.io, {.path = "/data"}).value();
+  const auto loaded = replica.directory->load_log(*replica.shard, replica.observer, {"t", 0}, replica.config);
+  ASSERT_FALSE(loaded);
+  EXPECT_TRUE(loaded.error().text.contains("may appear committed")) << loaded.error().text;
+}
+
 TEST(TieredLog, ALostOldestSegmentIsAGapUnlessItIsRemote) {
   for (const int64_t oldest : {0, 6}) {
     for (const bool deleted_by_kafka : {false, true}) {
