@@ -102,10 +102,19 @@ struct Use {
 constexpr const char* kPageCache = "9223372036854775807";
 
 uint64_t skipped_ns = 0;
+uint64_t paused_ns = 0;
+uint64_t last_real_ns = 0;
 
 class SkippingIo final : public pelton::test::TestIo {
  public:
-  uint64_t now_ns() override { return TestIo::now_ns() + skipped_ns; }
+  // A write during which the process is preempted would count as a slow disk, and send the next ones to workers.
+  uint64_t now_ns() override {
+    constexpr uint64_t kMaxStepNs = 1'000'000;
+    const uint64_t real_ns = TestIo::now_ns();
+    if (counts && real_ns - last_real_ns > kMaxStepNs) paused_ns += real_ns - last_real_ns - kMaxStepNs;
+    last_real_ns = real_ns;
+    return real_ns + skipped_ns - paused_ns;
+  }
   // The dirty pages of other programs would send the writes to worker threads, which allocates.
   bool writeback_pressure() override { return false; }
 };
