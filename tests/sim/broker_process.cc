@@ -253,7 +253,10 @@ bool BrokerProcess::turn_one() {
     if (may_turn(shard)) ready.push_back(shard);
   if (ready.empty()) return false;
   turn(ready[world_.below(ready.size())]);
-  if (std::exchange(give_up_requested, false) && !std::exchange(gave_up_, true)) request_stop(Exit::kImmediate);
+  if (std::exchange(give_up_requested, false) && !std::exchange(gave_up_, true)) {
+    gave_up_after_io_error_ = disk_.io_errors() > 0;
+    request_stop(Exit::kImmediate);
+  }
   end_if_stopped();
   return true;
 }

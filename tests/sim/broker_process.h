@@ -54,6 +54,8 @@ class BrokerProcess {
 
   // Returns whether the last process has stopped by its own decision, which only a cluster member does.
   bool gave_up() const { return gave_up_; }
+  // A disk that works again still reports a writeback error that the previous process was not told of.
+  bool gave_up_after_io_error() const { return gave_up_ && gave_up_after_io_error_; }
   // Stops one shard or all of them for a while, as SIGSTOP does.
   void pause(uint64_t duration_ns, std::optional<size_t> only_shard = std::nullopt);
   void set_clock_offset(int64_t ms);
@@ -98,6 +100,7 @@ class BrokerProcess {
   uint64_t hopped_ = 0;
   bool stopped_clean_ = false;
   bool gave_up_ = false;
+  bool gave_up_after_io_error_ = false;
 };
 
 // Returns the paths of the commit journals on the disk, including those that were set aside.

@@ -104,7 +104,7 @@ void FaultSchedule::step() {
 void FaultSchedule::supervise(int32_t id) {
   BrokerState& state = brokers_[id];
   BrokerProcess& process = cluster_.machine(id).process;
-  if (process.gave_up() && !state.may_give_up)
+  if (process.gave_up() && !state.may_give_up && !process.gave_up_after_io_error())
     cluster_.report.fail(fmt::format("broker {} exits although its disk works", id));
   if (process.stopping()) {
     state.stop_deadline_ns = std::min(state.stop_deadline_ns, world_.now_ns() + 60 * kSecond);
