@@ -113,6 +113,8 @@ test(
 if sanitized
   test('more seeds', sim_test, args : ['--seeds', '9-50'], suite : 'more_seeds', timeout : 600)
 endif
+# With this seed, a log is loaded again shortly before its disk has space.
+test('reload after a shortage', sim_test, args : ['--tiered', '--seed', '234', '--quiet'], suite : 'more_seeds')
 test('simulation replays', sim_test, args : '--check-replay', suite : 'sim', timeout : 120)
 test('simulation finds planted faults', sim_test, args : '--check-checker', suite : slow_suite, timeout : 120)
 

@@ -207,6 +207,8 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, storage
   watched_[{entry.topic_id, entry.index}] = error.cause.code == EBADMSG;
   entry.tried_sources = entry.seen.sources;
   entry.retry_at_ns = here_.shard.io().now_ns() + took_ns * (shortage ? kRepeatAfterShortage : kRepeatAfterDamage);
+  // The load has changed files, so the next one takes two inspections. Their backoff would outlast the shortage.
+  if (shortage) entry.delay_ns = 0;
   // A failing disk can block a worker for seconds, so only changed files are worth another load.
   // A replica keeps trying at a low rate, because its partition needs the redundancy.
   if (error.cause.code == EIO) {
