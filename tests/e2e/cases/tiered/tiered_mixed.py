@@ -21,6 +21,7 @@ from tests.support.transactional import (
 )
 
 _KAFKA, _PELTON = 1, 2
+_REQUEST_TIMED_OUT = 7
 _METADATA_TOPIC = "__remote_log_metadata"
 # A segment has several chunks, and the last one is shorter.
 _LAYOUT = {"rsm.config.chunk.size": 300_000, "rsm.config.key.prefix": "shared/"}
@@ -108,7 +109,11 @@ class _History:
         topics = [{"Name": self.name, "Partitions": [{"PartitionIndex": 0, "Timestamp": timestamp}]}]
         body = {"ReplicaId": -1, "IsolationLevel": isolation, "TimeoutMs": 60_000, "Topics": topics}
         with Connection(self.leader.port, timeout=90) as connection:
-            row = connection.call("ListOffsets", version, body, fit=True)["Topics"][0]["Partitions"][0]
+            # Apache Kafka 4.4.0 occasionally reports a timeout of a remote search long before it is due.
+            for _ in range(3 if self.leader.name.startswith("kafka") else 1):
+                row = connection.call("ListOffsets", version, body, fit=True)["Topics"][0]["Partitions"][0]
+                if row["ErrorCode"] != _REQUEST_TIMED_OUT:
+                    break
         return row["ErrorCode"], row["Offset"], row["Timestamp"], row["LeaderEpoch"]
 
     def listed_offsets(self):
