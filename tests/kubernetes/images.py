@@ -10,9 +10,9 @@ import tarfile
 from tests.kubernetes.sandbox import call
 from tests.support import cache, kafka_tools, processes
 
-PELTON = "docker.io/library/pelton:latest"
+PELTON = "pelton:latest"
 PAUSE = "localhost/pause:latest"
-CONTROLLER = "docker.io/apache/kafka:4.4.0"
+CONTROLLER = "apache/kafka:4.4.0"
 ARCHIVE = "images.tar"
 _START_SCRIPT = pathlib.Path(__file__).with_name("start_controller.sh")
 _FAST_START = "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"

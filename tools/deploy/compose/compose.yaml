@@ -32,7 +32,7 @@ x-broker-settings: &broker-settings
 
 # The start script of this image writes to /opt/kafka, so its root cannot be read-only.
 x-controller: &controller
-  image: "${CONTROLLER_IMAGE:-docker.io/apache/kafka:4.4.0}"
+  image: "${CONTROLLER_IMAGE:-apache/kafka:4.4.0}"
   healthcheck:
     test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/9093"]
     interval: 5s

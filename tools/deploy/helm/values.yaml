@@ -33,7 +33,7 @@ controller:
   # 1, 3 or 5, which cannot change later. Their IDs start at 1000.
   replicas: 3
   # The image needs bash, java and the jars in /opt/kafka/libs.
-  image: {repository: docker.io/apache/kafka, tag: 4.4.0, pullPolicy: IfNotPresent}
+  image: {repository: apache/kafka, tag: 4.4.0, pullPolicy: IfNotPresent}
   # Further keys for the controllers, such as broker.session.timeout.ms.
   config: {}
   javaOptions: -XX:MaxRAMPercentage=60 -XX:+UseG1GC
