@@ -47,6 +47,10 @@ Admin& Admin::operator=(Admin&& other) noexcept {
   return *this;
 }
 
+Statistics Admin::statistics() const {
+  return core_->inherited() ? Statistics() : core_->caller().cluster().statistics();
+}
+
 void Admin::close() {
   if (!core_->caller().inherited()) core_->caller().close();
 }

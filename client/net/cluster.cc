@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/config/errors.h"
+#include "client/net/broker_monitor.h"
 #include "client/net/sasl_authenticator.h"
 #include "client/net/topic_update.h"
 #include "proto/messages/error_code.h"
@@ -53,10 +54,20 @@ struct Cluster::State {
     void on_disconnected(Connection& /*connection*/, const Error& error) override {
       cluster.on_disconnected(*this, error);
     }
+    void on_attempt() override { cluster.monitor.on_attempt(probe, connection.endpoint()); }
+    void on_request(size_t bytes) override { cluster.monitor.on_request(probe, bytes); }
+    void on_request_end(size_t response_bytes, uint64_t latency_ns) override {
+      cluster.monitor.on_request_end(probe, response_bytes, latency_ns, cluster.loop.now_ns());
+    }
+    void close() {
+      connection.close();
+      cluster.monitor.on_disconnected(probe, {});
+    }
 
     State& cluster;
     int32_t broker;
     std::optional<SaslAuthenticator> authenticator;
+    BrokerMonitor::Probe probe;
     Connection connection;
     int64_t refusals = 0;  // This many attempts in a row have ended with kAuthentication.
     uint64_t first_refusal_ns = 0;
@@ -128,6 +139,7 @@ struct Cluster::State {
       retired.push_back(std::move(*link));
     }
     broker.endpoint = std::move(endpoint);
+    monitor.set_broker(id, broker.endpoint);
     if (broker.endpoint && broker.data_wanted) connect(broker.data, id, *broker.endpoint);
     schedule();
   }
@@ -156,6 +168,7 @@ struct Cluster::State {
   }
 
   void on_can_send(Link& link) {
+    monitor.on_established(link.probe, loop.now_ns());
     note_established(link);
     if (last_error && link.broker == failed_broker) last_error = {};
     if (&link == &shared) untried.clear();
@@ -168,6 +181,7 @@ struct Cluster::State {
   }
 
   void on_disconnected(Link& link, const Error& error) {
+    monitor.on_disconnected(link.probe, error);
     schedule();
     Broker* broker = broker_of(link);
     if (broker == nullptr && &link != &shared) return;
@@ -180,6 +194,9 @@ struct Cluster::State {
     if (error.message() != last_error.message()) config.log(LogLevel::kWarn, error.message());
     last_error = error;
     failed_broker = link.broker;
+    if (&link == &shared && untried.empty() && !link.connection.active() && !link.connection.was_established()) {
+      monitor.on_failed_round(error, loop.now_ns());
+    }
     if (broker != nullptr) request_refresh();
     if (broker != nullptr && !is_data) {
       fail_waiters(link.broker, is_fatal || error.retriable() ? error : Error(ErrorCode::kNetwork, error.message()));
@@ -487,8 +504,8 @@ struct Cluster::State {
       if (broker.data) retired.push_back(std::move(broker.data));
       if (broker.control) retired.push_back(std::move(broker.control));
     }
-    shared.connection.close();
-    for (const auto& link : retired) link->connection.close();
+    shared.close();
+    for (const auto& link : retired) link->close();
     credentials.tokens.stop();
     for (Waiter& waiter : std::exchange(waiters, {})) waiter.use(closed_error());
   }
@@ -499,6 +516,7 @@ struct Cluster::State {
   const ClientConfig& config;
   ClusterListener& listener;
   NetworkCounters counters;
+  BrokerMonitor monitor{config};
   SaslCredentials credentials{loop, config};
   bool closed = false;
 
@@ -621,6 +639,7 @@ const Error* Cluster::timeout_cause(const Error* last_error) const {
 }
 
 const NetworkCounters& Cluster::counters() const { return state_->counters; }
+Statistics Cluster::statistics() const { return state_->monitor.read(); }
 void Cluster::close() { state_->close(); }
 
 bool Cluster::idle() const {

@@ -14,6 +14,7 @@
 #include "client/config/client_config.h"
 #include "client/net/connection.h"
 #include "pelton/error.h"
+#include "pelton/statistics.h"
 #include "pelton/types.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/loop.h"
@@ -84,6 +85,8 @@ class Cluster {
   // Returns the better explanation for a timeout: the last error of the operation, or else the connection failure.
   [[nodiscard]] const Error* timeout_cause(const Error* last_error) const;
   [[nodiscard]] const NetworkCounters& counters() const;
+  // Returns the statistics without partitions. Any thread may call it, also after close().
+  [[nodiscard]] Statistics statistics() const;
 
   // Closes all connections. All outstanding handlers run with kClosed inside this call, so it must not be called from
   // one of them. Afterwards with_connection() calls its handler at once, with kClosed.

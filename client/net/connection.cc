@@ -67,6 +67,7 @@ struct Connection::State {
     established = login_failed = has_served = false;
     phase = Phase::kDialing;
     peer = endpoint.to_string();
+    listener.on_attempt();
     DialOptions options;
     options.host = endpoint.host;
     options.port = endpoint.port;
@@ -186,6 +187,7 @@ struct Connection::State {
     ++counters.requests;
     ++counters.requests_in_flight;
     counters.outgoing_bytes += frame_bytes;
+    listener.on_request(frame_bytes);
     check_deadlines_at(last_deadline_ns);
     loop.at_turn_end(flusher);
     return frame.last(body_bytes - external_bytes);
@@ -263,12 +265,13 @@ struct Connection::State {
     }
     ++counters.responses;
     has_served |= phase == Phase::kReady;
-    complete(awaiting.pop(), no_error, in.rest());
+    complete(awaiting.pop(), no_error, in.rest(), proto::kFrameSizeBytes + frame.size());
   }
 
-  void complete(PendingRequest request, const Error& error, Bytes body) {
+  void complete(PendingRequest request, const Error& error, Bytes body, size_t frame_bytes = 0) {
     --counters.requests_in_flight;
     uint64_t latency_ns = std::max(loop.now_ns(), request.sent_ns) - request.sent_ns;
+    listener.on_request_end(frame_bytes, latency_ns);
     Response response(owner, error, request.key, request.version, latency_ns, body);
     if (request.handler) request.handler(response);
   }

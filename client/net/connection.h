@@ -56,6 +56,12 @@ class ConnectionListener {
   // Reports a failed attempt or a lost connection, after the handlers of its requests have run. `error` is empty if the
   // connection was closed for being idle. The connection stays down until connect() is called again.
   virtual void on_disconnected(Connection& connection, const Error& error) = 0;
+
+  // These are for statistics. They may run inside calls of the connection, and must not change it.
+  virtual void on_attempt() {}
+  virtual void on_request(size_t /*bytes*/) {}
+  // `response_bytes` is 0 if the request has ended without a response.
+  virtual void on_request_end(size_t /*response_bytes*/, uint64_t /*latency_ns*/) {}
 };
 
 // The hook for SASL. It runs on every new connection, between version negotiation and readiness, and again before the

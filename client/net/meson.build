@@ -1,5 +1,6 @@
 sources = files(
   'api_versions.cc',
+  'broker_monitor.cc',
   'buffers.cc',
   'cluster.cc',
   'connection.cc',

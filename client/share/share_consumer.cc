@@ -60,6 +60,8 @@ std::chrono::milliseconds ShareConsumer::acquisition_lock_timeout() const {
 
 Metrics ShareConsumer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
 
+Statistics ShareConsumer::statistics() const { return core_->inherited() ? Statistics() : core_->statistics(); }
+
 Error ShareConsumer::close() { return close_within(detail::ShareCore::kDefaultCloseTimeout); }
 
 Error ShareConsumer::close_within(std::chrono::milliseconds timeout) {

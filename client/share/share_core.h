@@ -39,6 +39,7 @@ class ShareCore {
   Expected<ShareConsumer::CommitResults> commit();
   std::chrono::milliseconds lock_timeout();
   Metrics metrics();
+  Statistics statistics() { return caller_.cluster().statistics(); }
   Error close(std::chrono::milliseconds timeout);
 
   // If this is true, the consumer must be neither used nor destroyed.

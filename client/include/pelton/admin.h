@@ -16,6 +16,7 @@
 #include "pelton/error.h"
 #include "pelton/oauth.h"
 #include "pelton/properties.h"
+#include "pelton/statistics.h"
 #include "pelton/types.h"
 
 namespace pelton::client {
@@ -133,6 +134,8 @@ class Admin {
 
   // Makes all waiting and later calls fail with kClosed. Do not call it from the log sink.
   void close();
+  // Describes the client's connections as its calls have left them. It sends no request.
+  [[nodiscard]] Statistics statistics() const;
 
   // Returns the ids of the brokers in ascending order. It needs no permission.
   Expected<std::vector<int32_t>> list_brokers();

@@ -16,6 +16,7 @@
 #include "pelton/error.h"
 #include "pelton/properties.h"
 #include "pelton/types.h"
+#include "pelton/statistics.h"
 
 namespace pelton::client {
 
@@ -91,6 +92,7 @@ class ShareConsumer {
   [[nodiscard]] std::chrono::milliseconds acquisition_lock_timeout() const;
 
   [[nodiscard]] Metrics metrics() const;
+  [[nodiscard]] Statistics statistics() const;
   // Sends the acknowledgements that have been made, releases all other records, and leaves the group. It accepts
   // nothing by itself, so call commit() first in implicit mode. It waits at most 30 s, or `timeout`. The consumer is
   // closed even if the result reports a failed acknowledgement.
