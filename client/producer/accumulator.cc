@@ -164,6 +164,7 @@ Batch* Accumulator::take(Partition& partition, size_t max_bytes) {
   if (partition.queue.empty() || partition.queue.front().size() > max_bytes) return nullptr;
   Batch* batch = &partition.queue.front();
   partition.queue.pop_front();
+  partition.totals.taken_records += static_cast<uint64_t>(batch->count());
   partition.queued_batches.fetch_sub(1, std::memory_order_relaxed);
   return batch;
 }

@@ -77,6 +77,25 @@ Error Intake::accept(const ProducerRecord& record, DeliveryCallback& callback, W
   return parts_.accumulator.append(*topic, {sized, partition, timestamp, callback, budget});
 }
 
+// A thread that refilled the buffer as fast as the parked records leave it would keep the topic on this slow path for
+// ever, and starve the callers of send(). After an overflow, the parked records therefore drain first.
+Error Intake::try_accept(const ProducerRecord& record, DeliveryCallback& callback) {
+  Topic* topic = has_parked_records() ? parts_.topics.find(record.topic) : nullptr;
+  if (topic != nullptr && !parts_.accumulator.outstanding().closed()) {
+    std::lock_guard lock(topic->mutex);
+    if (topic->overflowed && topic->known) {
+      return {ErrorCode::kBufferExhausted, "Records that waited for metadata have filled buffer.memory"};
+    }
+  }
+  WaitBudget none;
+  Error error = accept(record, callback, none);
+  if (topic != nullptr && error.code() == ErrorCode::kBufferExhausted) {
+    std::lock_guard lock(topic->mutex);
+    topic->overflowed = topic->parked_records > 0;
+  }
+  return error;
+}
+
 Error Intake::check(const SizedRecord& sized) const {
   const ProducerConfig& config = parts_.config;
   if (parts_.accumulator.outstanding().closed()) return closed_error();
@@ -131,7 +150,9 @@ Expected<int32_t> Intake::ask_partitioner(const Topic& topic, const ProducerReco
 
 inline int32_t Intake::built_in_partition(const ProducerRecord& record, int32_t count) const {
   if (record.partition) return *record.partition;
-  return record.key && !parts_.config.ignore_keys ? partition_for_key(*record.key, count) : kStickyPartition;
+  const KeyRule rule = parts_.config.key_rule;
+  if (rule != KeyRule::kMurmur2Random) return partition_by_rule(rule, record.key, count).value_or(kStickyPartition);
+  return record.key ? partition_for_key(*record.key, count) : kStickyPartition;
 }
 
 Error Intake::park(Topic& topic, const SizedRecord& sized, DeliveryCallback& callback) {

@@ -46,6 +46,8 @@ class Intake {
   bool accept_quickly(const ProducerRecord& record, DeliveryCallback& callback);
   // After an error the callback has been neither moved from nor called.
   Error accept(const ProducerRecord& record, DeliveryCallback& callback, WaitBudget& budget);
+  // Calls accept() without waiting, for a caller that may repeat the call as fast as it can.
+  Error try_accept(const ProducerRecord& record, DeliveryCallback& callback);
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view name, WaitBudget& budget);
   [[nodiscard]] bool has_parked_records() const { return parked_count_ > 0; }
 

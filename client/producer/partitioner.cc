@@ -1,5 +1,7 @@
 #include "client/producer/partitioner.h"
 
+#include <zlib.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -9,6 +11,32 @@
 #include "client/producer/wait_budget.h"
 
 namespace pelton::client::detail::produce {
+namespace {
+
+// librdkafka and Sarama take the absolute value of the hash as a signed number.
+uint32_t absolute_fnv1a(std::string_view key) {
+  uint32_t hash = 2'166'136'261U;
+  for (char byte : key) hash = (hash ^ static_cast<uint8_t>(byte)) * 16'777'619U;
+  return hash > INT32_MAX ? 0U - hash : hash;
+}
+
+}  // namespace
+
+std::optional<int32_t> partition_by_rule(KeyRule rule, NullableBytes key, int32_t partition_count) {
+  using enum KeyRule;
+  const std::string_view bytes = key.value_or("");
+  uint64_t hash = 0;
+  if (rule == kMurmur2 || (rule == kMurmur2Random && key)) {
+    hash = static_cast<uint32_t>(murmur2(bytes) & INT32_MAX);
+  } else if (rule == kConsistent || (rule == kConsistentRandom && !bytes.empty())) {
+    hash = crc32_z(0, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size());
+  } else if (rule == kFnv1a || (rule == kFnv1aRandom && key)) {
+    hash = absolute_fnv1a(bytes);
+  } else {
+    return std::nullopt;
+  }
+  return static_cast<int32_t>(hash % static_cast<uint32_t>(partition_count));
+}
 
 // Kafka gives each partition the weight "longest queue + 1 - own queue". Here the same rule applies to a random sample,
 // which is the whole topic if that is small.

@@ -1,10 +1,11 @@
-// The built-in partitioner: murmur2 for keys, and the adaptive sticky choice of KIP-794 for other records.
+// The built-in partitioner: a hash for keys, and the adaptive sticky choice of KIP-794 for other records.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string_view>
 
 #include "client/producer/producer_config.h"
@@ -14,6 +15,9 @@
 namespace pelton::client::detail::produce {
 
 using proto::murmur2;
+
+// Returns the partition that librdkafka chooses for a key, or nothing if the rule allows any partition.
+std::optional<int32_t> partition_by_rule(KeyRule rule, NullableBytes key, int32_t partition_count);
 
 // Chooses the next partition for records without a key. Any thread may use it.
 class StickyPartitioner {

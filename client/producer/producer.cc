@@ -60,6 +60,11 @@ DeliveryFuture Producer::send(const ProducerRecord& record) {
   return core_->send(record);
 }
 
+Error Producer::try_send(const ProducerRecord& record, DeliveryCallback&& callback) {
+  if (!core_->claim()) return detail::inherited_error();
+  return core_->try_send(record, callback);
+}
+
 Error Producer::reject(const ProducerRecord& record, const Error& error, DeliveryCallback callback) {
   if (!core_->claim()) return reject_inherited(record, callback);
   core_->reject(record, error, callback);
@@ -129,6 +134,8 @@ Expected<std::vector<PartitionInfo>> Producer::partitions_for(std::string_view t
 }
 
 Metrics Producer::metrics() const { return core_->claim() ? core_->metrics() : Metrics(); }
+
+Statistics Producer::statistics() const { return core_->claim() ? core_->statistics() : Statistics(); }
 
 int Producer::descriptor() const { return core_->claim() ? core_->descriptor() : -1; }
 

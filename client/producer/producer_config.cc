@@ -27,6 +27,16 @@ void read_java_classes(PropertyReader& reader) {
   }
 }
 
+KeyRule read_key_rule(PropertyReader& reader) {
+  auto rule = static_cast<KeyRule>(reader.choice(
+      "partitioner", {"murmur2_random", "murmur2", "consistent_random", "consistent", "fnv1a_random", "fnv1a", "random"}, 0));
+  if (!reader.flag("partitioner.ignore.keys", false)) return rule;
+  if (reader.is_set("partitioner") && rule != KeyRule::kRandom) {
+    reader.fail("partitioner.ignore.keys=true contradicts a partitioner other than random");
+  }
+  return KeyRule::kRandom;
+}
+
 void read_compression(PropertyReader& reader, ProducerConfig& config) {
   config.codec =
       static_cast<proto::Codec>(reader.choice("compression.type", {"none", "gzip", "snappy", "lz4", "zstd"}, 0));
@@ -101,7 +111,7 @@ Expected<ProducerConfig> read_producer_config(const Properties& properties, LogS
   config.max_request_bytes = std::min<size_t>(size("max.request.size", config.max_request_bytes), 2'000'000'000);
   config.batch_bytes =
       std::min({size("batch.size", config.batch_bytes), config.buffer_bytes, config.max_request_bytes});
-  config.ignore_keys = reader.flag("partitioner.ignore.keys", false);
+  config.key_rule = read_key_rule(reader);
   config.adaptive_partitioning = reader.flag("partitioner.adaptive.partitioning.enable", true);
   config.availability_timeout_ms = duration("partitioner.availability.timeout.ms", 0);
   config.metrics_window_ms = std::max<int64_t>(duration("metrics.sample.window.ms", config.metrics_window_ms), 1);

@@ -15,6 +15,9 @@ namespace pelton::client::detail::produce {
 // A broker remembers this many batches of each producer and partition, and recognizes duplicates only among them.
 inline constexpr int32_t kMaxUnacknowledgedBatches = 5;
 
+// The values of the property `partitioner`, which are librdkafka's. The first is the rule of the Java producer.
+enum class KeyRule { kMurmur2Random, kMurmur2, kConsistentRandom, kConsistent, kFnv1aRandom, kFnv1a, kRandom };
+
 struct ProducerConfig {
   ClientConfig client;
 
@@ -35,7 +38,7 @@ struct ProducerConfig {
   proto::Codec codec = proto::Codec::kNone;
   proto::CompressionLevels levels;
 
-  bool ignore_keys = false;
+  KeyRule key_rule = KeyRule::kMurmur2Random;
   bool adaptive_partitioning = true;
   int64_t availability_timeout_ms = 0;
 

@@ -216,6 +216,29 @@ Error ProducerCore::run_transaction(produce::TransactionState::Operation operati
   return error;
 }
 
+Error ProducerCore::try_send(const ProducerRecord& record, DeliveryCallback& callback) {
+  Parts& parts = *parts_;
+  Error error = parts.transactions ? parts.transactions->state().enter_send() : Error();
+  if (!error && (parts.reporter.has_interceptors() || !parts.intake.accept_quickly(record, callback))) {
+    error = try_send_slowly(record, callback);
+  }
+  if (parts.transactions) parts.transactions->state().leave_send();
+  return error;
+}
+
+Error ProducerCore::try_send_slowly(const ProducerRecord& record, DeliveryCallback& callback) {
+  Parts& parts = *parts_;
+  std::optional<ProducerRecord> intercepted;
+  if (parts.reporter.has_interceptors()) parts.reporter.intercept(intercepted.emplace(record));
+  const ProducerRecord& final_record = intercepted ? *intercepted : record;
+  Error error = parts.intake.try_accept(final_record, callback);
+  if (error.code() == ErrorCode::kBufferExhausted) {
+    parts.metrics.record(Sensor::kBufferExhausted, 1, parts.loop.io().now_ns());
+  }
+  if (error) parts.reporter.report_refusal(final_record, error);
+  return error;
+}
+
 void ProducerCore::reject(const ProducerRecord& record, const Error& error, DeliveryCallback& callback) {
   std::shared_ptr<ProducerCore> alive = weak_from_this().lock();  // The callback may destroy the Producer.
   uint64_t now_ns = parts_->loop.io().now_ns();
@@ -259,6 +282,12 @@ Metrics ProducerCore::metrics() const {
   metrics["waiting-threads"] = usage.waiting_threads;
   metrics["bufferpool-wait-time-ns-total"] = static_cast<double>(usage.wait_ns);
   return metrics;
+}
+
+Statistics ProducerCore::statistics() const {
+  Statistics statistics = parts_->cluster.statistics();
+  for (const produce::Topic* topic : parts_->topics.all()) topic->add_statistics(statistics);
+  return statistics;
 }
 
 void ProducerCore::begin_close(std::chrono::milliseconds timeout) {

@@ -28,11 +28,13 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
 
   Error send(const ProducerRecord& record, DeliveryCallback&& callback);
   DeliveryFuture send(const ProducerRecord& record);
+  Error try_send(const ProducerRecord& record, DeliveryCallback& callback);
   // Reports a record that has failed inside send().
   void reject(const ProducerRecord& record, const Error& error, DeliveryCallback& callback);
   Error flush(std::chrono::milliseconds timeout = kForever);
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
   [[nodiscard]] Metrics metrics() const;
+  [[nodiscard]] Statistics statistics() const;
   Error begin_transaction();
   Error run_transaction(produce::TransactionState::Operation operation,
                         std::shared_ptr<const produce::TransactionOffsets> offsets = nullptr);
@@ -69,6 +71,7 @@ class ProducerCore : public std::enable_shared_from_this<ProducerCore> {
   explicit ProducerCore(std::unique_ptr<Parts> parts);
   Error accept(const ProducerRecord& record, DeliveryCallback& callback);
   Error send_in_transaction(const ProducerRecord& record, DeliveryCallback& callback);
+  Error try_send_slowly(const ProducerRecord& record, DeliveryCallback& callback);
   Error send_slowly(const ProducerRecord& record, DeliveryCallback& callback);
 
   std::unique_ptr<Parts> parts_;

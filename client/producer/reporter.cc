@@ -52,6 +52,12 @@ void Reporter::report_failure(const ProducerRecord& record, DeliveryCallback& ca
   run(callback, {.topic = record.topic, .partition = record.partition.value_or(-1)}, error);
 }
 
+void Reporter::report_refusal(const ProducerRecord& record, const Error& error) const {
+  CallbackScope scope;
+  DeliveryCallback none;
+  run(none, {.topic = record.topic, .partition = record.partition.value_or(-1)}, error);
+}
+
 [[gnu::flatten]] void Reporter::report(std::string_view topic, int32_t partition, Batch& batch) const {
   CallbackScope scope;
   const BatchProgress& outcome = batch.progress;

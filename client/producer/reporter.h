@@ -37,6 +37,8 @@ class Reporter {
   [[nodiscard]] bool has_interceptors() const { return !interceptors_.empty(); }
   void intercept(ProducerRecord& record) const;
   void report_failure(const ProducerRecord& record, DeliveryCallback& callback, const Error& error) const;
+  // Notifies only the interceptors, which have seen a record that try_send() has then refused.
+  void report_refusal(const ProducerRecord& record, const Error& error) const;
   // Reports the outcome of a batch that is done to each of its records.
   void report(std::string_view topic, int32_t partition, Batch& batch) const;
 

@@ -234,6 +234,7 @@ void Sender::fail_batches(Route& route, const Error& error, bool in_flight_too) 
 void Sender::settle(Route& route) {
   while (Batch* batch = route.window.pop_done()) {
     if (batch->progress.error) record(Sensor::kRecordError, batch->count());
+    route.partition.count_outcome(*batch);
     parts_.reporter.report(route.partition.topic.name, route.partition.index, *batch);
     parts_.accumulator.retire(batch);
     if (intake_.has_parked_records() || parts_.accumulator.outstanding().closed() || draining()) parts_.signal.raise();

@@ -4,14 +4,41 @@
 #include <utility>
 
 namespace pelton::client::detail::produce {
+
+void Partition::count_outcome(const Batch& batch) {
+  std::lock_guard lock(mutex);
+  (batch.progress.error ? totals.failed_records : totals.delivered_records) += static_cast<uint64_t>(batch.count());
+  if (!batch.progress.error) totals.delivered_bytes += batch.size();
+}
+
 std::shared_ptr<const TopicLayout> Topic::layout() const {
   std::lock_guard lock(mutex);
   return layout_;
 }
 
+void Topic::add_statistics(Statistics& statistics) const {
+  std::shared_ptr<const TopicLayout> current = layout();
+  for (size_t index = 0; current && index < current->partitions.size(); ++index) {
+    Partition& source = partition(static_cast<int32_t>(index));
+    std::unique_lock lock(source.mutex);
+    const Partition::Totals totals = source.totals;
+    uint64_t accepted = totals.taken_records;
+    for (const Batch& batch : source.queue) accepted += static_cast<uint64_t>(batch.count());
+    lock.unlock();
+    if (accepted == 0) continue;
+    PartitionStatistics& entry = statistics.partitions[{name, source.index}];
+    entry.leader = current->partitions[index].leader;
+    entry.records = totals.delivered_records;
+    entry.bytes = totals.delivered_bytes;
+    entry.failed_records = totals.failed_records;
+    entry.pending_records = accepted - totals.delivered_records - totals.failed_records;
+  }
+}
+
 int32_t Topic::partition_count() const { return known ? static_cast<int32_t>(layout_->partitions.size()) : 0; }
 
 void Topic::publish() {
+  if (parked_records == 0) overflowed = false;
   open_partitions.store(parked_records == 0 ? partition_count() : 0, std::memory_order_release);
   changed.notify_all();
 }

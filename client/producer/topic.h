@@ -19,6 +19,7 @@
 #include "client/producer/batch.h"
 #include "client/producer/short_lock.h"
 #include "pelton/error.h"
+#include "pelton/statistics.h"
 #include "pelton/types.h"
 #include "reactor/base/uuid.h"
 
@@ -33,11 +34,13 @@ struct Route;
 
 struct alignas(64) Partition {
   Partition(Topic& owner, int32_t number) : topic(owner), index(number) {}
+  // Adds a finished batch to `totals`.
+  void count_outcome(const Batch& batch);
 
   Topic& topic;
   const int32_t index;
 
-  ShortLock mutex;  // It guards the next three fields.
+  ShortLock mutex;  // It guards the next three fields, and `totals`.
   BatchList queue;  // Only the last batch can be open.
   size_t sticky_bytes = 0;
   bool announced = false;  // The partition is on the accumulator's list of changes.
@@ -45,6 +48,13 @@ struct alignas(64) Partition {
   Partition* next_announced = nullptr;
 
   Route* route = nullptr;  // The sender creates it for the first batch.
+
+  struct Totals {
+    uint64_t taken_records = 0;  // They have left the queue.
+    uint64_t delivered_records = 0;
+    uint64_t delivered_bytes = 0;
+    uint64_t failed_records = 0;
+  } totals;
 };
 
 // One version of a topic's metadata, which never changes.
@@ -60,6 +70,7 @@ class Topic {
   // Any thread may ask for an index below a partition count that it has seen.
   [[nodiscard]] Partition& partition(int32_t index) const { return *table_.load(std::memory_order_acquire)[index]; }
   [[nodiscard]] std::shared_ptr<const TopicLayout> layout() const;
+  void add_statistics(Statistics& statistics) const;
 
   // The following two methods need `mutex`.
   [[nodiscard]] int32_t partition_count() const;
@@ -80,13 +91,14 @@ class Topic {
   std::atomic<float> compression_ratio{1};
   std::atomic<bool> used{true};  // The search for idle topics clears it.
 
-  mutable std::mutex mutex;  // It guards the next seven fields, and the layout.
+  mutable std::mutex mutex;  // It guards the next eight fields, and the layout.
   std::condition_variable changed;
   bool known = false;  // The topic has a layout, and has not been idle since it was fetched.
   uint64_t refreshes = 0;
   Error error;  // The outcome of the last refresh.
   int32_t waiters = 0;
   size_t parked_records = 0;
+  bool overflowed = false;  // try_send() has found the buffer full since the first of the parked records.
   bool refresh_posted = false;
 
   // The loop thread owns these fields.

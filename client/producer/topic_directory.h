@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <mutex>
 #include <string_view>
+#include <vector>
 
 #include "client/net/cluster.h"
 #include "client/producer/producer_config.h"
@@ -25,6 +26,7 @@ class TopicDirectory {
 
   // Any thread may call the following methods.
   [[nodiscard]] Topic* find(std::string_view name) const { return table_.find(name); }
+  [[nodiscard]] std::vector<Topic*> all() const { return table_.all(); }
   // Fails if the name is not a legal topic name.
   Expected<Topic*> add(std::string_view name);
   // Waits until the topic is open and has the partition, and returns its partition count.

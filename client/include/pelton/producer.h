@@ -15,6 +15,7 @@
 #include "pelton/error.h"
 #include "pelton/oauth.h"
 #include "pelton/properties.h"
+#include "pelton/statistics.h"
 #include "pelton/types.h"
 
 namespace pelton::client {
@@ -73,6 +74,10 @@ class Producer {
   // sends a failed record again must limit its attempts, because a send that fails at once calls it recursively.
   Error send(const ProducerRecord& record, DeliveryCallback callback);
   DeliveryFuture send(const ProducerRecord& record);
+  // Queues a record and never waits. Without metadata it keeps a copy for up to max.block.ms, and without memory it
+  // returns kBufferExhausted. After an error the callback has been neither called nor moved from, and an open
+  // transaction is unaffected, so the call can be repeated.
+  [[nodiscard]] Error try_send(const ProducerRecord& record, DeliveryCallback&& callback);
 
   // Sends all queued records without lingering, and waits until their callbacks have run. Inside a callback or without
   // a sender thread it does not wait, and returns kWouldBlock while records are outstanding.
@@ -100,6 +105,7 @@ class Producer {
 
   Expected<std::vector<PartitionInfo>> partitions_for(std::string_view topic);
   [[nodiscard]] Metrics metrics() const;
+  [[nodiscard]] Statistics statistics() const;
 
   // Without a sender thread, returns a descriptor that is readable whenever poll() has work, timers included. It
   // returns -1 otherwise. Do not read or close it.

@@ -76,7 +76,7 @@ class TypedProducer {
     return TypedProducer(*std::move(producer), std::move(key_serializer), std::move(value_serializer));
   }
 
-  // These serialize the record and then behave like Producer::send(), so interceptors and the partitioner see bytes.
+  // These serialize the record and then behave like Producer's methods, so interceptors and the partitioner see bytes.
   Error send(const TypedRecord<K, V>& record, DeliveryCallback callback) {
     Serialized bytes;
     if (Error error = serialize(record, bytes)) return producer_.reject(bytes.record, error, std::move(callback));
@@ -86,6 +86,11 @@ class TypedProducer {
     Serialized bytes;
     if (Error error = serialize(record, bytes)) return producer_.reject(bytes.record, error);
     return producer_.send(bytes.record);
+  }
+  [[nodiscard]] Error try_send(const TypedRecord<K, V>& record, DeliveryCallback&& callback) {
+    Serialized bytes;
+    if (Error error = serialize(record, bytes)) return error;
+    return producer_.try_send(bytes.record, std::move(callback));
   }
 
   // Gives access to flush(), close(), metrics() and the other methods that do not depend on the types.
