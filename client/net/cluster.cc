@@ -20,7 +20,7 @@
 namespace pelton::client::detail {
 namespace {
 
-// A broker has at most two connections, so this also bounds the number of sockets.
+// A broker has at most three connections, so this also bounds the number of sockets.
 constexpr size_t kMaxKnownBrokers = 4096;
 // This bounds the memory that responses can make the cache and its users allocate, over all topics.
 constexpr size_t kMaxCachedPartitions = 1'000'000;
@@ -77,6 +77,7 @@ struct Cluster::State {
     std::optional<Endpoint> endpoint;  // It is empty if the broker is not in the metadata but has been asked for.
     std::unique_ptr<Link> data;
     std::unique_ptr<Link> control;
+    std::unique_ptr<Link> join;
     bool data_wanted = false;  // The listener is owed an on_can_send().
   };
 
@@ -91,6 +92,7 @@ struct Cluster::State {
     uint64_t deadline_ns;
     ConnectionHandler use;
     Error failure;  // If it is set, the wait ends with it.
+    bool is_join = false;
   };
 
   State(Loop& its_loop, const ClientConfig& its_config, ClusterListener& its_listener)
@@ -132,7 +134,7 @@ struct Cluster::State {
 
   void set_endpoint(int32_t id, Broker& broker, std::optional<Endpoint> endpoint) {
     if (broker.endpoint == endpoint) return;
-    for (std::unique_ptr<Link>* link : {&broker.data, &broker.control}) {
+    for (std::unique_ptr<Link>* link : {&broker.data, &broker.control, &broker.join}) {
       if (!*link) continue;
       (*link)->connection.disconnect(
           {ErrorCode::kNetwork, fmt::format("Broker {} is no longer at {}", id, broker.endpoint->to_string())});
@@ -158,7 +160,9 @@ struct Cluster::State {
   Broker* broker_of(const Link& link) {
     auto found = brokers.find(link.broker);
     if (found == brokers.end()) return nullptr;
-    return found->second.data.get() == &link || found->second.control.get() == &link ? &found->second : nullptr;
+    Broker& broker = found->second;
+    return broker.data.get() == &link || broker.control.get() == &link || broker.join.get() == &link ? &broker
+                                                                                                     : nullptr;
   }
 
   void note_established(Link& link) {
@@ -199,7 +203,8 @@ struct Cluster::State {
     }
     if (broker != nullptr) request_refresh();
     if (broker != nullptr && !is_data) {
-      fail_waiters(link.broker, is_fatal || error.retriable() ? error : Error(ErrorCode::kNetwork, error.message()));
+      fail_waiters(link.broker, broker->join.get() == &link,
+                   is_fatal || error.retriable() ? error : Error(ErrorCode::kNetwork, error.message()));
     }
     if (is_fatal) return broker == nullptr ? report_fatal(error) : listener.on_fatal_error(error);
     if (error.code() != ErrorCode::kAuthentication) {
@@ -454,20 +459,20 @@ struct Cluster::State {
 
   // Waiters
 
-  void fail_waiters(int32_t broker, const Error& error) {
+  void fail_waiters(int32_t broker, bool is_join, const Error& error) {
     for (Waiter& waiter : waiters) {
-      if (waiter.broker == broker) waiter.failure = error;
+      if (waiter.broker == broker && waiter.is_join == is_join) waiter.failure = error;
     }
   }
 
-  Connection* control_connection(int32_t id) {
+  Connection* control_connection(int32_t id, bool is_join) {
     if (id == kAnyBroker) return shared_connection();
     if (!is_known(id)) {
       if (!refreshing) request_refresh();
       return nullptr;
     }
     Broker& broker = brokers.at(id);
-    Connection& connection = connect(broker.control, id, *broker.endpoint);
+    Connection& connection = connect(is_join ? broker.join : broker.control, id, *broker.endpoint);
     return connection.can_send() ? &connection : nullptr;
   }
 
@@ -476,7 +481,7 @@ struct Cluster::State {
     uint64_t next_ns = UINT64_MAX;
     auto at = waiters.begin();
     for (size_t left = waiters.size(); left > 0 && !closed; --left) {
-      Connection* connection = at->failure ? nullptr : control_connection(at->broker);
+      Connection* connection = at->failure ? nullptr : control_connection(at->broker, at->is_join);
       if (connection == nullptr && !at->failure && loop.now_ns() < at->deadline_ns) {
         next_ns = std::min(next_ns, (at++)->deadline_ns);
         continue;
@@ -503,6 +508,7 @@ struct Cluster::State {
     for (auto& [id, broker] : brokers) {
       if (broker.data) retired.push_back(std::move(broker.data));
       if (broker.control) retired.push_back(std::move(broker.control));
+      if (broker.join) retired.push_back(std::move(broker.join));
     }
     shared.close();
     for (const auto& link : retired) link->close();
@@ -627,6 +633,12 @@ Connection* Cluster::data_connection(int32_t broker) {
 void Cluster::with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHandler use) {
   if (state_->closed) return use(State::closed_error());
   state_->waiters.push_back({broker, deadline_ns, std::move(use), {}});
+  state_->schedule();
+}
+
+void Cluster::with_join_connection(int32_t broker, uint64_t deadline_ns, ConnectionHandler use) {
+  if (state_->closed) return use(State::closed_error());
+  state_->waiters.push_back({broker, deadline_ns, std::move(use), {}, true});
   state_->schedule();
 }
 

@@ -79,6 +79,9 @@ class Cluster {
   // so that the caller can look the broker up again. The connection is never one on which a Fetch may be waiting.
   using ConnectionHandler = std::move_only_function<void(Expected<Connection*> connection)>;
   void with_connection(int32_t broker, uint64_t deadline_ns, ConnectionHandler use);
+  // Does the same with a separate connection to a specific broker, because a coordinator may hold JoinGroup and
+  // SyncGroup for minutes.
+  void with_join_connection(int32_t broker, uint64_t deadline_ns, ConnectionHandler use);
 
   // Returns the most recent connection failure, which explains a timeout. A later success with that broker clears it.
   [[nodiscard]] const Error& last_connection_error() const;

@@ -29,7 +29,8 @@ void read_java_classes(PropertyReader& reader) {
 
 KeyRule read_key_rule(PropertyReader& reader) {
   auto rule = static_cast<KeyRule>(reader.choice(
-      "partitioner", {"murmur2_random", "murmur2", "consistent_random", "consistent", "fnv1a_random", "fnv1a", "random"}, 0));
+      "partitioner",
+      {"murmur2_random", "murmur2", "consistent_random", "consistent", "fnv1a_random", "fnv1a", "random"}, 0));
   if (!reader.flag("partitioner.ignore.keys", false)) return rule;
   if (reader.is_set("partitioner") && rule != KeyRule::kRandom) {
     reader.fail("partitioner.ignore.keys=true contradicts a partitioner other than random");
