@@ -11,8 +11,10 @@ base_dep = declare_dependency(link_with : base_lib, include_directories : root_i
 
 threads_dep = dependency('threads')
 reactor_uses = [base_dep, dependency('liburing'), dependency('openssl', version : '>=3.0'), threads_dep]
+# libcurl is loaded with dlopen, so only its headers are a dependency.
+curl_headers = dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true)
 reactor_libs = []
-foreach folders : [['core', 'linux'], ['uring', 'epoll'], ['workers'], ['net', 'tls']]
+foreach folders : [['core', 'linux'], ['uring', 'epoll'], ['workers'], ['net', 'tls'], ['http']]
   members = []
   foreach folder : folders
     subdir(folder)
@@ -20,6 +22,6 @@ foreach folders : [['core', 'linux'], ['uring', 'epoll'], ['workers'], ['net', '
   endforeach
   name = 'reactor_' + folders[0]
   unit = folder_units ? custom_target(input : members, output : name + '.cc', kwargs : unit_of) : members
-  reactor_libs += static_library(name, unit, dependencies : reactor_uses)
+  reactor_libs += static_library(name, unit, dependencies : reactor_uses + ('http' in folders ? [curl_headers] : []))
 endforeach
 reactor_dep = declare_dependency(link_with : reactor_libs, dependencies : reactor_uses)

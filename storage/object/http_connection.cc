@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/object/libcurl.h"
+#include "reactor/http/libcurl.h"
 
 namespace pelton::storage {
 namespace {

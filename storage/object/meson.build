@@ -2,7 +2,6 @@ sources = files(
   'credentials.cc',
   'directory_driver.cc',
   'http_connection.cc',
-  'libcurl.cc',
   'open_store.cc',
   's3_driver.cc',
   's3_responses.cc',
@@ -15,5 +14,5 @@ sources = files(
 remote_uses += [
   dependency('pugixml', static : true),
   dependency('nlohmann_json'),
-  dependency('libcurl', version : '>=7.87').partial_dependency(compile_args : true, includes : true),
+  curl_headers,
 ]

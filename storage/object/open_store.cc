@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "reactor/core/shard.h"
+#include "reactor/http/libcurl.h"
 #include "storage/object/directory_driver.h"
-#include "storage/object/libcurl.h"
 #include "storage/object/s3_driver.h"
 #include "storage/object/store_threads.h"
 

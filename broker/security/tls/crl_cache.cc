@@ -8,7 +8,7 @@
 #include <system_error>
 #include <utility>
 
-#include "broker/security/tls/http_get.h"
+#include "reactor/http/http_get.h"
 
 namespace pelton::broker {
 namespace {

@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "broker/core/config/config_layers.h"
-#include "broker/security/tls/http_get.h"
 #include "reactor/base/result.h"
+#include "reactor/http/http_get.h"
 
 namespace pelton::broker {
 

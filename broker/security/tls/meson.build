@@ -4,7 +4,6 @@ sources = files(
   'crl_cache.cc',
   'crl_loader.cc',
   'handshake_probe.cc',
-  'http_get.cc',
   'http_options.cc',
   'listener_tls.cc',
   'principal_mapping.cc',

@@ -12,7 +12,7 @@
 #include "reactor/base/result.h"
 #include "reactor/tls/revocation.h"
 
-namespace pelton::broker {
+namespace pelton {
 
 struct HttpRequest {
   std::string url;           // It starts with "https://" or "http://". Redirects must keep that scheme.
@@ -22,11 +22,20 @@ struct HttpRequest {
   std::shared_ptr<RevocationChecker> revocation;  // If it is not null, it checks the server's certificate.
   size_t max_bytes = 0;
   std::chrono::milliseconds timeout{0};  // It covers the whole download.
+  std::string form{};           // If it is not empty, the request is a POST with this body, and follows no redirect.
+  std::string authorization{};  // This is the Authorization header of a POST.
+};
+
+struct HttpReply {
+  long status = 0;
+  std::string body;
 };
 
 Result<void, std::string> load_libcurl();
 
-// Returns the body of a response with status 200. A stop request ends the call at once.
+// Returns the response, whatever its status. A stop request ends the call at once.
+Result<HttpReply, std::string> http_exchange(const HttpRequest& request, const std::stop_token& stop);
+// Returns the body of a response with status 200.
 Result<std::string, std::string> http_get(const HttpRequest& request, const std::stop_token& stop);
 
-}  // namespace pelton::broker
+}  // namespace pelton

@@ -1,4 +1,4 @@
-#include "broker/security/tls/http_get.h"
+#include "reactor/http/http_get.h"
 
 #include <fmt/format.h>
 
@@ -9,15 +9,12 @@
 #include <thread>
 #include <utility>
 
-#include "storage/object/libcurl.h"
+#include "reactor/http/libcurl.h"
 
-namespace pelton::broker {
+namespace pelton {
 namespace {
 
 constexpr long kMaxRedirects = 3;
-
-using storage::Libcurl;
-using storage::libcurl;
 
 struct Download {
   size_t max_bytes = 0;
@@ -75,6 +72,20 @@ struct ServerCheck {
   }
 };
 
+// libcurl does not copy the headers, so this object must outlive the transfer.
+struct FormPost {
+  std::string authorization;
+  std::string accept = "Accept: application/json";
+  curl_slist last{accept.data(), nullptr};
+  curl_slist first{authorization.data(), &last};
+
+  bool add_to(const Libcurl& curl, CURL* transfer, const std::string& form) {
+    return curl.setopt(transfer, CURLOPT_FOLLOWLOCATION, 0L) == CURLE_OK &&
+           curl.setopt(transfer, CURLOPT_HTTPHEADER, &first) == CURLE_OK &&
+           curl.setopt(transfer, CURLOPT_POSTFIELDS, form.c_str()) == CURLE_OK;
+  }
+};
+
 // Fails if libcurl rejects any option, because several of them are security settings.
 bool configure_transfer(const Libcurl& curl, CURL* transfer, const HttpRequest& request, Download& download) {
   auto set = [&](CURLoption option, auto value) { return curl.setopt(transfer, option, value) == CURLE_OK; };
@@ -107,13 +118,15 @@ Result<void, std::string> load_libcurl() {
   return {};
 }
 
-Result<std::string, std::string> http_get(const HttpRequest& request, const std::stop_token& stop) {
+Result<HttpReply, std::string> http_exchange(const HttpRequest& request, const std::stop_token& stop) {
   if (!libcurl()) return std::unexpected(libcurl().error());
   const Libcurl& curl = *libcurl();
   Download download{.max_bytes = request.max_bytes, .body = {}};
   ServerCheck check{request.revocation.get(), stop, std::chrono::steady_clock::now() + request.timeout};
+  FormPost post{"Authorization: " + request.authorization};
   std::unique_ptr<CURL, decltype(curl.easy_cleanup)> transfer(curl.easy_init(), curl.easy_cleanup);
-  if (transfer == nullptr || !configure_transfer(curl, transfer.get(), request, download))
+  if (transfer == nullptr || !configure_transfer(curl, transfer.get(), request, download) ||
+      (!request.form.empty() && !post.add_to(curl, transfer.get(), request.form)))
     return std::unexpected("libcurl rejects a required option; install version 7.87 or later");
   if (request.revocation != nullptr && !check.add_to(curl, transfer.get()))
     return std::unexpected("revocation checks need a libcurl that is built with OpenSSL 3");
@@ -123,9 +136,16 @@ Result<std::string, std::string> http_get(const HttpRequest& request, const std:
   if (code != CURLE_OK)
     return std::unexpected(download.error[0] == '\0' ? curl.describe(code) : download.printable_error());
   long status = 0;
-  if (curl.getinfo(transfer.get(), CURLINFO_RESPONSE_CODE, &status) != CURLE_OK || status != 200)
-    return std::unexpected(fmt::format("the server responded with HTTP status {}", status));
-  return std::move(download.body);
+  curl.getinfo(transfer.get(), CURLINFO_RESPONSE_CODE, &status);
+  return HttpReply{status, std::move(download.body)};
 }
 
-}  // namespace pelton::broker
+Result<std::string, std::string> http_get(const HttpRequest& request, const std::stop_token& stop) {
+  auto reply = http_exchange(request, stop);
+  if (!reply) return std::unexpected(reply.error());
+  if (reply->status != 200)
+    return std::unexpected(fmt::format("the server responded with HTTP status {}", reply->status));
+  return std::move(reply->body);
+}
+
+}  // namespace pelton

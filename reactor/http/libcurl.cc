@@ -1,9 +1,9 @@
-#include "storage/object/libcurl.h"
+#include "reactor/http/libcurl.h"
 
 #include <dlfcn.h>
 #include <fmt/format.h>
 
-namespace pelton::storage {
+namespace pelton {
 namespace {
 
 Result<Libcurl, std::string> open_libcurl() {
@@ -50,4 +50,4 @@ CURLcode Libcurl::run(CURLM* multi, CURL* transfer, const std::stop_token& stop,
   return code;
 }
 
-}  // namespace pelton::storage
+}  // namespace pelton

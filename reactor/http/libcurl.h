@@ -9,7 +9,7 @@
 
 #include "reactor/base/result.h"
 
-namespace pelton::storage {
+namespace pelton {
 
 struct Libcurl {
   // Runs a transfer on the connections of `multi`, and calls `proceed` at least every 100 ms. A stop request, or false
@@ -37,4 +37,4 @@ struct Libcurl {
 // Any thread may call this. The first call blocks while it loads the library.
 const Result<Libcurl, std::string>& libcurl();
 
-}  // namespace pelton::storage
+}  // namespace pelton

@@ -1,0 +1,1 @@
+sources = files('http_get.cc', 'libcurl.cc')
