@@ -12,8 +12,8 @@ foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'consumer', 's
     'client_' + folder,
     unit,
     cpp_args : inlining,
-    dependencies : client_uses,
-    override_options : folder == 'admin' ? cold : [],
+    dependencies : [client_uses, dependency('nlohmann_json')],
+    override_options : folder in ['admin', 'config'] ? cold : [],
   )
   client_libs += {folder : part}
 endforeach

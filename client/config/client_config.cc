@@ -9,7 +9,9 @@
 #include <optional>
 #include <utility>
 
+#include "client/config/librdkafka_properties.h"
 #include "client/config/tls_config.h"
+#include "client/config/tls_renewal.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
 #include "reactor/tls/cipher_names.h"
@@ -17,11 +19,13 @@
 namespace pelton::client::detail {
 namespace {
 
-// Accepts "host:port" and "[address]:port". As in Java, a prefix such as "PLAINTEXT://" is ignored.
+// Accepts "host:port" and "[address]:port". As in Java, a prefix such as "PLAINTEXT://" is ignored. As in librdkafka,
+// the port defaults to 9092. A number alone is a port without a host, and so a mistake.
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
   if (size_t scheme = text.find("://"); scheme != std::string_view::npos) text.remove_prefix(scheme + 3);
   size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
+  if (text.find_first_not_of("0123456789") == std::string_view::npos) return std::nullopt;
+  if (colon == std::string_view::npos || text.ends_with(']')) return parse_endpoint(fmt::format("{}:9092", text));
   std::string_view host = text.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   auto is_invalid = [](char c) { return c <= ' ' || c > '~' || c == '[' || c == ']' || c == '@' || c == '/'; };
@@ -44,7 +48,8 @@ std::vector<Endpoint> read_bootstrap_servers(PropertyReader& reader) {
                               shown.size() < item.size() ? "...@" : "", printable(shown)));
     }
   }
-  if (servers.empty()) reader.fail("bootstrap.servers is required: set it to a list such as \"localhost:9092\"");
+  if (reader.list("bootstrap.servers").empty())
+    reader.fail("bootstrap.servers is required: set it to a list such as \"localhost:9092\"");
   return servers;
 }
 
@@ -57,7 +62,7 @@ void warn_of_obsolete_tls(PropertyReader& reader, const ClientConfig& config) {
     config.log(LogLevel::kWarn, fmt::format("{}: ignoring the obsolete {}", property, fmt::join(names, ", ")));
   };
   warn("ssl.enabled.protocols", [](const std::string& name) { return name == "TLSv1.2" || name == "TLSv1.3"; });
-  if (!reader.is_set("ssl.cipher.suites")) return;
+  if (!reader.is_set("ssl.cipher.suites") || is_openssl_cipher_list(reader.peek("ssl.cipher.suites"))) return;
   warn("ssl.cipher.suites", [known = known_cipher_suites()](const std::string& name) {
     return std::ranges::count(known, name, &CipherSuite::standard) > 0;
   });
@@ -66,7 +71,11 @@ void warn_of_obsolete_tls(PropertyReader& reader, const ClientConfig& config) {
 void read_security(PropertyReader& reader, ClientConfig& config, TokenCallback token_callback) {
   size_t protocol = reader.choice("security.protocol", {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, 0);
   config.sasl = read_sasl_config(reader, protocol >= 2, std::move(token_callback));
-  config.tls = read_tls_config(reader, protocol == 1 || protocol == 3);
+  if (protocol == 1 || protocol == 3) {
+    config.tls_renewal = std::make_shared<TlsRenewal>(reader, config.tls);
+  } else {
+    read_tls_config(reader, false);
+  }
   if (config.tls) warn_of_obsolete_tls(reader, config);
   config.verify_host_name = reader.choice("ssl.endpoint.identification.algorithm", {"https", "", "none"}, 0) == 0;
 }
@@ -103,6 +112,10 @@ std::string Endpoint::to_string() const {
   return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
 }
 
+std::shared_ptr<const TlsContext> ClientConfig::current_tls() const {
+  return tls_renewal ? tls_renewal->current(*this) : tls;
+}
+
 void ClientConfig::log(LogLevel level, std::string_view message) const {
   if (log_sink) log_sink(level, message);
 }
@@ -112,6 +125,8 @@ ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, L
   static std::atomic<uint64_t> unnamed_clients{0};
   ClientConfig config;
   config.log_sink = std::move(log);
+  reader.log_to(config.log_sink);
+  translate_librdkafka_properties(reader, kind == "producer");
   config.bootstrap_servers = read_bootstrap_servers(reader);
   config.client_id = reader.text("client.id");
   if (config.client_id.empty()) config.client_id = fmt::format("{}-{}", kind, ++unnamed_clients);

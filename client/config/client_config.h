@@ -18,6 +18,8 @@ class TlsContext;
 
 namespace pelton::client::detail {
 
+class TlsRenewal;
+
 struct Endpoint {
   std::string host;
   uint16_t port = 0;
@@ -53,6 +55,10 @@ struct ClientConfig {
   bool rebootstrap = true;  // metadata.recovery.strategy
   int64_t rebootstrap_trigger_ms = 300'000;
   bool allow_auto_create_topics = true;  // The consumer and the admin client set it.
+
+  std::shared_ptr<TlsRenewal> tls_renewal{};  // If it is null, `tls` never changes.
+  // Returns the context for a new connection, which has the renewed certificates.
+  [[nodiscard]] std::shared_ptr<const TlsContext> current_tls() const;
 
   LogSink log_sink;
   void log(LogLevel level, std::string_view message) const;

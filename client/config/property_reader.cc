@@ -23,18 +23,19 @@ bool equal_ignoring_case(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-bool PropertyReader::is_set(std::string_view name) const { return properties_.entries().contains(name); }
+bool PropertyReader::is_set(std::string_view name) const { return entries_.contains(name); }
 
 std::optional<std::string_view> PropertyReader::find(std::string_view name) {
   known_.emplace(name);
-  auto found = properties_.entries().find(name);
-  if (error_ || found == properties_.entries().end()) return std::nullopt;
+  auto found = entries_.find(name);
+  if (found == entries_.end()) return std::nullopt;
   return trim(found->second, kPropertyBlanks);
 }
 
 // Secrets are read with text(), which accepts every value, so this never prints one.
 void PropertyReader::reject(std::string_view name, std::string_view value, std::string_view expected) {
-  fail(fmt::format("Invalid value \"{}\" for {}: expected {}", printable(value.substr(0, 100)), name, expected));
+  fail(fmt::format("Invalid value \"{}\" for {}: expected {}", printable(value.substr(0, 100)), spelling(name),
+                   expected));
 }
 
 int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t min, int64_t max) {
@@ -50,6 +51,10 @@ int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t 
 }
 
 bool PropertyReader::flag(std::string_view name, bool fallback) {
+  // librdkafka accepts these short forms.
+  std::string_view value = find(name).value_or("");
+  if (value == "1" || value == "t") return true;
+  if (value == "0" || value == "f") return false;
   return choice(name, {"false", "true"}, fallback ? 1 : 0) == 1;
 }
 
@@ -58,7 +63,7 @@ std::string PropertyReader::text(std::string_view name, std::string_view fallbac
 }
 
 std::string PropertyReader::untrimmed_text(std::string_view name) {
-  return find(name) ? properties_.entries().find(name)->second : "";
+  return find(name) ? entries_.find(name)->second : "";
 }
 
 std::vector<std::string> PropertyReader::list(std::string_view name, std::string_view fallback) {
@@ -89,7 +94,7 @@ void PropertyReader::ignore(std::initializer_list<std::string_view> names) {
 }
 
 void PropertyReader::ignore_prefix(std::string_view prefix) {
-  for (const auto& [name, value] : properties_.entries()) {
+  for (const auto& [name, value] : entries_) {
     if (name.starts_with(prefix)) known_.emplace(name);
   }
 }
@@ -99,23 +104,56 @@ void PropertyReader::refuse(std::string_view name, std::string_view instead) {
 }
 
 void PropertyReader::fail(std::string message) {
-  if (!error_) error_ = Error(ErrorCode::kInvalidProperty, std::move(message));
+  if (std::ranges::count(errors_, message) == 0) errors_.push_back(std::move(message));
+}
+
+void PropertyReader::warn(std::string_view message) const {
+  if (log_) log_(LogLevel::kWarn, message);
+}
+
+std::string_view PropertyReader::peek(std::string_view name) const {
+  auto found = entries_.find(name);
+  return found == entries_.end() ? "" : trim(found->second, kPropertyBlanks);
+}
+
+void PropertyReader::set(std::string_view name, std::string value) { entries_[std::string(name)] = std::move(value); }
+
+void PropertyReader::rename(std::string_view from, std::string_view to, std::string value) {
+  spellings_[std::string(to)] = from;
+  entries_.erase(std::string(from));
+  set(to, std::move(value));
+}
+
+std::string_view PropertyReader::spelling(std::string_view name) const {
+  auto found = spellings_.find(name);
+  return found == spellings_.end() ? name : found->second;
 }
 
 Error PropertyReader::finish() const {
-  for (const auto& [name, value] : properties_.entries()) {
+  std::vector<std::string> errors = errors_;
+  std::vector<std::string_view> unused;
+  for (const auto& [name, value] : entries_) {
     if (known_.contains(name)) continue;
+    if (std::ranges::count(tolerated_, spelling(name)) > 0) {
+      unused.push_back(spelling(name));
+      continue;
+    }
     NearestName nearest(name);
     for (const std::string& known : known_) nearest.consider(known);
+    for (std::string_view known : tolerated_) nearest.consider(known);
+    errors.push_back(fmt::format("Unknown property \"{}\"", printable(name)));
+    if (nearest.found().empty()) continue;
+    errors.back() += fmt::format("; did you mean \"{}\"?", nearest.found());
     // A misspelt required property also causes the error that it is missing, and then the suggestion helps more.
-    bool explains_error =
-        !nearest.found().empty() && !is_set(nearest.found()) && error_.message().starts_with(nearest.found());
-    if (error_ && !explains_error) continue;
-    std::string message = fmt::format("Unknown property \"{}\"", printable(name));
-    if (!nearest.found().empty()) message += fmt::format("; did you mean \"{}\"?", nearest.found());
-    return {ErrorCode::kInvalidProperty, std::move(message)};
+    std::string missing = fmt::format("{} is required", nearest.found());
+    std::erase_if(errors, [&](const std::string& error) { return error.starts_with(missing); });
   }
-  return error_;
+  if (!unused.empty()) warn(fmt::format("These properties have no effect on this client: {}", fmt::join(unused, ", ")));
+  if (errors.empty()) return {};
+  if (errors.size() == 1) return {ErrorCode::kInvalidProperty, errors.front()};
+  std::string message = fmt::format("The properties have {} errors:", errors.size());
+  for (size_t i = 0; i < errors.size(); ++i) message += fmt::format(" ({}) {}", i + 1, errors[i]);
+  return {ErrorCode::kInvalidProperty, std::move(message)};
 }
 
 }  // namespace pelton::client::detail

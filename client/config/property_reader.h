@@ -1,5 +1,5 @@
-// Reads typed values from Properties. It remembers the first error and the names that were asked for, so that finish()
-// can report a misspelt property with a suggestion. A getter returns its default after an error.
+// Reads typed values from Properties. It remembers all errors and the names that were asked for, so that finish()
+// can report a misspelt property with a suggestion. A getter returns its default if the value is invalid.
 #pragma once
 
 #include <cstddef>
@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "pelton/error.h"
@@ -19,8 +20,7 @@ namespace pelton::client::detail {
 
 class PropertyReader {
  public:
-  // `properties` must outlive the reader.
-  explicit PropertyReader(const Properties& properties) : properties_(properties) {}
+  explicit PropertyReader(const Properties& properties) : entries_(properties.entries()) {}
 
   [[nodiscard]] bool is_set(std::string_view name) const;
   int64_t number(std::string_view name, int64_t fallback, int64_t min = 0, int64_t max = INT32_MAX);
@@ -36,20 +36,36 @@ class PropertyReader {
   // Fails if the property is set. `instead` says what the user can do.
   void refuse(std::string_view name, std::string_view instead);
   void fail(std::string message);
+  [[nodiscard]] size_t error_count() const { return errors_.size(); }
+  void log_to(LogSink log) { log_ = std::move(log); }
+  void warn(std::string_view message) const;
+
+  // These methods translate properties before they are read. They do not mark a name as known.
+  [[nodiscard]] const Properties::Map& entries() const { return entries_; }
+  [[nodiscard]] std::string_view peek(std::string_view name) const;
+  void set(std::string_view name, std::string value);
+  void rename(std::string_view from, std::string_view to, std::string value);
+  // Returns the name that the user wrote, for messages.
+  [[nodiscard]] std::string_view spelling(std::string_view name) const;
+  // If the property is set but never asked for, finish() warns instead of failing. `name` must outlive the reader.
+  void tolerate(std::string_view name) { tolerated_.push_back(name); }
 
   // Returns the names that have been asked for or ignored.
   [[nodiscard]] const std::set<std::string, std::less<>>& known() const { return known_; }
-  // Returns the first error, or an error for the first property that was never asked for.
+  // Returns one error that lists all mistakes, including the properties that were never asked for.
   [[nodiscard]] Error finish() const;
 
  private:
-  // Marks the property as known, and returns its trimmed value if it is set and no error has occurred.
+  // Marks the property as known, and returns its trimmed value if it is set.
   std::optional<std::string_view> find(std::string_view name);
   void reject(std::string_view name, std::string_view value, std::string_view expected);
 
-  const Properties& properties_;
+  Properties::Map entries_;
+  Properties::Map spellings_;
   std::set<std::string, std::less<>> known_;
-  Error error_;
+  std::vector<std::string_view> tolerated_;
+  std::vector<std::string> errors_;
+  LogSink log_;
 };
 
 }  // namespace pelton::client::detail

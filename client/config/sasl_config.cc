@@ -7,6 +7,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "client/config/token_endpoint.h"
 #include "proto/sasl/jaas.h"
 #include "reactor/base/printable.h"
 #include "reactor/base/text_encoding.h"
@@ -20,7 +21,8 @@ constexpr std::string_view kMechanismHint = "set sasl.mechanism to PLAIN, SCRAM-
 constexpr std::string_view kKafkaSecurityPackage = "org.apache.kafka.common.security.";
 constexpr std::string_view kTokenUrl = "sasl.oauthbearer.token.endpoint.url";
 constexpr std::string_view kTokenHint =
-    "set sasl.oauthbearer.token.endpoint.url=file:/path/of/token, or token_callback in the client's options";
+    "set sasl.oauthbearer.token.endpoint.url to an https: URL or to file:/path/of/token, or set token_callback in the "
+    "client's options";
 
 // Returns the path of "file:/path" or "file:///path", without its percent-encoding.
 std::optional<std::string> path_of_file_url(std::string_view url) {
@@ -56,14 +58,18 @@ class SaslConfigLoader {
   explicit SaslConfigLoader(PropertyReader& reader) : reader_(reader) {}
 
   SaslConfig load(TokenCallback token_callback) {
+    const size_t earlier_errors = reader_.error_count();
     take_mechanism();
+    if (reader_.error_count() == earlier_errors) take_jaas_entry();
     accept_classes("sasl.login.class", {});
     accept_classes("sasl.client.callback.handler.class", {});
     accept_classes("sasl.login.callback.handler.class", {"oauthbearer.OAuthBearerLoginCallbackHandler",
                                                          "oauthbearer.secured.OAuthBearerLoginCallbackHandler"});
     accept_classes("sasl.oauthbearer.jwt.retriever.class",
-                   {"oauthbearer.DefaultJwtRetriever", "oauthbearer.FileJwtRetriever"});
-    take_jaas_entry();
+                   {"oauthbearer.DefaultJwtRetriever", "oauthbearer.FileJwtRetriever",
+                    "oauthbearer.ClientCredentialsJwtRetriever"});
+    // Further errors would only be consequences.
+    if (reader_.error_count() > earlier_errors) return {};
     if (config_.mechanism == SaslMechanism::kOAuthBearer) {
       take_token_source(std::move(token_callback));
       take_extensions();
@@ -80,10 +86,11 @@ class SaslConfigLoader {
     std::string_view name = is_plural ? "sasl.mechanisms" : "sasl.mechanism";
     std::string value = reader_.text(name);
     if (value.empty()) {
-      reader_.fail(fmt::format("sasl.mechanism is required, because Java's default, GSSAPI, is not supported: {}",
-                               kMechanismHint));
-    } else if (value == "GSSAPI") {
-      reader_.fail(fmt::format("GSSAPI (Kerberos) is not supported: {}", kMechanismHint));
+      return reader_.fail(fmt::format(
+          "sasl.mechanism is required, because Java's default, GSSAPI, is not supported: {}", kMechanismHint));
+    }
+    if (value == "GSSAPI") {
+      return reader_.fail(fmt::format("GSSAPI (Kerberos) is not supported: {}", kMechanismHint));
     }
     config_.mechanism = static_cast<SaslMechanism>(
         reader_.choice(name, {kMechanismNames[0], kMechanismNames[1], kMechanismNames[2], kMechanismNames[3]}, 0));
@@ -152,21 +159,33 @@ class SaslConfigLoader {
     for (std::string_view name : {"sasl.username", "sasl.password"}) {
       if (reader_.is_set(name)) reader_.fail(fmt::format("OAUTHBEARER uses a token, so remove {}", name));
     }
-    // The callback takes precedence, so that a program can use the file of a Java client that has an HTTP endpoint.
+    // The URL decides where tokens come from, and the callback overrides it.
+    reader_.choice("sasl.oauthbearer.method", {"default", "oidc"}, 0);
     config_.token_callback = std::move(callback);
     if (config_.token_callback) return;
     std::string url = reader_.text(kTokenUrl);
     if (url.empty()) return reader_.fail(fmt::format("OAUTHBEARER needs a token: {}", kTokenHint));
-    std::optional<std::string> path = path_of_file_url(url);
-    if (!path) {
-      return reader_.fail(
-          fmt::format("This client does not request tokens over HTTP, and reads only local files: {}", kTokenHint));
+    if (url.starts_with("https://") || url.starts_with("http://")) {
+      Properties options;
+      if (jaas_) {
+        for (const auto& [name, value] : jaas_->options) options.set(name, value);
+      }
+      config_.token_callback = read_token_endpoint(reader_, url, options);
+      return;
     }
+    std::optional<std::string> path = path_of_file_url(url);
+    if (!path) return reader_.fail(fmt::format("The token URL is not supported: {}", kTokenHint));
     config_.token_callback = [file = std::move(*path)] { return read_token_file(file); };
   }
 
   void take_extensions() {
     constexpr std::string_view kPrefix = "extension_";
+    for (const std::string& pair : reader_.list("sasl.oauthbearer.extensions")) {
+      std::string name = pair.substr(0, pair.find('='));
+      config_.extensions[name] = pair.substr(std::min(name.size() + 1, pair.size()));
+      if (is_valid_extension(name, config_.extensions[name])) continue;
+      reader_.fail("sasl.oauthbearer.extensions must be a list of name=value, with only letters in the names");
+    }
     if (!jaas_) return;
     for (const auto& [option, value] : jaas_->options) {
       if (!option.starts_with(kPrefix)) continue;
@@ -198,7 +217,8 @@ std::optional<SaslConfig> read_sasl_config(PropertyReader& reader, bool enabled,
   // As in Java, these have no effect unless the protocol and the mechanism use them.
   reader.ignore({"sasl.mechanism", "sasl.mechanisms", "sasl.jaas.config", "sasl.client.callback.handler.class",
                  "sasl.login.callback.handler.class", "sasl.login.class", "sasl.oauthbearer.jwt.retriever.class",
-                 kTokenUrl, "sasl.username", "sasl.password"});
+                 kTokenUrl, "sasl.username", "sasl.password", "sasl.oauthbearer.method", "sasl.oauthbearer.extensions",
+                 "https.ca.location", "https.ca.pem"});
   // These configure Kerberos, HTTP token endpoints, and Java's own refresh and inspection of tokens.
   for (std::string_view prefix :
        {"sasl.kerberos.", "sasl.login.refresh.", "sasl.login.retry.", "sasl.login.connect.", "sasl.login.read.",

@@ -1,9 +1,12 @@
 #include "client/config/tls_config.h"
 
 #include <fmt/format.h>
+#include <fnmatch.h>
+#include <openssl/pem.h>
 
 #include <algorithm>
 #include <ctime>
+#include <filesystem>
 #include <iterator>
 #include <optional>
 #include <string>
@@ -23,7 +26,7 @@ namespace pelton::client::detail {
 namespace {
 
 struct TlsProperty {
-  TlsProperty(PropertyReader& reader, std::string_view key) : name(key), value(reader.text(key)) {}
+  TlsProperty(PropertyReader& reader, std::string_view key) : name(reader.spelling(key)), value(reader.text(key)) {}
   [[nodiscard]] bool is_set() const { return !value.empty(); }
   std::string_view name;
   std::string value;
@@ -41,11 +44,26 @@ class TlsConfigLoader {
 
   std::shared_ptr<const TlsContext> load(const std::shared_ptr<RevocationChecker>& revocation) {
     settings_.revocation = revocation;
-    if (!take_versions() || !take_suites() || !take_truststore() || !take_keystore()) return nullptr;
+    bool is_valid = take_versions() && take_suites();
+    is_valid &= take_truststore();
+    is_valid &= take_keystore();
+    if (!is_valid) return nullptr;
     auto context = TlsContext::make_client(settings_);
     if (context) return std::move(*context);
     fail("The ssl.* properties cannot be used", context.error());
     return nullptr;
+  }
+
+  std::string trusted_pem() {
+    if (!take_truststore()) return "";
+    std::unique_ptr<BIO, FreeWith<BIO_free>> pem(BIO_new(BIO_s_mem()));
+    for (const Certificate& certificate : settings_.trusted) {
+      if (PEM_write_bio_X509(pem.get(), certificate.get()) != 1)
+        fail(truststore_.name, "a certificate cannot be encoded");
+    }
+    char* text = nullptr;
+    long size = BIO_get_mem_data(pem.get(), static_cast<void*>(&text));
+    return size > 0 ? std::string(text, static_cast<size_t>(size)) : "";
   }
 
  private:
@@ -80,6 +98,11 @@ class TlsConfigLoader {
   bool take_suites() {
     constexpr std::string_view kName = "ssl.cipher.suites";
     if (suites_.empty()) return true;
+    if (is_openssl_cipher_list(reader_.peek(kName))) {
+      // As in librdkafka, the list does not affect TLS 1.3. A word such as ALL would include anonymous suites.
+      settings_.ciphers = fmt::format("{}:!aNULL:!eNULL", reader_.peek(kName));
+      return true;
+    }
     std::vector<CipherSuite> known = known_cipher_suites();
     for (const std::string& name : suites_) {
       if (auto found = std::ranges::find(known, name, &CipherSuite::standard); found != known.end()) {
@@ -101,25 +124,45 @@ class TlsConfigLoader {
     const TlsProperty& source = truststore_.is_set() ? truststore_ : inline_trusted_;
     if (!source.is_set()) return true;
     KeyStore store;
-    if (!read_store(source, StoreUse::kTruststore, store)) return false;
+    if (!read_trusted(source, store)) return false;
     for (StoredCertificate& each : store.certificates)
       if (each.trusted) settings_.trusted.push_back(std::move(each.certificate));
     // An empty list would select the system's trust store.
     return !settings_.trusted.empty() || fail(describe(source), "the store contains no trusted certificate");
   }
 
+  // As in OpenSSL, only the names that `openssl rehash` creates count in a directory.
+  bool read_trusted(const TlsProperty& source, KeyStore& store) {
+    std::error_code error;
+    if (!is_file(source) || !std::filesystem::is_directory(source.value, error))
+      return read_store(source, StoreUse::kTruststore, store);
+    TlsProperty file = source;
+    for (std::filesystem::directory_iterator entry(source.value, error), end; entry != end; entry.increment(error)) {
+      if (fnmatch("????????.[0-9]", entry->path().filename().c_str(), 0) != 0 || !entry->exists(error)) continue;
+      file.value = entry->path();
+      if (!read_store(file, StoreUse::kTruststore, store)) return false;
+    }
+    if (error) return fail(describe(source), error.message());
+    return !store.certificates.empty() || fail(describe(source), "the directory has no links from `openssl rehash`");
+  }
+
   bool take_keystore() {
+    if (key_file_.is_set() && inline_key_.is_set()) return fail_both(inline_key_, key_file_);
+    if (chain_file_.is_set() && inline_chain_.is_set()) return fail_both(inline_chain_, chain_file_);
+    bool uses_files = key_file_.is_set() || chain_file_.is_set();
+    const TlsProperty& key = uses_files && !inline_key_.is_set() ? key_file_ : inline_key_;
+    const TlsProperty& chain = uses_files && !inline_chain_.is_set() ? chain_file_ : inline_chain_;
     KeyStore store;
     if (keystore_.is_set()) {
-      if (inline_key_.is_set()) return fail_both(inline_key_, keystore_);
-      if (inline_chain_.is_set()) return fail_both(inline_chain_, keystore_);
+      if (key.is_set()) return fail_both(key, keystore_);
+      if (chain.is_set()) return fail_both(chain, keystore_);
       return read_store(keystore_, StoreUse::kKeystore, store) && select_key(store, keystore_);
     }
-    if (inline_key_.is_set() != inline_chain_.is_set())
-      return fail(inline_key_.name, fmt::format("this property and {} must be set together", inline_chain_.name));
-    return !inline_key_.is_set() ||
-           (read_store(inline_key_, StoreUse::kKeystore, store) &&
-            read_store(inline_chain_, StoreUse::kKeystore, store) && select_key(store, inline_key_));
+    if (key.is_set() != chain.is_set())
+      return fail(key.name, fmt::format("this property and {} must be set together", chain.name));
+    return !key.is_set() ||
+           (read_store(key, StoreUse::kKeystore, store) &&
+            (chain.value == key.value || read_store(chain, StoreUse::kKeystore, store)) && select_key(store, key));
   }
 
   // Takes the first key whose certificate a server would accept, or else the first key.
@@ -177,6 +220,8 @@ class TlsConfigLoader {
   TlsProperty key_password_{reader_, "ssl.key.password"};
   TlsProperty inline_key_{reader_, "ssl.keystore.key"};
   TlsProperty inline_chain_{reader_, "ssl.keystore.certificate.chain"};
+  TlsProperty key_file_{reader_, "ssl.key.location"};
+  TlsProperty chain_file_{reader_, "ssl.certificate.location"};
   TlsProperty truststore_{reader_, "ssl.truststore.location"};
   TlsProperty truststore_password_{reader_, "ssl.truststore.password"};
   TlsProperty inline_trusted_{reader_, "ssl.truststore.certificates"};
@@ -193,5 +238,9 @@ std::shared_ptr<const TlsContext> read_tls_config(PropertyReader& reader, bool e
   TlsConfigLoader loader(reader);
   return enabled ? loader.load(revocation) : nullptr;
 }
+
+std::string read_truststore_as_pem(PropertyReader& reader) { return TlsConfigLoader(reader).trusted_pem(); }
+
+bool is_openssl_cipher_list(std::string_view value) { return value.contains(':') || !value.contains('_'); }
 
 }  // namespace pelton::client::detail

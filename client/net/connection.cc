@@ -75,7 +75,7 @@ struct Connection::State {
                                     failures, loop.io().random());
     options.send_buffer_bytes = config.send_buffer_bytes;
     options.receive_buffer_bytes = config.receive_buffer_bytes;
-    options.tls = config.tls;
+    options.tls = config.current_tls();
     options.verify_host_name = config.verify_host_name;
     options.send.buffers = &send_pool;
     options.send.turns = &send_turns;

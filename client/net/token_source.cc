@@ -28,7 +28,7 @@ Expected<OAuthToken> validated(Expected<OAuthToken> token, int64_t wall_ms) {
     return token_error("the token contains a space or a character that is not printable ASCII");
   }
   if (token->expires_at_ms != 0 && token->expires_at_ms <= wall_ms) {
-    return token_error("the token has expired; expires_at_ms counts milliseconds since 1970");
+    return token_error("the token has expired; check the clock, and that expires_at_ms counts milliseconds since 1970");
   }
   for (const auto& [name, value] : token->extensions) {
     if (!is_valid_extension(name, value)) return token_error("the token has an invalid SASL extension");
@@ -98,7 +98,8 @@ void TokenSource::check_call() {
   // The logins fail with the cause before their connections time out. A late token still serves later logins.
   int64_t limit_ms = std::min(config_.connection_setup_timeout_ms, config_.request_timeout_ms / 2);
   if (elapsed_ns < ns_of_ms(limit_ms) || waiters_.empty()) return;
-  notify(token_error(fmt::format("token_callback or the token file has not returned one within {} ms", limit_ms)));
+  notify(token_error(
+      fmt::format("the token endpoint, token_callback or the token file has not returned one within {} ms", limit_ms)));
 }
 
 void TokenSource::accept(const Expected<OAuthToken>& token) {

@@ -13,11 +13,15 @@
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/providers.h"
 #include "client/config/client_config.h"
+#include "client/config/librdkafka_properties.h"
 #include "reactor/base/nearest_name.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
 namespace {
+
+using client::detail::canonical_name;
+using client::detail::is_librdkafka_property;
 
 // A client rejects a property that it does not know. So that one file can serve all commands, a client does not receive
 // the properties of the other kinds of client.
@@ -26,6 +30,7 @@ constexpr std::string_view kProducerProperties[] = {
     "batch.size",
     "buffer.memory",
     "compression.gzip.level",
+    "compression.level",
     "compression.lz4.level",
     "compression.type",
     "compression.zstd.level",
@@ -36,6 +41,7 @@ constexpr std::string_view kProducerProperties[] = {
     "max.in.flight.requests.per.connection",
     "max.request.size",
     "metadata.max.idle.ms",
+    "partitioner",
     "partitioner.adaptive.partitioning.enable",
     "partitioner.availability.timeout.ms",
     "partitioner.ignore.keys",
@@ -86,7 +92,10 @@ using PropertyNames = std::set<std::string, std::less<>>;
 // The library accepts some families of names, such as sasl.kerberos.*, so the result depends on the file.
 PropertyNames known_properties(const client::Properties& file) {
   client::Properties without_values;
-  for (const auto& entry : file.entries()) without_values.set(entry.first, "");
+  for (const auto& entry : file.entries()) {
+    std::string name(canonical_name(entry.first));
+    if (!is_librdkafka_property(name)) without_values.set(name, "");
+  }
   client::detail::PropertyReader reader(without_values);
   client::detail::read_client_config(reader, "", {});
   PropertyNames names = reader.known();
@@ -122,27 +131,18 @@ bool uses_tls(const Arguments::Pairs& properties) {
   return plain_spelling(trimmed_value(properties, "security.protocol")).ends_with("ssl");
 }
 
-// Returns why the property must not be ignored, if it is one of librdkafka's that limit which brokers are trusted.
-std::string_view lost_restriction(std::string_view name, const Arguments::Pairs& used) {
-  if (!uses_tls(used)) return {};
-  if (name == "ssl.crl.location") return "this tool cannot check certificate revocation lists";
-  bool has_truststore = !trimmed_value(used, "ssl.truststore.location").empty() ||
-                        !trimmed_value(used, "ssl.truststore.certificates").empty();
-  if (has_truststore || (name != "ssl.ca.location" && name != "ssl.ca.pem")) return {};
-  return "the system's CAs would be trusted instead; set ssl.truststore.location or ssl.truststore.certificates";
-}
-
 // No message contains a value, which may be a secret.
 void check_ignored_property(Arguments& arguments, const std::string& name, const std::string& value,
                             const PropertyNames& known, const Arguments::Pairs& used) {
   const std::string file = arguments.text("--command-config");
   const std::string plain = plain_spelling(name);
-  if (std::string_view why = lost_restriction(name, used); !why.empty() && !value.empty()) {
-    return arguments.fail(fmt::format("{}: {} is not supported: {}", file, name, why));
+  if (name == "ssl.crl.location" && uses_tls(used) && !value.empty()) {
+    return arguments.fail(
+        fmt::format("{}: {} is not supported: this tool cannot check certificate revocation lists", file, name));
   }
   NearestName nearest(plain);
   for (const std::string& candidate : known) nearest.consider(candidate);
-  if (const std::string meant(nearest.found()); !meant.empty()) {
+  if (const std::string meant(nearest.found()); !meant.empty() && !is_librdkafka_property(name)) {
     // Without these, the command would connect less securely, or to the default broker.
     bool matters = (is_security_property(meant) || meant == "bootstrap.servers") && !used.contains(meant);
     if (matters) return arguments.fail(fmt::format("{}: unknown property '{}'; did you mean {}?", file, name, meant));
@@ -198,7 +198,29 @@ void drop_conflicts(Arguments::Pairs& values) {
     values.erase("ssl.engine.factory.class");
 }
 
+// A file may serve both Java and librdkafka. Java's properties then take precedence.
+bool is_overridden(const std::string& name, const client::Properties& file, const Arguments::Pairs& given) {
+  auto has = [&](const std::string& other) {
+    return given.contains(other) || (file.entries().contains(other) && !file.entries().at(other).empty());
+  };
+  if (name.starts_with("ssl.ca.")) return has("ssl.truststore.location") || has("ssl.truststore.certificates");
+  if (name.starts_with("ssl.certificate.") || name == "ssl.key.location" || name == "ssl.key.pem") {
+    return has("ssl.keystore.location") || file.entries().contains("ssl.keystore.key");
+  }
+  const std::string canonical(canonical_name(name));
+  return canonical != name && has(canonical);
+}
+
 }  // namespace
+
+Arguments::Pairs with_canonical_names(Arguments& arguments, const Arguments::Pairs& properties) {
+  client::detail::PropertyReader reader(client::Properties{});
+  for (const auto& [name, value] : properties) reader.set(name, value);
+  client::detail::rename_librdkafka_properties(reader);
+  reader.ignore_prefix("");
+  if (Error error = reader.finish()) arguments.fail(error.message());
+  return {reader.entries().begin(), reader.entries().end()};
+}
 
 client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) {
   client::Properties properties;
@@ -217,15 +239,16 @@ std::set<std::string> add_command_config(Arguments& arguments, Arguments::Pairs&
   const PropertyNames known = known_properties(*file);
   Arguments::Pairs values;
   for (const auto& [name, value] : file->entries()) {
-    if (known.contains(name) && !properties.contains(name)) values.emplace(name, value);
+    if (properties.contains(name) || is_overridden(name, *file, properties)) continue;
+    if (known.contains(canonical_name(name))) values.emplace(name, value);
   }
   resolve_references(arguments, *file, values);
   drop_conflicts(values);
-  properties.merge(values);
+  properties.merge(with_canonical_names(arguments, values));
 
   std::set<std::string> classes;
   for (const auto& [name, value] : file->entries()) {
-    if (known.contains(name)) continue;
+    if (known.contains(canonical_name(name))) continue;
     if ((name == "interceptor.classes" || name == "partitioner.class") && !value.empty()) classes.insert(name);
     check_ignored_property(arguments, name, value, known, properties);
   }

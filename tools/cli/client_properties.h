@@ -14,6 +14,9 @@ enum class ClientKind { kProducer, kConsumer, kGroupMember, kShareMember, kAdmin
 // Omits the properties of the other kinds of client. An unknown name is passed on, so that the client reports it.
 client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all);
 
+// Replaces librdkafka's names. Each source of properties needs this before it is merged with another.
+Arguments::Pairs with_canonical_names(Arguments& arguments, const Arguments::Pairs& properties);
+
 // Adds the properties of the file that `properties` lacks. As in Apache Kafka's tools, the file may contain anything
 // else too. Such an entry is ignored: silently, with a warning if it looks intended for this tool, or with a usage
 // error if the connection would be less secure without it. Returns the ignored properties that name Java plug-ins.

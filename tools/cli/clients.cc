@@ -37,7 +37,8 @@ client::LogSink warning_printer() {
 
 }  // namespace
 
-Clients::Clients(Arguments& arguments) : arguments_(arguments), properties_(arguments.pairs("--command-property")) {
+Clients::Clients(Arguments& arguments)
+    : arguments_(arguments), properties_(with_canonical_names(arguments, arguments.pairs("--command-property"))) {
   set_from_option("bootstrap.servers", "--bootstrap-server");
   if (arguments.has("--command-config")) ignored_classes_ = add_command_config(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {

@@ -1,0 +1,304 @@
+#include "client/config/librdkafka_properties.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace pelton::client::detail {
+namespace {
+
+enum class Conversion {
+  kNone,
+  kKibibytes,
+  kZeroIsDefault,
+  // librdkafka has both names as separate time limits, so the shorter one applies. Less than 1 means no limit.
+  kShorterTime,
+  kInFlight,
+};
+
+struct PropertyAlias {
+  std::string_view name;
+  std::string_view canonical;
+  Conversion conversion = Conversion::kNone;
+};
+
+constexpr PropertyAlias kPropertyAliases[] = {
+    {"metadata.broker.list", "bootstrap.servers"},
+    {"receive.message.max.bytes", "pelton.max.response.bytes"},
+    {"socket.receive.buffer.bytes", "receive.buffer.bytes", Conversion::kZeroIsDefault},
+    {"socket.send.buffer.bytes", "send.buffer.bytes", Conversion::kZeroIsDefault},
+    {"socket.timeout.ms", "request.timeout.ms", Conversion::kShorterTime},
+    {"topic.metadata.refresh.interval.ms", "metadata.max.age.ms", Conversion::kShorterTime},
+    {"ssl.ca.location", "ssl.truststore.location"},
+    {"ssl.ca.pem", "ssl.truststore.certificates"},
+    {"ssl.certificate.pem", "ssl.keystore.certificate.chain"},
+    {"ssl.key.pem", "ssl.keystore.key"},
+    {"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.credentials.client.id"},
+    {"sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.credentials.client.secret"},
+    {"compression.codec", "compression.type"},
+    {"max.in.flight", "max.in.flight.requests.per.connection", Conversion::kInFlight},
+    {"message.max.bytes", "max.request.size"},
+    {"message.send.max.retries", "retries"},
+    {"message.timeout.ms", "delivery.timeout.ms"},
+    {"queue.buffering.max.kbytes", "buffer.memory", Conversion::kKibibytes},
+    {"queue.buffering.max.ms", "linger.ms"},
+    {"request.required.acks", "acks"},
+    {"fetch.message.max.bytes", "max.partition.fetch.bytes"},
+    {"fetch.wait.max.ms", "fetch.max.wait.ms"},
+    {"queued.max.messages.kbytes", "pelton.prefetch.bytes", Conversion::kKibibytes},
+};
+
+struct ValueAlias {
+  std::string_view name;
+  std::string_view value;
+  std::string_view canonical;
+};
+
+constexpr ValueAlias kValueAliases[] = {
+    {"auto.offset.reset", "smallest", "earliest"}, {"auto.offset.reset", "beginning", "earliest"},
+    {"auto.offset.reset", "largest", "latest"},    {"auto.offset.reset", "end", "latest"},
+    {"auto.offset.reset", "error", "none"},        {"compression.type", "inherit", "none"},
+    {"delivery.timeout.ms", "0", "2147483647"},
+};
+
+// The library always behaves as with `value`. Ignoring another value would change results or weaken security.
+struct FixedProperty {
+  std::string_view name;
+  std::string_view value;
+  std::string_view reason;
+};
+
+constexpr std::string_view kUseOpenSslConfig = "use OpenSSL's configuration file";
+constexpr FixedProperty kFixedProperties[] = {
+    {"delivery.report.only.error", "false", "a delivery callback also reports success"},
+    {"enable.gapless.guarantee", "false", "use a transaction"},
+    {"enable.sasl.oauthbearer.unsecure.jwt", "false", "use a token endpoint, a token file or token_callback"},
+    {"enable.ssl.certificate.verification", "true", "the certificate is always verified; set ssl.ca.location"},
+    {"group.protocol.type", "consumer", "the protocol type is always consumer"},
+    {"offset.store.method", "broker", "offsets are committed to the broker"},
+    {"plugin.library.paths", "", "plug-ins cannot be loaded"},
+    {"queuing.strategy", "fifo", "records are sent in order"},
+    {"sasl.oauthbearer.grant.type", "client_credentials", "use token_callback for other grants"},
+    {"sasl.oauthbearer.metadata.authentication.type", "none", "use token_callback"},
+    {"ssl.crl.location", "", "certificate revocation lists cannot be checked"},
+    {"ssl.curves.list", "", kUseOpenSslConfig},
+    {"ssl.engine.location", "", kUseOpenSslConfig},
+    {"ssl.providers", "", kUseOpenSslConfig},
+    {"ssl.sigalgs.list", "", kUseOpenSslConfig},
+    {"topic.blacklist", "", "topics cannot be hidden"},
+    {"auto.commit.enable", "true", "use enable.auto.commit"},
+};
+
+// These tune mechanisms that this library does not have, or that it does not let the user change.
+constexpr std::string_view kTuningProperties[] = {
+    "api.version.fallback.ms",
+    "api.version.request",
+    "api.version.request.timeout.ms",
+    "batch.num.messages",
+    "broker.address.family",
+    "broker.address.ttl",
+    "broker.version.fallback",
+    "builtin.features",
+    "client.software.name",
+    "client.software.version",
+    "consume.callback.max.messages",
+    "coordinator.query.interval.ms",
+    "debug",
+    "enable.random.seed",
+    "enabled_events",
+    "fetch.error.backoff.ms",
+    "fetch.queue.backoff.ms",
+    "internal.termination.signal",
+    "log.connection.close",
+    "log.queue",
+    "log.thread.name",
+    "log_level",
+    "message.copy.max.bytes",
+    "metadata.request.timeout.ms",
+    "offset.store.path",
+    "offset.store.sync.interval.ms",
+    "produce.offset.report",
+    "queue.buffering.backpressure.threshold",
+    "queue.buffering.max.messages",
+    "queued.min.messages",
+    "reconnect.backoff.jitter.ms",
+    "sasl.oauthbearer.config",
+    "socket.blocking.max.ms",
+    "socket.keepalive.enable",
+    "socket.max.fails",
+    "socket.nagle.disable",
+    "ssl.ca.certificate.stores",
+    "ssl.engine.id",
+    "statistics.interval.ms",
+    "sticky.partitioning.linger.ms",
+    "topic.metadata.propagation.max.ms",
+    "topic.metadata.refresh.fast.cnt",
+    "topic.metadata.refresh.fast.interval.ms",
+    "topic.metadata.refresh.sparse",
+};
+
+// Only some kinds of client read these. As in librdkafka, the others warn, so that one configuration serves them all.
+constexpr std::string_view kRoleProperties[] = {
+    "acks",
+    "allow.auto.create.topics",
+    "auto.commit.interval.ms",
+    "auto.offset.reset",
+    "batch.size",
+    "check.crcs",
+    "compression.level",
+    "compression.type",
+    "delivery.timeout.ms",
+    "enable.auto.commit",
+    "enable.auto.offset.store",
+    "enable.idempotence",
+    "enable.partition.eof",
+    "fetch.max.bytes",
+    "fetch.min.bytes",
+    "group.id",
+    "group.instance.id",
+    "group.protocol",
+    "group.remote.assignor",
+    "heartbeat.interval.ms",
+    "isolation.level",
+    "linger.ms",
+    "max.in.flight.requests.per.connection",
+    "max.partition.fetch.bytes",
+    "max.poll.interval.ms",
+    "partition.assignment.strategy",
+    "partitioner",
+    "retries",
+    "session.timeout.ms",
+    "transaction.timeout.ms",
+    "transactional.id",
+};
+
+bool is_only_librdkafkas(std::string_view name) {
+  return canonical_name(name) != name || std::ranges::count(kTuningProperties, name) > 0 ||
+         std::ranges::count(kFixedProperties, name, &FixedProperty::name) > 0;
+}
+
+// Returns nothing if the value is missing or invalid. The property's own reader reports an invalid value.
+template <class Number = int64_t>
+std::optional<Number> peek_number(const PropertyReader& reader, std::string_view name) {
+  std::string_view text = reader.peek(name);
+  Number number = 0;
+  auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error == std::errc() && end == text.end() && number >= 0 && number <= Number{INT32_MAX}) return number;
+  return std::nullopt;
+}
+
+std::string converted_value(PropertyReader& reader, const PropertyAlias& alias) {
+  std::string value = reader.text(alias.name);
+  switch (alias.conversion) {
+    case Conversion::kNone:
+      return alias.name == "ssl.ca.location" && value == "probe" ? "" : value;
+    case Conversion::kKibibytes:
+      return std::to_string(reader.number(alias.name, 1, 1) * 1024);
+    case Conversion::kZeroIsDefault:
+      return value == "0" ? "-1" : value;
+    case Conversion::kShorterTime: {
+      int64_t limit = reader.number(alias.name, 1, -1);
+      return std::to_string(limit < 1 ? INT32_MAX : limit);
+    }
+    case Conversion::kInFlight:
+      // Idempotence is on by default here, unlike in librdkafka, and allows only 5 requests.
+      return !reader.is_set("enable.idempotence") && peek_number(reader, alias.name) > 5 ? "5" : value;
+  }
+  std::unreachable();
+}
+
+// The value 0 keeps Java's meaning, unless other names show that the properties were written for librdkafka.
+void check_ambiguous_zero(PropertyReader& reader, std::string_view name, std::string_view for_never) {
+  if (peek_number(reader, name) != 0) return;
+  std::string message = fmt::format(
+      R"({}=0 means "at once" here and in Java, but "never" in librdkafka; for "never", set {})", name, for_never);
+  if (std::ranges::any_of(reader.entries(), [](const auto& entry) { return is_only_librdkafkas(entry.first); })) {
+    return reader.fail(std::move(message));
+  }
+  reader.warn(message);
+}
+
+void check_fixed_property(PropertyReader& reader, const FixedProperty& fixed) {
+  reader.tolerate(fixed.name);
+  if (!reader.is_set(fixed.name)) return;
+  bool is_on = fixed.value == "true";
+  bool matches = is_on || fixed.value == "false" ? reader.flag(fixed.name, is_on) == is_on
+                                                 : reader.text(fixed.name) == fixed.value;
+  if (!matches) reader.refuse(fixed.name, fixed.reason);
+}
+
+void translate_compression_level(PropertyReader& reader) {
+  int64_t level = reader.number("compression.level", -1, -1, 12);
+  if (level < 0) return;
+  auto set = [&](std::string_view name, int64_t value) {
+    if (!reader.is_set(name)) reader.set(name, std::to_string(value));
+  };
+  set("compression.gzip.level", std::clamp<int64_t>(level, 1, 9));
+  set("compression.lz4.level", std::max<int64_t>(level, 1));
+  set("compression.zstd.level", level);
+}
+
+// librdkafka allows fractions in linger.ms, and shortens a request's timeout to fit into the delivery timeout.
+void translate_producer_times(PropertyReader& reader, bool may_shorten_requests) {
+  if (auto linger = peek_number<double>(reader, "linger.ms")) {
+    reader.set("linger.ms", std::to_string(static_cast<int64_t>(std::ceil(*linger))));
+  }
+  int64_t room = peek_number(reader, "delivery.timeout.ms").value_or(0) - peek_number(reader, "linger.ms").value_or(5);
+  if (may_shorten_requests && room > 0 && room < peek_number(reader, "request.timeout.ms").value_or(30'000)) {
+    reader.set("request.timeout.ms", std::to_string(room));
+  }
+}
+
+}  // namespace
+
+std::string_view canonical_name(std::string_view name) {
+  const auto* alias = std::ranges::find(kPropertyAliases, name, &PropertyAlias::name);
+  return alias == std::end(kPropertyAliases) ? name : alias->canonical;
+}
+
+bool is_librdkafka_property(std::string_view name) {
+  return is_only_librdkafkas(name) || std::ranges::count(kRoleProperties, name) > 0;
+}
+
+void rename_librdkafka_properties(PropertyReader& reader) {
+  for (const PropertyAlias& alias : kPropertyAliases) {
+    reader.tolerate(alias.name);
+    if (!reader.is_set(alias.name)) continue;
+    std::string value = converted_value(reader, alias);
+    std::optional<int64_t> other = peek_number(reader, alias.canonical);
+    if (other && alias.conversion == Conversion::kShorterTime) {
+      value = std::to_string(std::min<int64_t>(*other, std::stoll(value)));
+    } else if (std::string_view set = reader.peek(alias.canonical);
+               !set.empty() && set != value &&
+               (alias.conversion != Conversion::kInFlight || set != reader.peek(alias.name))) {
+      reader.fail(
+          fmt::format("{} and {} are one setting with different values; remove one", alias.name, alias.canonical));
+    }
+    reader.rename(alias.name, alias.canonical, std::move(value));
+  }
+}
+
+void translate_librdkafka_properties(PropertyReader& reader, bool is_producer) {
+  check_ambiguous_zero(reader, "connections.max.idle.ms", "it to -1");
+  if (!is_producer && reader.peek("enable.auto.commit") != "false") {
+    check_ambiguous_zero(reader, "auto.commit.interval.ms", "enable.auto.commit=false");
+  }
+  bool may_shorten_requests = !reader.is_set("request.timeout.ms") || reader.is_set("message.timeout.ms");
+  rename_librdkafka_properties(reader);
+  for (const ValueAlias& alias : kValueAliases) {
+    if (reader.peek(alias.name) == alias.value) reader.set(alias.name, std::string(alias.canonical));
+  }
+  for (const FixedProperty& fixed : kFixedProperties) check_fixed_property(reader, fixed);
+  for (std::string_view name : kTuningProperties) reader.tolerate(name);
+  for (std::string_view name : kRoleProperties) reader.tolerate(name);
+  if (!is_producer) return;
+  translate_compression_level(reader);
+  translate_producer_times(reader, may_shorten_requests);
+}
+
+}  // namespace pelton::client::detail
