@@ -54,30 +54,6 @@ void read_consumer_number(PropertyReader& reader, std::string_view name, T& valu
   value = static_cast<T>(reader.number(name, static_cast<int64_t>(value), min));
 }
 
-// A consumer that only uses assign() accepts any value for these properties, so subscribe() reports their errors.
-Error read_membership(PropertyReader& all, ConsumerConfig& config) {
-  Properties properties;
-  for (const char* name : {"group.protocol", "group.instance.id", "group.remote.assignor", "max.poll.interval.ms"}) {
-    std::string value = all.text(name);
-    if (all.is_set(name)) properties.set(name, value);
-  }
-  PropertyReader reader(properties);
-  auto read_name = [&reader](const std::string& name) -> std::optional<std::string> {
-    std::string value = reader.text(name);
-    if (!reader.is_set(name)) return std::nullopt;
-    if (value.empty() || value.size() > INT16_MAX) reader.fail(name + " must have between 1 and 32767 bytes");
-    return value;
-  };
-  if (config.group_id.empty()) reader.fail("a subscription needs the property group.id");
-  if (reader.choice("group.protocol", {"consumer", "classic"}, 0) != 0) {
-    reader.fail("a subscription needs group.protocol=consumer, because this client lacks the classic protocol");
-  }
-  config.instance_id = read_name("group.instance.id");
-  config.remote_assignor = read_name("group.remote.assignor");
-  read_consumer_number(reader, "max.poll.interval.ms", config.max_poll_interval_ms, 1);
-  return reader.finish();
-}
-
 }  // namespace
 
 void read_common_consumer_config(PropertyReader& reader, ConsumerConfig& config, LogSink log,
@@ -117,10 +93,7 @@ Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogS
   read_consumer_number(reader, "pelton.prefetch.bytes", config.prefetch_bytes);
   config.read_committed = reader.choice("isolation.level", {"read_uncommitted", "read_committed"}, 0) == 1;
 
-  config.membership_error = read_membership(reader, config);
-  // With the protocol of KIP-848, the broker decides these.
-  reader.ignore(
-      {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
+  config.group = read_group_config(reader);
   if (Error error = reader.finish()) return error;
   return config;
 }

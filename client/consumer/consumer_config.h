@@ -7,6 +7,7 @@
 #include <string>
 
 #include "client/config/client_config.h"
+#include "client/consumer/group_config.h"
 #include "pelton/error.h"
 #include "pelton/properties.h"
 
@@ -24,10 +25,7 @@ struct ConsumerConfig {
   OffsetReset offset_reset = OffsetReset::kLatest;
   int64_t reset_duration_ms = 0;
 
-  int32_t max_poll_interval_ms = 300'000;
-  std::optional<std::string> instance_id;
-  std::optional<std::string> remote_assignor;
-  Error membership_error;  // If it is set, the properties do not allow a subscription.
+  GroupConfig group;
 
   int32_t fetch_min_bytes = 1;
   int32_t fetch_max_bytes = 52'428'800;

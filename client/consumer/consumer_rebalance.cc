@@ -27,7 +27,7 @@ void run_callback(const RebalanceListener::Callback& callback, const std::vector
 }  // namespace
 
 Error ConsumerCore::subscribe(Subscription subscription, RebalanceListener listener) {
-  if (config_.membership_error) return config_.membership_error;
+  if (config_.group.error) return config_.group.error;
   for (const std::string& topic : subscription.topics) {
     if (Error error = check_name("topic name", topic)) return error;
   }
@@ -80,7 +80,7 @@ Error ConsumerCore::check_outside_callback() const {
 // Waits until no other thread is in a rebalance.
 Error ConsumerCore::await_rebalance(Access& access) {
   if (Error error = check_outside_callback()) return error;
-  while (rebalancer_) access.wait(now_ns() + ns_of_ms(config_.max_poll_interval_ms));
+  while (rebalancer_) access.wait(now_ns() + ns_of_ms(config_.group.max_poll_interval_ms));
   return closed_ ? client_closed() : Error();
 }
 

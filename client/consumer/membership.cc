@@ -48,7 +48,7 @@ void Membership::stop() {
 void Membership::start_requests() {
   uint64_t now = loop().now_ns();
   uint64_t poll_deadline_ns =
-      (group_.waiting_polls > 0 ? now : group_.last_poll_ns) + ns_of_ms(config_.max_poll_interval_ms);
+      (group_.waiting_polls > 0 ? now : group_.last_poll_ns) + ns_of_ms(config_.group.max_poll_interval_ms);
   if (group_.active && now >= poll_deadline_ns) {
     config_.client.log(LogLevel::kWarn, "the consumer leaves group " + printable(config_.group_id) +
                                             " because poll() was not called within max.poll.interval.ms; raise that"
@@ -81,7 +81,7 @@ void Membership::withdraw() {
 
 Membership::Request Membership::base_request(int32_t epoch) const {
   return {
-      .group_id = config_.group_id, .member_id = member_id_, .member_epoch = epoch, .instance_id = config_.instance_id};
+      .group_id = config_.group_id, .member_id = member_id_, .member_epoch = epoch, .instance_id = config_.group.instance_id};
 }
 
 // Heartbeats
@@ -135,8 +135,8 @@ Expected<Membership::Request> Membership::build_heartbeat(int16_t version, Reque
   if (!std::exchange(group_.report_due, false) && group_.joined) return request;
 
   if (!config_.client.client_rack.empty()) request.rack_id = config_.client.client_rack;
-  request.rebalance_timeout_ms = config_.max_poll_interval_ms;
-  request.server_assignor = config_.remote_assignor;
+  request.rebalance_timeout_ms = config_.group.max_poll_interval_ms;
+  request.server_assignor = config_.group.remote_assignor;
   arrays.topics.assign(subscription.topics.begin(), subscription.topics.end());
   request.subscribed_topic_names = arrays.topics;
   // An empty pattern removes an earlier one.
@@ -181,7 +181,7 @@ Error Membership::accept(const Reply& reply) {
   }
   // With version 0, the coordinator may choose the id.
   if (!member_id.empty()) member_id_ = member_id;
-  group_.identity = {config_.group_id, member_id_, reply.member_epoch, config_.instance_id};
+  group_.identity = {config_.group_id, member_id_, reply.member_epoch, config_.group.instance_id};
   group_.joined = true;
   // A broker may not know a new topic yet, so each heartbeat repeats the lookup of the missing names.
   names_due_ = true;
@@ -205,7 +205,7 @@ void Membership::on_heartbeat_failure(const Error& error) {
   if (is_fenced(error) && group_.joined) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
     // The coordinator may still have the static member, and would then refuse its instance id.
-    if (config_.instance_id) group_.must_leave = true;
+    if (config_.group.instance_id) group_.must_leave = true;
     return group_.end_term();
   }
   group_.error = error;
@@ -241,7 +241,7 @@ void Membership::start_leave() {
 
 void Membership::send_leave(Call& call) {
   auto write = [this](int16_t, auto send) {
-    send(base_request(config_.instance_id ? kStaticLeaveEpoch : kLeaveEpoch));
+    send(base_request(config_.group.instance_id ? kStaticLeaveEpoch : kLeaveEpoch));
   };
   auto read = [this, &call](const Reply& reply, int16_t) {
     if (reply.error_code != 0) call.fail(broker_error(reply.error_code, "leaving " + printable(config_.group_id)));

@@ -8,6 +8,7 @@ sources = files(
   'fetcher.cc',
   'fetcher_fetches.cc',
   'fetcher_lookups.cc',
+  'group_config.cc',
   'membership.cc',
   'record_reader.cc',
 )

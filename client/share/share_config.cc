@@ -12,8 +12,8 @@ Expected<ShareConfig> read_share_config(const Properties& properties, ConsumerOp
   ShareConfig config;
   read_common_consumer_config(reader, config, std::move(options.log), std::move(options.token_callback));
   if (config.group_id.empty()) reader.fail("a share consumer needs the property group.id");
-  config.max_poll_interval_ms =
-      static_cast<int32_t>(reader.number("max.poll.interval.ms", config.max_poll_interval_ms, 1));
+  config.group.max_poll_interval_ms =
+      static_cast<int32_t>(reader.number("max.poll.interval.ms", config.group.max_poll_interval_ms, 1));
   config.explicit_acknowledgement = reader.choice("share.acknowledgement.mode", {"implicit", "explicit"}, 0) == 1;
   config.record_limit = reader.choice("share.acquire.mode", {"batch_optimized", "record_limit"}, 0) == 1;
 

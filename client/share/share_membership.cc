@@ -29,7 +29,8 @@ void ShareMembership::stop() {
 
 void ShareMembership::start_due_request() {
   uint64_t now = loop().now_ns();
-  uint64_t poll_deadline_ns = (state_.polling ? now : state_.last_progress_ns) + ns_of_ms(config_.max_poll_interval_ms);
+  uint64_t poll_deadline_ns =
+      (state_.polling ? now : state_.last_progress_ns) + ns_of_ms(config_.group.max_poll_interval_ms);
   // A partition may have no other member, so a stalled application must give it up.
   if (state_.active && now >= poll_deadline_ns) {
     config_.client.log(LogLevel::kWarn, "the consumer leaves share group " + printable(config_.group_id) +
