@@ -2,6 +2,12 @@
 
 #include <algorithm>
 #include <future>
+#include <vector>
+
+#include "client/call/queries.h"
+#include "client/config/errors.h"
+#include "client/net/api_versions.h"
+#include "proto/messages/error_code.h"
 
 namespace pelton::client::detail {
 
@@ -17,6 +23,18 @@ Call::Call(Caller& caller, CallOptions options, Attempt attempt, CallDone done)
 int32_t Call::remaining_ms() const {
   uint64_t now = caller_.runtime().loop().now_ns();
   return static_cast<int32_t>(std::min<uint64_t>((std::max(deadline_ns_, now) - now) / ns_of_ms(1), INT32_MAX));
+}
+
+void Call::route(int32_t broker, proto::ApiKey api, std::move_only_function<void(Connection&)> use) {
+  connect(broker, [this, broker, api, use = std::move(use)](Connection& to) mutable {
+    if (broker != kAnyBroker || !to.versions().needs_controller(api)) return use(to);
+    // Each attempt looks the controller up, so the retry after NOT_CONTROLLER finds its successor.
+    auto redirect = [this, use = std::move(use)](const proto::MetadataResponse& reply) mutable {
+      if (reply.controller_id.value >= 0) return connect(reply.controller_id.value, std::move(use));
+      fail(broker_error(proto::wire(proto::ErrorCode::kNotController), "finding the controller"));
+    };
+    query_metadata(*this, std::vector<std::string>(), false, std::move(redirect));
+  });
 }
 
 void Call::connect(int32_t broker, std::move_only_function<void(Connection&)> use) {

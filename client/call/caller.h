@@ -48,9 +48,10 @@ class Call : public std::enable_shared_from_this<Call> {
   Call(Caller& caller, CallOptions options, Attempt attempt, CallDone done);
 
   // Calls `write(version, send)`, which passes a Request to `send`. Later it calls `read(reply, version)`.
+  // With kAnyBroker, a request that only the controller serves goes there if the brokers do not forward it.
   template <class Request, class Reply, class Write, class Read>
   void request(int32_t broker, int16_t max_version, Write write, Read read) {
-    connect(broker, [this, max_version, write = std::move(write), read = std::move(read)](Connection& to) mutable {
+    auto use = [this, max_version, write = std::move(write), read = std::move(read)](Connection& to) mutable {
       auto version = to.version<Request>(max_version);
       if (!version) return fail(version.error());
       write(*version, [&](const Request& message) {
@@ -62,7 +63,8 @@ class Call : public std::enable_shared_from_this<Call> {
                   read(*reply, response.version());
                 }));
       });
-    });
+    };
+    route(broker, Request::kApiKey, std::move(use));
   }
 
   // Fails the attempt, or the whole call if the error is not transient.
@@ -79,6 +81,7 @@ class Call : public std::enable_shared_from_this<Call> {
 
  private:
   friend class Caller;
+  void route(int32_t broker, proto::ApiKey api, std::move_only_function<void(Connection&)> use);
   void connect(int32_t broker, std::move_only_function<void(Connection&)> use);
   ResponseHandler expect(ResponseHandler handler);
   void attempt();

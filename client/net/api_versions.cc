@@ -47,4 +47,22 @@ Expected<int16_t> BrokerVersions::choose(proto::ApiKey key, int16_t min, int16_t
                            broker.min, broker.max, api.name, min, max));
 }
 
+bool BrokerVersions::needs_controller(proto::ApiKey key) const {
+  using enum proto::ApiKey;
+  switch (key) {
+    case kCreateTopics:
+    case kDeleteTopics:
+    case kCreatePartitions:
+    case kElectLeaders:
+    case kAlterPartitionReassignments:
+    case kListPartitionReassignments:
+    case kAlterUserScramCredentials:
+    case kUpdateFeatures:
+      // Only KRaft brokers have DescribeQuorum, and they forward these requests.
+      return range(key).max >= 0 && range(kDescribeQuorum).max < 0;
+    default:
+      return false;
+  }
+}
+
 }  // namespace pelton::client::detail

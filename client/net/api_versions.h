@@ -26,6 +26,8 @@ class BrokerVersions {
   void assign(const proto::ApiVersionsResponse& response);
   // Returns the highest stable version from `min` to `max` that the broker supports.
   [[nodiscard]] Expected<int16_t> choose(proto::ApiKey key, int16_t min, int16_t max) const;
+  // Returns whether the broker serves this API only while it is the controller, as in a cluster with ZooKeeper.
+  [[nodiscard]] bool needs_controller(proto::ApiKey key) const;
   [[nodiscard]] int16_t transaction_version() const { return transaction_version_; }
   [[nodiscard]] Range range(proto::ApiKey key) const { return ranges_.at(static_cast<size_t>(key)); }
 
