@@ -71,8 +71,11 @@ std::vector<int32_t> plain_broker_ids(std::span<const proto::BrokerId> ids) {
   return result;
 }
 
-Expected<std::vector<LogDirDescription>> log_dirs_of(const proto::DescribeLogDirsResponse& reply) {
-  if (reply.error_code != 0) return detail::broker_error(reply.error_code, "describing the log directories");
+Expected<std::vector<LogDirDescription>> log_dirs_of(const proto::DescribeLogDirsResponse& reply, int16_t version) {
+  // Before version 3, the response has no error code, and a denial is an empty list.
+  bool denied = version < 3 && reply.results.empty();
+  int16_t code = denied ? static_cast<int16_t>(ErrorCode::kClusterAuthorizationFailed) : reply.error_code;
+  if (code != 0) return detail::broker_error(code, "describing the log directories");
   std::vector<LogDirDescription> result;
   for (const auto& entry : reply.results) {
     result.push_back({std::string(entry.log_dir), entry.error_code == 0, entry.is_cordoned,
@@ -215,7 +218,7 @@ Expected<LogDirsByBroker> Admin::describe_log_dirs(const std::vector<int32_t>& b
   for (auto& entry : result) {
     auto attempt = [&](detail::Call& call) {
       auto write = [&](int16_t, auto send) { send(request); };
-      auto read = [&](const Reply& reply, int16_t) { entry.second = log_dirs_of(reply); };
+      auto read = [&](const Reply& reply, int16_t version) { entry.second = log_dirs_of(reply, version); };
       call.request<Request, Reply>(entry.first, Request::kMaxVersion, write, read);
     };
     std::promise<void> ended;
