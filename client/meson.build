@@ -5,7 +5,7 @@ client_uses = declare_dependency(
 # Nothing can replace the library's internal functions at run time, so the compiler may inline them.
 inlining = '-fno-semantic-interposition'
 client_libs = {}
-foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'consumer', 'share', 'admin']
+foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'group', 'consumer', 'share', 'admin']
   subdir(folder)
   unit = folder_units ? custom_target(input : sources, output : 'client_' + folder + '.cc', kwargs : unit_of) : sources
   part = static_library(
@@ -13,7 +13,7 @@ foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'consumer', 's
     unit,
     cpp_args : inlining,
     dependencies : [client_uses, dependency('nlohmann_json')],
-    override_options : folder in ['admin', 'config'] ? cold : [],
+    override_options : folder in ['admin', 'config', 'group'] ? cold : [],
   )
   client_libs += {folder : part}
 endforeach
@@ -25,7 +25,7 @@ client_net_dep = declare_dependency(
 )
 producer_dep = declare_dependency(link_with : client_libs['producer'], dependencies : client_net_dep)
 consumer_dep = declare_dependency(
-  link_with : [client_libs['share'], client_libs['consumer'], client_libs['admin'], client_libs['call']],
+  link_with : [client_libs['share'], client_libs['consumer'], client_libs['group'], client_libs['admin'], client_libs['call']],
   dependencies : client_net_dep,
 )
 client_dep = declare_dependency(dependencies : [producer_dep, consumer_dep])

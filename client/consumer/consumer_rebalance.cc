@@ -19,6 +19,20 @@ std::vector<TopicPartition> missing_from(const GroupPartitions& from, const Grou
   return result;
 }
 
+// As in librdkafka, a name that starts with ^ is a pattern that need not match up to the end of a topic's name.
+Subscription separate_patterns(const Subscription& subscription) {
+  Subscription result;
+  result.pattern = subscription.pattern;
+  for (const std::string& name : subscription.topics) {
+    if (name.starts_with('^')) {
+      result.pattern.append(result.pattern.empty() ? ".*(" : "|.*(").append(name).append(").*");
+    } else {
+      result.topics.push_back(name);
+    }
+  }
+  return result;
+}
+
 // An exception would leave the rebalance half done, so it ends the process.
 void run_callback(const RebalanceListener::Callback& callback, const std::vector<TopicPartition>& partitions) noexcept {
   if (callback && !partitions.empty()) callback(partitions);
@@ -33,6 +47,8 @@ Error ConsumerCore::subscribe(Subscription subscription, RebalanceListener liste
   }
   std::ranges::sort(subscription.topics);
   subscription.topics.erase(std::ranges::unique(subscription.topics).begin(), subscription.topics.end());
+  Subscription wanted = separate_patterns(subscription);
+  if (wanted.pattern.size() > INT16_MAX) return check_name("pattern", wanted.pattern);
 
   Access access(*this);
   if (Error error = await_rebalance(access)) return error;
@@ -42,6 +58,8 @@ Error ConsumerCore::subscribe(Subscription subscription, RebalanceListener liste
   // The previous listener is destroyed with the argument, after the mutexes have been released.
   std::swap(listener_, listener);
   group_.subscription = std::move(subscription);
+  group_.wanted = std::move(wanted);
+  ++group_.subscription_version;
   group_.subscription_changed = true;
   group_.report_due = true;
   group_.error = {};

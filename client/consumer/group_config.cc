@@ -4,6 +4,8 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "reactor/base/printable.h"
+
 namespace pelton::client::detail {
 namespace {
 
@@ -27,6 +29,35 @@ std::optional<std::string> read_optional_name(PropertyReader& reader, const std:
   return value;
 }
 
+std::vector<const Assignor*> read_assignors(PropertyReader& reader) {
+  std::vector<const Assignor*> result;
+  for (const std::string& name : reader.list("partition.assignment.strategy", "range,roundrobin,cooperative-sticky")) {
+    const Assignor* found = std::ranges::find_if(kAssignors, [&](const Assignor& one) { return name == one.name || name == one.java_class; });
+    if (found == kAssignors.end()) {
+      reader.fail("Invalid value \"" + printable(name) + "\" for partition.assignment.strategy: expected range, roundrobin or cooperative-sticky");
+    } else if (std::ranges::count(result, found) == 0) {
+      result.push_back(found);
+    }
+  }
+  if (result.empty()) reader.fail("partition.assignment.strategy must name an assignor");
+  return result;
+}
+
+ClassicGroupConfig read_classic_config(PropertyReader& all) {
+  Properties properties = copy_properties(all, {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
+  PropertyReader reader(properties);
+  ClassicGroupConfig config;
+  config.assignors = read_assignors(reader);
+  read_interval(reader, "session.timeout.ms", config.session_timeout_ms);
+  read_interval(reader, "heartbeat.interval.ms", config.heartbeat_interval_ms);
+  if (config.heartbeat_interval_ms >= config.session_timeout_ms) {
+    reader.fail("heartbeat.interval.ms must be lower than session.timeout.ms");
+  }
+  config.exclude_internal_topics = reader.flag("exclude.internal.topics", true);
+  config.error = reader.finish();
+  return config;
+}
+
 }  // namespace
 
 GroupConfig read_group_config(PropertyReader& all) {
@@ -38,9 +69,9 @@ GroupConfig read_group_config(PropertyReader& all) {
   config.instance_id = read_optional_name(reader, "group.instance.id");
   config.remote_assignor = read_optional_name(reader, "group.remote.assignor");
   read_interval(reader, "max.poll.interval.ms", config.max_poll_interval_ms);
-  reader.choice("group.protocol", {"consumer"}, 0);
-  all.ignore(
-      {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
+  config.protocol = static_cast<GroupProtocol>(reader.choice("group.protocol", {"consumer", "classic"}, static_cast<size_t>(GroupProtocol::kAutomatic)));
+  config.classic = read_classic_config(all);
+  if (config.protocol == GroupProtocol::kClassic && config.classic.error) reader.fail(config.classic.error.message());
   config.error = reader.finish();
   return config;
 }

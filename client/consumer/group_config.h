@@ -8,11 +8,24 @@
 #include <vector>
 
 #include "client/config/property_reader.h"
+#include "client/group/assignors.h"
 #include "pelton/error.h"
 
 namespace pelton::client::detail {
 
+enum class GroupProtocol : uint8_t { kConsumer, kClassic, kAutomatic };
+
+struct ClassicGroupConfig {
+  std::vector<const Assignor*> assignors;  // They are in the order of preference.
+  int32_t session_timeout_ms = 45'000;
+  int32_t heartbeat_interval_ms = 3000;
+  bool exclude_internal_topics = true;
+  Error error;  // If it is set, the properties do not allow the classic protocol.
+};
+
 struct GroupConfig {
+  GroupProtocol protocol = GroupProtocol::kAutomatic;
+  ClassicGroupConfig classic;
   int32_t max_poll_interval_ms = 300'000;
   std::optional<std::string> instance_id;
   std::optional<std::string> remote_assignor;

@@ -16,7 +16,8 @@
 
 namespace pelton::client::detail {
 
-// Maps each partition to the id of its topic, which tells a recreated topic from its predecessor.
+// Maps each partition to the id of its topic, which tells a recreated topic from its predecessor. The ids are
+// zero with the classic protocol.
 using GroupPartitions = std::map<TopicPartition, Uuid>;
 
 struct GroupState {
@@ -31,7 +32,16 @@ struct GroupState {
     rebalance_due = true;
   }
 
+  // Leaves the group until the next poll().
+  void withdraw() {
+    end_term();
+    active = false;
+    must_leave = true;
+  }
+
   Subscription subscription;
+  Subscription wanted;  // It is the subscription with its `^` names turned into a pattern.
+  uint64_t subscription_version = 0;
   bool subscription_changed = false;
   bool active = false;      // The application polls, so the consumer should be a member.
   bool must_leave = false;  // The loop thread clears it when the attempt to leave has ended.

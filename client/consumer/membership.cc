@@ -16,9 +16,6 @@ constexpr int32_t kJoinEpoch = 0;
 constexpr int32_t kLeaveEpoch = -1;
 constexpr int32_t kStaticLeaveEpoch = -2;  // The coordinator keeps the partitions for the instance's next member.
 
-// This limit bounds the memory that a response can cause.
-constexpr size_t kMaxAssignedNameBytes = 249;
-
 Error invalid_heartbeat_response() {
   return {ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid"};
 }
@@ -53,15 +50,19 @@ void Membership::start_requests() {
     config_.client.log(LogLevel::kWarn, "the consumer leaves group " + printable(config_.group_id) +
                                             " because poll() was not called within max.poll.interval.ms; raise that"
                                             " limit or lower max.poll.records");
-    withdraw();
+    group_.withdraw();
   }
   if (group_.must_leave && !in_flight_) start_leave();
   if (!group_.active) return loop().timers().cancel(timer_);
 
   if (group_.subscription_changed && !checking_topics_) start_topic_check();
+  bool may_send = !in_flight_ && !group_.lost;
+  if (!classic_ && config_.group.protocol == GroupProtocol::kClassic) use_classic_protocol();
+  if (classic_) {
+    return loop().timers().start(timer_, std::min(may_send ? classic_->start_requests() : UINT64_MAX, poll_deadline_ns));
+  }
   if (names_due_ && !looking_up_names_ && names_.size() < assigned_.size()) start_name_lookup();
   if (group_.report_due) hasten_heartbeat();
-  bool may_send = !in_flight_ && !group_.lost;
   if (may_send && now >= next_heartbeat_ns_) start_heartbeat();
   loop().timers().start(timer_,
                         may_send && !in_flight_ ? std::min(next_heartbeat_ns_, poll_deadline_ns) : poll_deadline_ns);
@@ -69,14 +70,12 @@ void Membership::start_requests() {
 
 // A backoff after a failure stays in force.
 void Membership::hasten_heartbeat() {
+  if (classic_) classic_->hasten_heartbeat();
   if (failures_ == 0) next_heartbeat_ns_ = 0;
 }
 
-// Leaves the group until the next poll().
-void Membership::withdraw() {
-  group_.end_term();
-  group_.active = false;
-  group_.must_leave = true;
+void Membership::use_classic_protocol() {
+  classic_.emplace(config_, group_, caller_, [this](const std::function<void()>& work) { step(work); });
 }
 
 Membership::Request Membership::base_request(int32_t epoch) const {
@@ -127,7 +126,7 @@ void Membership::send_heartbeat(Call& call, uint64_t term) {
 }
 
 Expected<Membership::Request> Membership::build_heartbeat(int16_t version, RequestArrays& arrays) {
-  const Subscription& subscription = group_.subscription;
+  const Subscription& subscription = group_.wanted;
   if (version < 1 && !subscription.pattern.empty()) {
     return Error(ErrorCode::kUnsupportedVersion, "a pattern needs version 1 of ConsumerGroupHeartbeat");
   }
@@ -208,20 +207,26 @@ void Membership::on_heartbeat_failure(const Error& error) {
     if (config_.group.instance_id) group_.must_leave = true;
     return group_.end_term();
   }
+  // A coordinator responds to a join with GROUP_ID_NOT_FOUND if it cannot convert a classic group.
+  bool needs_classic = error.code() == ErrorCode::kUnsupportedVersion || error.code() == ErrorCode::kGroupIdNotFound;
+  if (needs_classic && !group_.joined && config_.group.protocol == GroupProtocol::kAutomatic) {
+    client.log(LogLevel::kDebug, error.message() + "; the consumer uses the classic group protocol");
+    return use_classic_protocol();
+  }
   group_.error = error;
   if (error.code() == ErrorCode::kUnsupportedVersion) {
     group_.error = {error.code(),
-                    "subscribing needs a broker with the consumer group protocol of KIP-848 (feature "
+                    "group.protocol=consumer needs a broker with the protocol of KIP-848 (feature "
                     "group.version=1, and consumer in group.coordinator.rebalance.protocols): " +
                         error.message()};
   }
-  withdraw();
+  group_.withdraw();
 }
 
 // Leaving
 
 void Membership::start_leave() {
-  if (!std::exchange(registered_, false)) {
+  if (classic_ ? !classic_->should_leave() : !std::exchange(registered_, false)) {
     group_.must_leave = false;
     return;
   }
@@ -240,6 +245,7 @@ void Membership::start_leave() {
 }
 
 void Membership::send_leave(Call& call) {
+  if (classic_) return classic_->send_leave(call);
   auto write = [this](int16_t, auto send) {
     send(base_request(config_.group.instance_id ? kStaticLeaveEpoch : kLeaveEpoch));
   };
@@ -256,7 +262,7 @@ void Membership::send_leave(Call& call) {
 // The coordinator ignores a topic that does not exist. This creates such a topic if that is allowed, or logs a warning.
 void Membership::start_topic_check() {
   group_.subscription_changed = false;
-  if (group_.subscription.topics.empty()) return;
+  if (group_.wanted.topics.empty()) return;
   checking_topics_ = true;
   auto warn = [this](const proto::MetadataResponse& reply) {
     for (const TopicReply& topic : reply.topics) {
@@ -266,7 +272,7 @@ void Membership::start_topic_check() {
       config_.client.log(LogLevel::kWarn, error.message() + "; the consumer waits until the topic is available");
     }
   };
-  auto attempt = [this, warn, topics = group_.subscription.topics](Call& call) {
+  auto attempt = [this, warn, topics = group_.wanted.topics](Call& call) {
     query_metadata(call, topics, config_.client.allow_auto_create_topics, warn);
   };
   caller_.start({.timeout_ms = config_.api_timeout_ms}, std::move(attempt),
@@ -279,7 +285,7 @@ void Membership::start_name_lookup() {
   auto done = [this](const Error& error) {
     step([&] {
       looking_up_names_ = false;
-      if (!group_.joined) return;
+      if (!group_.joined || classic_) return;
       if (error && !is_transient(error)) group_.error = error;
       publish_target();
     });
@@ -334,7 +340,8 @@ void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
                                   "the consumer has lost its place in the group; poll() joins it again"));
   }
   call.retry_if([this, &offsets](const Error& error) {
-    bool stale = error.code() == ErrorCode::kStaleMemberEpoch;
+    bool stale = error.code() == ErrorCode::kStaleMemberEpoch ||
+ (classic_ && (error.code() == ErrorCode::kIllegalGeneration || error.code() == kRebalanceInProgress));
     if (!stale && error.code() != ErrorCode::kUnknownMemberId) return false;
     // With the new epoch, a commit for a partition that has moved would overwrite the offset of its new owner.
     bool all_held = false;
@@ -349,7 +356,7 @@ void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
 
 void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result) {
   std::unique_lock lock(assignment_.mutex);
-  GroupMetadata identity = group_.joined ? group_.identity : GroupMetadata{};
+  GroupMetadata identity = group_.joined && !classic_ ? group_.identity : GroupMetadata{};
   lock.unlock();
   // The next heartbeat either brings the current epoch or ends the membership.
   call.retry_if([this, is_member = !identity.member_id.empty()](const Error& error) {

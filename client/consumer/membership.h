@@ -1,10 +1,12 @@
 // Membership: the loop thread's half of a group member (KIP-848). It joins, sends heartbeats, turns the coordinator's
 // assignment into named partitions, enforces max.poll.interval.ms and leaves. One heartbeat is in flight at a time.
+// With the classic protocol, a ClassicMember sends the requests instead.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -12,9 +14,11 @@
 #include "client/call/caller.h"
 #include "client/call/queries.h"
 #include "client/consumer/assignment.h"
+#include "client/consumer/classic_member.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/group_state.h"
 #include "proto/messages/consumer_group_heartbeat.h"
+#include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/timer_wheel.h"
 
@@ -25,8 +29,11 @@ inline constexpr int64_t kLeaveTimeoutMs = 5000;
 // These limits bound the load and the memory that a response can cause.
 inline constexpr int32_t kMinHeartbeatIntervalMs = 10;
 inline constexpr size_t kMaxAssignedPartitions = 1'000'000;
+inline constexpr size_t kMaxAssignedNameBytes = 249;
 // A coordinator that is being created or loaded fails the first attempts.
 inline constexpr int32_t kHeartbeatFailuresBeforeWarning = 5;
+
+inline constexpr auto kRebalanceInProgress = static_cast<ErrorCode>(proto::ErrorCode::kRebalanceInProgress);
 
 // Returns whether the error of a heartbeat means that the member must join again.
 inline bool is_fenced(const Error& error) {
@@ -77,7 +84,7 @@ class Membership {
   Expected<Request> build_heartbeat(int16_t version, RequestArrays& arrays);
   Error accept(const Reply& reply);
   void on_heartbeat_failure(const Error& error);
-  void withdraw();
+  void use_classic_protocol();
   void publish_target();
   void hasten_heartbeat();
 
@@ -88,6 +95,7 @@ class Membership {
   Assignment& assignment_;
   GroupState& group_;
   Caller& caller_;
+  std::optional<ClassicMember> classic_;  // Once it is set, it stays for the life of the consumer.
 
   std::string member_id_;    // It stays the same for the life of the consumer.
   bool registered_ = false;  // The coordinator may know the member.

@@ -1,5 +1,6 @@
 sources = files(
   'assignment.cc',
+  'classic_member.cc',
   'consumer.cc',
   'consumer_config.cc',
   'consumer_core.cc',

@@ -9,6 +9,7 @@ fuzzers = {
   'fuzz_http' : broker_dep,
   'fuzz_login' : broker_dep,
   'fuzz_client' : client_dep,
+  'fuzz_members' : consumer_dep,
 }
 foreach name, uses : fuzzers
   selected_tests += executable(name, files(name + '.cc'), dependencies : uses, link_args : '-fsanitize=fuzzer')

@@ -264,6 +264,13 @@ def shared_with_other_clients(context):
 
 @case(brokers=("pelton",))
 def protocol_is_disabled(context):
+    """Without group.protocol, the consumer falls back to the classic protocol."""
     broker = context.own({"pelton.format.features": "group.version=0"})
-    topic = _Topic(context, broker=broker)
-    _Tool("--bootstrap-server", broker.bootstrap).fails(f"consume {topic.name} --group group", "KIP-848")
+    with Driver(context, broker.bootstrap) as driver:
+        _Member(driver, "group", {"group.protocol": "consumer"})
+        driver("subscribe", "topic")
+        expect_equal(driver.read_until_error(), ([], "UNSUPPORTED_VERSION"), "a member that demands the protocol")
+        _Member(driver, "group", {"partition.assignment.strategy": "absent"})
+        driver("subscribe", "topic")
+        expect_equal(driver.read_until_error(), ([], "INVALID_PROPERTY"), "a bad setting of the classic protocol")
+        _restart(context, broker, driver)

@@ -466,7 +466,7 @@ TEST_F(ScriptedGroup, ReportsAPermanentErrorAndStaysUsable) {
 
 TEST_F(ScriptedGroup, ReportsABrokerWithoutTheProtocol) {
   limit_heartbeat_version(-1);
-  open();
+  open({{"group.protocol", "consumer"}});
   ASSERT_FALSE(consumer_->subscribe({"t"}));
   for (int round = 0; round < 2; ++round) {
     Error error = consumer_->poll(30s).error();
@@ -502,7 +502,7 @@ TEST_F(ScriptedGroup, SwitchesBetweenSubscribeAndAssign) {
 }
 
 TEST_F(ScriptedGroup, OnlySubscribeRejectsBadGroupProperties) {
-  for (const Properties& properties : {Properties{{"group.protocol", "classic"}}, Properties{{"group.instance.id", ""}},
+  for (const Properties& properties : {Properties{{"group.protocol", "other"}}, Properties{{"group.instance.id", ""}},
                                        Properties{{"max.poll.interval.ms", "0"}}}) {
     open(properties);
     EXPECT_EQ(consumer_->subscribe({"t"}).code(), ErrorCode::kInvalidProperty);
