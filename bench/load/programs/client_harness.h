@@ -1,11 +1,12 @@
 // The options, clocks and output that the C++ programs of bench/load/compare_clients share. The Go and Java programs
 // in this folder take the same options and print the same JSON.
 //
-// usage: PROGRAM produce|latency|consume --port n --topic name --records n [--warm-up n] [--active n]
+// usage: PROGRAM produce|latency|consume|fill --port n --topic name --records n [--warm-up n] [--active n]
 //   produce   sends records as fast as possible, with a callback for each. With --active they go in turn to that many
 //             partitions; otherwise the client's partitioner chooses.
 //   latency   sends each record when the sending thread has seen the acknowledgement of the previous one.
 //   consume   reads partition 0 from its beginning. It has no warm-up, because prefetching would move work into it.
+//   fill      writes JSON values with lz4, for a later consume. Only Pelton's program has this mode.
 #pragma once
 
 #include <fmt/core.h>
@@ -28,7 +29,8 @@ inline constexpr int32_t kFetchBytes = 1024 * 1024;
 
 struct ClientLoad {
   ClientLoad(int argc, char** argv) : mode(argc < 2 ? "" : argv[1]) {
-    require(mode == "produce" || mode == "latency" || mode == "consume", "the mode is produce, latency or consume");
+    require(mode == "produce" || mode == "latency" || mode == "consume" || mode == "fill",
+            "the mode is produce, latency, consume or fill");
     Options options(argc - 1, argv + 1);
     port = static_cast<uint16_t>(options.number("--port", 9092));
     topic = options.text("--topic", "clients");

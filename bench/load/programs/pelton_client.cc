@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstddef>
+#include <random>
 #include <string>
 #include <thread>
 #include <utility>
@@ -53,6 +54,7 @@ T checked(client::Expected<T> result) {
 client::Producer make_producer(const ClientLoad& load) {
   return checked(client::Producer::create({{"bootstrap.servers", load.bootstrap()},
                                            {"enable.idempotence", "true"},
+                                           {"compression.type", load.mode == "fill" ? "lz4" : "none"},
                                            {"linger.ms", load.linger_ms()},
                                            {"batch.size", std::to_string(kBatchBytes)}}));
 }
@@ -93,6 +95,23 @@ void produce(const ClientLoad& load) {
   stopwatch.print(acknowledged.records, fmt::format(", \"allocations\": {}", count));
 }
 
+// Constant values would make decompression unrealistically cheap.
+void fill(const ClientLoad& load) {
+  client::Producer producer = make_producer(load);
+  std::mt19937 random(1);
+  const Stopwatch stopwatch;
+  for (int64_t i = 0; i < load.records; ++i) {
+    const uint64_t number = random();
+    std::string value =
+        fmt::format(R"({{"order":{},"customer":"{:08x}","item":{},"cents":{},"currency":"EUR","state":"{}"}})", i,
+                    random(), number % 9973, number % 99991, number % 3 == 0 ? "open" : "paid");
+    value.resize(kValueBytes, ' ');
+    check(producer.send({.topic = load.topic, .value = value}, {}));
+  }
+  check(producer.flush());
+  stopwatch.print(load.records);
+}
+
 void latency(const ClientLoad& load) {
   client::Producer producer = make_producer(load);
   const std::string value(kValueBytes, 'x');
@@ -125,5 +144,5 @@ void consume(const ClientLoad& load) {
 int main(int argc, char** argv) {
   using namespace pelton::bench;
   const ClientLoad load(argc, argv);
-  (load.mode == "produce" ? produce : load.mode == "latency" ? latency : consume)(load);
+  (load.mode == "produce" ? produce : load.mode == "latency" ? latency : load.mode == "fill" ? fill : consume)(load);
 }

@@ -35,7 +35,7 @@ int64_t consume(KafkaClient& client, const Topic& topic, int64_t records) {
 }
 
 void run(const ClientLoad& load) {
-  require(load.mode != "latency", "the raw program has no latency mode");
+  require(load.mode == "produce" || load.mode == "consume", "the raw program only produces and consumes");
   const Topic topic = find_topic(load.port, load.topic);
   KafkaClient client(load.port);
   if (load.mode == "consume") {

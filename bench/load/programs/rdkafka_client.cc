@@ -88,6 +88,7 @@ class Rdkafka {
 };
 
 void run(const ClientLoad& load) {
+  require(load.mode != "fill", "this program has no fill mode");
   if (load.mode == "consume") {
     Rdkafka consumer(RD_KAFKA_CONSUMER, load,
                      {{"check.crcs", "true"},

@@ -22,6 +22,7 @@ _TABLES: list[Table] = [
             ("client-latency", "ack_p99_us", "Send to acknowledgement, p99, µs"),
             ("client-consume", "cpu_ns_per_record", "Consumer CPU per record, ns"),
             ("client-consume", "records_per_s", "Consumed records per second"),
+            ("client-consume-lz4", "cpu_ns_per_record", "Consumer CPU per record with lz4, ns"),
         ],
     ),
     (
@@ -44,7 +45,7 @@ def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = (
         f"Pelton {machine['pelton']}, librdkafka {machine['librdkafka']}, franz-go {machine['franz_go']} and Apache "
-        f"Kafka's producer {machine['apache_kafka']} on Java {machine['java']}."
+        f"Kafka's clients {machine['apache_kafka']} on Java {machine['java']}."
     )
     return render(document, versions, _TABLES)
 

@@ -16,7 +16,7 @@ Command = list[str | pathlib.Path]
 
 
 @functools.cache
-def command(client: str) -> Command:
+def command(client: str, mode: str) -> Command:
     """Raises FileNotFoundError if the program of a C++ client has not been built."""
     if client in _NATIVE:
         program = measure.PROGRAMS / _NATIVE[client]
@@ -24,7 +24,9 @@ def command(client: str) -> Command:
             hint = "install librdkafka-dev, reconfigure the build and " if client == "librdkafka" else ""
             raise FileNotFoundError(f"{program} is missing: {hint}run tools/build release load_programs")
         return [program]
-    return go_program("franz_client") if client == "franz-go" else java_program("JavaProducer")
+    if client == "franz-go":
+        return go_program("franz_client")
+    return java_program("JavaConsumer" if mode == "consume" else "JavaProducer")
 
 
 def versions() -> dict[str, str]:

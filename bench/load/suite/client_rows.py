@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import functools
 import json
 import os
 import pathlib
@@ -53,7 +54,8 @@ class Case:
 
 
 def _run(client: str, mode: str, broker: Any, topic: str, records: int, *options: object) -> Sample:
-    command = [*client_programs.command(client), mode, "--port", broker.port, "--topic", topic, "--records", records]
+    program = client_programs.command(client, mode)
+    command = [*program, mode, "--port", broker.port, "--topic", topic, "--records", records]
     result: Sample = json.loads(processes.run([*command, *options], timeout=300).stdout)
     # Only the raw program rounds up to whole batches.
     if result["records"] < records or (result["records"] > records and client != "raw"):
@@ -108,11 +110,12 @@ def _latency(context: Context, client: str) -> Sample:
     return {"ack_p50_us": result["p50_ns"] / 1e3, "ack_p99_us": result["p99_ns"] / 1e3}
 
 
-def _consume(context: Context, client: str) -> Sample:
-    broker, topic = context.access("default"), "consume"
+def _consume(context: Context, client: str, lz4: bool = False) -> Sample:
+    broker, topic = context.access("default"), "consume-lz4" if lz4 else "consume"
     if topic not in broker.filled:
         pair.create_topic(broker, topic, pair.PAGE_CACHE)
-        broker.filled[topic] = _write("raw", "produce", broker, topic, context.size(3_000_000, 200_000), 0)["records"]
+        writer, mode = ("pelton", "fill") if lz4 else ("raw", "produce")
+        broker.filled[topic] = _write(writer, mode, broker, topic, context.size(3_000_000, 200_000), 0)["records"]
     return _per_record(_run(client, "consume", broker, topic, broker.filled[topic]))
 
 
@@ -137,7 +140,8 @@ def _backend_case(name: str) -> Case:
 CASES = [
     Case("client-produce", ("pelton", *PEERS, "raw"), _produce),
     Case("client-latency", ("pelton", *PEERS), _latency),
-    Case("client-consume", ("pelton", "librdkafka", "raw"), _consume),
+    Case("client-consume", ("pelton", *PEERS, "raw"), _consume),
+    Case("client-consume-lz4", ("pelton", *PEERS), functools.partial(_consume, lz4=True)),
     Case("client-partitions", (str(FEW), str(MANY)), _partitions),
     *(_backend_case(name) for name in ("flat-produce", "flat-produce-128k", "flat-fetch-1m", "flat-fetch-4k")),
 ]

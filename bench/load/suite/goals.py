@@ -140,6 +140,8 @@ CLIENT_GOALS = [
     AgainstBest("client-latency", "ack_p50_us", "<", 1, "p50 below the fastest peer's", PEERS),
     AgainstBest("client-latency", "ack_p99_us", "<", 1, "p99 below the fastest peer's", PEERS),
     AgainstBest("client-consume", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of librdkafka's", ("librdkafka",)),
+    *(AgainstBest(row, "cpu_ns_per_record", "<=", 1 / 3, "CPU at most 1/3 of the cheapest peer's", PEERS)
+      for row in ("client-consume", "client-consume-lz4")),
     AgainstBest("client-partitions", "cpu_ns_per_record", "<=", 1.5,
                 "CPU at 10,000 partitions at most 1.5 times that at 10", ("10",), ours="10000"),
 ]
