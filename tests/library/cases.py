@@ -1,4 +1,4 @@
-"""The cases of tests/library/run. The example program and its build files are taken from docs/client.md."""
+"""The cases of tests/library/run. The example programs and their build files are taken from the manual."""
 
 import contextlib
 import os
@@ -39,8 +39,8 @@ class Installation:
         return {line.split(maxsplit=2)[2] for line in lines if not skip_inline or line.split()[1] == "T"}
 
 
-def _from_manual(language):
-    (block,) = re.findall(rf"^```{language}\n(.*?)^```", (_ROOT / "docs/client.md").read_text(), re.M | re.S)
+def _from_manual(language, page="client.md"):
+    (block,) = re.findall(rf"^```{language}\n(.*?)^```", (_ROOT / "docs" / page).read_text(), re.M | re.S)
     return block
 
 
@@ -105,12 +105,28 @@ def add_symbols(installation):
     _SYMBOLS.write_text("\n".join([heading, *sorted(known | public)]) + "\n")
 
 
-def example_with_pkg_config(installation, folder):
-    (folder / "main.cc").write_text(_from_manual("cpp"))
+def _build_with_pkg_config(installation, folder, page):
+    """Builds the page's program as folder/example, and returns the environment that it needs."""
+    (folder / "main.cc").write_text(_from_manual("cpp", page))
     libraries = installation.library.parent
     flags = _run("pkg-config", "--cflags", "--libs", "pelton", env={"PKG_CONFIG_PATH": str(libraries / "pkgconfig")})
     _run("clang++-19", *_STRICT, "main.cc", *flags.split(), "-o", "example", cwd=folder)
-    _expect_example_works(installation, folder, folder / "example", {"LD_LIBRARY_PATH": str(libraries)})
+    return {"LD_LIBRARY_PATH": str(libraries)}
+
+
+def example_with_pkg_config(installation, folder):
+    env = _build_with_pkg_config(installation, folder, "client.md")
+    _expect_example_works(installation, folder, folder / "example", env)
+
+
+def admin_example(installation, folder):
+    env = _build_with_pkg_config(installation, folder, "admin.md")
+    with contextlib.closing(brokers.Pelton(folder / "broker")) as broker:
+        broker.binary = installation.prefix / "bin/pelton"
+        broker.start()
+        for _ in range(2):
+            output = _run(folder / "example", broker.bootstrap, env=env)
+            expect(re.fullmatch(r"broker (\d+): 127.0.0.1\norders-0: \1\norders-1: \1\n", output), output)
 
 
 def example_with_cmake(installation, folder):
@@ -142,5 +158,6 @@ DEFAULT = [
     released_programs_work,
     example_with_pkg_config,
     example_with_cmake,
+    admin_example,
 ]
 LONG = [example_as_meson_subproject]
