@@ -15,8 +15,8 @@
 #include "pelton/consumer.h"
 #include "pelton/error.h"
 #include "pelton/properties.h"
-#include "pelton/types.h"
 #include "pelton/statistics.h"
+#include "pelton/types.h"
 
 namespace pelton::client {
 

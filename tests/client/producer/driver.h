@@ -15,6 +15,8 @@ namespace pelton::client::test {
 void run_send(const Arguments& arguments);
 void run_stream(const Arguments& arguments);
 void run_threadless(const Arguments& arguments);
+// This mode sends the lines of --file, which read "key:value" or "value", with try_send().
+void run_lines(const Arguments& arguments);
 // These two modes print where callbacks ran, and with which error.
 void run_callbacks(const Arguments& arguments);
 void run_buffer(const Arguments& arguments);

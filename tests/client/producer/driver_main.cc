@@ -58,8 +58,8 @@ size_t thread_count() {
 int main(int count, char** words) {
   using namespace pelton::client::test;
   const std::map<std::string, void (*)(const Arguments&)> modes = {
-      {"send", run_send},     {"stream", run_stream}, {"threadless", run_threadless},    {"callbacks", run_callbacks},
-      {"buffer", run_buffer}, {"stress", run_stress}, {"transactions", run_transactions}};
+      {"send", run_send},     {"stream", run_stream}, {"threadless", run_threadless},     {"callbacks", run_callbacks},
+      {"buffer", run_buffer}, {"stress", run_stress}, {"transactions", run_transactions}, {"lines", run_lines}};
   Arguments arguments(count, words);
   require(modes.count(arguments.mode()) != 0, "unknown mode " + arguments.mode());
   std::setvbuf(stdout, nullptr, _IOLBF, 0);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
+#include <fstream>
 #include <string>
 #include <thread>
 
@@ -81,6 +82,26 @@ void run_send(const Arguments& arguments) {
   require_success(producer.flush());
   require(records.reported() == count, "flush() returned before all callbacks had run");
   require_unchanged_signals();
+}
+
+void run_lines(const Arguments& arguments) {
+  Producer producer = create_producer(arguments);
+  std::ifstream file(arguments.text("file"));
+  for (std::string text; std::getline(file, text);) {
+    const std::string_view line = text;
+    ProducerRecord record{.topic = arguments.text("topic"), .value = line};
+    if (size_t colon = line.find(':'); colon != std::string_view::npos) {
+      record.key = line.substr(0, colon);
+      record.value = line.substr(colon + 1);
+    }
+    Error error;
+    do {
+      if (error) std::this_thread::yield();
+      error = producer.try_send(record, [](const RecordMetadata&, const Error& outcome) { require_success(outcome); });
+    } while (error.code() == ErrorCode::kBufferExhausted);
+    require_success(error);
+  }
+  require_success(producer.close());
 }
 
 // Sends 20 records in each millisecond until standard input ends, and then prints "sent N".

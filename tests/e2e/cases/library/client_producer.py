@@ -6,6 +6,7 @@ import itertools
 import os
 import signal
 import subprocess
+import tempfile
 import time
 
 from tests.e2e import records, stored
@@ -115,6 +116,43 @@ def keys_land_where_java_puts_them(context):
         "pairs of a key and its partition",
     )
     expect_equal([max(topic.batches(partition)) for partition in range(3)], [8] * 3, "largest batches")
+
+
+@case()
+def keys_land_where_librdkafka_puts_them(context):
+    """Stickiness is off in both clients, so the 30 records of a key that is not hashed reach several partitions."""
+    repeated = ["", ":", "plain:"]  # These are a null key, an empty key and an ordinary one.
+    distinct = [f"{'é' * (number % 7)}{number**3}:" for number in range(100)]
+    topic = _Topic(context, 7)
+    names = ["random", *(name + end for name in ("consistent", "murmur2", "fnv1a") for end in ("", "_random"))]
+    for name, client in itertools.product(names, ("pelton", "kcat")):
+        keys = repeated * 30 + (distinct if name != "random" else [])
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8") as file:
+            file.writelines(f"{key}{client} {name} {keys.index(key)}\n" for key in keys)
+            file.flush()
+            if client == "pelton":
+                topic.run("lines", {"partitioner": name, "batch.size": 0}, file=file.name)
+            else:
+                settings = ["-X", f"partitioner={name}", "-X", "sticky.partitioning.linger.ms=0"]
+                target = ["-b", topic.broker.bootstrap, "-t", topic.name]
+                processes.run(["kcat", "-P", "-K:", *target, *settings, "-l", file.name], timeout=50)
+    places = {"pelton": {}, "kcat": {}}
+    for (partition, _), value in topic.values().items():
+        client, key = value.decode().split(maxsplit=1)
+        if places[client].setdefault(key, partition) != partition:
+            places[client][key] = "several"
+    expect_equal(len(places["kcat"]), 7 * len(repeated) + 6 * len(distinct), "pairs of a partitioner and a key")
+    expect_equal(places["pelton"].items() ^ places["kcat"].items(), set(), "differences")
+
+
+@case()
+def try_send_keeps_the_order_through_a_full_buffer(context):
+    topic, values = _Topic(context), [b"%0100d" % number for number in range(5000)]
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(b"\n".join(values))
+        file.flush()
+        topic.run("lines", _TWO_BATCHES, file=file.name)
+    expect(list(topic.values().values()) == values, "the log differs from the records that were sent")
 
 
 @case()

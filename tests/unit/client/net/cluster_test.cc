@@ -85,6 +85,58 @@ TEST_F(ClusterTest, ConnectsToEachLeaderOnDemand) {
   EXPECT_NE(control, cluster_.data_connection(2));
 }
 
+TEST_F(ClusterTest, CountsTheTrafficOfEachBroker) {
+  refreshed();
+  data_port(2);
+  ASSERT_TRUE(borrow(2));
+  bool joined = false;
+  cluster_.with_join_connection(2, UINT64_MAX, [&](const auto& given) { joined = static_cast<bool>(given); });
+  ASSERT_TRUE(run_until([&] { return joined; }));
+  const std::vector<BrokerStatistics> brokers = cluster_.statistics().brokers;
+  ASSERT_EQ(brokers.size(), 2U);
+  EXPECT_EQ(brokers[1].id, 2);
+  EXPECT_EQ(brokers[1].address, two_.address());
+  EXPECT_EQ(brokers[1].connections, 3);
+  EXPECT_EQ(brokers[1].responses, 3U);
+  EXPECT_EQ(brokers[1].requests_in_flight, 0U);
+  EXPECT_EQ(brokers[0].outgoing_bytes + brokers[1].outgoing_bytes, cluster_.counters().outgoing_bytes);
+  EXPECT_EQ(brokers[0].incoming_bytes + brokers[1].incoming_bytes, cluster_.counters().incoming_bytes);
+  cluster_.close();
+  EXPECT_EQ(cluster_.statistics().brokers[1].connections, 0);
+}
+
+TEST_F(ClusterTest, IsUnreachableOnlyWhileAllBrokersAreDown) {
+  auto errors = std::make_shared<int>();
+  config_.log_sink = [errors](LogLevel level, std::string_view) { *errors += level == LogLevel::kError ? 1 : 0; };
+  refreshed();
+  one_.go_down();
+  refreshed();
+  data_port(2);
+  EXPECT_TRUE(cluster_.statistics().brokers[0].last_error);
+  EXPECT_EQ(*errors, 0);
+
+  two_.on(ApiKey::kApiVersions, [](FakeExchange& exchange) { exchange.disconnect(); });
+  two_.drop_connections();
+  ASSERT_TRUE(run_until([&] { return cluster_.statistics().brokers[1].connection_failures > 8; }));
+  EXPECT_EQ(cluster_.statistics().unreachable.code(), ErrorCode::kNetwork);
+  two_.on(ApiKey::kApiVersions, {});
+  EXPECT_TRUE(run_until([&] { return !cluster_.statistics().unreachable; }));
+  EXPECT_FALSE(cluster_.statistics().brokers[1].last_error);
+  EXPECT_EQ(*errors, 1);
+}
+
+TEST_F(ClusterTest, AnIdleConnectionHidesAnOutageOnlyForTheRequestTimeout) {
+  refreshed();
+  data_port(2);
+  two_.on(ApiKey::kApiVersions, [](FakeExchange& exchange) { exchange.disconnect(); });
+  one_.go_down();
+  cluster_.request_refresh();
+  ASSERT_TRUE(run_until([&] { return cluster_.statistics().brokers[1].connection_failures > 3; }));
+  EXPECT_FALSE(cluster_.statistics().unreachable);
+  config_.request_timeout_ms = 1;
+  EXPECT_TRUE(run_until([&] { return static_cast<bool>(cluster_.statistics().unreachable); }));
+}
+
 TEST_F(ClusterTest, RequestsANewTopicAloneAndWithoutBackoff) {
   config_.retry_backoff_ms = config_.retry_backoff_max_ms = 3'600'000;
   auto named = std::make_shared<std::atomic<size_t>>();

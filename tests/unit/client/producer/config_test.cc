@@ -50,6 +50,12 @@ TEST(ProducerConfig, TheDeliveryTimeoutCoversLingeringAndOneRequest) {
   EXPECT_EQ(read({{"linger.ms", "9223372036854775807"}})->delivery_timeout_ms, INT32_MAX);
 }
 
+TEST(ProducerConfig, IgnoringKeysContradictsAPartitionerThatHashesThem) {
+  EXPECT_EQ(read({{"partitioner.ignore.keys", "true"}})->key_rule, KeyRule::kRandom);
+  expect_refused({{"partitioner.ignore.keys", "true"}, {"partitioner", "fnv1a"}}, "contradicts");
+  expect_refused({{"partitioner", "crc32"}}, "consistent_random");
+}
+
 TEST(ProducerConfig, ReadsCodecsAndLevels) {
   ProducerConfig config = *read({{"compression.type", "zstd"}, {"compression.zstd.level", "-5"}});
   EXPECT_EQ(config.codec, proto::Codec::kZstd);

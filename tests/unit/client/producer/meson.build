@@ -9,6 +9,7 @@ unit_programs += {
     'record_clock_test.cc',
     'retry_test.cc',
     'transaction_test.cc',
+    'try_send_test.cc',
   ],
   'uses' : producer_dep,
 }

@@ -120,6 +120,16 @@ TEST(Transactions, Version2TakesANewEpochFromEachCommit) {
   EXPECT_EQ(log.batches[1].sequence, 0);
 }
 
+TEST(Transactions, ARecordThatTrySendRefusesIsNotPartOfTheTransaction) {
+  Coordinator coordinator(2);
+  Producer producer = coordinator.open();
+  EXPECT_EQ(producer.try_send({.topic = "a b"}, {}).code(), ErrorCode::kInvalidTopic);
+  EXPECT_FALSE(producer.try_send({.topic = "t", .value = "one"}, {}));
+  EXPECT_FALSE(producer.commit_transaction());
+  EXPECT_EQ(producer.try_send({.topic = "t"}, {}).code(), ErrorCode::kTransactionState);
+  EXPECT_EQ(coordinator.broker.log().values, Strings{"one"});
+}
+
 TEST(Transactions, Version1AddsPartitionsAndRaisesTheEpochAfterAnAbort) {
   Coordinator coordinator(1);
   Producer producer = coordinator.open();
