@@ -40,6 +40,8 @@ std::string_view to_string(ErrorCode code) {
       return "TRANSACTION_STATE";
     case ErrorCode::kAborted:
       return "ABORTED";
+    case ErrorCode::kPartitionEof:
+      return "PARTITION_EOF";
     default:
       break;
   }

@@ -1,6 +1,9 @@
 #include "client/consumer/assignment.h"
 
+#include <string>
 #include <utility>
+
+#include "client/call/queries.h"
 
 namespace pelton::client::detail {
 
@@ -25,6 +28,7 @@ void Assignment::assign(const std::vector<TopicPartition>& wanted) {
 void Assignment::seek(AssignedPartition& partition, Lookup lookup, Position position) {
   drop_chunks(partition);
   partition.must_back_off = false;
+  partition.stored = {};
   jump(partition, lookup, position);
 }
 
@@ -46,7 +50,11 @@ void Assignment::advance(AssignedPartition& partition) {
 }
 
 Error Assignment::take_error(AssignedPartition& partition) {
-  Error error = std::move(partition.chunks.front().error);
+  Error error = std::exchange(partition.chunks.front().error, {});
+  if (error.code() == ErrorCode::kPartitionEof) {
+    advance(partition);
+    return error;
+  }
   refetch(partition);
   partition.must_back_off = true;
   return error;
@@ -78,19 +86,32 @@ void Assignment::append_error(AssignedPartition& partition, Error error) {
   append(partition, {.reader = {{}, {}, {}}, .error = std::move(error)});
 }
 
+void Assignment::append_eof_if_due(AssignedPartition& partition) {
+  int64_t offset = partition.fetch_position.offset;
+  if (partition.failed || partition.end_offset < 0 || offset < partition.end_offset) return;
+  if (std::exchange(partition.eof_offset, offset) == offset) return;
+  Error event(ErrorCode::kPartitionEof,
+              "reached the end of " + partition_name(*partition.id) + " at offset " + std::to_string(offset));
+  append(partition, {.reader = {{}, partition.fetch_position, {}}, .error = std::move(event)});
+}
+
 void Assignment::jump(AssignedPartition& partition, Lookup lookup, Position position) {
   partition.lookup = lookup;
   partition.fetch_position = position;
   partition.topic_id = {};
   partition.epoch_wait_end_ns = 0;
+  partition.eof_offset = -1;
   partition.generation = ++generation_;
   if (partition.chunks.empty()) {
     partition.position = position;
     return;
   }
   // Only the last of consecutive jumps matters, so a broker cannot make the queue grow with them.
-  const Chunk& last = partition.chunks.back();
-  if (!last.response && partition.chunks.size() > 1 && !last.error) partition.chunks.pop_back();
+  while (partition.chunks.size() > 1) {
+    const Chunk& last = partition.chunks.back();
+    if (last.response || (last.error && !last.is_eof())) break;
+    partition.chunks.pop_back();
+  }
   append(partition, {.reader = {{}, position, {}}});
 }
 
@@ -116,6 +137,7 @@ void Assignment::drop_chunks(AssignedPartition& partition) {
   while (!partition.chunks.empty()) pop_chunk(partition);
   partition.unlink();
   partition.failed = false;
+  partition.eof_offset = -1;
   partition.replaced = {};
   partition.generation = ++generation_;
   note_change(partition);

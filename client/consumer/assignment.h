@@ -5,7 +5,6 @@
 // read that chunk without the mutex. Fetching and polling never visit idle partitions.
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -14,6 +13,7 @@
 #include <mutex>
 #include <vector>
 
+#include "client/consumer/progress.h"
 #include "client/consumer/record_reader.h"
 #include "client/net/cluster.h"
 #include "pelton/error.h"
@@ -37,6 +37,9 @@ struct Chunk {
   size_t records = 0;  // This is what the batch headers claim.
   Uuid topic_id;
   Error error;
+
+  // Unlike other errors, this one does not stop the fetching.
+  [[nodiscard]] bool is_eof() const { return error.code() == ErrorCode::kPartitionEof; }
 };
 
 // Where the fetch offset has to come from.
@@ -48,6 +51,14 @@ struct ReplacedTopic {
   Position position;
 };
 
+// The follower that a leader has chosen for this consumer.
+struct PreferredFollower {
+  int32_t broker = -1;
+  int32_t leader = -1;
+  int32_t leader_epoch = -1;
+  uint64_t expires_ns = 0;
+};
+
 struct ReadyTag;
 struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<AssignedPartition> {
   // Polled records point to the topic's name, and may outlive the partition.
@@ -56,6 +67,7 @@ struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<Assi
   bool paused = false;
   Position position;        // The next record of poll(). The offset is -1 while it is unknown.
   std::list<Chunk> chunks;  // The first chunk holds batches or an error.
+  CommittedOffset stored;   // The offset is -1 until the application stores one.
 
   Position fetch_position;  // It is valid if `lookup` is kNone.
   Lookup lookup = Lookup::kCommitted;
@@ -63,13 +75,20 @@ struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<Assi
   ReplacedTopic replaced;
   uint64_t epoch_wait_end_ns = 0;  // It is 0 unless the metadata is older than the epoch of fetch_position.
   int64_t end_offset = -1;
+  int64_t eof_offset = -1;  // An end-of-partition event has been queued for this offset.
   uint64_t generation = 0;  // It changes with every seek, which outdates all requests in flight.
   bool failed = false;      // An error is queued, and nothing is fetched until poll() has returned it.
   bool must_back_off = false;
   bool changed = false;  // The partition is in Assignment::changed_.
 
-  // Only the fetcher uses these.
+  // These are for statistics.
+  int32_t leader = -1;
+  uint64_t polled_records = 0;
+  uint64_t fetched_bytes = 0;
+
+  // Only the fetcher changes these.
   int32_t broker = -1;  // This broker's fetch session contains the partition.
+  PreferredFollower follower;
   uint64_t lookup_generation = 0;
   bool backing_off = false;
 };
@@ -89,7 +108,7 @@ class Assignment {
   AssignedPartition* next_ready() { return ready_.empty() ? nullptr : &ready_.front(); }
   // Records the progress of the first chunk's reader, and lets the other partitions go first.
   void advance(AssignedPartition& partition);
-  // Removes the error in the first chunk. The partition is fetched again from its position after a backoff.
+  // Removes the error in the first chunk. A failed partition is fetched again from its position after a backoff.
   Error take_error(AssignedPartition& partition);
   // Drops the data of paused partitions if it keeps the others from being fetched.
   void evict_paused();
@@ -100,6 +119,8 @@ class Assignment {
   std::vector<PartitionPtr> take_changed();
   void append(AssignedPartition& partition, Chunk chunk);
   void append_error(AssignedPartition& partition, Error error);
+  // Queues an end-of-partition event if the fetch position has newly reached the end offset.
+  void append_eof_if_due(AssignedPartition& partition);
   // Moves the fetch position now, and the position after the queued chunks.
   void jump(AssignedPartition& partition, Lookup lookup, Position position);
   // One response may always be fetched while another is being read.
@@ -107,7 +128,7 @@ class Assignment {
   [[nodiscard]] size_t buffered_bytes() const { return buffered_bytes_; }
 
   std::mutex mutex;
-  std::condition_variable progress;
+  Progress progress;
   bool fetcher_blocked = false;  // A fetch waits for has_room().
   Error fatal_error;             // The next poll() without records returns it.
   uint64_t fetches = 0;

@@ -111,6 +111,8 @@ void Consumer::wakeup() {
   if (!core_->inherited()) core_->wakeup();
 }
 
+int Consumer::descriptor() const { return core_->inherited() ? -1 : core_->descriptor(); }
+
 Error Consumer::commit() {
   if (core_->inherited()) return detail::inherited_error();
   return core_->commit_positions();
@@ -119,6 +121,26 @@ Error Consumer::commit() {
 Error Consumer::commit(const Commits& offsets) {
   if (core_->inherited()) return detail::inherited_error();
   return core_->commit(offsets);
+}
+
+Error Consumer::commit_async(CommitCallback callback) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->commit_async(nullptr, std::move(callback));
+}
+
+Error Consumer::commit_async(const Commits& offsets, CommitCallback callback) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->commit_async(&offsets, std::move(callback));
+}
+
+Error Consumer::store_offset(const ConsumerRecord& record) {
+  int64_t next = record.offset >= 0 && record.offset < INT64_MAX ? record.offset + 1 : -1;
+  return store_offsets({{{std::string(record.topic), record.partition}, {next, {}, record.leader_epoch}}});
+}
+
+Error Consumer::store_offsets(const Commits& offsets) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->store_offsets(offsets);
 }
 
 Expected<Consumer::Commits> Consumer::committed(const Partitions& partitions) {
@@ -158,6 +180,8 @@ Expected<Consumer::TimedOffsets> Consumer::offsets_for_times(const std::map<Topi
 }
 
 Metrics Consumer::metrics() const { return core_->inherited() ? Metrics() : core_->metrics(); }
+
+Statistics Consumer::statistics() const { return core_->inherited() ? Statistics() : core_->statistics(); }
 
 Error Consumer::close() { return close_within(detail::ConsumerCore::kDefaultCloseTimeout); }
 

@@ -88,6 +88,8 @@ Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogS
   config.auto_commit = reader.flag("enable.auto.commit", !config.group_id.empty());
   if (config.auto_commit && config.group_id.empty()) reader.fail("enable.auto.commit=true needs a group.id");
   read_consumer_number(reader, "auto.commit.interval.ms", config.auto_commit_interval_ms);
+  config.auto_store = reader.flag("enable.auto.offset.store", true);
+  config.partition_eof = reader.flag("enable.partition.eof", false);
   read_offset_reset(reader, config);
   read_consumer_number(reader, "max.partition.fetch.bytes", config.partition_fetch_bytes);
   read_consumer_number(reader, "pelton.prefetch.bytes", config.prefetch_bytes);

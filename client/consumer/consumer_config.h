@@ -21,6 +21,7 @@ struct ConsumerConfig {
 
   std::string group_id;
   bool auto_commit = false;
+  bool auto_store = true;
   int64_t auto_commit_interval_ms = 5000;
   OffsetReset offset_reset = OffsetReset::kLatest;
   int64_t reset_duration_ms = 0;
@@ -36,6 +37,7 @@ struct ConsumerConfig {
   size_t max_poll_records = 500;
   bool read_committed = false;
   bool check_crcs = true;
+  bool partition_eof = false;
   size_t max_decompressed_bytes = 134'217'728;
 };
 

@@ -7,11 +7,6 @@
 #include <utility>
 
 namespace pelton::client::detail {
-namespace {
-
-Error needs_group() { return {ErrorCode::kInvalidArgument, "committed offsets need the property group.id"}; }
-
-}  // namespace
 
 ConsumerCore::Access::~Access() { signal_fetcher(); }
 
@@ -126,17 +121,30 @@ Expected<int64_t> ConsumerCore::position(const TopicPartition& id) {
 }
 
 Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed) {
-  uint64_t now = now_ns();
-  uint64_t deadline_ns = now + ns_of_ms(timeout.count());
+  uint64_t deadline_ns = now_ns() + ns_of_ms(timeout.count());
   Access access(*this);
   if (Error error = check_outside_callback()) return error;
-  for (;; now = now_ns()) {
+  Expected<ConsumerRecords> result = poll_until(access, deadline_ns, failed);
+  if (assignment_.progress.has_descriptor()) update_descriptor();
+  return result;
+}
+
+Expected<ConsumerRecords> ConsumerCore::poll_until(Access& access, uint64_t deadline_ns,
+                                                   std::optional<TopicPartition>& failed) {
+  // Callbacks that commit again must starve neither the records nor the timeout.
+  bool ran_callbacks = false;
+  for (;;) {
+    uint64_t now = now_ns();
     if (closed_) return client_closed();
     group_.last_poll_ns = now;
     if (std::exchange(wakeup_, false)) return ConsumerRecords{};
     if (rebalancer_) {
       if (now >= deadline_ns) return ConsumerRecords{};
       access.wait(deadline_ns);
+      continue;
+    }
+    if (commits_.has_results() && !std::exchange(ran_callbacks, true)) {
+      run_commit_callbacks(access);
       continue;
     }
     if (group_.rebalance_due) {
@@ -161,12 +169,42 @@ Expected<ConsumerRecords> ConsumerCore::poll(std::chrono::milliseconds timeout, 
     if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
     assignment_.evict_paused();
     if (now >= deadline_ns) return ConsumerRecords{};
+    ran_callbacks = false;
     // Reading releases the mutex, so a notification may have been missed.
-    if (assignment_.next_ready() != nullptr || wakeup_ || group_.rebalance_due || group_.error) continue;
+    if (has_events()) continue;
     ++group_.waiting_polls;
     access.wait(std::min(deadline_ns, next_commit_ns_));
     --group_.waiting_polls;
   }
+}
+
+bool ConsumerCore::has_events() {
+  return assignment_.next_ready() != nullptr || wakeup_ || group_.rebalance_due || group_.error ||
+         commits_.has_results();
+}
+
+int ConsumerCore::descriptor() {
+  std::lock_guard lock(assignment_.mutex);
+  int result = assignment_.progress.open_descriptor();
+  if (result >= 0) update_descriptor();
+  return result;
+}
+
+void ConsumerCore::update_descriptor() {
+  uint64_t due_ns = UINT64_MAX;
+  // A thread that runs callbacks notifies the others afterwards.
+  if (!rebalancer_) {
+    if (group_.subscribed() || !assignment_.partitions().empty()) {
+      due_ns = assignment_.fatal_error || !assignment_.has_room() ? 0 : next_commit_ns_;
+    }
+    // A member has to poll in order to join its group, and to stay in it.
+    if (group_.subscribed()) {
+      uint64_t poll_ns = group_.last_poll_ns + ns_of_ms(config_.group.max_poll_interval_ms) / 2;
+      due_ns = group_.active ? std::min(due_ns, poll_ns) : 0;
+    }
+    if (closed_ || has_events()) due_ns = 0;
+  }
+  assignment_.progress.set_readable_after(due_ns - std::min(due_ns, now_ns()));
 }
 
 Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access, std::optional<TopicPartition>& failed) {
@@ -194,6 +232,7 @@ Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access, std::optional
       out->memory.push_back(partition->id);
     }
     access.state.lock();
+    partition->polled_records += out->records.size() - before;
     assignment_.advance(*partition);
   }
   records_consumed_ += out->records.size();
@@ -206,82 +245,6 @@ void ConsumerCore::wakeup() {
   std::lock_guard lock(assignment_.mutex);
   wakeup_ = true;
   assignment_.progress.notify_all();
-}
-
-CommitMap ConsumerCore::positions() {
-  CommitMap result;
-  for (const auto& [id, partition] : assignment_.partitions()) {
-    const Position& position = partition->position;
-    if (position.offset >= 0)
-      result.emplace_hint(result.end(), id, CommittedOffset{position.offset, {}, position.epoch});
-  }
-  return result;
-}
-
-void ConsumerCore::commit_in_background(CommitMap offsets) {
-  if (offsets.empty()) return;
-  ++background_commits_;
-  caller_.post(
-      {.timeout_ms = config_.client.request_timeout_ms, .ordered = true},
-      [this, term = group_.term, offsets = std::move(offsets)](Call& call) { membership_.commit(call, term, offsets); },
-      [this](const Error& error) {
-        --background_commits_;
-        if (error) config_.client.log(LogLevel::kWarn, "an automatic commit failed: " + error.message());
-      });
-}
-
-Error ConsumerCore::commit_positions() {
-  CommitMap offsets;
-  uint64_t term = 0;
-  {
-    Access access(*this);
-    offsets = positions();
-    term = group_.term;
-  }
-  return commit_in_term(term, offsets);
-}
-
-Error ConsumerCore::commit(const CommitMap& offsets) {
-  std::unique_lock lock(assignment_.mutex);
-  uint64_t term = group_.term;
-  lock.unlock();
-  return commit_in_term(term, offsets);
-}
-
-// With enable.auto.commit, this commits the offsets and waits for the earlier automatic commits too.
-Error ConsumerCore::commit_before_release(uint64_t term, const CommitMap& offsets) {
-  if (!config_.auto_commit || (offsets.empty() && background_commits_ == 0)) return {};
-  int64_t timeout_ms = std::min(config_.api_timeout_ms, config_.client.request_timeout_ms);
-  return caller_.run({.timeout_ms = timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!offsets.empty()) membership_.commit(call, term, offsets);
-  });
-}
-
-Error ConsumerCore::commit_in_term(uint64_t term, const CommitMap& offsets) {
-  if (config_.group_id.empty()) return needs_group();
-  for (const auto& [partition, commit] : offsets) {
-    if (Error error = check_partition(partition)) return error;
-    if (commit.offset < 0 || commit.metadata.size() > INT16_MAX) {
-      return {ErrorCode::kInvalidArgument,
-              "the commit for " + partition_name(partition) + " has a negative offset or too much metadata"};
-    }
-  }
-  return caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!offsets.empty()) membership_.commit(call, term, offsets);
-  });
-}
-
-Expected<CommitMap> ConsumerCore::committed(const Partitions& partitions) {
-  if (config_.group_id.empty()) return needs_group();
-  for (const TopicPartition& partition : partitions) {
-    if (Error error = check_partition(partition)) return error;
-  }
-  CommitMap result;
-  Error error = caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!partitions.empty()) membership_.fetch_committed(call, partitions, result);
-  });
-  if (error) return error;
-  return result;
 }
 
 Metrics ConsumerCore::metrics() {
@@ -303,6 +266,24 @@ Metrics ConsumerCore::metrics() {
           {"response-total", network.responses},
           {"outgoing-byte-total", network.outgoing_bytes},
           {"incoming-byte-total", network.incoming_bytes}};
+}
+
+Statistics ConsumerCore::statistics() {
+  Statistics result = caller_.cluster().statistics();
+  std::lock_guard lock(assignment_.mutex);
+  for (const auto& [id, partition] : assignment_.partitions()) {
+    PartitionStatistics& entry = result.partitions.try_emplace(result.partitions.end(), id)->second;
+    entry.leader = partition->leader;
+    entry.records = partition->polled_records;
+    entry.bytes = partition->fetched_bytes;
+    entry.fetch_broker = partition->broker;
+    entry.position = partition->position.offset;
+    entry.end_offset = std::max<int64_t>(partition->end_offset, -1);
+    if (entry.position >= 0 && entry.end_offset >= 0) {
+      entry.lag = std::max<int64_t>(entry.end_offset - entry.position, 0);
+    }
+  }
+  return result;
 }
 
 Error ConsumerCore::close(std::chrono::milliseconds timeout) {
@@ -341,6 +322,8 @@ Error ConsumerCore::close(std::chrono::milliseconds timeout) {
     membership_.stop();
     fetcher_.stop();
   });
+  Access access(*this);
+  run_commit_callbacks(access);
   return error;
 }
 

@@ -14,6 +14,7 @@
 #include "client/call/caller.h"
 #include "client/call/queries.h"
 #include "client/consumer/assignment.h"
+#include "client/consumer/commit_queue.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetcher.h"
 #include "client/consumer/group_state.h"
@@ -44,10 +45,15 @@ class ConsumerCore {
   Expected<int64_t> position(const TopicPartition& id);
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
   void wakeup();
+  int descriptor();
   Error commit_positions();
   Error commit(const CommitMap& offsets);
+  // Without offsets, it commits the same ones as commit_positions().
+  Error commit_async(const CommitMap* offsets, Consumer::CommitCallback callback);
+  Error store_offsets(const CommitMap& offsets);
   Expected<CommitMap> committed(const Partitions& partitions);
   Metrics metrics();
+  Statistics statistics();
   Error close(std::chrono::milliseconds timeout = kDefaultCloseTimeout);
 
   // If this is true, the consumer must be neither used nor destroyed.
@@ -78,21 +84,27 @@ class ConsumerCore {
   template <class Change>
   Error change(const Partitions& partitions, Change apply);
   Expected<AssignedPartition*> find(const TopicPartition& id);
+  Expected<ConsumerRecords> poll_until(Access& access, uint64_t deadline_ns, std::optional<TopicPartition>& failed);
+  bool has_events();
+  void update_descriptor();
   Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
   void replace_assignment(const Partitions& partitions);
   CommitMap positions();
   Error commit_in_term(uint64_t term, const CommitMap& offsets);
   Error commit_before_release(uint64_t term, const CommitMap& offsets);
   void commit_in_background(CommitMap offsets);
+  void send_commits(CommitQueue::Batch& batch);
+  void run_commit_callbacks(Access& access);
+  template <class Work>
+  void run_exclusively(Access& access, const Work& work);
   uint64_t now_ns() { return caller_.runtime().loop().io().now_ns(); }
 
   // These are in consumer_rebalance.cc, and require both mutexes.
   [[nodiscard]] Error check_outside_callback() const;
   Error await_rebalance(Access& access);
-  template <class Work>
-  void run_exclusively(Access& access, const Work& work);
   void rebalance(Access& access);
   void drop_lost(Access& access);
+  CommitMap offsets_at_revocation();
   Error revoke(Access& access, const Partitions& partitions);
   void release(const Partitions& partitions);
   void assign_held();
@@ -109,6 +121,7 @@ class ConsumerCore {
   Signal group_signal_;
   std::mutex closing_;
   std::atomic<int32_t> background_commits_{0};
+  std::atomic<int32_t> async_commits_{0};  // It counts the unfinished batches of `commits_`.
 
   // This mutex is held while chunks are read or removed. It is locked before the assignment's mutex.
   std::mutex reading_;
@@ -116,13 +129,26 @@ class ConsumerCore {
 
   // The assignment's mutex guards these.
   std::optional<std::thread::id>
-      rebalancer_;  // This thread is in a rebalance, and may use the listener without a mutex.
+      rebalancer_;  // This thread runs callbacks, and may use the listener without a mutex.
   RebalanceListener listener_;
+  CommitQueue commits_;
   bool closed_ = false;
   bool wakeup_ = false;
   uint64_t next_commit_ns_ = UINT64_MAX;
   uint64_t close_deadline_ns_ = UINT64_MAX;
   uint64_t records_consumed_ = 0;
+  uint64_t offsets_stored_ = 0;
 };
+
+// Runs `work` without the mutexes, so that it can call the consumer. Meanwhile poll() returns no records on any thread.
+template <class Work>
+void ConsumerCore::run_exclusively(Access& access, const Work& work) {
+  rebalancer_ = std::this_thread::get_id();
+  access.unlock();
+  work();
+  access.lock();
+  rebalancer_.reset();
+  assignment_.progress.notify_all();
+}
 
 }  // namespace pelton::client::detail

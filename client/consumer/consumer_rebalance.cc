@@ -92,7 +92,7 @@ GroupMetadata ConsumerCore::group_metadata() {
 
 Error ConsumerCore::check_outside_callback() const {
   if (rebalancer_ != std::this_thread::get_id()) return {};
-  return {ErrorCode::kInvalidArgument, "a rebalance callback cannot poll, subscribe, unsubscribe or close"};
+  return {ErrorCode::kInvalidArgument, "a rebalance or commit callback cannot poll, subscribe, unsubscribe or close"};
 }
 
 // Waits until no other thread is in a rebalance.
@@ -100,17 +100,6 @@ Error ConsumerCore::await_rebalance(Access& access) {
   if (Error error = check_outside_callback()) return error;
   while (rebalancer_) access.wait(now_ns() + ns_of_ms(config_.group.max_poll_interval_ms));
   return closed_ ? client_closed() : Error();
-}
-
-// Runs `work` without the mutexes, so that it can call the consumer. Meanwhile poll() returns no records on any thread.
-template <class Work>
-void ConsumerCore::run_exclusively(Access& access, const Work& work) {
-  rebalancer_ = std::this_thread::get_id();
-  access.unlock();
-  work();
-  access.lock();
-  rebalancer_.reset();
-  assignment_.progress.notify_all();
 }
 
 // Makes one change. The group state may change while a callback runs, so the caller checks it again afterwards.
@@ -137,8 +126,7 @@ void ConsumerCore::drop_lost(Access& access) {
   release(lost);
 }
 
-// Returns the error of the automatic commit. The partitions are released anyway.
-Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
+CommitMap ConsumerCore::offsets_at_revocation() {
   CommitMap offsets = positions();
   // Offsets are committed by name, so those of a deleted topic would apply to a new topic of that name.
   for (const auto& [partition, topic_id] : group_.held) {
@@ -146,6 +134,13 @@ Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
     if (successor == group_.target.end() || successor->first.topic != partition.topic) continue;
     if (successor->second != topic_id) offsets.erase(partition);
   }
+  return offsets;
+}
+
+// Returns the error of the automatic commit. The partitions are released anyway.
+Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
+  CommitMap offsets = offsets_at_revocation();
+  uint64_t stored_before = offsets_stored_;
   uint64_t term = group_.term;
   Error error;
   bool lost = false;
@@ -154,7 +149,13 @@ Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
     std::unique_lock lock(assignment_.mutex);
     lost = group_.lost;
     lock.unlock();
-    if (!lost) run_callback(listener_.on_revoked, partitions);
+    if (lost || !listener_.on_revoked) return;
+    run_callback(listener_.on_revoked, partitions);
+    // The next owner must also see what the callback has stored, or committed asynchronously.
+    lock.lock();
+    offsets = offsets_stored_ != stored_before ? offsets_at_revocation() : CommitMap();
+    lock.unlock();
+    if (Error later = commit_before_release(term, offsets)) error = later;
   });
   if (lost) {
     drop_lost(access);

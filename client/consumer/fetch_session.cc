@@ -25,13 +25,16 @@ void append_to_topic(std::vector<Topic>& topics, std::vector<Partition>& partiti
 
 }  // namespace
 
-void FetchSession::set(const TopicPartition& partition, const FetchTarget& target) {
+void FetchSession::set(const TopicPartition& partition, const FetchTarget& target, bool needs_end_offset) {
   Entry& entry = entries_[partition];
   if (entry.wanted == target) return;
   if (!entry.wanted) ++wanted_;
   if (entry.wanted && entry.wanted->topic_id.is_zero()) --wanted_without_id_;
   if (target.topic_id.is_zero()) ++wanted_without_id_;
-  if (entry.sent && entry.sent->topic_id != target.topic_id) topic_id_changed_ = true;
+  if (entry.sent && entry.sent->topic_id != target.topic_id) needs_full_request_ = true;
+  if (needs_end_offset && entry.sent && (!entry.wanted || entry.sent->generation != target.generation)) {
+    needs_full_request_ = true;
+  }
   entry.wanted = target;
   changed_.insert(partition);
 }
@@ -55,7 +58,7 @@ int16_t FetchSession::max_version() const {
 }
 
 void FetchSession::build(proto::FetchRequest& request, int16_t version, int32_t partition_max_bytes) {
-  if (std::exchange(topic_id_changed_, false) || version != version_) reset();
+  if (std::exchange(needs_full_request_, false) || version != version_) reset();
   version_ = version;
   topics_.clear();
   partitions_.clear();

@@ -25,12 +25,15 @@ struct FetchTarget {
   Position position;
   int32_t leader_epoch = -1;
   uint64_t generation = 0;  // It is not sent. The caller uses it to recognize the response to an outdated target.
+  bool follower = false;    // The broker is not the partition's leader.
   friend bool operator==(const FetchTarget&, const FetchTarget&) = default;
 };
 
 class FetchSession {
  public:
-  void set(const TopicPartition& partition, const FetchTarget& target);
+  // An incremental response omits a partition that has no records and an unchanged end offset. `needs_end_offset`
+  // prevents that for the first response after a seek or after the partition's return.
+  void set(const TopicPartition& partition, const FetchTarget& target, bool needs_end_offset = false);
   void remove(const TopicPartition& partition);
   [[nodiscard]] bool empty() const { return wanted_ == 0; }
   [[nodiscard]] int32_t id() const { return id_; }
@@ -74,7 +77,7 @@ class FetchSession {
   int32_t id_ = 0;
   int32_t epoch_ = 0;  // The epoch of the next request. A request with epoch 0 is full.
   int16_t version_ = 0;
-  bool topic_id_changed_ = false;
+  bool needs_full_request_ = false;
   TopicPartition last_served_;
 
   // The request points into these.

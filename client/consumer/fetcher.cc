@@ -70,6 +70,7 @@ void Fetcher::reconcile(AssignedPartition& partition) {
   if (!partition.assigned || partition.failed || partition.backing_off) return leave_session(partition);
   const TopicMetadata* topic = caller_.cluster().topic(partition.id->topic);
   const PartitionInfo* info = route(partition, topic);
+  partition.leader = info != nullptr ? info->leader : -1;
 
   if (partition.lookup == Lookup::kCommitted && config_.group_id.empty()) partition.lookup = Lookup::kPolicy;
   if (partition.lookup == Lookup::kPolicy && config_.offset_reset == OffsetReset::kNone) {
@@ -89,10 +90,14 @@ void Fetcher::reconcile(AssignedPartition& partition) {
 
   if (info == nullptr || partition.paused || partition.lookup != Lookup::kNone) return leave_session(partition);
   if (awaits_leader_epoch(partition, info->leader_epoch)) return leave_session(partition);
-  if (partition.broker != info->leader) leave_session(partition);
-  partition.broker = info->leader;
-  brokers_[info->leader].session.set(*partition.id,
-                                     {topic->id, partition.fetch_position, info->leader_epoch, partition.generation});
+  int32_t replica = choose_replica(partition, *info);
+  if (partition.broker != replica) leave_session(partition);
+  partition.broker = replica;
+  FetchTarget target{topic->id, partition.fetch_position, info->leader_epoch, partition.generation,
+                     replica != info->leader};
+  Broker& broker = brokers_[replica];
+  broker.id = replica;
+  broker.session.set(*partition.id, target, config_.partition_eof);
 }
 
 // Returns the partition's metadata if it can be fetched from a leader.

@@ -46,10 +46,14 @@ class Fetcher final : public ClusterListener {
   using PartitionData = proto::FetchResponse::PartitionData;
 
   struct Broker {
+    int32_t id = -1;
     FetchSession session;
     bool in_flight = false;
     int32_t failures = 0;
     uint64_t not_before_ns = 0;
+    uint64_t omit_rack_until_ns = 0;
+    bool used_as_follower = false;
+    uint64_t connect_deadline_ns = 0;  // It is 0 unless a fetch from this follower waits for a connection.
   };
   // A partition whose start offset is being looked up.
   struct Asked {
@@ -69,7 +73,9 @@ class Fetcher final : public ClusterListener {
     work();
     start_lookups();
     send_fetches();
-    bool notify = std::exchange(positions_changed_, false) || assignment_.next_ready() != nullptr;
+    // If the fetcher is blocked although no partition is ready, poll() has to evict the data of paused partitions.
+    bool notify =
+        std::exchange(positions_changed_, false) || assignment_.next_ready() != nullptr || assignment_.fetcher_blocked;
     lock.unlock();
     if (notify) assignment_.progress.notify_all();
   }
@@ -93,6 +99,12 @@ class Fetcher final : public ClusterListener {
   void look_up_committed(std::vector<Asked> asked);
   void look_up_offsets(int32_t leader, std::vector<Asked> asked);
   void found_position(AssignedPartition& partition, Lookup lookup, Position position);
+
+  int32_t choose_replica(AssignedPartition& partition, const PartitionInfo& info);
+  void prefer_follower(AssignedPartition& partition, const Broker& leader, int32_t leader_epoch, int32_t follower);
+  void abandon_follower(AssignedPartition& partition);
+  void return_to_leaders(Broker& broker);
+  void await_follower_connection(Broker& broker);
 
   void send_fetches();
   void on_fetch(Broker& broker, Response& response);

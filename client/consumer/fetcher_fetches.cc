@@ -28,6 +28,7 @@ size_t prefetched_size(const proto::FetchResponse& reply) {
 void Fetcher::send_fetches() {
   assignment_.fetcher_blocked = false;
   for (auto& [id, broker] : brokers_) {
+    if (broker.session.empty()) broker.connect_deadline_ns = 0;
     if (broker.in_flight || broker.session.empty()) continue;
     if (broker.not_before_ns > loop().now_ns()) {
       wake_at(broker.not_before_ns);
@@ -38,7 +39,11 @@ void Fetcher::send_fetches() {
       return;
     }
     Connection* connection = caller_.cluster().data_connection(id);
-    if (connection == nullptr) continue;
+    if (connection == nullptr) {
+      if (broker.used_as_follower) await_follower_connection(broker);
+      continue;
+    }
+    broker.connect_deadline_ns = 0;
     auto version = connection->version<proto::FetchRequest>(broker.session.max_version());
     if (!version) {
       on_fetch_failure(broker, version.error());
@@ -49,6 +54,7 @@ void Fetcher::send_fetches() {
                                 .min_bytes = config_.fetch_min_bytes,
                                 .max_bytes = config_.fetch_max_bytes,
                                 .isolation_level = static_cast<int8_t>(config_.read_committed)};
+    if (loop().now_ns() >= broker.omit_rack_until_ns) request.rack_id = config_.client.client_rack;
     broker.session.build(request, *version, config_.partition_fetch_bytes);
     broker.in_flight = true;
     connection->send(request, *version, [this, from = &broker](Response& response) { on_fetch(*from, response); },
@@ -91,6 +97,7 @@ void Fetcher::on_fetch_failure(Broker& broker, const Error& error) {
       code == proto::ErrorCode::kFetchSessionIdNotFound || code == proto::ErrorCode::kInvalidFetchSessionEpoch;
   int32_t attempts = std::exchange(broker.failures, std::min(broker.failures + 1, 30));
   if (evicted && attempts == 0) return;
+  return_to_leaders(broker);
   caller_.cluster().request_refresh();
   broker.not_before_ns = loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, attempts,
                                                       loop().io().random());
@@ -117,18 +124,28 @@ void Fetcher::read_partitions(Broker& broker, const proto::FetchResponse& reply,
 
       bool failed = data.error_code != 0 || data.diverging_epoch.end_offset >= 0;
       if (failed && is_outdated(sent->partition, sent->target.topic_id, sent->target.leader_epoch)) continue;
-      if (data.error_code != 0) {
+      int32_t preferred = data.preferred_read_replica.value;
+      // A follower may lag, so only the leader's response can reset the position or fail the partition. After
+      // OFFSET_NOT_AVAILABLE, the follower has the offset and only lacks the high watermark, so it is asked again.
+      if (failed && sent->target.follower && data.error_code != proto::wire(proto::ErrorCode::kOffsetNotAvailable)) {
+        abandon_follower(partition);
+      } else if (data.error_code != 0) {
         on_partition_error(partition, data);
       } else if (data.diverging_epoch.end_offset >= 0) {
         int64_t end = std::min(data.diverging_epoch.end_offset, partition.fetch_position.offset);
         reset_position(partition, "the log has been truncated to offset " + std::to_string(end), end);
+      } else if (preferred >= 0 && preferred != broker.id && !sent->target.follower && !has_records) {
+        prefer_follower(partition, broker, sent->target.leader_epoch, preferred);
       } else {
         partition.topic_id = sent->target.topic_id;
         partition.end_offset = config_.read_committed ? data.last_stable_offset : data.high_watermark;
+        if (has_records) {
+          if (!prefetched) prefetched = std::make_shared<Prefetched>(response.retain(), prefetched_size(reply));
+          broker.session.note_served(*partition.id);
+          on_records(partition, data, prefetched, first_records);
+        }
+        if (config_.partition_eof) assignment_.append_eof_if_due(partition);
         if (!has_records) continue;
-        if (!prefetched) prefetched = std::make_shared<Prefetched>(response.retain(), prefetched_size(reply));
-        broker.session.note_served(*partition.id);
-        on_records(partition, data, prefetched, first_records);
       }
       reconcile(partition);
     }
@@ -165,6 +182,7 @@ void Fetcher::on_records(AssignedPartition& partition, const PartitionData& data
                                    .records = range.records,
                                    .topic_id = partition.topic_id});
     partition.fetch_position = range.end;
+    partition.fetched_bytes += range.batches.size();
   } else if (first_in_response && !range.error) {
     // A broker may cut the other partitions short, but must return a whole batch for the first (KIP-74).
     range.error = {ErrorCode::kCorruptMessage, "the response contains no whole batch at this offset"};

@@ -17,6 +17,7 @@
 #include "pelton/error.h"
 #include "pelton/oauth.h"
 #include "pelton/properties.h"
+#include "pelton/statistics.h"
 #include "pelton/types.h"
 
 namespace pelton::client {
@@ -104,6 +105,8 @@ class Consumer {
   using Offsets = std::map<TopicPartition, int64_t>;
   using TimedOffsets = std::map<TopicPartition, OffsetAndTimestamp>;
   using Commits = std::map<TopicPartition, CommittedOffset>;
+  // It runs inside poll() or close(), in the order of the commits, under the rules of a RebalanceListener.
+  using CommitCallback = std::function<void(const Error& error, const Commits& offsets)>;
 
   static Expected<Consumer> create(const Properties& properties, ConsumerOptions options = {});
   // A moved-from consumer may only be destroyed or assigned to.
@@ -141,13 +144,26 @@ class Consumer {
   // before it and leaves the position unchanged. The consumer stays usable, and tries that partition again.
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout);
   // This form also sets `failed` to the partition of the error, or clears it if no single partition has failed.
+  // With enable.partition.eof, kPartitionEof reports that the partition has been read to its present end.
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
   // Makes the current or the next poll() return at once.
   void wakeup();
+  // Returns a descriptor that is readable whenever poll() has work, timers included, or -1 if none can be created.
+  // Watch it level-triggered, and do not read or close it. It is valid until the consumer is destroyed.
+  [[nodiscard]] int descriptor() const;
 
-  // These need group.id. The first one commits the positions of all assigned partitions.
+  // These need group.id. The first one commits the positions of all assigned partitions, or their stored offsets with
+  // enable.auto.offset.store=false.
   [[nodiscard]] Error commit();
   [[nodiscard]] Error commit(const Commits& offsets);
+  // These commit without waiting. If they return an error, such as kBufferExhausted for too many unfinished commits,
+  // the callback does not run. A later failure goes to the callback and to the LogSink.
+  [[nodiscard]] Error commit_async(CommitCallback callback = {});
+  [[nodiscard]] Error commit_async(const Commits& offsets, CommitCallback callback = {});
+  // These set what later commits contain, and need enable.auto.offset.store=false. The first one stores the offset
+  // after the record. If a partition is not assigned, they store nothing and return kInvalidArgument.
+  [[nodiscard]] Error store_offset(const ConsumerRecord& record);
+  [[nodiscard]] Error store_offsets(const Commits& offsets);
   // Partitions without a committed offset are absent from the result.
   Expected<Commits> committed(const Partitions& partitions);
 
@@ -158,6 +174,7 @@ class Consumer {
   Expected<TimedOffsets> offsets_for_times(const std::map<TopicPartition, int64_t>& timestamps);
 
   [[nodiscard]] Metrics metrics() const;
+  [[nodiscard]] Statistics statistics() const;
   // Commits the positions if enable.auto.commit is set, leaves the group, and ends the background thread. It waits
   // for brokers at most 30 s in total, or `timeout`. The consumer is closed even if the commit fails with kTimedOut.
   [[nodiscard]] Error close();

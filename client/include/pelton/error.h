@@ -76,6 +76,7 @@ enum class ErrorCode : int32_t {
   kSystem = -112,             // A system call failed.
   kTransactionState = -113,   // The call is not allowed in the present state of the transaction.
   kAborted = -114,            // The record was not sent, because its transaction is being aborted.
+  kPartitionEof = -120,       // With enable.partition.eof, the consumer has reached the end of a partition.
 };
 
 // Returns a name such as "OFFSET_OUT_OF_RANGE".

@@ -2,6 +2,8 @@
 // and prints one JSON value for each. A failed call prints {"error": NAME, "message": TEXT}.
 //
 // Partitions are written as TOPIC:NUMBER, and properties and offsets as NAME=VALUE.
+#include <poll.h>
+
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -124,6 +126,12 @@ Consumer::Offsets numbers_of(const Words& words) {
   return result;
 }
 
+Consumer::Commits commits_of(const Words& words) {
+  Consumer::Commits commits;
+  for (const auto& [id, offset] : numbers_of(words)) commits[id] = {offset, "note"};
+  return commits;
+}
+
 class Driver {
  public:
   Json run(const std::string& command, const Words& words) {
@@ -220,6 +228,11 @@ class Driver {
     if (command == "metrics") return json(consumer.metrics());
     if (command == "close") return json(consumer.close());
     if (command == "poll") return poll(consumer, std::stoi(words.at(0)));
+    if (command == "commit_async") return json(commit_async(consumer, words));
+    if (command == "store") return json(consumer.store_offsets(commits_of(words)));
+    if (command == "store_held") return json(consumer.store_offset(held_[0]));
+    if (command == "readable") return readable(consumer, std::stoi(words.at(0)));
+    if (command == "statistics") return statistics(consumer, partition_of(words.at(0)));
     if (command == "held") return records_json(held_);
     if (command == "failed") return failed_ ? json(*failed_) : Json{"null"};
     if (command == "threads") return poll_in_threads(consumer, std::stoll(words.at(0)));
@@ -227,9 +240,24 @@ class Driver {
     if (command == "drain") return drain(consumer, std::stoll(words.at(0)));
     if (command != "commit") return json(Error(ErrorCode::kInvalidArgument, "unknown command " + command));
     if (words.empty()) return json(consumer.commit());
-    Consumer::Commits commits;
-    for (const auto& [id, offset] : numbers_of(words)) commits[id] = {offset, "note"};
-    return json(consumer.commit(commits));
+    return json(consumer.commit(commits_of(words)));
+  }
+
+  Error commit_async(Consumer& consumer, const Words& words) {
+    auto callback = [this](const Error& error, const Consumer::Commits& offsets) {
+      events_.push_back(row(std::string("committed"), offsets, to_string(error.code())));
+    };
+    return words.empty() ? consumer.commit_async(callback) : consumer.commit_async(commits_of(words), callback);
+  }
+
+  static Json readable(const Consumer& consumer, int timeout_ms) {
+    pollfd watched{consumer.descriptor(), POLLIN, 0};
+    return json(::poll(&watched, 1, timeout_ms));
+  }
+
+  static Json statistics(const Consumer& consumer, const TopicPartition& id) {
+    PartitionStatistics of = consumer.statistics().partitions[id];
+    return row(of.leader, of.fetch_broker, of.position, of.end_offset, of.lag);
   }
 
   // "on_revoked commit" makes that callback run the command "commit".

@@ -92,6 +92,7 @@ struct FakeMetadata {
     int32_t index = 0;
     int32_t leader = 0;
     int32_t epoch = 0;
+    int32_t follower = -1;
   };
   struct Topic {
     std::vector<Partition> partitions;
@@ -198,7 +199,8 @@ class FakeBroker {
       topic.partitions = arena.array<Response::MetadataResponsePartition>(found->second.partitions.size());
       for (size_t i = 0; i < topic.partitions.size(); ++i) {
         const FakeMetadata::Partition& partition = found->second.partitions[i];
-        std::span<proto::BrokerId> replicas = arena.array<proto::BrokerId>(1);
+        std::span<proto::BrokerId> replicas = arena.array<proto::BrokerId>(partition.follower < 0 ? 1 : 2);
+        replicas.back() = proto::BrokerId(partition.follower);
         replicas[0] = proto::BrokerId(partition.leader);
         topic.partitions[i] = {0, partition.index, replicas[0], partition.epoch, replicas, replicas, {}};
       }

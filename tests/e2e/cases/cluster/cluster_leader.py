@@ -9,6 +9,7 @@ from tests.e2e.moved import traced
 from tests.support import kafka_codec
 from tests.support.cluster import own_cluster, shared_cluster
 from tests.support.connection import batches
+from tests.support.consumer_driver import Driver
 from tests.support.known_log import SlowReader
 
 _NOT_LEADER = 6
@@ -82,6 +83,11 @@ def followers_of_both_kinds(context):
         row = _consume(leader, topic_id, offset, rack)
         expect_equal((row["PreferredReadReplica"], row["Records"]), (follower.id, b""), f"the replica for {rack}")
         expect_equal(batches(_consume(follower, topic_id, offset, rack)["Records"]), [(offset, 1)], follower.name)
+        with Driver(context, leader.bootstrap) as driver:
+            driver.open({"client.rack": rack})
+            driver("assign", f"{topic}:0")
+            driver.read(offset + 1)
+            expect_equal(driver("statistics", f"{topic}:0")[:2], [1, follower.id], "the library's leader and replica")
     for rack in ("rack-1", "elsewhere"):
         expect(_consume(leader, topic_id, 0, rack)["Records"], f"the leader does not serve {rack}")
     expect_equal(_delete_records(leader, topic, 1), (0, 1), "DeleteRecords")

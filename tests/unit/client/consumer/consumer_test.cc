@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/consumer/commit_queue.h"
 #include "client/consumer/consumer_config.h"
 #include "pelton/admin.h"
 #include "proto/messages/error_code.h"
@@ -49,12 +50,16 @@ class ScriptedConsumer : public testing::Test {
   }
 
   // The broker declines sessions, and `fill` completes the response for each partition.
+  // Broker 0 redirects the rack "second" to broker 1.
   void serve(FakeBroker& broker, const std::function<void(const Asked&, Data&)>& fill) {
-    broker.on(proto::ApiKey::kFetch, [this, fill](FakeExchange& exchange) {
+    broker.on(proto::ApiKey::kFetch, [this, &broker, fill](FakeExchange& exchange) {
       auto request = exchange.decode<proto::FetchRequest>();
       std::vector<Data> partitions;
       for (const auto& topic : request.topics) {
         for (const Asked& asked : topic.partitions) fill(asked, partitions.emplace_back(asked.partition));
+      }
+      if (&broker == &first_ && request.rack_id == "second") {
+        partitions = {{.preferred_read_replica = proto::BrokerId(1)}};
       }
       proto::FetchResponse::FetchableTopicResponse topic{"t", Uuid{{1}}, partitions};
       exchange.respond(proto::FetchResponse{.error_code = next_error_.exchange(0), .responses = {&topic, 1}});
@@ -399,6 +404,102 @@ TEST_F(ScriptedConsumer, CommitFollowsTheCoordinator) {
   EXPECT_FALSE(consumer_->commit({{{"t", 0}, {5}}}));
   EXPECT_EQ(second_.requests(proto::ApiKey::kOffsetCommit), 1);
   EXPECT_EQ(consumer_->commit({{{"t", 1}, {5}}}).code(), ErrorCode::kMalformedResponse);
+}
+
+// The follower has offsets 0 to 2, and the leader serves offset 3.
+class PreferredReplica : public ScriptedConsumer {
+ protected:
+  PreferredReplica() {
+    FakeMetadata metadata{.brokers = {first_.entry(), second_.entry()}};
+    metadata.topics["t"].partitions = {{0, 0, 1, 1}};
+    first_.set_metadata(metadata);
+    second_.set_metadata(metadata);
+    add_batch(other_log_, {.base_offset = 3, .partition_leader_epoch = 1}, 1);
+    serve(first_, [this](const Asked& asked, Data& data) {
+      if (asked.fetch_offset == 3) data.records = proto::Records::of(other_log_);
+    });
+  }
+
+  void expect_return_to_leader(const std::function<void(Data&)>& fault) {
+    serve(second_, [this, fault](const Asked& asked, Data& data) {
+      if (asked.fetch_offset > 0) return fault(data);
+      data.records = proto::Records::of(log_);
+    });
+    offsets_.clear();
+    open({{"client.rack", "second"}, {"auto.offset.reset", "none"}, {"metadata.max.age.ms", "20"}});
+    poll_until([&] { return offsets_[0].size() >= 4; });
+    EXPECT_EQ(offsets_[0], offset_range(0, 4));
+    EXPECT_TRUE(errors_.empty());
+    PartitionStatistics partition = consumer_->statistics().partitions[{"t", 0}];
+    EXPECT_EQ(partition.records, 4U);
+    EXPECT_EQ(partition.bytes, log_.size() + other_log_.size());
+  }
+};
+
+TEST_F(PreferredReplica, AFailingFollowerDoesNotMoveThePosition) {
+  expect_return_to_leader([](Data& data) { data.error_code = proto::wire(WireError::kOffsetOutOfRange); });
+  expect_return_to_leader([](Data& data) { data.diverging_epoch = {1, 2}; });
+  expect_return_to_leader([this](Data&) { second_.drop_connections(); });
+}
+
+TEST_F(PreferredReplica, IsAbandonedOutsideTheIsr) {
+  expect_return_to_leader([this](Data&) { publish(0, 1); });
+}
+
+TEST_F(PreferredReplica, IsAbandonedIfUnreachable) {
+  second_.go_down();
+  open({{"client.rack", "second"}});
+  ASSERT_FALSE(consumer_->seek({"t", 0}, 3));
+  poll_until([&] { return !offsets_[0].empty(); });
+  EXPECT_FALSE(consumer_->statistics().unreachable);
+  first_.go_down();
+  await([&] { return consumer_->statistics().unreachable.code() == ErrorCode::kNetwork; });
+}
+
+TEST_F(ScriptedConsumer, AsynchronousCommitsMergeBehindARetryAndAreBounded) {
+  auto accepted = std::make_shared<Offsets>();
+  serve_committed(0, 0);
+  first_.on(proto::ApiKey::kOffsetCommit, [this, accepted](FakeExchange& exchange) {
+    proto::OffsetCommitResponse::OffsetCommitResponsePartition partition;
+    if (count_ == 0) {
+      partition.error_code = proto::wire(WireError::kCoordinatorLoadInProgress);
+    } else {
+      accepted->push_back(exchange.decode<proto::OffsetCommitRequest>().topics[0].partitions[0].committed_offset);
+      ++count_;
+    }
+    proto::OffsetCommitResponse::OffsetCommitResponseTopic topic{.name = "t", .partitions = {&partition, 1}};
+    exchange.respond(proto::OffsetCommitResponse{.topics = {&topic, 1}});
+  });
+  open({{"group.id", "g"}, {"enable.auto.commit", "false"}}, 0);
+  auto commit = [this](int64_t offset) {
+    return consumer_->commit_async({{{"t", 0}, {offset}}}, [this](const Error& error, const Consumer::Commits& done) {
+      if (!error) offsets_[0].push_back(done.begin()->second.offset);
+    });
+  };
+  EXPECT_FALSE(commit(0));
+  await([&] { return first_.requests(proto::ApiKey::kOffsetCommit) > 0; });
+  int64_t next = 1;
+  while (std::cmp_less(next, detail::CommitQueue::kMaxEntries) && !commit(next)) ++next;
+  EXPECT_EQ(commit(next).code(), ErrorCode::kBufferExhausted);
+  ++count_;
+  EXPECT_FALSE(consumer_->commit({{{"t", 0}, {7}}}));
+  EXPECT_TRUE(offsets_.empty());
+  (void)consumer_->poll(0ms);
+  EXPECT_FALSE(commit(next));
+  EXPECT_FALSE(consumer_->close());
+  ASSERT_EQ(count_, 5);
+  EXPECT_EQ(*accepted, (Offsets{0, next - 1, 7, next}));
+  EXPECT_EQ(offsets_[0], offset_range(0, next + 1));
+}
+
+TEST_F(ScriptedConsumer, CloseReportsAnUnfinishedAsynchronousCommit) {
+  open({{"group.id", "g"}}, 0);
+  EXPECT_FALSE(consumer_->commit_async({{{"t", 0}, {1}}}, [this](const Error& error, const Consumer::Commits&) {
+    EXPECT_TRUE(error);
+    errors_ = {consumer_->commit_async().code(), consumer_->close().code()};
+  }));
+  (void)consumer_->close_within(10ms);
+  EXPECT_EQ(errors_, (std::vector{ErrorCode::kClosed, ErrorCode::kInvalidArgument}));
 }
 
 TEST_F(ScriptedConsumer, CallWithoutAResponseTimesOut) {
