@@ -139,7 +139,8 @@ void ClassicMember::on_failure(const Error& error) {
   bool expelled = code == ErrorCode::kUnknownMemberId || code == ErrorCode::kIllegalGeneration;
   bool routine = expelled || code == kRebalanceInProgress || code == kMemberIdRequired;
   if (!routine || failures_ >= kImmediateRetries) {
-    backoff_end_ns_ = loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_, loop().io().random());
+    backoff_end_ns_ = loop().now_ns() +
+                      backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_, loop().io().random());
   }
   failures_ = std::min(failures_ + 1, 64);
 
@@ -275,7 +276,8 @@ void ClassicMember::lead(const proto::JoinGroupResponse& reply) {
     if (auto subscription = decode_member_subscription(entry.metadata)) {
       member.subscription = std::move(*subscription);
     } else {
-      config_.client.log(LogLevel::kWarn, "member " + printable(member.id) + " of group " + printable(config_.group_id) +
+      config_.client.log(LogLevel::kWarn, "member " + printable(member.id) + " of group " +
+                                              printable(config_.group_id) +
                                               " gets no partitions, because its subscription is malformed");
     }
     for (const std::string& topic : member.subscription.topics) plan->lookup.counts[topic] = 0;
@@ -359,7 +361,8 @@ void ClassicMember::start_lookup() {
   requested_version_ = group_.subscription_version;
   next_lookup_ns_ = UINT64_MAX;
   auto attempt = [lookup](Call& call) {
-    query_metadata(call, lookup->names(), false, [lookup](const proto::MetadataResponse& reply) { lookup->read(reply); });
+    query_metadata(call, lookup->names(), false,
+                   [lookup](const proto::MetadataResponse& reply) { lookup->read(reply); });
   };
   auto done = [this, term = term_, lookup, led = led_](const Error& error) {
     step_in_term(term, [&] {

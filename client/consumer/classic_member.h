@@ -77,7 +77,7 @@ class ClassicMember {
   uint64_t backoff_end_ns_ = 0;
   uint64_t next_heartbeat_ns_ = 0;
 
-  Topics topics_;  // It holds the named and the matching topics.
+  Topics topics_;                  // It holds the named and the matching topics.
   uint64_t resolved_version_ = 0;  // `topics_` belongs to this version of the subscription.
   uint64_t requested_version_ = 0;
   PartitionCounts led_;  // The leader's assignment is based on these counts. A missing topic has 0.

@@ -32,9 +32,11 @@ std::optional<std::string> read_optional_name(PropertyReader& reader, const std:
 std::vector<const Assignor*> read_assignors(PropertyReader& reader) {
   std::vector<const Assignor*> result;
   for (const std::string& name : reader.list("partition.assignment.strategy", "range,roundrobin,cooperative-sticky")) {
-    const Assignor* found = std::ranges::find_if(kAssignors, [&](const Assignor& one) { return name == one.name || name == one.java_class; });
+    const Assignor* found = std::ranges::find_if(
+        kAssignors, [&](const Assignor& one) { return name == one.name || name == one.java_class; });
     if (found == kAssignors.end()) {
-      reader.fail("Invalid value \"" + printable(name) + "\" for partition.assignment.strategy: expected range, roundrobin or cooperative-sticky");
+      reader.fail("Invalid value \"" + printable(name) +
+                  "\" for partition.assignment.strategy: expected range, roundrobin or cooperative-sticky");
     } else if (std::ranges::count(result, found) == 0) {
       result.push_back(found);
     }
@@ -44,7 +46,8 @@ std::vector<const Assignor*> read_assignors(PropertyReader& reader) {
 }
 
 ClassicGroupConfig read_classic_config(PropertyReader& all) {
-  Properties properties = copy_properties(all, {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
+  Properties properties = copy_properties(
+      all, {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms", "exclude.internal.topics"});
   PropertyReader reader(properties);
   ClassicGroupConfig config;
   config.assignors = read_assignors(reader);
@@ -69,7 +72,8 @@ GroupConfig read_group_config(PropertyReader& all) {
   config.instance_id = read_optional_name(reader, "group.instance.id");
   config.remote_assignor = read_optional_name(reader, "group.remote.assignor");
   read_interval(reader, "max.poll.interval.ms", config.max_poll_interval_ms);
-  config.protocol = static_cast<GroupProtocol>(reader.choice("group.protocol", {"consumer", "classic"}, static_cast<size_t>(GroupProtocol::kAutomatic)));
+  config.protocol = static_cast<GroupProtocol>(
+      reader.choice("group.protocol", {"consumer", "classic"}, static_cast<size_t>(GroupProtocol::kAutomatic)));
   config.classic = read_classic_config(all);
   if (config.protocol == GroupProtocol::kClassic && config.classic.error) reader.fail(config.classic.error.message());
   config.error = reader.finish();

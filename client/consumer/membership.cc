@@ -59,7 +59,8 @@ void Membership::start_requests() {
   bool may_send = !in_flight_ && !group_.lost;
   if (!classic_ && config_.group.protocol == GroupProtocol::kClassic) use_classic_protocol();
   if (classic_) {
-    return loop().timers().start(timer_, std::min(may_send ? classic_->start_requests() : UINT64_MAX, poll_deadline_ns));
+    return loop().timers().start(timer_,
+                                 std::min(may_send ? classic_->start_requests() : UINT64_MAX, poll_deadline_ns));
   }
   if (names_due_ && !looking_up_names_ && names_.size() < assigned_.size()) start_name_lookup();
   if (group_.report_due) hasten_heartbeat();
@@ -79,8 +80,10 @@ void Membership::use_classic_protocol() {
 }
 
 Membership::Request Membership::base_request(int32_t epoch) const {
-  return {
-      .group_id = config_.group_id, .member_id = member_id_, .member_epoch = epoch, .instance_id = config_.group.instance_id};
+  return {.group_id = config_.group_id,
+          .member_id = member_id_,
+          .member_epoch = epoch,
+          .instance_id = config_.group.instance_id};
 }
 
 // Heartbeats
@@ -341,7 +344,7 @@ void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
   }
   call.retry_if([this, &offsets](const Error& error) {
     bool stale = error.code() == ErrorCode::kStaleMemberEpoch ||
- (classic_ && (error.code() == ErrorCode::kIllegalGeneration || error.code() == kRebalanceInProgress));
+                 (classic_ && (error.code() == ErrorCode::kIllegalGeneration || error.code() == kRebalanceInProgress));
     if (!stale && error.code() != ErrorCode::kUnknownMemberId) return false;
     // With the new epoch, a commit for a partition that has moved would overwrite the offset of its new owner.
     bool all_held = false;

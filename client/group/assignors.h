@@ -43,7 +43,8 @@ struct Assignor {
 inline constexpr std::array<Assignor, 3> kAssignors{{
     {"range", "org.apache.kafka.clients.consumer.RangeAssignor", assign_ranges},
     {"roundrobin", "org.apache.kafka.clients.consumer.RoundRobinAssignor", assign_round_robin},
-    {"cooperative-sticky", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor", assign_cooperative_sticky, true},
+    {"cooperative-sticky", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor", assign_cooperative_sticky,
+     true},
 }};
 
 // Sorts the members and fills their `assigned`. Topics that `counts` lacks are ignored.

@@ -22,9 +22,11 @@ class StickyPlan {
     for_each_kept([this](size_t member, size_t, size_t) { ++loads_[member]; });
     for (size_t topic = 0; topic < topics_.size(); ++topic) place_free_partitions(topic);
     // Moving a partition without an owner costs nothing, so that is tried first.
-    while (balance()) {}
+    while (balance()) {
+    }
     for_each_kept([this](size_t member, size_t topic, size_t index) { movable_[member].emplace(topic, index); });
-    while (balance()) {}
+    while (balance()) {
+    }
 
     for (size_t member = 0; member < members_.size(); ++member) {
       for (auto [topic, index] : movable_[member]) {
@@ -116,7 +118,8 @@ class StickyPlan {
     for (auto [load, receiver] : order) {
       if (load + 2 > loads_[donor]) break;
       auto at = partitions.begin();
-      while (at != partitions.end() && !subscribes(receiver, at->first)) at = partitions.lower_bound({at->first + 1, 0});
+      while (at != partitions.end() && !subscribes(receiver, at->first))
+        at = partitions.lower_bound({at->first + 1, 0});
       if (at == partitions.end()) continue;
       movable_[receiver].insert(partitions.extract(at));
       set_load(order, donor, loads_[donor] - 1);

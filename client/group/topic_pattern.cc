@@ -101,8 +101,9 @@ Expected<TopicPattern> TopicPattern::compile(std::string_view pattern) {
   bool valid = posix && regcomp(regex.get(), ("^(" + *posix + ")$").c_str(), flags) == 0;
   uselocale(previous);
   if (!valid) {
-    return Error(ErrorCode::kInvalidRegularExpression,
-                 "the pattern \"" + printable(pattern) + "\" is invalid, or is not supported with the classic group protocol");
+    return Error(
+        ErrorCode::kInvalidRegularExpression,
+        "the pattern \"" + printable(pattern) + "\" is invalid, or is not supported with the classic group protocol");
   }
   TopicPattern result;
   result.regex_.reset(regex.release());

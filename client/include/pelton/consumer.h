@@ -115,8 +115,8 @@ class Consumer {
   // Calls close().
   ~Consumer();
 
-  // These replace the subscription and the listener. The next poll() joins the group group.id, with the protocol of
-  // KIP-848. The broker matches the pattern, which has RE2 syntax, against whole topic names.
+  // These replace the subscription and the listener. The next poll() joins the group group.id. The pattern has RE2
+  // syntax and must match whole topic names. A topic that starts with ^ is a pattern for the start of a name.
   [[nodiscard]] Error subscribe(const std::vector<std::string>& topics, RebalanceListener listener = {});
   [[nodiscard]] Error subscribe_pattern(std::string_view pattern, RebalanceListener listener = {});
   // Gives up all partitions, including those from assign(), and leaves the group.

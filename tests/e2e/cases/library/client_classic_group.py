@@ -1,5 +1,6 @@
 """The library's consumer as a member of a group with the classic protocol."""
 
+import concurrent.futures
 import contextlib
 import struct
 import subprocess
@@ -12,6 +13,7 @@ from tests.support.consumer_driver import Driver
 from tests.support.transactional import call_when_ready
 
 _CLASSIC = {"group.protocol": "classic", "heartbeat.interval.ms": 50, "metadata.max.age.ms": 200}
+_JOIN = {"SessionTimeoutMs": 60_000, "RebalanceTimeoutMs": 60_000, "ProtocolType": "consumer"}
 _STRATEGY = "partition.assignment.strategy"
 _JAVA_CLASSES = {
     "range": "org.apache.kafka.clients.consumer.RangeAssignor",
@@ -71,7 +73,11 @@ def topics_and_patterns(context):
         named, prefix = _filled(context, broker, 1), context.topic("matched")
         member = _subscribed(driver, context.topic("group"), named, {_STRATEGY: "cooperative-sticky"})
         await_equal(member.poll, named.all, "the partitions of the named topic")
-        connection.call("CreatePartitions", 1, {"Topics": [{"Name": named.name, "Count": 2, "Assignments": None}], "TimeoutMs": 60_000})
+        connection.call(
+            "CreatePartitions",
+            1,
+            {"Topics": [{"Name": named.name, "Count": 2, "Assignments": None}], "TimeoutMs": 60_000},
+        )
         await_equal(member.poll, [named[0], named[1]], "the partitions of the grown topic")
         driver("subscribe_pattern", rf"{prefix}-\d|__consumer_offsets")
         await_equal(member.poll, [], "the partitions of a pattern that matches only an internal topic")
@@ -168,9 +174,13 @@ def bad_settings_and_members(context):
         expect_equal(two.read_until_error()[1], "INCONSISTENT_GROUP_PROTOCOL", "a member without a common assignor")
 
         generation = one("group_metadata")[2]
-        join = {"GroupId": group, "SessionTimeoutMs": 60_000, "RebalanceTimeoutMs": 60_000, "ProtocolType": "consumer"}
+        join = _JOIN | {"GroupId": group}
         connection.send("JoinGroup", 3, join | {"Protocols": [{"Name": "range", "Metadata": struct.pack(">hi", 0, 9)}]})
-        await_equal(lambda: (one("group_metadata")[2], leader.poll()), (generation + 1, topic.all), "the leader beside a malformed member")
+        await_equal(
+            lambda: (one("group_metadata")[2], leader.poll()),
+            (generation + 1, topic.all),
+            "the leader beside a malformed member",
+        )
 
 
 @case()
@@ -180,8 +190,10 @@ def group_that_cannot_be_converted(context):
         topic, group = _filled(context, broker, 1), context.topic("group")
         call_when_ready(connection, "FindCoordinator", 1, {"Key": group})
         data = struct.pack(">hiib", 0, 0, 1, 7)
-        join = {"GroupId": group, "SessionTimeoutMs": 60_000, "RebalanceTimeoutMs": 60_000, "ProtocolType": "consumer"}
-        joined = call_when_ready(connection, "JoinGroup", 3, join | {"Protocols": [{"Name": "range", "Metadata": data}]})
+        join = _JOIN | {"GroupId": group}
+        joined = call_when_ready(
+            connection, "JoinGroup", 3, join | {"Protocols": [{"Name": "range", "Metadata": data}]}
+        )
         other = {"GroupId": group, "MemberId": joined["MemberId"]}
         assignments = [{"MemberId": joined["MemberId"], "Assignment": data}]
         connection.call("SyncGroup", 1, other | {"GenerationId": joined["GenerationId"], "Assignments": assignments})
@@ -192,6 +204,45 @@ def group_that_cannot_be_converted(context):
         await_equal(lambda: driver("admin.group", group)[1], "PreparingRebalance", "the state")
         connection.call("LeaveGroup", 1, other)
         expect_equal(member.take(2), _records(topic.all, 0), "the records")
+
+
+@case()
+def scripted_leader(context):
+    """A commit waits for the leader's assignment, and an invalid assignment is an error."""
+    with _drivers(context) as (broker, driver, _), Connection(broker.port) as connection:
+        topic, group = _filled(context, broker, 1), context.topic("group")
+        call_when_ready(connection, "FindCoordinator", 1, {"Key": group})
+        leader = {"GroupId": group}
+
+        def join():
+            protocols = [{"Name": "cooperative-sticky", "Metadata": struct.pack(">hii", 0, 0, -1)}]
+            return call_when_ready(connection, "JoinGroup", 3, leader | _JOIN | {"Protocols": protocols})
+
+        def sync(joined, partition):
+            data = (
+                struct.pack(">hih", 0, 1, len(topic.name)) + topic.name.encode() + struct.pack(">iii", 1, partition, -1)
+            )
+            assignments = [{"MemberId": one["MemberId"], "Assignment": data} for one in joined["Members"]]
+            connection.call(
+                "SyncGroup", 1, leader | {"GenerationId": joined["GenerationId"], "Assignments": assignments}
+            )
+
+        leader["MemberId"] = join()["MemberId"]
+        member = _subscribed(driver, group, topic, {_STRATEGY: "cooperative-sticky"})
+        member.poll()
+        await_equal(lambda: driver("admin.group", group)[1], "PreparingRebalance", "the state")
+        sync(join(), 0)
+        member.take(2)
+        joined = join()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            commit = pool.submit(driver, "commit")
+            expect(not concurrent.futures.wait([commit], 0.3).done, "the commit ended before the assignment")
+            sync(joined, 0)
+            commit.result()
+        expect_equal(driver("committed", topic[0]), {topic[0]: [2, ""]}, "the offset")
+        expect_equal(driver("group_metadata")[2], joined["GenerationId"], "the generation for transactions")
+        sync(join(), -1)
+        expect_equal(driver.read_until_error(), ([], "MALFORMED_RESPONSE"), "a negative partition")
 
 
 def _kcat(broker, topic, group, strategy):
@@ -234,7 +285,10 @@ def _share(context, driver, strategy, clients):
             joined.append(client)
             if client:
                 outputs.append(context.folder("member") / "stdout")
-                command, output = client(broker, topic.name, group, strategy), stack.enter_context(outputs[-1].open("w"))
+                command, output = (
+                    client(broker, topic.name, group, strategy),
+                    stack.enter_context(outputs[-1].open("w")),
+                )
                 child = stack.enter_context(processes.spawn(command, stdout=output, stderr=subprocess.DEVNULL))
                 stack.callback(child.kill)
             await_equal(shares, ("Stable", [6 // len(joined)] * len(joined)), f"the shares with {strategy}", 120)

@@ -44,7 +44,8 @@ size_t rebalance(const PartitionCounts& counts, Members& members) {
   for (Assignee& member : members) {
     for (const auto& [topic, indexes] : member.subscription.owned) {
       auto kept = member.assigned.find(topic);
-      for (int32_t index : indexes) revoked += kept == member.assigned.end() || std::ranges::count(kept->second, index) == 0;
+      for (int32_t index : indexes)
+        revoked += kept == member.assigned.end() || std::ranges::count(kept->second, index) == 0;
     }
     member.subscription.owned = std::exchange(member.assigned, {});
   }
@@ -116,9 +117,15 @@ TEST(ClassicMetadata, ReadsOlderAndLaterVersions) {
 
 TEST(ClassicPattern, FollowsTheSyntaxOfRe2) {
   const char* rows[][3] = {
-      {"a|b", "b", "ab"}, {R"(a\.\d+)", "a.12", "ax12"}, {R"((?:a\w)+?)", "a_a1", ""}, {"(?i)ab", "AB", "abc"},
-      {R"([a\-z]+)", "a-z", "b"}, {"[a-c-_.]{4}", "b-_.", "b-_A"}, {R"([^\d-]\W\D)", "a.b", "-.b"},
-      {"[[:upper:]a-]+", "Aa-", "b"}, {".*(^a$).*|.*(^b).*", "bc", "ab"},
+      {"a|b", "b", "ab"},
+      {R"(a\.\d+)", "a.12", "ax12"},
+      {R"((?:a\w)+?)", "a_a1", ""},
+      {"(?i)ab", "AB", "abc"},
+      {R"([a\-z]+)", "a-z", "b"},
+      {"[a-c-_.]{4}", "b-_.", "b-_A"},
+      {R"([^\d-]\W\D)", "a.b", "-.b"},
+      {"[[:upper:]a-]+", "Aa-", "b"},
+      {".*(^a$).*|.*(^b).*", "bc", "ab"},
   };
   for (auto [text, matching, other] : rows) {
     auto pattern = TopicPattern::compile(text);
