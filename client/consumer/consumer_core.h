@@ -128,8 +128,7 @@ class ConsumerCore {
   Decompressor decompressor_;
 
   // The assignment's mutex guards these.
-  std::optional<std::thread::id>
-      rebalancer_;  // This thread runs callbacks, and may use the listener without a mutex.
+  std::optional<std::thread::id> rebalancer_;  // This thread runs callbacks, and may use the listener without a mutex.
   RebalanceListener listener_;
   CommitQueue commits_;
   bool closed_ = false;

@@ -40,12 +40,17 @@ def stored_offsets(context):
 @case()
 def asynchronous_commits(context):
     """A callback gets the broker's result, and a commit in on_revoked finishes before the member leaves."""
+    for protocol in ("consumer", "classic"):
+        _commit_asynchronously(context, {"group.id": context.topic(protocol), "group.protocol": protocol})
+
+
+def _commit_asynchronously(context, group):
     topic = _Topic(context)
     topic.fill(0, 1, 5)
     with Driver(context, topic.broker.bootstrap) as driver:
         driver.open()
         expect_equal(driver.error_of("commit_async"), "INVALID_ARGUMENT", "without a group")
-        driver.open({"group.id": context.topic("group"), "enable.auto.commit": "false", "retry.backoff.ms": 10})
+        driver.open(group | {"enable.auto.commit": "false", "retry.backoff.ms": 10})
         driver("subscribe", topic.name)
         driver.read(5)
         driver("events")
