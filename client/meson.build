@@ -4,6 +4,7 @@ client_uses = declare_dependency(
 )
 # Nothing can replace the library's internal functions at run time, so the compiler may inline them.
 inlining = '-fno-semantic-interposition'
+json_dep = dependency('nlohmann_json')
 client_libs = {}
 foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'group', 'consumer', 'share', 'admin']
   subdir(folder)
@@ -12,7 +13,7 @@ foreach folder : ['config', 'runtime', 'net', 'call', 'producer', 'group', 'cons
     'client_' + folder,
     unit,
     cpp_args : inlining,
-    dependencies : [client_uses, dependency('nlohmann_json')],
+    dependencies : [client_uses, json_dep],
     override_options : folder in ['admin', 'config', 'group'] ? cold : [],
   )
   client_libs += {folder : part}

@@ -244,12 +244,12 @@ void translate_compression_level(PropertyReader& reader) {
 }
 
 // librdkafka allows fractions in linger.ms, and shortens a request's timeout to fit into the delivery timeout.
-void translate_producer_times(PropertyReader& reader, bool may_shorten_requests) {
+void translate_producer_times(PropertyReader& reader) {
   if (auto linger = peek_number<double>(reader, "linger.ms")) {
     reader.set("linger.ms", std::to_string(static_cast<int64_t>(std::ceil(*linger))));
   }
   int64_t room = peek_number(reader, "delivery.timeout.ms").value_or(0) - peek_number(reader, "linger.ms").value_or(5);
-  if (may_shorten_requests && room > 0 && room < peek_number(reader, "request.timeout.ms").value_or(30'000)) {
+  if (room > 0 && room < peek_number(reader, "request.timeout.ms").value_or(30'000)) {
     reader.set("request.timeout.ms", std::to_string(room));
   }
 }
@@ -288,7 +288,6 @@ void translate_librdkafka_properties(PropertyReader& reader, bool is_producer) {
   if (!is_producer && reader.peek("enable.auto.commit") != "false") {
     check_ambiguous_zero(reader, "auto.commit.interval.ms", "enable.auto.commit=false");
   }
-  bool may_shorten_requests = !reader.is_set("request.timeout.ms") || reader.is_set("message.timeout.ms");
   rename_librdkafka_properties(reader);
   for (const ValueAlias& alias : kValueAliases) {
     if (reader.peek(alias.name) == alias.value) reader.set(alias.name, std::string(alias.canonical));
@@ -298,7 +297,7 @@ void translate_librdkafka_properties(PropertyReader& reader, bool is_producer) {
   for (std::string_view name : kRoleProperties) reader.tolerate(name);
   if (!is_producer) return;
   translate_compression_level(reader);
-  translate_producer_times(reader, may_shorten_requests);
+  translate_producer_times(reader);
 }
 
 }  // namespace pelton::client::detail

@@ -62,7 +62,7 @@ class TlsConfigLoader {
         fail(truststore_.name, "a certificate cannot be encoded");
     }
     char* text = nullptr;
-    long size = BIO_get_mem_data(pem.get(), static_cast<void*>(&text));
+    long size = BIO_ctrl(pem.get(), BIO_CTRL_INFO, 0, static_cast<void*>(&text));
     return size > 0 ? std::string(text, static_cast<size_t>(size)) : "";
   }
 

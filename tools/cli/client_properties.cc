@@ -185,8 +185,6 @@ void drop_conflicts(Arguments::Pairs& values) {
       values.erase("sasl.username") + values.erase("sasl.password") > 0) {
     report("warning: sasl.username and sasl.password are ignored, because sasl.jaas.config is set");
   }
-  // A group can have members of both protocols.
-  if (plain_spelling(trimmed_value(values, "group.protocol")) == "classic") values.erase("group.protocol");
   // The other values that Java accepts are aliases of the default, or obsolete versions.
   if (std::string_view version = trimmed_value(values, "ssl.protocol");
       version == "SSL" || version == "SSLv3" || version == "TLSv1" || version == "TLSv1.1") {

@@ -10,6 +10,7 @@ from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.support import certificates, processes, sasl, secured, tokens
 from tests.support import producer_driver as driver
 from tests.support.built import built
+from tests.support.token_endpoint import token_endpoint
 
 _SESSION_S = 4
 _MECHANISMS = (*secured.MECHANISMS, sasl.OAUTHBEARER)
@@ -30,7 +31,9 @@ class _Site:
             tls=self.authority.issue("broker"),
             jwks=tokens.write_key_set(self.folder / "jwks.json", self.key),
         )
-        self.server.start({"connections.max.reauth.ms": _SESSION_S * 1000} if context.long else {})
+        settings = {"listener.name.sasl_ssl.ssl.client.auth": "requested", "ssl.truststore.type": "PEM"}
+        settings["ssl.truststore.location"] = self.authority.certificate
+        self.server.start(settings | ({"connections.max.reauth.ms": _SESSION_S * 1000} if context.long else {}))
         self._files = 0
 
     def file(self, text):
@@ -132,7 +135,15 @@ def _files_of_other_tools(site):
     # The invalid timeout keeps the tool away from the default broker, even if it misses the mistake.
     misspelt = renamed("bootstrap.servers", "bootstrap.server") | {"request.timeout.ms": "x"}
     site.fails(misspelt, "topic list", "did you mean bootstrap.servers", code=2)
-    site.fails(renamed("ssl.truststore.location", "ssl.ca.location"), "topic list", "system's CAs", code=2)
+    site.succeeds(renamed("ssl.truststore.location", "ssl.ca.location"), "topic list")
+    site.succeeds(admin | {"ssl.ca.location": "/missing"}, "topic list")
+    tuned = admin | {"message.max.bytes": 10, "message.timeout.ms": 20_000, "socket.timeout.ms": 60_000, "debug": "all"}
+    site.fails(tuned, "produce files")
+    expect_equal(
+        site.run(tuned, "produce files --command-property message.max.bytes=1000", "record\n"),
+        (0, "", ""),
+        "the result",
+    )
     site.fails(admin | {"ssl.crl.location": "ca.crl"}, "topic list", "revocation", code=2)
 
     by_name = admin | {"sasl.jaas.config": "", "sasl.username": "admin"}
@@ -145,6 +156,78 @@ def _files_of_other_tools(site):
         password = site.file("")
         password.write_bytes(f"{secret}\r\nsecond line\r\n".encode(encoding))
         site.succeeds(by_name, f"topic list --sasl-password-file {password}")
+
+
+def _client_credentials(site, endpoint):
+    """Returns librdkafka's properties for the endpoint."""
+    secret, ca = "s3cret &+", site.authority.certificate
+    site.secrets.add(secret)
+    granted = (200, {"access_token": site.token("admin")})
+    java = site.login("admin", sasl.OAUTHBEARER, tls=True) | {"sasl.oauthbearer.token.endpoint.url": endpoint.url}
+    options = f'clientId="app" clientSecret="{secret}" scope="a b&c" ssl.truststore.location="{ca}"'
+    java["sasl.jaas.config"] = f"{tokens.LOGIN_MODULE} required {options};"
+    librdkafka = {
+        "bootstrap.servers": java["bootstrap.servers"],
+        "security.protocol": "sasl_ssl",
+        "ssl.ca.location": ca,
+        "https.ca.location": ca,
+        "sasl.mechanisms": "OAUTHBEARER",
+        "sasl.oauthbearer.method": "oidc",
+        "sasl.oauthbearer.token.endpoint.url": endpoint.url,
+        "sasl.oauthbearer.client.id": "app",
+        "sasl.oauthbearer.client.secret": secret,
+        "sasl.oauthbearer.scope": "a b&c",
+        "sasl.oauthbearer.extensions": "cluster=a,pool=b",
+    }
+    site.fails(librdkafka | {"https.ca.location": ""}, "topic list", "token endpoint", "certificate")
+    expect_equal(endpoint.requests, [], "requests to an untrusted endpoint")
+    for properties in (java, librdkafka):
+        endpoint.replies = [(503, b""), granted]
+        site.succeeds(properties, "topic list")
+        form = {"grant_type": "client_credentials", "scope": "a b&c"}
+        expect_equal(endpoint.requests[-1], (f"app:{secret}", form), "the token request")
+    for status, body, text in (
+        (401, {"error": "invalid_client", "error_description": secret}, "status 401 (invalid_client)"),
+        (307, b"", "status 307"),
+        (200, b"[" * 20_000, "access_token"),
+        (200, b" " * 300_000, "exceeds"),
+        (200, {"access_token": site.token("admin", lifetime=-60), "expires_in": 60}, "expired"),
+    ):
+        endpoint.replies = [(status, body)]
+        site.fails(librdkafka, "topic list", text)
+    return librdkafka
+
+
+def _renewal(site, endpoint, properties):
+    """A running producer refreshes its token, and presents the certificate that is in its files."""
+    endpoint.replies = [(200, {"access_token": site.token("admin"), "expires_in": "4"})]
+    site.succeeds(properties, "topic create renewal --partitions 1")
+    own, errors = site.authority.issue("client"), site.file("")
+    files = {"ssl.key.location": own.key, "ssl.certificate.location": own.certificate, "connections.max.idle.ms": 500}
+    words = site.words(properties | files, "produce renewal")
+
+    def stored():
+        return site.succeeds(site.login("admin"), "consume renewal --exit-at-end")
+
+    with errors.open("w") as log, processes.spawn(words, text=True, stdin=subprocess.PIPE, stderr=log) as child:
+        try:
+            print("first", file=child.stdin, flush=True)
+            await_equal(stored, "first\n", "records")
+            earlier = len(endpoint.requests)
+            site.authority.issue("client", days=-1)
+            await_that(lambda: len(endpoint.requests) > earlier, "the idle producer did not refresh its token")
+
+            def is_rejected():
+                print("later", file=child.stdin, flush=True)
+                time.sleep(1)  # A connection that is still open becomes idle, so the next record needs a new one.
+                return "certificate" in errors.read_text()
+
+            await_that(is_rejected, "the producer did not present the expired certificate")
+            site.authority.issue("client")
+            child.communicate("last\n", timeout=50)
+        finally:
+            child.kill()
+    expect(child.returncode == 0 and stored().endswith("later\nlast\n"), f"records are missing: {errors.read_text()}")
 
 
 def _failed_logins(site):
@@ -256,6 +339,8 @@ def logins_permissions_and_quotas(context):
     site = _Site(context)
     _logins(site)
     _files_of_other_tools(site)
+    with token_endpoint(site.authority.issue("provider")) as endpoint:
+        _renewal(site, endpoint, _client_credentials(site, endpoint))
     _failed_logins(site)
     _denials(site)
     _throttling(site)

@@ -39,8 +39,13 @@ TEST(ClientConfig, ReadsAddressesAndKeepsKafkasDefaults) {
   EXPECT_EQ(config->tls, nullptr);
 }
 
+TEST(ClientConfig, ThePortIsOptional) {
+  EXPECT_THAT(read({{"bootstrap.servers", "a,[::1]"}})->bootstrap_servers,
+              testing::ElementsAre(Endpoint{"a", 9092}, Endpoint{"::1", 9092}));
+}
+
 TEST(ClientConfig, RejectsBadAddresses) {
-  for (const char* address : {"a", "a:", ":1", "a:0", "a:65536", "a:1x", "a b:1"}) {
+  for (const char* address : {"9092", "[]", "a:", ":1", "a:0", "a:65536", "a:1x", "a b:1"}) {
     EXPECT_THAT(error_of("bootstrap.servers", address), HasSubstr("expected host:port")) << address;
   }
   EXPECT_THAT(read({}).error().message(), HasSubstr("bootstrap.servers is required"));

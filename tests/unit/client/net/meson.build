@@ -7,7 +7,7 @@ unit_programs += {
 unit_programs += {
   'name' : 'client_sasl',
   'folder' : 'client/net',
-  'files' : ['fork_test.cc', 'sasl_test.cc'],
+  'files' : ['fork_test.cc', 'librdkafka_test.cc', 'sasl_test.cc'],
   'uses' : client_dep,
 }
 # The sanitizers bring their own allocator, so allocations cannot be counted under them.

@@ -109,7 +109,9 @@ TEST(SaslConfigTest, ExplainsMistakesWithoutTheSecret) {
        "not a valid SASL extension"},
       {login("OAUTHBEARER"), "needs a token"},
       {login("OAUTHBEARER").set("sasl.password", kPassword), "remove sasl.password"},
-      {login("OAUTHBEARER").set(kTokenUrl, "https://a:horse@127.0.0.1/token"), "over HTTP"},
+      {login("OAUTHBEARER").set(kTokenUrl, "https://a:horse@127.0.0.1/token"), "needs sasl.oauthbearer.client.id"},
+      {login("OAUTHBEARER").set(kTokenUrl, "ftp://a:horse@127.0.0.1/token"), "URL is not supported"},
+      {login("OAUTHBEARER").set("sasl.oauthbearer.extensions", "a=b,horse"), "list of name=value"},
   };
   for (const auto& [properties, wanted] : mistakes) {
     Error error = read(properties).error();

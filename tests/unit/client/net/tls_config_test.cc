@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/config/client_config.h"
 #include "reactor/tls/tls_context.h"
 #include "tests/unit/broker/security/stores.h"
 #include "tests/unit/reactor/temp_dir.h"
@@ -71,7 +72,11 @@ TEST_F(TlsConfigTest, ReadsEveryFormOfStore) {
   Identity expired = make_identity("expired", make_ec_key(), &authority_);
   X509_gmtime_adj(X509_getm_notAfter(expired.certificate.get()), -60);
   X509_sign(expired.certificate.get(), authority_.key.get(), EVP_sha256());
+  std::ofstream(dir_ / "0123abcd.0") << pem_of(authority_.certificate);
   const std::vector<Properties> forms = {
+      {{"ssl.key.location", file(pem_of(user_.key))},
+       {"ssl.certificate.location", file(chain)},
+       {"ssl.truststore.location", dir_ / "."}},
       {{"ssl.keystore.location", file(pem_of(expired) + pem_of(user_.key) + chain)},
        {"ssl.truststore.location", file(pem_of(authority_.certificate))}},
       {{"ssl.keystore.key", pem_of(user_.key, "secret")},
@@ -92,6 +97,27 @@ TEST_F(TlsConfigTest, ReadsEveryFormOfStore) {
     ASSERT_EQ(sk_X509_OBJECT_num(trusted), 1);
     EXPECT_EQ(X509_cmp(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, 0)), authority_.certificate.get()), 0);
   }
+}
+
+TEST_F(TlsConfigTest, RenewsOnlyWhenTheKeyAndTheCertificateMatch) {
+  std::string key = file(pem_of(user_.key));
+  std::string certificate = file(pem_of(user_.certificate));
+  PropertyReader reader(Properties{{"security.protocol", "ssl"},
+                                   {"ssl.key.location", key},
+                                   {"ssl.certificate.location", certificate},
+                                   {"ssl.ca.pem", pem_of(authority_.certificate)},
+                                   {"ssl.cipher.suites", "ECDHE+AESGCM:!SHA1"}});
+  int warnings = 0;
+  ClientConfig config =
+      read_client_config(reader, "", [&](LogLevel level, auto) { warnings += level == LogLevel::kWarn; });
+  ASSERT_NE(config.tls, nullptr);
+  EXPECT_EQ(config.current_tls(), config.tls);
+  Identity renewed = make_identity("renewed", make_ec_key(), &authority_);
+  ASSERT_EQ(rename(file(pem_of(renewed.key)).c_str(), key.c_str()), 0);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(config.current_tls(), config.tls);
+  EXPECT_EQ(warnings, 1);
+  ASSERT_EQ(rename(file(pem_of(renewed.certificate)).c_str(), certificate.c_str()), 0);
+  EXPECT_EQ(X509_cmp(SSL_CTX_get0_certificate(config.current_tls()->get()), renewed.certificate.get()), 0);
 }
 
 TEST_F(TlsConfigTest, LimitsTheVersions) {
@@ -125,7 +151,9 @@ TEST_F(TlsConfigTest, NamesThePropertyToCorrectAndRevealsNoSecret) {
        "ssl.key.password: wrong password"},
       {{{"ssl.enabled.protocols", "TLSv1.1"}}, "must include TLSv1.2 or TLSv1.3"},
       {{{"ssl.enabled.protocols", "TLSv1.3"}, {"ssl.protocol", "TLSv1.2"}}, "excludes every version"},
-      {{{"ssl.cipher.suites", "ECDHE-RSA-AES128-GCM-SHA256"}}, "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"},
+      {{{"ssl.cipher.suites", "TLS_AES_128_GCM_SHA256,ECDHE-RSA-AES128-GCM-SHA256"}},
+       "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"},
+      {{{"ssl.cipher.suites", "aNULL"}}, "cannot be used"},
       {{{"ssl.cipher.suites", "TLS_AES_128_GCM_SHA256"}, {"ssl.protocol", "TLSv1.2"}}, "none of these"}};
   for (const auto& [properties, expected] : cases) {
     PropertyReader reader(properties);

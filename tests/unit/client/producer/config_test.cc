@@ -46,7 +46,8 @@ TEST(ProducerConfig, AConflictDisablesDefaultIdempotenceAndContradictsExplicitId
 TEST(ProducerConfig, TheDeliveryTimeoutCoversLingeringAndOneRequest) {
   EXPECT_EQ(read({{"linger.ms", "100000"}})->delivery_timeout_ms, 130000);
   EXPECT_TRUE(read({{"linger.ms", "60000"}, {"delivery.timeout.ms", "90000"}}));
-  expect_refused({{"linger.ms", "60000"}, {"delivery.timeout.ms", "89999"}}, "90000");
+  EXPECT_EQ(read({{"linger.ms", "60000"}, {"delivery.timeout.ms", "89999"}})->client.request_timeout_ms, 29999);
+  expect_refused({{"linger.ms", "60000"}, {"delivery.timeout.ms", "60000"}}, "90000");
   EXPECT_EQ(read({{"linger.ms", "9223372036854775807"}})->delivery_timeout_ms, INT32_MAX);
 }
 
