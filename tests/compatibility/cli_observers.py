@@ -79,7 +79,8 @@ def observe(work_dir):
     yield "cli output of --version", version_words(built("tools/pelton-cli"))
     commands = re.findall(r"^  ([\w-]+(?: [\w-]+)?)  ", _run("--help").stdout, re.MULTILINE)
     for command in commands:
-        yield f"cli {command}", re.findall(r"^  (--[\w-]+)", _run(*command.split(), "--help").stdout, re.MULTILINE)
+        options = re.findall(r"^  ((?:-\w, )+| {4})(--[\w-]+)", _run(*command.split(), "--help").stdout, re.MULTILINE)
+        yield f"cli {command}", [flag for short, name in options for flag in (*re.findall(r"-\w", short), name)]
 
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         broker.start({"pelton.metrics.listener": "", "pelton.shards": 2} | stored_security.SETTINGS)

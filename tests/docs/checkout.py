@@ -53,6 +53,7 @@ class Checkout:
             if not name.startswith(("KAFKA_", "CLUSTER_ID", "PELTON_BIN", "PELTON_BUILD_DIR"))
             and not name.lower().endswith("_proxy")
         }
+        self._environment["XDG_CONFIG_HOME"] = str(self._root / "user-config")
         self._environment["PATH"] = f"{self._root / 'kafka-bin'}:{os.environ['PATH']}"
 
     def __enter__(self):

@@ -16,6 +16,11 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 CACHE = pathlib.Path(os.environ.get("PELTON_CACHE", pathlib.Path.home() / ".cache" / "pelton"))
 LOOPBACK = "127.0.0.1"
 
+# A developer's own settings must not direct pelton-cli to a real cluster.
+for _name in list(os.environ):
+    if _name.startswith(("PELTON_PROFILE", "PELTON_BOOTSTRAP_", "PELTON_SECURITY_", "PELTON_SASL_")):
+        del os.environ[_name]
+
 _libc = ctypes.CDLL(None, use_errno=True)
 _PR_SET_PDEATHSIG = 1
 _FIRST_PORT = 10_000

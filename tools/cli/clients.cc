@@ -12,6 +12,7 @@
 #include "tools/cli/client_properties.h"
 #include "tools/cli/first_contact.h"
 #include "tools/cli/password.h"
+#include "tools/cli/profiles.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -40,7 +41,7 @@ client::LogSink warning_printer() {
 Clients::Clients(Arguments& arguments)
     : arguments_(arguments), properties_(with_canonical_names(arguments, arguments.pairs("--command-property"))) {
   set_from_option("bootstrap.servers", "--bootstrap-server");
-  if (arguments.has("--command-config")) ignored_classes_ = add_command_config(arguments, properties_);
+  ignored_classes_ = add_stored_properties(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
     set("sasl.password", line.substr(0, line.find('\0')));
@@ -105,6 +106,14 @@ Expected<client::ShareConsumer> Clients::share_consumer() {
 }
 
 Expected<client::Admin> Clients::admin() { return create<client::Admin, client::AdminOptions>(ClientKind::kAdmin); }
+
+Expected<client::Admin> Clients::admin_with_timeout(int timeout_ms) const {
+  Clients copy = *this;
+  if (copy.properties_.emplace("default.api.timeout.ms", std::to_string(timeout_ms)).second) {
+    copy.set("request.timeout.ms", std::to_string(timeout_ms));
+  }
+  return copy.admin();
+}
 
 Error Clients::check_reachable() {
   if (reachable_) return {};

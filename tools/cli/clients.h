@@ -35,6 +35,8 @@ class Clients {
   Expected<client::Consumer> group_member();
   Expected<client::ShareConsumer> share_consumer();
   Expected<client::Admin> admin();
+  // Serves queries whose results a command can do without. The user's default.api.timeout.ms overrides the timeout.
+  [[nodiscard]] Expected<client::Admin> admin_with_timeout(int timeout_ms = 5000) const;
 
   // Returns the brokers that were registered but fenced when the first client was created.
   [[nodiscard]] const std::vector<int32_t>& down_brokers() const { return down_brokers_; }

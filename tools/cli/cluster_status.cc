@@ -134,6 +134,8 @@ Error run_cluster_status(Arguments& arguments) {
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
     // These requests come last, because one that waits for the controllers blocks the connection.
     auto quorum = admin.describe_quorum();
+    // A cluster with ZooKeeper has no quorum. Its controller proves to be active by listing the reassignments.
+    if (quorum.error().code() == ErrorCode::kUnsupportedVersion) quorum = client::QuorumDescription();
     const Error controllers = quorum ? read_reassignments(admin, *cluster) : quorum.error();
     if (controllers && !controllers.retriable()) return controllers;
     StatusReport status(*cluster);

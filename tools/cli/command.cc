@@ -5,15 +5,41 @@
 #include <charconv>
 #include <utility>
 
+#include "tools/cli/help.h"
+
 namespace pelton::cli {
 namespace {
 
 constexpr Option kSharedOptions[] = {
     {"--bootstrap-server", "HOST:PORT", "The brokers to connect to, separated by commas (default: 127.0.0.1:9092)."},
+    {"--profile", "NAME", "Use a saved address and login (default: $PELTON_PROFILE)."},
     {"--command-config", "FILE", "Read client properties from this file."},
     {"--command-property", "NAME=VALUE", "Set a client property. It overrides the file.", true},
     {"--sasl-password-file", "FILE", "Read sasl.password from the first line of this file."},
     {"--help", "", "Print this help."},
+};
+
+// A command that has one of these options has its short flag too. The letters are those of kcat or rpk.
+constexpr std::pair<std::string_view, std::string_view> kShortFlags[] = {
+    {"-b", "--bootstrap-server"},
+    {"-F", "--command-config"},
+    {"-X", "--command-property"},
+    {"-h", "--help"},
+    {"-t", "--topic"},
+    {"-g", "--group"},
+    {"-p", "--partition"},
+    {"-p", "--partitions"},
+    {"-r", "--replication-factor"},
+    {"-n", "--max-messages"},
+    {"-c", "--max-messages"},
+    {"-n", "--num-records"},
+    {"-o", "--offset"},
+    {"-e", "--exit-at-end"},
+    {"-f", "--format"},
+    {"-k", "--key"},
+    {"-H", "--header"},
+    {"-D", "--delimiter"},
+    {"-z", "--compression-codec"},
 };
 
 // An offline command has only the last one, --help.
@@ -21,7 +47,7 @@ std::span<const Option> shared_options(const Command& command) {
   return std::span(kSharedOptions).last(command.offline ? 1 : std::size(kSharedOptions));
 }
 
-const Option* find_option(const Command& command, std::string_view name) {
+const Option* find_long_option(const Command& command, std::string_view name) {
   for (const Option& option : command.options) {
     if (option.name == name) return &option;
   }
@@ -37,16 +63,43 @@ std::string without_value(std::string_view word) {
   return separator == std::string_view::npos ? std::string(word) : fmt::format("{}...", word.substr(0, separator + 1));
 }
 
+// Splits --name=value, -n=value and -n5. Only a number can follow a letter, so that -topic is not read as -t opic.
+std::pair<std::string_view, std::optional<std::string_view>> split_option(std::string_view word) {
+  if (word.size() > 2 && word[1] != '-' && parse_integer(word.substr(2))) return {word.substr(0, 2), word.substr(2)};
+  const size_t equals = word.find('=');
+  if (equals == std::string_view::npos) return {word, std::nullopt};
+  return {word.substr(0, equals), word.substr(equals + 1)};
+}
+
 std::string option_lines(std::span<const Option> options) {
   std::string lines;
   for (const Option& option : options) {
-    lines += fmt::format("  {:<32} {}{}\n", fmt::format("{} {}", option.name, option.placeholder), option.help,
-                         option.repeatable ? " Repeatable." : "");
+    std::string flags;
+    for (const auto& [flag, name] : kShortFlags) {
+      if (name == option.name) flags.append(flag).append(", ");
+    }
+    lines += fmt::format("  {:<36} {}{}\n", fmt::format("{:<4}{} {}", flags, option.name, option.placeholder),
+                         option.help, option.repeatable ? " Repeatable." : "");
   }
   return lines;
 }
 
 }  // namespace
+
+const Option* find_option(const Command& command, std::string_view name) {
+  for (const auto& [flag, long_name] : kShortFlags) {
+    if (const Option* option = flag == name ? find_long_option(command, long_name) : nullptr) return option;
+  }
+  return find_long_option(command, name);
+}
+
+std::vector<std::string_view> option_names(const Command& command) {
+  std::vector<std::string_view> names;
+  names.reserve(command.options.size() + std::size(kSharedOptions));
+  for (const Option& option : command.options) names.push_back(option.name);
+  for (const Option& option : shared_options(command)) names.push_back(option.name);
+  return names;
+}
 
 std::string help_text(const Command& command) {
   std::string text = fmt::format("Usage: pelton-cli {}", command.name);
@@ -69,22 +122,24 @@ std::optional<int64_t> parse_integer(std::string_view text) {
 
 Arguments::Arguments(const Command& command, std::span<const std::string_view> words) {
   for (size_t i = 0; i < words.size(); ++i) {
-    std::string_view word = words[i] == "-h" ? "--help" : words[i];
+    std::string_view word = words[i];
     bool named = word.starts_with('-');
-    size_t equals = word.find('=');
-    const Option* option = find_option(command, named ? word.substr(0, equals) : command.positional);
+    const auto [name, attached] = split_option(word);
+    const Option* option = find_option(command, named ? name : command.positional);
     bool unexpected = option == nullptr || (!named && has(option->name) && !option->repeatable);
     if (unexpected && !named && find_option(command, "--password-file") != nullptr) {
       fail("unexpected argument; the command prompts for the password, or reads standard input or --password-file");
+    } else if (unexpected && named) {
+      fail(fmt::format("unknown option '{}'{}", without_value(word), suggestion(name, option_names(command))));
     } else if (unexpected) {
-      fail(fmt::format("{} '{}'", named ? "unknown option" : "unexpected argument", without_value(word)));
+      fail(fmt::format("unexpected argument '{}'", without_value(word)));
     } else if (!named) {
       add(*option, word);
     } else if (option->placeholder.empty()) {
-      if (equals != std::string_view::npos) fail(fmt::format("{} takes no value", option->name));
+      if (attached) fail(fmt::format("{} takes no value", option->name));
       add(*option, "");
-    } else if (equals != std::string_view::npos) {
-      add(*option, word.substr(equals + 1));
+    } else if (attached) {
+      add(*option, *attached);
     } else if (i + 1 < words.size() && !words[i + 1].starts_with("--")) {
       add(*option, words[++i]);
     } else {
@@ -106,6 +161,25 @@ std::string Arguments::text(std::string_view name, std::string_view fallback) co
 std::vector<std::string> Arguments::texts(std::string_view name) const {
   if (!has(name)) return {};
   return {values_.at(name).begin(), values_.at(name).end()};
+}
+
+std::string Arguments::unescaped(std::string_view name, std::string_view value) {
+  std::string bytes;
+  for (size_t at = value.find('\\'); at != std::string_view::npos; at = value.find('\\')) {
+    bytes += value.substr(0, at);
+    const std::string_view code = value.substr(at + 1, 3);
+    const size_t letter = std::string_view("nrt0\\").find_first_of(code.substr(0, 1));
+    uint8_t byte = 0;
+    const bool is_hex =
+        code.size() == 3 && code[0] == 'x' && std::from_chars(&code[1], code.end(), byte, 16).ptr == code.end();
+    if (!is_hex && letter == std::string_view::npos) {
+      fail(fmt::format("in {}, a backslash must be followed by n, r, t, 0, xHH or another backslash", name));
+      return bytes;
+    }
+    bytes += is_hex ? static_cast<char>(byte) : "\n\r\t\0\\"[letter];
+    value.remove_prefix(at + (is_hex ? 4 : 2));
+  }
+  return bytes.append(value);
 }
 
 std::string Arguments::required_text(std::string_view name) {

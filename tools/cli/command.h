@@ -79,6 +79,9 @@ Command perf_produce_command();
 Command perf_consume_command();
 Command perf_latency_command();
 
+// Both functions include the shared options. `name` may be a short flag.
+const Option* find_option(const Command& command, std::string_view name);
+std::vector<std::string_view> option_names(const Command& command);
 std::string help_text(const Command& command);
 std::optional<int64_t> parse_integer(std::string_view text);
 
@@ -94,6 +97,8 @@ class Arguments {
   [[nodiscard]] std::string text(std::string_view name, std::string_view fallback = {}) const;
   // Returns the values of a repeatable option.
   [[nodiscard]] std::vector<std::string> texts(std::string_view name) const;
+  // Replaces the escapes \n, \r, \t, \0, \\ and \xHH in a part of an option's value.
+  std::string unescaped(std::string_view name, std::string_view value);
   std::string required_text(std::string_view name);
   std::optional<int64_t> number(std::string_view name, int64_t min, int64_t max = INT64_MAX);
   int64_t required_number(std::string_view name, int64_t min, int64_t max = INT64_MAX);

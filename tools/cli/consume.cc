@@ -11,6 +11,7 @@
 
 #include "tools/cli/clients.h"
 #include "tools/cli/consume_share.h"
+#include "tools/cli/last_records.h"
 #include "tools/cli/record_printer.h"
 #include "tools/cli/terminal.h"
 #include "tools/cli/times.h"
@@ -21,24 +22,26 @@ namespace {
 using client::Consumer;
 
 struct StartPoint {
-  enum Kind { kBeginning, kEnd, kOffset, kTime };
+  enum Kind { kBeginning, kEnd, kOffset, kTime, kLast };
   Kind kind = kEnd;
   int64_t value = 0;
 };
 
 StartPoint read_start_point(Arguments& arguments) {
-  arguments.exclusive({"--from-beginning", "--offset", "--from-time"});
+  arguments.exclusive({"--from-beginning", "--offset", "--from-time", "--last"});
+  if (auto count = arguments.number("--last", 1, 1'000'000)) return {StartPoint::kLast, *count};
   if (arguments.has("--from-time")) {
     int64_t time = parse_time(arguments.text("--from-time")).value_or(-1);
-    if (time < 0) arguments.fail("--from-time must be milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z");
+    if (time < 0) arguments.fail(fmt::format("--from-time must be {}", kTimeForms));
     return {StartPoint::kTime, time};
   }
   bool from_beginning = arguments.has("--from-beginning") || arguments.has("--exit-at-end");
   std::string offset = arguments.text("--offset", from_beginning ? "earliest" : "latest");
-  if (offset == "earliest") return {StartPoint::kBeginning};
-  if (offset == "latest") return {StartPoint::kEnd};
+  if (offset == "earliest" || offset == "beginning") return {StartPoint::kBeginning};
+  if (offset == "latest" || offset == "end") return {StartPoint::kEnd};
   int64_t number = parse_integer(offset).value_or(-1);
-  if (number < 0) arguments.fail("--offset must be earliest, latest, or a number of at least 0");
+  if (number < 0)
+    arguments.fail("--offset must be earliest, latest, or a number of at least 0 (--last N counts from the end)");
   return {StartPoint::kOffset, number};
 }
 
@@ -58,6 +61,9 @@ Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, 
   }
   auto offsets = consumer.beginning_offsets(partitions);
   if (!offsets || start.kind == StartPoint::kBeginning) return offsets;
+  if (start.kind == StartPoint::kLast) {
+    return find_last_records(consumer, static_cast<size_t>(start.value), *offsets, ends);
+  }
   for (const auto& [partition, end] : ends) {
     int64_t& offset = (*offsets)[partition];
     if (start.value < offset || start.value > end) {
@@ -223,7 +229,7 @@ class ConsumeRun {
 
 Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) {
   // The group decides which partitions this process reads, and where they start.
-  for (std::string_view option : {"--partition", "--offset", "--from-time", "--exit-at-end"}) {
+  for (std::string_view option : {"--partition", "--offset", "--from-time", "--last", "--exit-at-end"}) {
     arguments.exclusive({"--group", option});
   }
   clients.set_from_option("group.id", "--group");
@@ -243,6 +249,8 @@ Error run_consume(Arguments& arguments) {
   if (arguments.has("--group")) return consume_in_group(arguments, run, clients);
   // If retention overtakes a slow reader, it continues with the oldest record that is left.
   clients.set_default("auto.offset.reset", "earliest");
+  // Each step of the search for the last records waits for a fetch that is parked at the end of the log.
+  if (arguments.has("--last")) clients.set_default("fetch.max.wait.ms", "50");
   auto consumer = clients.consumer();
   if (!consumer) return consumer.error();
   if (Error error = run.assign(*consumer)) return error;
@@ -265,15 +273,21 @@ Command consume_command() {
               {"--partition", "N", "Read only this partition."},
               {"--from-beginning", "", "Start at the oldest record. The default is to wait for new records."},
               {"--offset", "OFFSET", "Start at this offset, or at 'earliest' or 'latest'."},
-              {"--from-time", "TIME", "Start at a time: milliseconds since 1970, or 2026-01-31T12:00:00Z."},
+              {"--from-time", "TIME", "Start at a time: 1h (ago), 2026-01-31, 2026-01-31T12:00Z, or epoch ms."},
+              {"--last", "N", "Start with the last N records. Timestamps decide between partitions."},
               {"--exit-at-end", "", "Exit at the current end of the partitions. The default start is then 'earliest'."},
               {"--max-messages", "N", "Exit after this many records."},
               {"--timeout-ms", "MS", "Exit if no record arrives for this long."},
               {"--isolation-level", "LEVEL", "Use read_uncommitted (the default) or read_committed."},
               {"--json", "", "Print each record as a JSON object on one line."},
+              {"--format", "FORMAT", "Print each record with this format string; see below."},
               {"--formatter-property", "NAME=VALUE", "Set how a record is printed; see below.", true},
           },
-      .notes = R"(Formatter properties, with their defaults:
+      .notes = R"(A format string adds no newline of its own, and prints a null key or value as nothing:
+  %t topic   %p partition   %o offset   %k key   %s or %v value   %h headers   %K and %S sizes (-1 for null)
+  %T timestamp in milliseconds   %d date and time in UTC   %%   \n   \r   \t   \0   \\   \xHH
+
+Formatter properties, with their defaults:
   print.timestamp=false   print.partition=false   print.offset=false   print.headers=false   print.key=false
   print.value=true   key.separator=<tab>   headers.separator=,   line.separator=<newline>   null.literal=null
   print.delivery=false (the delivery count, with --share-group)
@@ -282,7 +296,7 @@ A new share group starts at the end of the topic. To start at the oldest record,
   pelton-cli config set --group GROUP share.auto.offset.reset=earliest
 
 Example:
-  pelton-cli consume chat --from-beginning --formatter-property print.key=true)",
+  pelton-cli consume chat --last 10 -e -f '%d %k: %s\n')",
       .run = run_consume,
   };
 }

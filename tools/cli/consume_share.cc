@@ -47,6 +47,7 @@ void reject_contradictions(Arguments& arguments, const std::string& group) {
   for (const char* name : {"--isolation-level", "isolation.level"}) {
     reject(name, "run " + group_setting_command(group, "share.isolation.level", "read_committed"));
   }
+  reject("--last", "the group decides where its members start");
   reject("--partition", "the broker assigns the partitions");
   reject("--exit-at-end", "other members may get the last records, so use --timeout-ms");
   for (const char* name : {"share.acknowledgement.mode", "enable.auto.commit"}) {

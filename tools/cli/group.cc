@@ -2,10 +2,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -55,16 +57,8 @@ Expected<GroupLags> query_progress(client::Admin& admin, const client::GroupDesc
   return lags;
 }
 
-Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescription& group) {
-  auto progress = query_progress(admin, group);
-  if (!progress) return progress;
-  GroupLags lags = *std::move(progress);
-  for (const client::GroupMember& member : group.members) {
-    for (const client::TopicPartition& partition : member.assignment) lags[partition].members.push_back(&member);
-  }
-  if (lags.empty()) return lags;
-
-  // A partition that is offline or has been deleted has no end offset, and must not hide the lag of the others.
+// A partition that is offline or has been deleted has no end offset, and must not hide the lag of the others.
+Expected<std::map<client::TopicPartition, int64_t>> online_end_offsets(client::Admin& admin, const GroupLags& lags) {
   auto topics = admin.list_topics();
   if (!topics) return topics.error();
   std::vector<client::TopicPartition> online;
@@ -74,7 +68,19 @@ Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescript
       if (info.leader >= 0 && lags.contains(partition)) online.push_back(partition);
     }
   }
-  auto ends = admin.end_offsets(online);
+  return admin.end_offsets(online);
+}
+
+Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescription& group) {
+  auto progress = query_progress(admin, group);
+  if (!progress) return progress;
+  GroupLags lags = *std::move(progress);
+  for (const client::GroupMember& member : group.members) {
+    for (const client::TopicPartition& partition : member.assignment) lags[partition].members.push_back(&member);
+  }
+  if (lags.empty()) return lags;
+
+  auto ends = online_end_offsets(admin, lags);
   if (!ends) return ends.error();
   for (const auto& [partition, end] : *ends) {
     if (end < 0) continue;
@@ -158,19 +164,80 @@ Error no_such_group(const std::string& id) {
   return {ErrorCode::kGroupIdNotFound, fmt::format("group '{}' does not exist", id)};
 }
 
+// Each group takes two round trips, so several threads share them. A thread stops at its first timeout, which bounds
+// the wait for a coordinator that is down.
+std::vector<Expected<GroupLags>> query_all_progress(client::Admin& admin,
+                                                    const std::vector<client::GroupListing>& groups) {
+  constexpr size_t kMaxThreads = 16;
+  std::vector<Expected<GroupLags>> results(groups.size(), Error(ErrorCode::kTimedOut, "other queries timed out"));
+  std::atomic<size_t> next = 0;
+  auto work = [&] {
+    for (size_t i = next++; i < groups.size(); i = next++) {
+      client::GroupDescription group;
+      group.id = groups[i].id;
+      group.type = groups[i].type;
+      results[i] = query_progress(admin, group);
+      if (results[i].error().code() == ErrorCode::kTimedOut) return;
+    }
+  };
+  std::vector<std::jthread> threads(std::min(groups.size(), kMaxThreads));
+  for (std::jthread& thread : threads) thread = std::jthread(work);
+  threads.clear();
+  return results;
+}
+
+// Returns nothing if the group has no offsets, or if the sum would lack a partition.
+std::optional<int64_t> total_lag(const GroupLags& progress, bool is_share,
+                                 const std::map<client::TopicPartition, int64_t>& ends) {
+  std::optional<int64_t> total;
+  for (const auto& [partition, state] : progress) {
+    const auto end = ends.find(partition);
+    if (end == ends.end() || end->second < 0) return std::nullopt;
+    if (!state.committed) continue;
+    if (is_share && !state.lag) return std::nullopt;
+    const int64_t sum = total.value_or(0);
+    total = sum + std::clamp<int64_t>(is_share ? *state.lag : end->second - *state.committed, 0, INT64_MAX - sum);
+  }
+  return total;
+}
+
+// Listing groups needs fewer permissions and brokers than their lag does, so an error here is only a warning.
+std::vector<std::optional<int64_t>> query_total_lags(client::Admin& admin,
+                                                     const std::vector<client::GroupListing>& groups) {
+  const std::vector<Expected<GroupLags>> progress = query_all_progress(admin, groups);
+  GroupLags all;
+  Error failure;
+  for (const Expected<GroupLags>& each : progress) {
+    if (each) all.insert(each->begin(), each->end());
+    if (!failure) failure = each.error();
+  }
+  std::vector<std::optional<int64_t>> totals(groups.size());
+  if (!all.empty()) {
+    auto ends = online_end_offsets(admin, all);
+    if (!ends) failure = ends.error();
+    for (size_t i = 0; ends && i < groups.size(); ++i) {
+      if (progress[i]) totals[i] = total_lag(*progress[i], groups[i].type == "share", *ends);
+    }
+  }
+  if (failure) report("warning: the lag of some groups is unknown: " + failure.message());
+  return totals;
+}
+
 Error run_group_list(Arguments& arguments) {
-  auto admin = Clients(arguments).admin();
+  Clients clients(arguments);
+  auto admin = clients.admin();
   if (!admin) return admin.error();
   auto groups = admin->list_groups();
   if (!groups) return groups.error();
   std::ranges::sort(*groups, {}, &client::GroupListing::id);
-  std::string json;
-  TableRows rows = {{"GROUP", "TYPE", "STATE"}};
-  for (const client::GroupListing& group : *groups) {
-    json += JsonObject().bytes("group", group.id).bytes("type", group.type).bytes("state", group.state).line();
-    rows.push_back({group.id, group.type, group.state});
+  auto details = clients.admin_with_timeout();
+  if (!details) return details.error();
+  const std::vector<std::optional<int64_t>> lags = query_total_lags(*details, *groups);
+  ResultTable rows{"group", "type", "state", "lag"};
+  for (size_t i = 0; const client::GroupListing& group : *groups) {
+    rows.add({group.id, group.type, group.state, lags[i++].value_or(-1)});
   }
-  return print(arguments.has("--json") ? json : table(rows));
+  return rows.print(arguments);
 }
 
 Error run_group_describe(Arguments& arguments) {
@@ -240,7 +307,7 @@ Error delete_selected_offsets(Arguments& arguments) {
 Command group_list_command() {
   return {
       .name = "group list",
-      .summary = "List the consumer, share and streams groups.",
+      .summary = "List the consumer, share and streams groups with their lag.",
       .options = {{"--json", "", "Print each group as a JSON object on one line."}},
       .run = run_group_list,
   };

@@ -52,13 +52,12 @@ ResetTarget read_reset_target(Arguments& arguments) {
   }
   if (arguments.has("--to-datetime")) {
     int64_t time = parse_time(arguments.text("--to-datetime")).value_or(-1);
-    if (time < 0)
-      arguments.fail("--to-datetime must be milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z");
+    if (time < 0) arguments.fail(fmt::format("--to-datetime must be {}", kTimeForms));
     return {ResetTarget::kTime, time};
   }
   if (arguments.has("--by-duration")) {
-    std::optional<int64_t> duration = parse_iso_duration(arguments.text("--by-duration"));
-    if (!duration) arguments.fail("--by-duration must have the form PnDTnHnMnS, such as PT15M or P1DT12H");
+    std::optional<int64_t> duration = parse_duration(arguments.text("--by-duration"));
+    if (!duration) arguments.fail("--by-duration must be a duration such as 15m, 1d12h or PT15M");
     int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
     return {ResetTarget::kTime, std::max<int64_t>(now - duration.value_or(0), 0)};
   }
@@ -244,7 +243,7 @@ Command group_reset_offsets_command() {
               {"--to-latest", "", "Move to the end of the log."},
               {"--to-offset", "OFFSET", "Move to this offset."},
               {"--shift-by", "N", "Add N, which may be negative, to the committed offset."},
-              {"--to-datetime", "TIME", "Move to the first record at or after a time, such as 2026-01-31T12:00:00Z."},
+              {"--to-datetime", "TIME", "Move to the first record at or after a time, such as 1h or 2026-01-31."},
               {"--by-duration", "DURATION",
                "Move to the first record at or after now minus a duration, such as PT15M."},
               {"--share", "", "If the group does not exist, create a share group instead of a consumer group."},

@@ -10,7 +10,10 @@
 #include "broker/server/service/version.h"
 #include "tools/cli/cluster_commands.h"
 #include "tools/cli/command.h"
+#include "tools/cli/completion.h"
+#include "tools/cli/help.h"
 #include "tools/cli/log_commands.h"
+#include "tools/cli/profiles.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -20,20 +23,6 @@ constexpr int kExitFailure = 1;
 constexpr int kExitUsage = 2;
 constexpr int kExitDamage = 3;
 constexpr int kExitCheckFailed = 4;
-
-std::string overview(std::span<const Command> commands) {
-  std::string text =
-      "Usage: pelton-cli COMMAND [OPTION]...\n\n"
-      "A command-line client for Pelton and Apache Kafka.\n\nCommands:\n";
-  for (const Command& command : commands) text += fmt::format("  {:<25} {}\n", command.name, command.summary);
-  return text +
-         "\nExample:\n"
-         "  echo hello | pelton-cli produce greetings\n"
-         "  pelton-cli consume greetings --from-beginning\n\n"
-         "'pelton-cli COMMAND --help' lists the options of a command, and 'pelton-cli --version' prints the version.\n"
-         "The exit code is 0 on success, 1 on failure, 2 for bad usage, 3 if a log command finds damage,\n"
-         "and 4 if the result of a check is negative.\n";
-}
 
 int exit_code(const Error& error) {
   if (!error) return 0;
@@ -98,6 +87,10 @@ int run_tool(std::span<const std::string_view> words) {
       perf_produce_command(),
       perf_consume_command(),
       perf_latency_command(),
+      profile_list_command(),
+      profile_create_command(),
+      profile_delete_command(),
+      completion_command(),
       log_dump_command(),
       log_verify_command(),
       log_repair_command(),
@@ -111,24 +104,21 @@ int run_tool(std::span<const std::string_view> words) {
   }
   if (words[0] == "--version") return exit_code(print(fmt::format("pelton-cli {}\n", broker::version_with_commit())));
 
-  std::string family = fmt::format("{} ", words[0]);
-  std::string subcommands;
-  for (const Command& command : commands) {
-    if (command.name == words[0]) return run_command(command, words.subspan(1));
-    if (!command.name.starts_with(family)) continue;
-    std::string_view subcommand = command.name.substr(family.size());
-    if (words.size() > 1 && words[1] == subcommand) return run_command(command, words.subspan(2));
-    subcommands += fmt::format("{}{}", subcommands.empty() ? "" : ", ", subcommand);
+  if (words[0] == "__complete") return exit_code(print(complete(commands, words.subspan(1))));
+
+  const bool help_first = words[0] == "help";
+  if (help_first) words = words.subspan(1);
+  if (const Command* command = take_command(commands, words)) {
+    return help_first ? exit_code(print(help_text(*command))) : run_command(*command, words);
   }
-  if (words[0] == "help" || std::ranges::any_of(words, [](auto word) { return word == "--help" || word == "-h"; })) {
-    return exit_code(print(overview(commands)));
+  const bool is_family = !words.empty() && !words[0].empty() && !command_words(commands, words[0]).empty();
+  if (help_first || std::ranges::any_of(words, [](auto word) { return word == "--help" || word == "-h"; })) {
+    return exit_code(print(is_family ? family_help(commands, words[0]) : overview(commands)));
   }
-  if (!subcommands.empty()) {
-    report(fmt::format("'{}' must be followed by one of: {}", words[0], subcommands));
-  } else if (words[0].starts_with('-')) {
-    report(fmt::format("a command must come before '{}'; see 'pelton-cli --help'", words[0]));
+  if (is_family && words.size() == 1) {
+    print_to_stderr(family_help(commands, words[0]));
   } else {
-    report(fmt::format("unknown command '{}'; see 'pelton-cli --help'", words[0]));
+    report(unknown_command_message(commands, words));
   }
   return kExitUsage;
 }

@@ -1,13 +1,19 @@
-// The produce command sends each line of standard input as one record.
+// The produce command sends each line of standard input, or each file, as one record.
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "reactor/base/trim.h"
 #include "tools/cli/clients.h"
 #include "tools/cli/deliveries.h"
+#include "tools/cli/json_record.h"
 #include "tools/cli/results.h"
 #include "tools/cli/terminal.h"
 
@@ -37,14 +43,17 @@ class LineParser {
         headers_separator_ == headers_key_separator_) {
       arguments.fail("headers.delimiter, headers.separator and headers.key.separator must differ");
     }
+    if (parse_key_ && arguments.has("--key")) arguments.fail("--key and parse.key cannot be used together");
+    if (parse_headers_ && arguments.has("--header")) {
+      arguments.fail("--header and parse.headers cannot be used together");
+    }
     settings.finish();
   }
 
-  // The record receives views into the line.
+  // The record receives views into the line. It keeps its key and its headers unless they are parsed.
   Error parse(std::string_view line, client::ProducerRecord& record) const {
-    record.headers.clear();
-    record.key.reset();
     if (parse_headers_) {
+      record.headers.clear();
       client::NullableBytes headers = take_field(line, headers_delimiter_);
       if (!headers && !ignore_error_) return missing("headers.delimiter");
       if (Error error = parse_headers(unless_null(headers), record)) return error;
@@ -98,43 +107,137 @@ class LineParser {
   std::optional<std::string> null_marker_;
 };
 
+// Reads the input and sends its records. It must outlive the Deliveries, because the callbacks use it.
+class ProduceRun {
+ public:
+  explicit ProduceRun(Arguments& arguments)
+      : topic_(arguments.required_text("--topic")),
+        key_(arguments.text("--key")),
+        headers_(arguments.texts("--header")),
+        files_(arguments.texts("--file")),
+        delimiter_(arguments.unescaped("--delimiter", arguments.text("--delimiter", "\n"))),
+        is_json_(arguments.has("--input-json")),
+        line_parser_(arguments),
+        json_parser_(arguments.has("--keep-partitions")) {
+    arguments.exclusive({"--input-json", "--file", "--delimiter"});
+    arguments.exclusive({"--input-json", "--file", "--reader-property"});
+    arguments.exclusive({"--input-json", "--key"});
+    arguments.exclusive({"--input-json", "--header"});
+    arguments.exclusive({"--keep-partitions", "--partition"});
+    if (arguments.has("--keep-partitions") && !is_json_) arguments.fail("--keep-partitions needs --input-json");
+    for (const std::string& path : files_) {
+      const int code = path == "-" || ::access(path.c_str(), R_OK) == 0 ? 0 : errno;
+      if (code != 0) arguments.fail(stream_error("read " + path, code).message());
+    }
+    record_.topic = topic_;
+    record_.partition = arguments.number("--partition", 0, INT32_MAX);
+    if (arguments.has("--key")) record_.key = key_;
+    for (std::string_view header : headers_) {
+      const size_t equals = header.find('=');
+      if (equals == std::string_view::npos) arguments.fail("--header needs the form NAME=VALUE");
+      record_.headers.push_back({header.substr(0, equals), header.substr(equals + 1)});
+    }
+  }
+  ProduceRun(const ProduceRun&) = delete;
+  ProduceRun& operator=(const ProduceRun&) = delete;
+
+  Error await_partitions(client::Producer& producer) {
+    auto count = await_topic(producer, topic_);
+    if (!count) return count.error();
+    partition_count_ = *count;
+    return check_partition();
+  }
+
+  Error send_input(client::Producer& producer, Deliveries& deliveries) {
+    if (files_.empty()) return send_lines(producer, deliveries);
+    for (size_t number = 1; number <= files_.size() && deliveries.failures() == 0; ++number) {
+      auto content = read_whole_file(files_[number - 1]);
+      if (!content) return at_place(number, content.error());
+      record_.value = *content;
+      send(producer, deliveries, number);
+    }
+    return {};
+  }
+
+  [[nodiscard]] int64_t sent() const { return sent_; }
+
+ private:
+  static Expected<std::string> read_whole_file(const std::string& path) {
+    const int file = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (file < 0) return stream_error("open the file", errno);
+    LineReader reader("", file);
+    auto content = reader.next();
+    while (content && !reader.at_end()) content = reader.next();
+    ::close(file);
+    if (!content) return content.error();
+    // Ctrl-C also ends the writer of a pipe, so the content may be incomplete.
+    if (interrupted()) return stream_error("read the file", EINTR);
+    return std::string(content->value_or(""));
+  }
+
+  Error send_lines(client::Producer& producer, Deliveries& deliveries) {
+    LineReader reader(delimiter_);
+    for (size_t number = 0; !reader.at_end() && deliveries.failures() == 0;) {
+      auto line = reader.next();
+      if (!line) return line.error();
+      if (!*line) continue;
+      ++number;
+      if (is_json_ && trim(**line).empty()) continue;
+      Error error = is_json_ ? json_parser_.parse(**line, record_) : line_parser_.parse(**line, record_);
+      if (!error && is_json_) error = check_partition();
+      if (error) return at_place(number, error);
+      send(producer, deliveries, number);
+    }
+    return {};
+  }
+
+  void send(client::Producer& producer, Deliveries& deliveries, size_t number) {
+    ++sent_;
+    producer.send(record_, [this, &deliveries, number](const client::RecordMetadata&, const Error& error) {
+      if (error) deliveries.add_failure(at_place(number, error));
+    });
+  }
+
+  // The producer would wait for max.block.ms in case the partition is about to be created.
+  [[nodiscard]] Error check_partition() const {
+    if (!record_.partition || static_cast<size_t>(*record_.partition) < partition_count_) return {};
+    return {ErrorCode::kUnknownTopicOrPartition,
+            fmt::format("topic '{}' has no partition {}", topic_, *record_.partition)};
+  }
+
+  [[nodiscard]] Error at_place(size_t number, const Error& error) const {
+    if (!files_.empty()) return {error.code(), fmt::format("{}: {}", files_[number - 1], error.message())};
+    return {error.code(), fmt::format("{} {}: {}", delimiter_ == "\n" ? "line" : "record", number, error.message())};
+  }
+
+  const std::string topic_;
+  const std::string key_;
+  const std::vector<std::string> headers_;
+  const std::vector<std::string> files_;
+  const std::string delimiter_;
+  const bool is_json_;
+  LineParser line_parser_;
+  JsonRecordParser json_parser_;
+  client::ProducerRecord record_;
+  size_t partition_count_ = 0;
+  int64_t sent_ = 0;
+};
+
 Error run_produce(Arguments& arguments) {
-  std::string topic = arguments.required_text("--topic");
-  client::ProducerRecord record{.topic = topic, .partition = arguments.number("--partition", 0, INT32_MAX)};
-  LineParser parser(arguments);
+  ProduceRun run(arguments);
   Clients clients(arguments);
   clients.set_from_option("compression.type", "--compression-codec");
   auto producer = clients.producer();
   if (!producer) return producer.error();
-  auto partitions = await_topic(*producer, topic);
-  if (!partitions) return partitions.error();
-  // send() would wait for max.block.ms in case the partition is about to be created.
-  if (record.partition && static_cast<size_t>(*record.partition) >= *partitions) {
-    return {ErrorCode::kUnknownTopicOrPartition,
-            fmt::format("topic '{}' has no partition {}", topic, *record.partition)};
-  }
+  if (Error error = run.await_partitions(*producer)) return error;
 
   Deliveries deliveries(*producer);
-  LineReader reader;
-  Error input_error;
-  int64_t sent = 0;
-  while (!input_error && !reader.at_end() && deliveries.failures() == 0) {
-    auto line = reader.next();
-    input_error = line.error();
-    if (!line || !*line) continue;
-    if (Error error = parser.parse(**line, record)) {
-      input_error = Error(error.code(), fmt::format("line {}: {}", sent + 1, error.message()));
-      break;
-    }
-    producer->send(record, [&deliveries, number = ++sent](const client::RecordMetadata&, const Error& error) {
-      if (error) deliveries.add_failure({error.code(), fmt::format("line {}: {}", number, error.message())});
-    });
-  }
-  Error delivery_error = deliveries.finish(sent);
+  Error input_error = run.send_input(*producer, deliveries);
+  Error delivery_error = deliveries.finish(run.sent());
   if (input_error && delivery_error) report(input_error.message());
   JsonObject counts;
-  counts.bytes("topic", topic)
-      .integer("delivered", sent - deliveries.failures())
+  counts.bytes("topic", arguments.text("--topic"))
+      .integer("delivered", run.sent() - deliveries.failures())
       .integer("failed", deliveries.failures());
   Error output_error = print_outcome(arguments, counts, "");
   if (delivery_error) return delivery_error;
@@ -146,12 +249,18 @@ Error run_produce(Arguments& arguments) {
 Command produce_command() {
   return {
       .name = "produce",
-      .summary = "Send each line of standard input as a record.",
+      .summary = "Send each line of standard input, or a whole file, as a record.",
       .positional = "--topic",
       .options =
           {
               {"--topic", "TOPIC", "The topic to write to."},
               {"--partition", "N", "Write to this partition instead of letting the partitioner choose."},
+              {"--key", "KEY", "Give every record this key."},
+              {"--header", "NAME=VALUE", "Give every record this header.", true},
+              {"--file", "FILE", "Send this whole file as one value; '-' is standard input.", true},
+              {"--delimiter", "TEXT", R"(Split the input at this text instead of newlines, such as '\0' or '\n\n'.)"},
+              {"--input-json", "", "Read the output of 'consume --json', with keys, headers and timestamps."},
+              {"--keep-partitions", "", "With --input-json, write each record to the partition that it names."},
               {"--compression-codec", "CODEC", "Compress with none, gzip, snappy, lz4 or zstd."},
               {"--reader-property", "NAME=VALUE", "Set how a line is split; see below.", true},
               {"--json", "", "At the end, print the numbers of delivered and failed records as a JSON object."},
@@ -163,7 +272,8 @@ Command produce_command() {
   ignore.error=false    If this is true, a line may lack its key or headers.
 With keys and headers, a line looks like this: h1:v1,h2:v2<tab>key<tab>value
 
-Example:
+Examples:
+  pelton-cli consume chat -e --json | pelton-cli produce chat-copy --input-json
   echo 'alice:hello' | pelton-cli produce chat --reader-property parse.key=true --reader-property key.separator=:)",
       .run = run_produce,
   };

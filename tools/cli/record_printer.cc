@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/cli/format.h"
+#include "tools/cli/times.h"
 
 namespace pelton::cli {
 namespace {
@@ -33,10 +34,47 @@ std::string record_json(const client::ConsumerRecord& record, std::optional<int3
   return object.line();
 }
 
+constexpr std::string_view kFormatFields = "tpoksvhKSTd%";
+
+// The fields that kcat has too are printed as it prints them.
+std::string& append_field(char field, const client::ConsumerRecord& record, std::string& out) {
+  switch (field) {
+    case 't':
+      return out += record.topic;
+    case 'p':
+      return out += std::to_string(record.partition);
+    case 'o':
+      return out += std::to_string(record.offset);
+    case 'k':
+      return out += record.key.value_or("");
+    case 's':
+    case 'v':
+      return out += record.value.value_or("");
+    case 'K':
+      return out += std::to_string(record.key ? std::ssize(*record.key) : -1);
+    case 'S':
+      return out += std::to_string(record.value ? std::ssize(*record.value) : -1);
+    case 'T':
+      return out += std::to_string(record.timestamp);
+    case 'd':
+      return out += record.timestamp < 0 ? "-" : format_time(record.timestamp);
+    case '%':
+      return out += '%';
+    case 'h':
+      for (const char* separator = ""; const client::Header& header : record.headers()) {
+        out.append(std::exchange(separator, ",")).append(header.key).append("=").append(header.value.value_or("NULL"));
+      }
+      return out;
+    default:
+      return out;
+  }
+}
+
 }  // namespace
 
 RecordPrinter::RecordPrinter(Arguments& arguments) : json_(arguments.has("--json")) {
-  arguments.exclusive({"--json", "--formatter-property"});
+  arguments.exclusive({"--json", "--format", "--formatter-property"});
+  if (arguments.has("--format")) read_format(arguments);
   Settings settings(arguments, "--formatter-property");
   print_timestamp_ = settings.flag("print.timestamp", false);
   print_partition_ = settings.flag("print.partition", false);
@@ -52,10 +90,28 @@ RecordPrinter::RecordPrinter(Arguments& arguments) : json_(arguments.has("--json
   settings.finish();
 }
 
+void RecordPrinter::read_format(Arguments& arguments) {
+  const std::string text = arguments.text("--format");
+  if (text == "json") return arguments.fail("--format takes a format string; use --json for JSON");
+  std::string_view rest = text;
+  for (size_t at = rest.find('%'); at != std::string_view::npos; at = rest.find('%')) {
+    if (at + 1 == rest.size() || !kFormatFields.contains(rest[at + 1])) {
+      return arguments.fail(fmt::format("--format has no field '{}'", rest.substr(at, 2)));
+    }
+    format_.push_back({arguments.unescaped("--format", rest.substr(0, at)), rest[at + 1]});
+    rest.remove_prefix(at + 2);
+  }
+  format_.push_back({arguments.unescaped("--format", rest), 0});
+}
+
 void RecordPrinter::append(const client::ConsumerRecord& record, std::string& out,
                            std::optional<int32_t> delivery_count) const {
   if (json_) {
     out += record_json(record, delivery_count);
+    return;
+  }
+  if (!format_.empty()) {
+    for (const FormatPart& part : format_) append_field(part.field, record, out += part.literal);
     return;
   }
   bool first = true;

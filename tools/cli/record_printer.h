@@ -1,9 +1,10 @@
-// Formats consumed records as JSON, or as text in the layout of Apache Kafka's DefaultMessageFormatter.
+// Formats consumed records as JSON, with a format string, or in the layout of Apache Kafka's DefaultMessageFormatter.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "pelton/consumer.h"
 #include "tools/cli/command.h"
@@ -12,15 +13,22 @@ namespace pelton::cli {
 
 class RecordPrinter {
  public:
-  // Reads --json and --formatter-property.
+  // Reads --json, --format and --formatter-property.
   explicit RecordPrinter(Arguments& arguments);
 
   // Only the records of a share group have a delivery count.
   void append(const client::ConsumerRecord& record, std::string& out, std::optional<int32_t> delivery_count = {}) const;
 
  private:
+  struct FormatPart {
+    std::string literal;
+    char field;  // The letter of the field that follows the literal, or 0.
+  };
+
+  void read_format(Arguments& arguments);
   [[nodiscard]] std::string headers_text(const client::ConsumerRecord& record) const;
 
+  std::vector<FormatPart> format_;
   bool json_;
   bool print_timestamp_;
   bool print_partition_;

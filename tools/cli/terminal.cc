@@ -22,17 +22,18 @@ constexpr size_t kMaxLineMib = 128;
 std::atomic<bool> interrupt_received = false;
 bool write_hit_closed_pipe = false;
 
-client::Error stream_error(std::string_view action, int code) {
-  return {client::ErrorCode::kSystem, fmt::format("cannot {}: {}", action, std::generic_category().message(code))};
-}
-
 // Returns the events that occurred, or 0 after the timeout or a signal.
 int wait_for_events(int descriptor, short events, std::chrono::milliseconds timeout) {
   pollfd request{.fd = descriptor, .events = events, .revents = 0};
   return ::poll(&request, 1, static_cast<int>(timeout.count())) > 0 ? request.revents : 0;
 }
 
-// Returns 0 or an errno value. After Ctrl-C it gives up on a reader that has stopped reading.
+}  // namespace
+
+client::Error stream_error(std::string_view action, int code) {
+  return {client::ErrorCode::kSystem, fmt::format("cannot {}: {}", action, std::generic_category().message(code))};
+}
+
 int write_all(int descriptor, std::string_view text) {
   while (!text.empty()) {
     ssize_t written = ::write(descriptor, text.data(), text.size());
@@ -47,8 +48,6 @@ int write_all(int descriptor, std::string_view text) {
   }
   return 0;
 }
-
-}  // namespace
 
 void prepare_streams() {
   // A closed pipe then shows as EPIPE, and the command can end normally.
@@ -96,10 +95,15 @@ client::Expected<std::optional<std::string_view>> LineReader::next() {
 }
 
 std::optional<std::string_view> LineReader::take_line() {
-  scanned_ = std::min(buffer_.find('\n', scanned_), buffer_.size());
-  if (scanned_ == buffer_.size() && (!end_of_file_ || at_end())) return std::nullopt;
-  std::string_view line = std::string_view(buffer_).substr(start_, scanned_ - start_);
-  start_ = scanned_ = std::min(scanned_ + 1, buffer_.size());
+  size_t end = delimiter_.empty() ? std::string::npos : buffer_.find(delimiter_, scanned_);
+  if (end == std::string::npos) {
+    end = buffer_.size();
+    // The buffer may end with the first bytes of a delimiter.
+    scanned_ = end - std::min(end - start_, delimiter_.size());
+    if (!end_of_file_ || at_end()) return std::nullopt;
+  }
+  std::string_view line = std::string_view(buffer_).substr(start_, end - start_);
+  start_ = scanned_ = std::min(end + delimiter_.size(), buffer_.size());
   return line;
 }
 
@@ -109,15 +113,17 @@ client::Error LineReader::read_more() {
   start_ = 0;
   size_t kept = buffer_.size();
   if (kept > kMaxLineMib << 20) {
-    return {client::ErrorCode::kRecordTooLarge, fmt::format("a line of the input is longer than {} MiB", kMaxLineMib)};
+    return {client::ErrorCode::kRecordTooLarge,
+            fmt::format("{}the input is longer than {} MiB", delimiter_.empty() ? "" : "a line of ", kMaxLineMib)};
   }
-  if (end_of_file_ || wait_for_events(STDIN_FILENO, POLLIN, kWaitSlice) == 0) return {};
+  if (end_of_file_ || wait_for_events(descriptor_, POLLIN, kWaitSlice) == 0) return {};
   buffer_.resize(kept + kReadBytes);
-  ssize_t count = ::read(STDIN_FILENO, buffer_.data() + kept, kReadBytes);
+  ssize_t count = ::read(descriptor_, buffer_.data() + kept, kReadBytes);
   int code = errno;
   buffer_.resize(kept + static_cast<size_t>(std::max<ssize_t>(count, 0)));
   end_of_file_ = count == 0;
-  return count >= 0 || code == EINTR || code == EAGAIN ? client::Error() : stream_error("read standard input", code);
+  if (count >= 0 || code == EINTR || code == EAGAIN) return {};
+  return stream_error(descriptor_ == STDIN_FILENO ? "read standard input" : "read the file", code);
 }
 
 }  // namespace pelton::cli

@@ -1,11 +1,14 @@
 // The standard streams and Ctrl-C. Results go to standard output, and everything else goes to standard error.
 #pragma once
 
+#include <unistd.h>
+
 #include <chrono>
 #include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "pelton/error.h"
 
@@ -23,6 +26,11 @@ void prepare_streams();
 void catch_interrupts();
 bool interrupted();
 
+// Returns the error "cannot ACTION: ..." for an errno value.
+client::Error stream_error(std::string_view action, int code);
+// Returns 0 or an errno value. After Ctrl-C it gives up on a reader that has stopped reading.
+int write_all(int descriptor, std::string_view text);
+
 // Writes to standard output without buffering. A closed pipe is not an error; output_closed() reports it.
 client::Error print(std::string_view text);
 bool output_closed();
@@ -31,11 +39,15 @@ void print_to_stderr(std::string_view text);
 // Prints a message as one line on standard error, with control characters escaped.
 void report(std::string_view message);
 
-// Splits standard input into lines.
+// Splits an input into lines.
 class LineReader {
  public:
-  // Returns the next line without its newline. The view is valid until the next call. It returns nothing at the end of
-  // the input, and if no whole line is available after one wait of at most kWaitSlice.
+  // With an empty delimiter, the whole input is one line. The caller owns the descriptor.
+  explicit LineReader(std::string delimiter = "\n", int descriptor = STDIN_FILENO)
+      : delimiter_(std::move(delimiter)), descriptor_(descriptor) {}
+
+  // Returns the next line without its delimiter. The view is valid until the next call. It returns nothing at the end
+  // of the input, and if no whole line is available after one wait of at most kWaitSlice.
   client::Expected<std::optional<std::string_view>> next();
   // After an interrupt, the input ends with the last whole line that has been read already.
   [[nodiscard]] bool at_end() const { return stopped_ || (end_of_file_ && start_ == buffer_.size()); }
@@ -44,9 +56,11 @@ class LineReader {
   std::optional<std::string_view> take_line();
   client::Error read_more();
 
+  std::string delimiter_;
+  int descriptor_;
   std::string buffer_;
   size_t start_ = 0;    // The next line starts here.
-  size_t scanned_ = 0;  // There is no newline between start_ and this position.
+  size_t scanned_ = 0;  // No delimiter starts between start_ and this position.
   bool end_of_file_ = false;
   bool stopped_ = false;
 };

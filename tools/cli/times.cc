@@ -1,19 +1,52 @@
 #include "tools/cli/times.h"
 
+#include <algorithm>
 #include <cctype>
+#include <chrono>
 #include <ctime>
+#include <utility>
 
 #include "tools/cli/command.h"
 
 namespace pelton::cli {
+namespace {
+
+std::optional<int64_t> parse_short_duration(std::string_view text) {
+  constexpr std::pair<std::string_view, int64_t> kUnits[] = {{"w", 604'800'000}, {"d", 86'400'000}, {"h", 3'600'000},
+                                                             {"m", 60'000},      {"s", 1000},       {"ms", 1}};
+  constexpr std::string_view kDigits = "0123456789";
+  int64_t total = 0;
+  for (const auto& [unit, unit_ms] : kUnits) {
+    const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
+    const std::string_view rest = text.substr(digits.size());
+    if (rest.substr(0, rest.find_first_of(kDigits)) != unit) continue;
+    const std::optional<int64_t> count = parse_integer(digits);
+    if (!count || *count > INT64_MAX / 8 / unit_ms) break;
+    total += *count * unit_ms;
+    text = rest.substr(unit.size());
+    if (text.empty()) return total;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 std::optional<int64_t> parse_time(const std::string& text) {
   if (std::optional<int64_t> milliseconds = parse_integer(text)) return milliseconds;
+  if (std::optional<int64_t> age = parse_duration(std::string_view(text).substr(text.starts_with('-') ? 1 : 0))) {
+    const int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+    return std::max<int64_t>(now - *age, 0);
+  }
   std::tm fields{};
-  const char* rest = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &fields);
+  const char* rest = ::strptime(text.c_str(), "%Y-%m-%d", &fields);
+  if (rest != nullptr && *rest != '\0') {
+    rest = *rest == 'T' || *rest == ' ' ? ::strptime(rest + 1, "%H:%M", &fields) : nullptr;
+  }
+  const bool has_seconds = rest != nullptr && *rest == ':';
+  if (has_seconds) rest = ::strptime(rest, ":%S", &fields);
   if (rest == nullptr) return std::nullopt;
   int64_t milliseconds = 0;
-  if (*rest == '.') {
+  if (has_seconds && *rest == '.') {
     ++rest;
     for (int weight = 100; *rest >= '0' && *rest <= '9'; weight /= 10) milliseconds += (*rest++ - '0') * weight;
   }
@@ -26,7 +59,7 @@ std::optional<int64_t> parse_time(const std::string& text) {
   return seconds * 1000 + milliseconds;
 }
 
-std::optional<int64_t> parse_iso_duration(std::string_view text) {
+std::optional<int64_t> parse_duration(std::string_view text) {
   auto take = [&](char letter) {
     bool found = !text.empty() && std::toupper(static_cast<unsigned char>(text[0])) == letter;
     if (found) text.remove_prefix(1);
@@ -51,7 +84,7 @@ std::optional<int64_t> parse_iso_duration(std::string_view text) {
     total += *count * unit_ms + *parse_integer(fraction);
     return true;
   };
-  if (!take('P')) return std::nullopt;
+  if (!take('P')) return parse_short_duration(text);
   bool valid = take_part('D', 86'400'000);
   if (take('T')) {
     bool hours = take_part('H', 3'600'000);

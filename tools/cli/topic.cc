@@ -43,6 +43,64 @@ TieredLeaders describe_tiered_leaders(client::Admin& admin, const client::TopicD
   return all;
 }
 
+// A number is -1 if it is unknown.
+struct PartitionExtent {
+  int64_t start = -1;
+  int64_t end = -1;
+  int64_t bytes = -1;  // The size of the leader's local log.
+};
+using PartitionExtents = std::map<int32_t, PartitionExtent>;
+
+Error add_leader_sizes(client::Admin& admin, const std::vector<client::TopicPartition>& partitions,
+                       const std::map<int32_t, int32_t>& leaders, PartitionExtents& extents) {
+  std::vector<int32_t> brokers;
+  for (const auto& [partition, leader] : leaders) {
+    if (std::ranges::count(brokers, leader) == 0) brokers.push_back(leader);
+  }
+  auto described = admin.describe_log_dirs(brokers, partitions);
+  if (!described) return described.error();
+  Error failure;
+  for (const auto& [broker, directories] : *described) {
+    if (!directories) {
+      failure = directories.error();
+      continue;
+    }
+    for (const client::LogDirDescription& directory : *directories) {
+      for (const client::StoredReplica& replica : directory.replicas) {
+        const auto leader = leaders.find(replica.partition.partition);
+        if (replica.future || leader == leaders.end() || leader->second != broker) continue;
+        extents[leader->first].bytes = replica.bytes;
+      }
+    }
+  }
+  return failure;
+}
+
+// The description matters most while a partition is failing, so an error here is only a warning.
+PartitionExtents describe_extents(client::Admin& admin, const client::TopicDescription& topic) {
+  PartitionExtents extents;
+  std::vector<client::TopicPartition> online;
+  std::map<int32_t, int32_t> leaders;
+  for (const client::PartitionInfo& info : topic.partitions) {
+    extents[info.partition] = {};
+    if (info.leader < 0) continue;
+    online.push_back({topic.name, info.partition});
+    leaders[info.partition] = info.leader;
+  }
+  auto starts = admin.beginning_offsets(online);
+  if (auto ends = starts ? admin.end_offsets(online) : starts) {
+    for (const auto& [id, end] : *ends) extents[id.partition] = {.start = (*starts)[id], .end = end};
+  } else {
+    report("warning: the offsets are unknown: " + ends.error().message());
+  }
+  if (Error error = add_leader_sizes(admin, online, leaders, extents)) {
+    report(error.code() == ErrorCode::kClusterAuthorizationFailed
+               ? "warning: sizes are shown only with Describe on the cluster"
+               : "warning: some sizes are unknown: " + error.message());
+  }
+  return extents;
+}
+
 std::string tiering_json(const client::TieredReplica& replica) {
   const bool known = replica.remote_bytes >= 0;
   return JsonObject()
@@ -66,7 +124,8 @@ std::string tiering_text(const TieredLeaders& tiered) {
 }
 
 std::string topic_json(const client::TopicDescription& topic, const Arguments::Pairs& configs,
-                       const std::vector<int32_t>& down_brokers, const TieredLeaders& tiered) {
+                       const std::vector<int32_t>& down_brokers, const TieredLeaders& tiered,
+                       const PartitionExtents& extents) {
   JsonObject settings;
   for (const auto& [name, value] : configs) settings.bytes(name, value);
   std::vector<std::string> partitions;
@@ -79,6 +138,10 @@ std::string topic_json(const client::TopicDescription& topic, const Arguments::P
         .integer("leader", info.leader)
         .raw("replicas", json_array({broker_list(info.replicas)}))
         .raw("isr", json_array({broker_list(info.in_sync_replicas)}));
+    const PartitionExtent& extent = extents.at(info.partition);
+    object.raw("log_start_offset", ResultTable::Cell(extent.start).json)
+        .raw("log_end_offset", ResultTable::Cell(extent.end).json)
+        .raw("size_bytes", ResultTable::Cell(extent.bytes).json);
     if (!down.empty()) object.raw("down_replicas", json_array({broker_list(down)}));
     const auto leader = tiered.find({topic.name, info.partition});
     if (leader != tiered.end()) object.raw("tiering", tiering_json(leader->second));
@@ -93,13 +156,17 @@ std::string topic_json(const client::TopicDescription& topic, const Arguments::P
       .line();
 }
 
-std::string topic_text(const client::TopicDescription& topic, const Arguments::Pairs& configs) {
+std::string topic_text(const client::TopicDescription& topic, const Arguments::Pairs& configs,
+                       const PartitionExtents& extents) {
   TableRows summary = {{"Topic:", topic.name}, {"ID:", topic.id}};
   for (const auto& [name, value] : configs) summary.push_back({"Config:", fmt::format("{}={}", name, value)});
-  TableRows rows = {{"PARTITION", "LEADER", "REPLICAS", "ISR"}};
+  TableRows rows = {{"PARTITION", "LEADER", "REPLICAS", "ISR", "LOG-START-OFFSET", "LOG-END-OFFSET", "SIZE"}};
   for (const client::PartitionInfo& info : topic.partitions) {
+    const PartitionExtent& extent = extents.at(info.partition);
     rows.push_back({std::to_string(info.partition), info.leader < 0 ? "" : std::to_string(info.leader),
-                    broker_list(info.replicas), broker_list(info.in_sync_replicas)});
+                    broker_list(info.replicas), broker_list(info.in_sync_replicas),
+                    ResultTable::Cell(extent.start).text, ResultTable::Cell(extent.end).text,
+                    extent.bytes < 0 ? "" : size_text(static_cast<uint64_t>(extent.bytes))});
   }
   return table(summary) + '\n' + table(rows);
 }
@@ -144,9 +211,12 @@ Error run_topic_describe(Arguments& arguments) {
   if (!topic) return topic.error();
   auto configs = admin->topic_configs(name);
   if (!configs) return configs.error();
+  auto details = clients.admin_with_timeout();
+  if (!details) return details.error();
+  const PartitionExtents extents = describe_extents(*details, *topic);
   const TieredLeaders tiered = describe_tiered_leaders(*admin, *topic, *configs);
-  return print(arguments.has("--json") ? topic_json(*topic, *configs, clients.down_brokers(), tiered)
-                                       : topic_text(*topic, *configs) + tiering_text(tiered));
+  return print(arguments.has("--json") ? topic_json(*topic, *configs, clients.down_brokers(), tiered, extents)
+                                       : topic_text(*topic, *configs, extents) + tiering_text(tiered));
 }
 
 Error add_partitions(Arguments& arguments) {
@@ -233,7 +303,7 @@ Command topic_create_command() {
 Command topic_describe_command() {
   return {
       .name = "topic describe",
-      .summary = "Show the configuration and the partitions of a topic.",
+      .summary = "Show the configuration, partitions, offsets and sizes of a topic.",
       .positional = "--topic",
       .options = {{"--topic", "TOPIC", "The topic to describe."}, {"--json", "", "Print a JSON object."}},
       .run = run_topic_describe,

@@ -29,7 +29,7 @@ DeletionBound read_deletion_bound(Arguments& arguments) {
   if (arguments.has("--before-time")) {
     bound.time = parse_time(arguments.text("--before-time"));
     if (bound.time.value_or(-1) < 0) {
-      arguments.fail("--before-time must be milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z");
+      arguments.fail(fmt::format("--before-time must be {}", kTimeForms));
     }
   } else if (!bound.offset && !arguments.has("--all")) {
     arguments.fail("one of --before-offset, --before-time and --all is required");

@@ -28,13 +28,15 @@ _COMMANDS = [
 class _Tool:
     """Runs pelton-cli with fixed connection options. A command is a string of words without quoting."""
 
-    def __init__(self, *connection):
-        self._connection = connection
+    def __init__(self, *connection, **variables):
+        self._variables = [f"{name}={value}" for name, value in variables.items()]
+        self.connection = connection
 
     @contextlib.contextmanager
     def started(self, command, *more, **streams):
         # The tool would inherit an ignored SIGINT from a runner in a background job.
-        words = ["env", "--default-signal=INT", built("tools/pelton-cli"), *command.split(), *more, *self._connection]
+        words = ["env", "--default-signal=INT", *self._variables, built("tools/pelton-cli")]
+        words += [*command.split(), *more, *self.connection]
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         with processes.spawn(words, **(pipes | streams)) as child:
             try:
@@ -189,6 +191,9 @@ def consume_up_to_a_marker(context):
     command = f"consume {topic.name} --exit-at-end"
     expect_equal(topic.tool.text(command), "committed\naborted\n", "read_uncommitted")
     expect_equal(topic.tool.text(f"{command} --isolation-level read_committed"), "committed\n", "read_committed")
+    expect_equal(topic.tool.text(f"{command} --last 1"), "aborted\n", "the last record")
+    last = topic.tool.text(f"{command} --last 1 --isolation-level read_committed")
+    expect_equal(last, "committed\n", "the last committed record")
 
 
 @case(brokers=_PELTON)
@@ -284,6 +289,7 @@ def topics(context):
         (metadata,) = connection.call("Metadata", 9, {"Topics": [{"Name": name}]})["Topics"]
     wanted = [
         {"partition": p["PartitionIndex"], "leader": p["LeaderId"], "replicas": p["ReplicaNodes"], "isr": p["IsrNodes"]}
+        | {"log_start_offset": 0, "log_end_offset": 0, "size_bytes": 0}
         for p in sorted(metadata["Partitions"], key=lambda p: p["PartitionIndex"])
     ]
     expect_equal((described["configs"], described["partitions"]), ({"retention.ms": "5000"}, wanted), "description")

@@ -441,7 +441,7 @@ def usage(context):
         context.folder("empty") / "absent",
     )
     reset, allow = "group reset-offsets g", "acl add --allow-principal User:a"
-    durations = ("15m", "P", "PT", "P1DT", "PT1", "P1H", "PT1S1M", "PT-1S", "PT1.5M", f"P{2**62}D")
+    durations = ("15M", "15", "1m1h", "P", "PT", "P1DT", "PT1", "P1H", "PT1S1M", "PT-1S", "PT1.5M", f"P{2**62}D")
     mistakes = {f"{reset} --all-topics --by-duration {text}": "--by-duration must" for text in durations}
     selections = ("t:", ":0", "t:a", "t:0,", "t:-1", f"t:{2**32}")
     mistakes |= {f"{reset} --to-latest --topic {text}": "--topic needs the form" for text in selections}

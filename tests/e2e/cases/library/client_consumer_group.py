@@ -184,7 +184,8 @@ def _command_line(context, broker):
         (described,) = tool.json("group describe", group)
         (member,) = described["members"]
         expect_equal((described["state"], described["partitions"][0]["member"]), ("Stable", member["id"]), "the owner")
-        expect({"group": group, "type": "consumer", "state": "Stable"} in tool.json("group list"), "it is not listed")
+        listed = [(row["type"], row["state"]) for row in tool.json("group list") if row["group"] == group]
+        expect_equal(listed, [("consumer", "Stable")], "the listing")
         child.send_signal(signal.SIGINT)
         expect_equal(child.wait(60), 0, "the exit code after Ctrl-C")
     (described,) = tool.json("group describe", group)

@@ -149,7 +149,10 @@ def consume_command(context):
         os.kill(child.pid, signal.SIGINT)
         expect_equal(child.wait(60), 0, "the exit code after Ctrl-C")
     _await_progress(context, tool, group, 8, 0)
-    expect({"group": group, "type": "share", "state": "Empty"} in tool.json("group list"), "the group is not listed")
+    expect(
+        {"group": group, "type": "share", "state": "Empty", "lag": 0} in tool.json("group list"),
+        "the group is not listed",
+    )
 
     tool.run(f"group reset-offsets {group} --all-topics --to-offset 6 --execute")
     expect_equal(take(1), [(6, 1)], "the record after the reset")
@@ -216,7 +219,10 @@ def streams_group(context):
     tool.fails(f"group reset-offsets {group} --share --topic {topic.name} --to-earliest", "is a streams group")
     tool.run(f"group reset-offsets {group} --topic {topic.name} --to-offset 2 --execute")
     expect_equal([row["lag"] for row in tool.json(f"group describe {group}")[0]["partitions"]], [3], "lag")
-    expect({"group": group, "type": "streams", "state": "Empty"} in tool.json("group list"), "the group is not listed")
+    expect(
+        {"group": group, "type": "streams", "state": "Empty", "lag": 3} in tool.json("group list"),
+        "the group is not listed",
+    )
     tool.run(f"group delete {group}")
     tool.fails(f"group describe {group}", "does not exist")
 
