@@ -27,6 +27,7 @@ broker_units = {
     ['coordinator/share_group', 'api/share_group'],
     ['coordinator/streams', 'api/streams'],
     ['api/admin'],
+    ['monitoring/http'],  # pelton-cli links this unit without the rest of the broker.
     ['monitoring/status'],
     ['server/startup', 'server/backup', 'server/service'],
   ],

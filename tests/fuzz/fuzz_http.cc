@@ -1,5 +1,5 @@
 // What comes to the metrics port: a request's head, in pieces. Once its end is there, more bytes change nothing.
-#include "broker/monitoring/status/http_message.h"
+#include "broker/monitoring/http/http_message.h"
 #include "reactor/base/bytes.h"
 #include "reactor/base/check.h"
 
@@ -11,7 +11,7 @@ void run(std::string_view input) {
   std::optional<HttpParsed> before;
   for (size_t piece = 0; piece <= kPieces; ++piece) {
     size_t size = input.size() * piece / kPieces;
-    auto parsed = parse_http(input.substr(0, size));
+    auto parsed = parse_http(input.substr(0, size), input.size() % 2 * 100);
     CHECK(parsed || (!before && size < kMaxHttpHead));
     if (!parsed) continue;
     if (parsed->status == 200)

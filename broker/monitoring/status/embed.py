@@ -1,4 +1,4 @@
-"""Prints a C++ source that defines status::assets() with the contents of the given files."""
+"""Prints a C++ source that defines NAMESPACE::assets(). The arguments are the namespace and the files."""
 
 import sys
 from pathlib import Path
@@ -11,16 +11,18 @@ CONTENT_TYPES = {
 }
 
 
-def main(paths: list[Path]) -> None:
+def main(namespace: str, paths: list[Path]) -> None:
     print('#include "broker/monitoring/status/assets.h"')
-    print("std::span<const pelton::broker::status::Asset> pelton::broker::status::assets() {")
+    print("using pelton::broker::status::Asset;")
+    print(f"namespace {namespace} {{")
+    print("std::span<const Asset> assets() {")
     print("  static constexpr Asset kAssets[] = {")
     for path in paths:
         content = path.read_bytes()
         literal = "".join(f"\\{byte:03o}" for byte in content)
         print(f'      {{"{path.name}", "{CONTENT_TYPES[path.suffix]}", {{"{literal}", {len(content)}}}}},')
-    print("  };\n  return kAssets;\n}")
+    print("  };\n  return kAssets;\n}\n}")
 
 
 if __name__ == "__main__":
-    main([Path(argument) for argument in sys.argv[1:]])
+    main(sys.argv[1], [Path(argument) for argument in sys.argv[2:]])

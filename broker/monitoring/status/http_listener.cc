@@ -8,7 +8,6 @@
 namespace pelton::broker {
 namespace {
 
-constexpr int kBacklog = 64;
 constexpr std::string_view kPlain = "text/plain; charset=utf-8";
 constexpr std::string_view kExposition = "text/plain; version=0.0.4; charset=utf-8";
 // A scrape of more series than this would cost the scraper more than it tells.
@@ -27,7 +26,7 @@ std::vector<Shard*> shards_of(const std::vector<BrokerShard*>& all) {
 
 HttpListener::HttpListener(BrokerShard& here, std::vector<BrokerShard*> shards, ProcessFacts facts)
     : here_(here),
-      accept_(Completion::bind<&HttpListener::on_accept>(this)),
+      server_(here.shard.loop(), {}, std::bind_front(&HttpListener::serve, this)),
       status_page_(here, facts),
       scrape_(shards, here.shard.id(), std::move(facts), this,
               [](void* self, Scrape::Page page) { static_cast<HttpListener*>(self)->on_page(std::move(page)); }),
@@ -35,40 +34,10 @@ HttpListener::HttpListener(BrokerShard& here, std::vector<BrokerShard*> shards, 
       look_(Timer::bind<&HttpListener::on_look>(this)),
       restart_probes_(here, std::bind_front(&HttpListener::on_caught_up_checked, this), on_can_stop_checked) {}
 
-HttpListener::~HttpListener() { CHECK(connections_.empty(), "connections outlive their listener"); }
-
 Result<SocketAddress> HttpListener::listen(const SocketAddress& address) {
-  Io& io = here_.shard.io();
-  auto socket = io.listen(address, kBacklog);
-  if (!socket) return std::unexpected(socket.error());
-  socket_ = *socket;
-  auto bound = io.local_address(socket_);
-  if (!bound) return bound;
-  status_page_.configure(*bound);
-  io.accept(socket_, accept_);
+  auto bound = server_.listen(address);
+  if (bound) status_page_.configure(*bound);
   return bound;
-}
-
-void HttpListener::on_accept(int32_t result) {
-  // Out of descriptors, most likely, which the broker's own listeners tell. The Io goes on by itself.
-  if (result < 0) return;
-  // Who made room is gone a turn later; a burst within one turn has its bound too.
-  if (stopped_ || count_ >= 2 * kMaxConnections) return here_.shard.io().close(result);
-  if (count_ >= kMaxConnections) make_room();
-  auto* connection = new HttpConnection(*this, here_.shard.loop(), result);
-  connections_.push_back(*connection);
-  ++count_;
-  connection->start();
-}
-
-void HttpListener::make_room() {
-  HttpConnection* oldest = nullptr;
-  for (HttpConnection& each : connections_) {
-    if (each.closed()) continue;
-    if (each.reading()) return each.close();
-    if (oldest == nullptr) oldest = &each;
-  }
-  if (oldest != nullptr) oldest->close();
 }
 
 void HttpListener::serve(HttpConnection& connection, const HttpParsed& parsed) {
@@ -141,27 +110,11 @@ void HttpListener::answer_text(HttpConnection& connection, int status, std::stri
   connection.answer(status, kPlain, std::make_shared<const std::string>(std::move(text)));
 }
 
-void HttpListener::remove(HttpConnection& connection) {
-  --count_;
-  delete &connection;
-}
-
 void HttpListener::stop() {
-  if (stopped_) return;
-  stopped_ = true;
   here_.shard.loop().timers().cancel(look_);
-  if (socket_ >= 0) {
-    if (accept_.done.pending()) here_.shard.io().stop_accept(accept_);
-    here_.shard.io().close(socket_);
-  }
-  for (auto each = connections_.begin(); each != connections_.end();) {
-    HttpConnection& connection = *each++;
-    connection.close();
-  }
+  server_.stop();
 }
 
-bool HttpListener::idle() const {
-  return connections_.empty() && !accept_.done.pending() && !scraping();
-}
+bool HttpListener::idle() const { return server_.idle() && !scraping(); }
 
 }  // namespace pelton::broker

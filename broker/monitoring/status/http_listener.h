@@ -8,8 +8,7 @@
 //   /         the status page and its routes; see status_page.h
 //
 // Owner shard: the catalog's. Lifetime: from start-up until the loops have ended. Its clients cost the
-// shard little: about kMaxConnections at once, one scrape under way whose page all who ask meanwhile get. When all
-// places are taken whoever came first and has not asked yet makes room: idle clients keep no probe out.
+// shard little: one scrape under way whose page all who ask meanwhile get.
 #pragma once
 
 #include <memory>
@@ -17,9 +16,9 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/monitoring/http/http_server.h"
 #include "broker/monitoring/metrics/liveness.h"
 #include "broker/monitoring/metrics/scrape.h"
-#include "broker/monitoring/status/http_connection.h"
 #include "broker/monitoring/status/restart_probes.h"
 #include "broker/monitoring/status/status_page.h"
 #include "reactor/core/io.h"
@@ -28,11 +27,8 @@ namespace pelton::broker {
 
 class HttpListener {
  public:
-  static constexpr size_t kMaxConnections = 32;
-
   // `shards`: all of them, by id.
   HttpListener(BrokerShard& here, std::vector<BrokerShard*> shards, ProcessFacts facts);
-  ~HttpListener();
 
   // Binds; before the loops run.
   Result<SocketAddress> listen(const SocketAddress& address);
@@ -45,13 +41,8 @@ class HttpListener {
   // After stop(): nothing is pending any more.
   bool idle() const;
 
-  // --- for HttpConnection ---
-  void serve(HttpConnection& connection, const HttpParsed& parsed);
-  void remove(HttpConnection& connection);
-
  private:
-  void on_accept(int32_t result);
-  void make_room();
+  void serve(HttpConnection& connection, const HttpParsed& parsed);
   void on_page(Scrape::Page page);
   void on_look();
   void check_health(HttpConnection& connection);
@@ -62,11 +53,7 @@ class HttpListener {
   static void answer_text(HttpConnection& connection, int status, std::string text);
 
   BrokerShard& here_;
-  SocketFd socket_ = -1;
-  AcceptOp accept_;
-  bool stopped_ = false;
-  IntrusiveList<HttpConnection, HttpTag> connections_;
-  size_t count_ = 0;
+  HttpServer server_;
   status::StatusPage status_page_;
   Scrape scrape_;
   IntrusiveList<HttpConnection, HttpWaitTag> want_page_;

@@ -6,9 +6,7 @@ sources = files(
   'group_reading.cc',
   'groups.cc',
   'host_guard.cc',
-  'http_connection.cc',
   'http_listener.cc',
-  'http_message.cc',
   'json.cc',
   'name_key.cc',
   'overview.cc',
@@ -23,6 +21,7 @@ sources = files(
   'totals.cc',
 )
 
+embed_assets = [find_program('python3'), files('embed.py')]
 # The page is compiled apart from the folder's unit, so that a change to it rebuilds little.
 compiled += custom_target(
   input : files(
@@ -39,6 +38,6 @@ compiled += custom_target(
     'page/views.js',
   ),
   output : 'status_assets.cc',
-  command : [find_program('python3'), files('embed.py'), '@INPUT@'],
+  command : embed_assets + ['pelton::broker::status', '@INPUT@'],
   capture : true,
 )

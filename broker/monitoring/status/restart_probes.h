@@ -10,7 +10,7 @@
 #include <string>
 
 #include "broker/core/shard/broker_shard.h"
-#include "broker/monitoring/status/http_connection.h"
+#include "broker/monitoring/http/http_connection.h"
 #include "broker/monitoring/status/restart_checks.h"
 #include "reactor/workers/helper_threads.h"
 

@@ -13,13 +13,6 @@
 namespace pelton::broker::status {
 namespace {
 
-constexpr std::string_view kPageHeaders =
-    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-    "require-trusted-types-for 'script'\r\n"
-    "X-Content-Type-Options: nosniff\r\n"
-    "Cross-Origin-Resource-Policy: same-origin\r\n"
-    "Referrer-Policy: no-referrer\r\n";
 constexpr std::string_view kTextType = "text/plain; charset=utf-8";
 constexpr std::string_view kPageOff =
     "the status page is off; set pelton.status.page=on to serve it to everyone who can reach this port";

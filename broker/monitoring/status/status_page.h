@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/monitoring/status/http_connection.h"
+#include "broker/monitoring/http/http_connection.h"
 #include "broker/monitoring/status/query.h"
 
 namespace pelton::broker::status {

@@ -38,6 +38,11 @@ export function link(text, view, parameters) {
   return element("a", { href: `#${view}${query}` }, text);
 }
 
+export function tile(label, value, detail, view) {
+  const parts = [element("span", { class: "label" }, label), element("b", {}, value), element("small", {}, detail)];
+  return element(view ? "a" : "div", { class: "card tile", ...(view ? { href: `#${view}` } : {}) }, ...parts);
+}
+
 // Replaces the children only if they differ, which preserves the focus and the selection in unchanged content.
 export function update(node, ...children) {
   const old = [...node.childNodes];

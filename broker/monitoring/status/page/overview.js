@@ -1,7 +1,7 @@
 // The overview: figures and plots. The broker reports only counters, so the history exists in this browser tab alone.
 
 import { Chart, MAX_WINDOW_MS } from "./chart.js";
-import { element, update } from "./dom.js";
+import { element, tile, update } from "./dom.js";
 import * as format from "./format.js";
 
 // A longer time between two samples is shown as a gap.
@@ -33,11 +33,6 @@ function pointBetween(before, now) {
     point[`${api}_p99`] = quantile(now.latency.bounds_ns, counts, 0.99);
   }
   return point;
-}
-
-function tile(label, value, detail, view) {
-  const parts = [element("span", { class: "label" }, label), element("b", {}, value), element("small", {}, detail)];
-  return element(view ? "a" : "div", { class: "card tile", ...(view ? { href: `#${view}` } : {}) }, ...parts);
 }
 
 function clusterTiles(cluster) {

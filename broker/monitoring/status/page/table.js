@@ -25,8 +25,10 @@ export class Table {
   // Options:
   //   title, route, parameters, empty  The heading, the request, and the text for a listing without items.
   //   columns  Each has a title, cell(item, rateOf) and optionally a class. rateOf(field) is the change per second.
+  //            If columns have `sort`, the user can choose one, and its value is sent as the parameter `sort`.
   //   filter   The placeholder of the filter field, if the route has one.
   //   toggle   The label and the name of a boolean parameter, which is false at first.
+  //   request  It replaces get() of api.js.
   //   onPage   It is called with each response.
   constructor(options) {
     this.#options = options;
@@ -42,12 +44,23 @@ export class Table {
   }
 
   #controls() {
-    const { filter, toggle } = this.#options;
+    const { columns, filter, toggle } = this.#options;
     const controls = [];
     const apply = (name, value) => {
       this.#filters[name] = value;
       this.#go([null]);
     };
+    const sortable = columns.filter((column) => column.sort);
+    if (sortable.length > 0) {
+      const choice = element("select", {}, ...sortable.map(({ title, sort }) => new Option(title, sort)));
+      choice.addEventListener("change", () => apply("sort", choice.value));
+      controls.push(element("label", {}, "Sort by", choice));
+      for (const column of sortable) {
+        const heading = this.#table.tHead.rows[0].cells[columns.indexOf(column)];
+        heading.classList.add("sortable");
+        heading.addEventListener("click", () => apply("sort", (choice.value = column.sort)));
+      }
+    }
     if (toggle) {
       const box = element("input", { type: "checkbox" });
       this.#filters[toggle.name] = false;
@@ -74,10 +87,10 @@ export class Table {
 
   async #load() {
     const load = ++this.#lastLoad;
-    const { route, parameters } = this.#options;
+    const { route, parameters, request = get } = this.#options;
     let page;
     try {
-      page = await get(route, { ...parameters, ...this.#filters, limit: PAGE_SIZE, cursor: this.#cursors.at(-1) });
+      page = await request(route, { ...parameters, ...this.#filters, limit: PAGE_SIZE, cursor: this.#cursors.at(-1) });
     } catch (error) {
       // The page's own notice reports a broker that does not respond, and the last rows stay.
       if (load !== this.#lastLoad || !(error instanceof ApiError)) return;

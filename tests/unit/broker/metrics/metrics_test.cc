@@ -8,7 +8,7 @@
 #include "broker/monitoring/metrics/metric_text.h"
 #include "broker/monitoring/metrics/metrics_page.h"
 #include "broker/monitoring/metrics/process_stats.h"
-#include "broker/monitoring/status/http_message.h"
+#include "broker/monitoring/http/http_message.h"
 #include "proto/messages/fetch.h"
 #include "reactor/base/latency.h"
 

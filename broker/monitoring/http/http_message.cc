@@ -1,10 +1,12 @@
-#include "broker/monitoring/status/http_message.h"
+#include "broker/monitoring/http/http_message.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include <fmt/format.h>
 
 #include "broker/core/common/ascii.h"
+#include "broker/monitoring/http/query_string.h"
 
 namespace pelton::broker {
 namespace {
@@ -16,6 +18,8 @@ const char* reason(int status) {
     case 403: return "Forbidden";
     case 404: return "Not Found";
     case 405: return "Method Not Allowed";
+    case 411: return "Length Required";
+    case 413: return "Content Too Large";
     case 431: return "Request Header Fields Too Large";
     case 503: return "Service Unavailable";
   }
@@ -49,7 +53,13 @@ void read_fields(std::string_view text, HttpRequest& request) {
   for (auto line = take_line(text); line && !line->empty(); line = take_line(text)) {
     if (const auto host = field_value(*line, "host")) request.host = ++hosts == 1 ? *host : std::string_view();
     if (const auto accept = field_value(*line, "accept")) request.accepts_html |= accept->contains("text/html");
+    if (const auto origin = field_value(*line, "origin")) request.origin = request.origin ? "" : *origin;
+    if (const auto authorization = field_value(*line, "authorization")) request.authorization = *authorization;
+    if (const auto length = field_value(*line, "content-length")) {
+      request.content_length = parse_unsigned(*length).value_or(SIZE_MAX);
+    }
   }
+  if (request.post) request.body = text.substr(0, request.content_length.value_or(0));
 }
 
 bool is_sound_field(std::string_view line) {
@@ -73,7 +83,7 @@ std::optional<bool> are_sound_fields(std::string_view text) {
 
 }  // namespace
 
-std::optional<HttpParsed> parse_http(std::string_view bytes) {
+std::optional<HttpParsed> parse_http(std::string_view bytes, size_t max_body_bytes) {
   std::string_view fields = bytes;
   auto first_line = take_line(fields);
   auto sound = first_line ? are_sound_fields(fields) : std::nullopt;
@@ -91,11 +101,14 @@ std::optional<HttpParsed> parse_http(std::string_view bytes) {
   HttpParsed parsed;
   std::string_view method = line.substr(0, first);
   parsed.request.head = method == "HEAD";
-  if (method != "GET" && method != "HEAD") parsed.status = 405;
+  parsed.request.post = method == "POST" && max_body_bytes > 0;
+  if (method != "GET" && method != "HEAD" && !parsed.request.post) parsed.status = 405;
   std::string_view target = line.substr(first + 1, second - first - 1);
   parsed.request.path = target.substr(0, target.find('?'));
   if (parsed.request.path.size() < target.size()) parsed.request.query = target.substr(parsed.request.path.size() + 1);
   read_fields(fields, parsed.request);
+  if (parsed.request.post && !parsed.request.content_length) parsed.status = 411;
+  if (parsed.request.post && parsed.request.content_length > max_body_bytes) parsed.status = 413;
   return parsed;
 }
 

@@ -1,29 +1,30 @@
-// HttpConnection: one client of the metrics listener: reads one request, gets its answer, ends.
+// HttpConnection: one client of an HttpServer: reads one request, gets its answer, ends.
 //
-// Owner shard: the metrics listener's. Lifetime: made by HttpListener with an accepted socket; tells the
-// listener when nothing of it is pending any more, and is destroyed by it.
-// Bounds: 4 KiB of request; a deadline for it, and one for everything.
+// Owner shard: the server's. Lifetime: made by HttpServer with an accepted socket; tells the
+// server when nothing of it is pending any more, and is destroyed by it.
+// Bounds: 4 KiB of request head and the server's limit on a body; a deadline for it, and one for everything.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
-#include "broker/monitoring/status/http_message.h"
+#include "broker/monitoring/http/http_message.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/io.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {
 
-class HttpListener;
+class HttpServer;
 
 struct HttpTag;
 struct HttpWaitTag;
 class HttpConnection final : public ListHook<HttpTag>, public ListHook<HttpWaitTag> {
  public:
-  HttpConnection(HttpListener& listener, Loop& loop, SocketFd socket);
+  HttpConnection(HttpServer& server, Loop& loop, SocketFd socket);
   ~HttpConnection();
   void start();
   // The answer; once, unless the connection has ended meanwhile.
@@ -36,17 +37,21 @@ class HttpConnection final : public ListHook<HttpTag>, public ListHook<HttpWaitT
  private:
   void receive();
   void on_received(int32_t result);
+  void continue_body();
   void on_sent(int32_t result);
   void on_deadline();
   void on_end(int32_t);
   void send_rest();
 
-  HttpListener& listener_;
+  HttpServer& server_;
   Loop& loop_;
   SocketFd socket_;
   std::array<uint8_t, kMaxHttpHead> head_;
   size_t received_ = 0;
   size_t dropped_ = 0;  // These bytes of cookies have been discarded.
+  std::optional<HttpParsed> parsed_;
+  std::string request_body_;
+  size_t body_received_ = 0;
   bool head_only_ = false;
   bool closed_ = false;
   std::string answer_head_;

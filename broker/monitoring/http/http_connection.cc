@@ -1,22 +1,22 @@
-#include "broker/monitoring/status/http_connection.h"
+#include "broker/monitoring/http/http_connection.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "broker/monitoring/status/http_listener.h"
+#include "broker/monitoring/http/http_server.h"
 #include "reactor/base/bytes.h"
 
 namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kRequestNs = 2'000'000'000;
-constexpr uint64_t kAnswerNs = 10'000'000'000;
+constexpr size_t kBodyStepBytes = 64 * 1024;
 constexpr size_t kMaxCookieBytes = 64 * 1024;
 
 }  // namespace
 
-HttpConnection::HttpConnection(HttpListener& listener, Loop& loop, SocketFd socket)
-    : listener_(listener),
+HttpConnection::HttpConnection(HttpServer& server, Loop& loop, SocketFd socket)
+    : server_(server),
       loop_(loop),
       socket_(socket),
       recv_(Completion::bind<&HttpConnection::on_received>(this)),
@@ -38,17 +38,38 @@ void HttpConnection::receive() {
 
 void HttpConnection::on_received(int32_t result) {
   if (result <= 0 || closed_) return close();
+  if (parsed_) {
+    body_received_ += static_cast<size_t>(result);
+    return continue_body();
+  }
   received_ += static_cast<size_t>(result);
-  if (received_ == head_.size() && dropped_ < kMaxCookieBytes) {
+  auto parse = [&] { return parse_http(as_text(Bytes(head_).first(received_)), server_.limits().body_bytes); };
+  parsed_ = parse();
+  if (parsed_ && parsed_->status == 431 && dropped_ < kMaxCookieBytes) {
     received_ = drop_cookies({reinterpret_cast<char*>(head_.data()), head_.size()});
     dropped_ += head_.size() - received_;
+    parsed_ = parse();
   }
-  auto parsed = parse_http(as_text(Bytes(head_).first(received_)));
-  if (!parsed) return receive();
+  if (!parsed_) return receive();
   loop_.timers().cancel(deadline_);
-  loop_.timers().start(deadline_, loop_.now_ns() + kAnswerNs);
-  head_only_ = parsed->request.head;
-  listener_.serve(*this, *parsed);
+  loop_.timers().start(deadline_, loop_.now_ns() + server_.limits().response_ns);
+  head_only_ = parsed_->request.head;
+  if (parsed_->status != 200 || !parsed_->request.post) return server_.serve(*this, *parsed_);
+  request_body_ = parsed_->request.body;
+  body_received_ = request_body_.size();
+  continue_body();
+}
+
+// The buffer grows with the received bytes, so a Content-Length alone allocates little.
+void HttpConnection::continue_body() {
+  const size_t step = std::min(*parsed_->request.content_length - body_received_, kBodyStepBytes);
+  request_body_.resize(body_received_ + step);
+  if (step == 0) {
+    parsed_->request.body = request_body_;
+    return server_.serve(*this, *parsed_);
+  }
+  recv_.into = {reinterpret_cast<uint8_t*>(request_body_.data()) + body_received_, step};
+  loop_.io().recv(socket_, recv_);
 }
 
 void HttpConnection::answer(int status, std::string_view content_type,
@@ -95,7 +116,7 @@ void HttpConnection::close() {
 
 void HttpConnection::on_end(int32_t) {
   loop_.io().close(socket_);
-  listener_.remove(*this);
+  server_.remove(*this);
 }
 
 }  // namespace pelton::broker
