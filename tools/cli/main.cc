@@ -15,6 +15,7 @@
 #include "tools/cli/log_commands.h"
 #include "tools/cli/profiles.h"
 #include "tools/cli/terminal.h"
+#include "tools/console/command.h"
 
 namespace pelton::cli {
 namespace {
@@ -51,6 +52,7 @@ int run_tool(std::span<const std::string_view> words) {
   std::vector<Command> commands = {
       produce_command(),
       consume_command(),
+      console_command(),
       topic_list_command(),
       topic_create_command(),
       topic_describe_command(),

@@ -1,0 +1,175 @@
+// The views of the cluster, its topics and its groups. Each returns elements, or objects with `node` and stop().
+
+import { button, createTopic, produceRecord, resetOffsets } from "./forms.js";
+import { RecordBrowser } from "./records.js";
+import { request } from "./request.js";
+import { repeat } from "./status/api.js";
+import { badge, element, link, muted, tile, update, visible, withDetail } from "./status/dom.js";
+import { UNKNOWN, bytes, count, ranges, rate } from "./status/format.js";
+import { Table } from "./status/table.js";
+
+const HEALTH_TONES = { healthy: "ok", "under-replicated": "warning" };
+const STATE_TONES = { Stable: "ok", Empty: "" };
+
+const table = (title, route, options, columns) => new Table({ title, route, request, columns, ...options });
+const name = (title, cell, sort) => ({ title, class: "name", cell, sort });
+const text = (title, field) => ({ title, class: "wraps", cell: (item) => visible(item[field] || UNKNOWN) });
+const number = (title, field, format = count) => ({ title, class: "number", cell: (item) => format(item[field]) });
+const sorted = (title, field, format) => ({ ...number(title, field, format), sort: field });
+const health = (item) => badge(item.health, HEALTH_TONES[item.health] ?? "error");
+const state = (group) => badge(group.state || UNKNOWN, STATE_TONES[group.state] ?? "warning");
+const topicLink = (topic) => link(visible(topic), "topics", { name: topic });
+const heading = (title, action) => element("div", { class: "heading" }, element("h1", {}, visible(title)), action);
+
+const totals = element("div", { class: "tiles" });
+
+export function showTotals(overview) {
+  update(
+    totals,
+    tile("Brokers up", count(overview.brokers_up), `of ${overview.brokers}`),
+    tile("Topics", count(overview.topics), "with internal", "topics"),
+    tile("Partitions", count(overview.partitions), `${count(overview.health.healthy)} healthy`),
+    tile("Size", bytes(overview.bytes), "of one replica"),
+    tile("Rate", rate(overview.rate), "records written"),
+  );
+}
+
+function clusterView() {
+  const columns = [
+    name("Broker", (broker) => `Broker ${broker.id}`),
+    { title: "State", cell: (broker) => (broker.up ? badge("up", "ok") : badge("down", "error")) },
+    text("Address", "address"),
+    text("Rack", "rack"),
+    number("Leaders", "leaders"),
+    number("Replicas", "replicas"),
+    number("Size", "bytes", bytes),
+  ];
+  return [totals, table("Brokers", "brokers", { empty: "No broker is registered." }, columns)];
+}
+
+function topicsView(writable) {
+  const toggle = { name: "internal", label: "Include internal" };
+  const topics = table("Topics", "topics", { toggle, filter: "Filter by name", empty: "There are no topics." }, [
+    name("Name", (topic) => topicLink(topic.name), "name"),
+    { title: "Health", cell: health, sort: "health" },
+    number("Partitions", "partitions"),
+    number("Replicas", "replicas"),
+    sorted("Records", "records"),
+    sorted("Rate", "rate", rate),
+    sorted("Size", "bytes", bytes),
+  ]);
+  if (writable) topics.node.querySelector(".toolbar").append(button("Create topic", createTopic, "primary"));
+  return [topics];
+}
+
+function groupTable(topic = null) {
+  const groupName = (group) =>
+    withDetail(link(visible(group.name), "groups", { name: group.name }), group.problem && visible(group.problem));
+  const empty = topic ? "No group reads this topic." : "There are no groups.";
+  return table("Groups", "groups", { parameters: { topic }, filter: "Filter by name", empty }, [
+    name("Name", groupName, "name"),
+    { title: "State", cell: state },
+    { title: "Type", cell: (group) => group.type || "classic" },
+    number("Members", "members"),
+    sorted("Lag", "lag"),
+  ]);
+}
+
+function partitionTable(topic) {
+  return table("Partitions", "partitions", { parameters: { topic }, empty: "The topic has no partitions." }, [
+    name("Partition", ({ partition }) => link(`Partition ${partition}`, "topics", { name: topic, partition }), "name"),
+    { title: "Health", cell: health },
+    { title: "Leader", cell: (item) => item.leader ?? UNKNOWN },
+    { title: "Replicas", cell: (item) => item.replicas.join(", ") },
+    { title: "In sync", cell: (item) => item.isr.join(", ") },
+    number("Start offset", "start"),
+    number("End offset", "end"),
+    sorted("Size", "bytes", bytes),
+  ]);
+}
+
+function configTable(topic) {
+  const value = (entry) => (entry.value === null ? muted(UNKNOWN) : element("code", {}, visible(entry.value)));
+  return table("Configuration", "config", { parameters: { topic }, filter: "Filter by key", empty: "No key is set." }, [
+    name("Key", (entry) => visible(entry.name)),
+    { title: "Value", class: "wraps", cell: value },
+    { title: "Source", cell: (entry) => badge(entry.source, entry.source === "topic" ? "ok" : "") },
+  ]);
+}
+
+function topicSummary(topic) {
+  const node = element("div", { class: "tiles" });
+  const show = (summary) =>
+    update(
+      node,
+      tile("Health", summary.health ?? UNKNOWN, null),
+      tile("Partitions", count(summary.partitions), null),
+      tile("Replicas", count(summary.replicas), null),
+      tile("Records", count(summary.records), null),
+      tile("Rate", rate(summary.rate), null),
+      tile("Size", bytes(summary.bytes), null),
+    );
+  show({});
+  // The tab below the summary reports the errors.
+  return { node, stop: repeat(() => request("partitions", { topic, limit: 1 }).then(show, () => show({})), 2000) };
+}
+
+const TOPIC_TABS = new Map([
+  ["Records", (topic, query) => new RecordBrowser(topic, query)],
+  ["Partitions", partitionTable],
+  ["Groups", groupTable],
+  ["Configuration", configTable],
+]);
+
+function topicView(query, writable) {
+  const topic = query.get("name");
+  const current = TOPIC_TABS.has(query.get("tab")) ? query.get("tab") : "Records";
+  const tabs = [...TOPIC_TABS.keys()].map((tab) =>
+    Object.assign(link(tab, "topics", { name: topic, tab }), { ariaCurrent: tab === current ? "page" : null }),
+  );
+  const content = TOPIC_TABS.get(current)(topic, query);
+  const produce = button("Produce a record", () => produceRecord(topic, () => content.search?.()), "primary");
+  return [heading(topic, writable ? produce : null), topicSummary(topic), element("nav", {}, ...tabs), content];
+}
+
+function assignment(member) {
+  const topics = new Map(member.assignment.map(({ topic }) => [topic, []]));
+  for (const { topic, partition } of member.assignment) topics.get(topic).push(partition);
+  const line = ([topic, indexes]) => element("div", {}, topicLink(topic), ` ${ranges(indexes.sort((a, b) => a - b))}`);
+  return topics.size > 0 ? element("div", {}, ...[...topics].map(line)) : muted("none");
+}
+
+function groupView(group, writable) {
+  const summary = element("div", { class: "tiles" });
+  let firstTopic = "";
+  function onPage(page) {
+    firstTopic = page.items[0]?.topic ?? "";
+    const facts = { State: page.state, Type: page.type, Members: count(page.members), Lag: count(page.lag) };
+    update(summary, ...Object.entries(facts).map(([label, value]) => tile(label, value, null)));
+  }
+  const nextRecord = ({ topic, partition, committed: offset }) =>
+    offset === null ? UNKNOWN : link(count(offset), "topics", { name: topic, partition, from: "offset", offset });
+  const parameters = { group };
+  return [
+    heading(group, writable ? button("Reset offsets", () => resetOffsets(group, firstTopic), "primary") : null),
+    summary,
+    table("Members", "members", { parameters, empty: "The group has no members." }, [
+      name("Client", (member) => withDetail(visible(member.client_id), visible(member.id))),
+      text("Host", "host"),
+      { title: "Assignment", class: "wide", cell: assignment },
+    ]),
+    table("Offsets", "offsets", { parameters, onPage, filter: "Filter by topic", empty: "The group has no offsets." }, [
+      name("Topic", (item) => topicLink(item.topic), "name"),
+      number("Partition", "partition"),
+      { title: "Group offset", class: "number", cell: nextRecord },
+      number("End offset", "end"),
+      sorted("Lag", "lag"),
+    ]),
+  ];
+}
+
+export const views = new Map([
+  ["cluster", clusterView],
+  ["topics", (query, writable) => (query.has("name") ? topicView(query, writable) : topicsView(writable))],
+  ["groups", (query, writable) => (query.has("name") ? groupView(query.get("name"), writable) : [groupTable()])],
+]);
