@@ -285,7 +285,7 @@ void rename_librdkafka_properties(PropertyReader& reader) {
 
 void translate_librdkafka_properties(PropertyReader& reader, bool is_producer) {
   check_ambiguous_zero(reader, "connections.max.idle.ms", "it to -1");
-  if (!is_producer && reader.peek("enable.auto.commit") != "false") {
+  if (!is_producer && peek_number(reader, "auto.commit.interval.ms") == 0 && reader.flag("enable.auto.commit", true)) {
     check_ambiguous_zero(reader, "auto.commit.interval.ms", "enable.auto.commit=false");
   }
   rename_librdkafka_properties(reader);

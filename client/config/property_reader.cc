@@ -21,6 +21,11 @@ bool equal_ignoring_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
+// In a file that lacks the backslashes of a multi-line value, each line of a private key becomes a name.
+bool may_be_secret(std::string_view name) {
+  return !name.contains('.') && name.find_first_not_of("abcdefghijklmnopqrstuvwxyz_") != std::string_view::npos;
+}
+
 }  // namespace
 
 bool PropertyReader::is_set(std::string_view name) const { return entries_.contains(name); }
@@ -132,6 +137,7 @@ std::string_view PropertyReader::spelling(std::string_view name) const {
 Error PropertyReader::finish() const {
   std::vector<std::string> errors = errors_;
   std::vector<std::string_view> unused;
+  size_t hidden = 0;
   for (const auto& [name, value] : entries_) {
     if (known_.contains(name)) continue;
     if (std::ranges::count(tolerated_, spelling(name)) > 0) {
@@ -141,12 +147,21 @@ Error PropertyReader::finish() const {
     NearestName nearest(name);
     for (const std::string& known : known_) nearest.consider(known);
     for (std::string_view known : tolerated_) nearest.consider(known);
+    if (nearest.found().empty() && may_be_secret(name)) {
+      ++hidden;
+      continue;
+    }
     errors.push_back(fmt::format("Unknown property \"{}\"", printable(name)));
     if (nearest.found().empty()) continue;
     errors.back() += fmt::format("; did you mean \"{}\"?", nearest.found());
     // A misspelt required property also causes the error that it is missing, and then the suggestion helps more.
     std::string missing = fmt::format("{} is required", nearest.found());
     std::erase_if(errors, [&](const std::string& error) { return error.starts_with(missing); });
+  }
+  if (hidden > 0) {
+    errors.push_back(fmt::format(
+        "Unknown names without a dot ({}) are not shown, because they may be lines of a secret that lack a backslash",
+        hidden));
   }
   if (!unused.empty()) warn(fmt::format("These properties have no effect on this client: {}", fmt::join(unused, ", ")));
   if (errors.empty()) return {};

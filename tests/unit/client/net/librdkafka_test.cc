@@ -73,6 +73,18 @@ TEST_F(LibrdkafkaProperties, AnAmbiguousZeroIsReported) {
   }
 }
 
+TEST_F(LibrdkafkaProperties, AZeroIntervalIsHarmlessWithoutAutomaticCommits) {
+  for (const char* off : {"false", "False", "0"}) {
+    EXPECT_TRUE(consumer({{"auto.commit.interval.ms", "0"}, {"enable.auto.commit", off}, {"fetch.wait.max.ms", "1"}}));
+  }
+}
+
+TEST_F(LibrdkafkaProperties, TheLinesOfABrokenValueAreNotQuoted) {
+  Error error = producer({{"ssl.key.pem", "-----BEGIN"}, {"MIIsecret+1", ""}, {"secret/2", "="}}).error();
+  EXPECT_THAT(error.message(), HasSubstr("without a dot (2)"));
+  for (const char* line : {"MII", "secret/2"}) EXPECT_FALSE(error.message().contains(line));
+}
+
 TEST_F(LibrdkafkaProperties, OneErrorListsAllMistakesUnderTheUsersNames) {
   Error error = producer({{"message.send.max.retries", "many"},
                           {"message.timeuot.ms", "1"},
