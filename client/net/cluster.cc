@@ -201,7 +201,8 @@ struct Cluster::State {
     if (&link == &shared && untried.empty() && !link.connection.active() && !link.connection.was_established()) {
       monitor.on_failed_round(error, loop.now_ns());
     }
-    if (broker != nullptr) request_refresh();
+    // The refresh also tells an idle client whether any broker is left.
+    if (broker != nullptr || link.connection.was_established()) request_refresh();
     if (broker != nullptr && !is_data) {
       fail_waiters(link.broker, broker->join.get() == &link,
                    is_fatal || error.retriable() ? error : Error(ErrorCode::kNetwork, error.message()));

@@ -125,6 +125,13 @@ TEST_F(ClusterTest, IsUnreachableOnlyWhileAllBrokersAreDown) {
   EXPECT_EQ(*errors, 1);
 }
 
+TEST_F(ClusterTest, AnIdleClientNoticesAnOutage) {
+  refreshed();
+  one_.go_down();
+  two_.go_down();
+  EXPECT_TRUE(run_until([&] { return static_cast<bool>(cluster_.statistics().unreachable); }));
+}
+
 TEST_F(ClusterTest, AnIdleConnectionHidesAnOutageOnlyForTheRequestTimeout) {
   refreshed();
   data_port(2);
