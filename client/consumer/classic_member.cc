@@ -62,11 +62,31 @@ struct TopicLookup {
 
 uint64_t ClassicMember::start_requests() {
   if (std::exchange(term_, group_.term) != group_.term) {
-    in_flight_ = joining_ = looking_up_ = false;
+    in_flight_ = joining_ = held_ = looking_up_ = false;
     must_join_ = true;
     resolved_version_ = requested_version_ = 0;
     led_.clear();
   }
+  // The coordinator gives the partitions of a silent member to others, and cannot tell a member that is cut off.
+  if (group_.joined && !held_ && loop().now_ns() >= session_end_ns_) {
+    drop_partitions("the coordinator of group " + printable(config_.group_id) +
+                    " has not responded within session.timeout.ms");
+    return loop().now_ns();
+  }
+  uint64_t next_ns = start_due_requests();
+  return group_.joined && !held_ ? std::min(next_ns, session_end_ns_) : next_ns;
+}
+
+void ClassicMember::renew_session() {
+  session_end_ns_ = loop().now_ns() + ns_of_ms(config_.group.classic.session_timeout_ms);
+}
+
+void ClassicMember::drop_partitions(const std::string& reason) {
+  config_.client.log(LogLevel::kWarn, reason + "; the consumer drops its partitions and joins again");
+  group_.end_term();
+}
+
+uint64_t ClassicMember::start_due_requests() {
   uint64_t now = loop().now_ns();
   if (now < backoff_end_ns_) return backoff_end_ns_;
   if (config_.group.classic.error) {
@@ -95,7 +115,9 @@ void ClassicMember::step_in_term(uint64_t term, const std::function<void()>& wor
 
 void ClassicMember::start_call(Attempt attempt, std::function<void()> on_success) {
   in_flight_ = true;
-  int64_t timeout_ms = std::min<int64_t>(config_.client.request_timeout_ms, config_.group.classic.session_timeout_ms);
+  // The rest of the session remains for finding the successor of a frozen coordinator.
+  int64_t timeout_ms =
+      std::min<int64_t>(config_.client.request_timeout_ms, config_.group.classic.session_timeout_ms / 2);
   caller_.start({.timeout_ms = timeout_ms, .retries = false}, std::move(attempt),
                 [this, term = term_, on_success = std::move(on_success)](const Error& error) {
                   step_in_term(term, [&] { error ? on_failure(error) : on_success(); });
@@ -107,7 +129,14 @@ template <class Request, class Reply, class Write>
 void ClassicMember::send_held(Write write, void (ClassicMember::*read)(const Reply&)) {
   auto receive = [this, term = term_, read](Response& response) {
     auto reply = response.decode<Reply>();
-    step_in_term(term, [&] { reply ? (this->*read)(*reply) : on_failure(reply.error()); });
+    step_in_term(term, [&] {
+      held_ = false;
+      if (!reply) return on_failure(reply.error());
+      if (reply->error_code == 0 || reply->error_code == proto::wire(proto::ErrorCode::kRebalanceInProgress)) {
+        renew_session();
+      }
+      (this->*read)(*reply);
+    });
   };
   auto use = [this, term = term_, write = std::move(write), receive](Expected<Connection*> to) {
     step_in_term(term, [&] {
@@ -115,6 +144,7 @@ void ClassicMember::send_held(Write write, void (ClassicMember::*read)(const Rep
       auto version = (*to)->version<Request>();
       if (!version) return on_failure(version.error());
       write(*version, [&](const Request& request) {
+        held_ = true;
         (*to)->send(request, *version, receive, {.extra_timeout_ms = config_.group.max_poll_interval_ms});
       });
     });
@@ -146,10 +176,7 @@ void ClassicMember::on_failure(const Error& error) {
 
   // After FENCED_INSTANCE_ID the id is kept, because a join without it would fence the successor.
   if (code == ErrorCode::kUnknownMemberId) member_id_.clear();
-  if (expelled && group_.joined) {
-    client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
-    group_.end_term();
-  }
+  if (expelled && group_.joined) drop_partitions(error.message());
   if (routine) return;
   if (is_transient(error)) {
     caller_.coordinator = {};
@@ -179,6 +206,7 @@ void ClassicMember::start_heartbeat() {
   start_call(attempt, [this] {
     in_flight_ = false;
     failures_ = 0;
+    renew_session();
     next_heartbeat_ns_ = loop().now_ns() + ns_of_ms(config_.group.classic.heartbeat_interval_ms);
   });
 }

@@ -45,6 +45,9 @@ class ClassicMember {
   // This runs without the mutex.
   void step_in_term(uint64_t term, const std::function<void()>& work);
 
+  uint64_t start_due_requests();
+  void renew_session();
+  void drop_partitions(const std::string& reason);
   void start_heartbeat();
   bool release_before_join();
   void start_join();
@@ -73,9 +76,11 @@ class ClassicMember {
   bool must_join_ = true;
   bool joining_ = false;    // It is set from the search for the coordinator to the SyncGroup response.
   bool in_flight_ = false;  // A heartbeat or a join is in progress.
+  bool held_ = false;       // The coordinator holds a request, and does not end the session meanwhile.
   int32_t failures_ = 0;
   uint64_t backoff_end_ns_ = 0;
   uint64_t next_heartbeat_ns_ = 0;
+  uint64_t session_end_ns_ = 0;
 
   Topics topics_;                  // It holds the named and the matching topics.
   uint64_t resolved_version_ = 0;  // `topics_` belongs to this version of the subscription.

@@ -57,27 +57,21 @@ void ConsumerCore::commit_in_background(CommitMap offsets) {
 }
 
 Error ConsumerCore::commit_positions() {
-  CommitMap offsets;
-  uint64_t term = 0;
-  {
-    Access access(*this);
-    offsets = positions();
-    term = group_.term;
-  }
-  return commit_in_term(term, offsets);
+  std::unique_lock reading(reading_);
+  std::unique_lock lock(assignment_.mutex);
+  CommitMap offsets = positions();
+  reading.unlock();
+  return commit_and_wait(std::move(lock), offsets);
 }
 
 Error ConsumerCore::commit(const CommitMap& offsets) {
-  std::unique_lock lock(assignment_.mutex);
-  uint64_t term = group_.term;
-  lock.unlock();
-  return commit_in_term(term, offsets);
+  return commit_and_wait(std::unique_lock(assignment_.mutex), offsets);
 }
 
 // Waits for the earlier commits, and with enable.auto.commit also commits the offsets.
 Error ConsumerCore::commit_before_release(uint64_t term, const CommitMap& offsets) {
   bool commits = config_.auto_commit && !offsets.empty();
-  if (!commits && background_commits_ == 0 && async_commits_ == 0) return {};
+  if (!commits && background_commits_ == 0 && awaited_commits_ == 0) return {};
   std::unique_lock lock(assignment_.mutex);
   commits_.seal();
   lock.unlock();
@@ -86,14 +80,19 @@ Error ConsumerCore::commit_before_release(uint64_t term, const CommitMap& offset
   });
 }
 
-Error ConsumerCore::commit_in_term(uint64_t term, const CommitMap& offsets) {
+Error ConsumerCore::commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets) {
   if (Error error = check_commit(config_, offsets)) return error;
-  std::unique_lock lock(assignment_.mutex);
   commits_.seal();
+  uint64_t term = group_.term;
+  // A retry after a revocation would carry the new generation, and overwrite the offset of the next owner.
+  bool awaited = !group_.held.empty();
+  if (awaited) ++awaited_commits_;
   lock.unlock();
-  return caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
+  Error error = caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
     if (!offsets.empty()) membership_.commit(call, term, offsets);
   });
+  if (awaited) --awaited_commits_;
+  return error;
 }
 
 Error ConsumerCore::commit_async(const CommitMap* offsets, Consumer::CommitCallback callback) {
@@ -122,11 +121,11 @@ void ConsumerCore::send_commits(CommitQueue::Batch& batch) {
   auto done = [this, &batch](const Error& error) {
     if (error) config_.client.log(LogLevel::kWarn, "an asynchronous commit failed: " + error.message());
     std::lock_guard lock(assignment_.mutex);
-    --async_commits_;
+    --awaited_commits_;
     commits_.finish(batch, error);
     if (commits_.has_results()) assignment_.progress.notify_all();
   };
-  ++async_commits_;
+  ++awaited_commits_;
   caller_.post(release_options(config_), attempt, done);
 }
 

@@ -90,7 +90,7 @@ class ConsumerCore {
   Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
   void replace_assignment(const Partitions& partitions);
   CommitMap positions();
-  Error commit_in_term(uint64_t term, const CommitMap& offsets);
+  Error commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets);
   Error commit_before_release(uint64_t term, const CommitMap& offsets);
   void commit_in_background(CommitMap offsets);
   void send_commits(CommitQueue::Batch& batch);
@@ -121,7 +121,7 @@ class ConsumerCore {
   Signal group_signal_;
   std::mutex closing_;
   std::atomic<int32_t> background_commits_{0};
-  std::atomic<int32_t> async_commits_{0};  // It counts the unfinished batches of `commits_`.
+  std::atomic<int32_t> awaited_commits_{0};  // A revocation waits for these commits of the application.
 
   // This mutex is held while chunks are read or removed. It is locked before the assignment's mutex.
   std::mutex reading_;

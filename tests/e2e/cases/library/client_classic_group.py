@@ -7,6 +7,7 @@ import subprocess
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.client_consumer_group import _add_records, _filled, _Member, _records
+from tests.e2e.cases.library.client_transactions import _Producer
 from tests.support import kafka_tools, processes
 from tests.support.connection import Connection
 from tests.support.consumer_driver import Driver
@@ -243,6 +244,24 @@ def scripted_leader(context):
         expect_equal(driver("group_metadata")[2], joined["GenerationId"], "the generation for transactions")
         sync(join(), -1)
         expect_equal(driver.read_until_error(), ([], "MALFORMED_RESPONSE"), "a negative partition")
+
+
+@case()
+def transactions(context):
+    """The offsets of an earlier generation are refused, and the producer continues after an abort."""
+    with _drivers(context) as (broker, one, two):
+        topic, manual = _filled(context, broker, 4), {"enable.auto.commit": "false"}
+        first = _subscribed(one, topic.name, topic, manual)
+        first.take(8)
+        _, member, generation, _ = one("group_metadata")
+        with _Producer(broker, topic.name) as producer:
+            producer.do(f"init member={member} generation={generation} begin offset=1 commit begin")
+            _await_halves(first, _subscribed(two, topic.name, topic, manual))
+            producer.do("offset=2", "TRANSACTION_ABORTABLE")
+            producer.do("abort")
+            expect_equal(one("committed", topic[0]), {topic[0]: [1, ""]}, "the offset after the abort")
+            producer.do(f"generation={one('group_metadata')[2]} begin offset=2 commit")
+        expect_equal(one("committed", topic[0]), {topic[0]: [2, ""]}, "the offset of the new generation")
 
 
 def _kcat(broker, topic, group, strategy):

@@ -14,10 +14,15 @@ def _committed(driver, topic):
 @case()
 def stored_offsets(context):
     """Commits contain only stored offsets, including those that on_revoked stores."""
-    topic, group = _Topic(context, 2), context.topic("group")
+    for protocol in ("consumer", "classic"):
+        _store_offsets(context, {"group.id": context.topic(protocol), "group.protocol": protocol})
+
+
+def _store_offsets(context, group):
+    topic = _Topic(context, 2)
     topic.fill(0, 1, 5)
     with Driver(context, topic.broker.bootstrap) as driver:
-        driver.open({"group.id": group, "enable.auto.offset.store": "false", "auto.commit.interval.ms": 10})
+        driver.open(group | {"enable.auto.offset.store": "false", "auto.commit.interval.ms": 10})
         driver("subscribe", topic.name)
         driver.read(5)
         for bad in (f"{topic[2]}=1", f"{topic[1]}=-1"):
@@ -31,7 +36,7 @@ def stored_offsets(context):
         driver("commit")
         expect_equal(_committed(driver, topic), {topic[0]: 1}, "after a seek")
         driver("on_revoked", "store", f"{topic[0]}=3")
-        driver.open({"group.id": group})
+        driver.open(group)
         expect_equal(_committed(driver, topic), {topic[0]: 3}, "after close()")
         driver("assign", topic[0])
         expect_equal(driver.error_of("store_held"), "INVALID_ARGUMENT", "with enable.auto.offset.store")
@@ -93,6 +98,11 @@ def end_of_partition(context):
 @case()
 def descriptor(context):
     """An application that polls only when the descriptor is readable misses nothing, and does not spin."""
+    for protocol in ("consumer", "classic"):
+        _watch_descriptor(context, {"group.id": context.topic(protocol), "group.protocol": protocol})
+
+
+def _watch_descriptor(context, group):
     topic = _Topic(context)
     with Driver(context, topic.broker.bootstrap) as driver:
         records = []
@@ -113,7 +123,7 @@ def descriptor(context):
         run_until(lambda: _committed(driver, topic) == {topic[0]: 3})
         await_idle()
 
-        driver.open({"group.id": context.topic("other"), "enable.auto.commit": "false", "max.poll.records": 1})
+        driver.open(group | {"enable.auto.commit": "false", "max.poll.records": 1})
         driver("subscribe", topic.name)
         run_until(lambda: len(records) == 6)
         await_idle()

@@ -13,13 +13,18 @@
 #include <utility>
 #include <vector>
 
+#include "client/group/member_metadata.h"
 #include "pelton/consumer.h"
 #include "proto/messages/consumer_group_heartbeat.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/find_coordinator.h"
+#include "proto/messages/heartbeat.h"
+#include "proto/messages/join_group.h"
+#include "proto/messages/leave_group.h"
 #include "proto/messages/offset_commit.h"
 #include "proto/messages/offset_fetch.h"
+#include "proto/messages/sync_group.h"
 #include "tests/unit/client/consumer/batches.h"
 #include "tests/unit/client/fake_broker.h"
 
@@ -514,6 +519,88 @@ TEST_F(ScriptedGroup, OnlySubscribeRejectsBadGroupProperties) {
   for (const Error& error : {consumer_->subscribe({}), consumer_->subscribe({""}), consumer_->subscribe_pattern("")}) {
     EXPECT_EQ(error.code(), ErrorCode::kInvalidArgument);
   }
+}
+
+TEST_F(ScriptedGroup, ARevocationWaitsForTheCommitOfAnotherThread) {
+  join({{"enable.auto.commit", "false"}, {"retry.backoff.max.ms", "2"}});
+  group()->commit_errors.assign(100, WireError::kCoordinatorLoadInProgress);
+  std::jthread other([this] { EXPECT_FALSE(consumer_->commit()); });
+  await([this] { return second_.requests(proto::ApiKey::kOffsetCommit) > 0; });
+  group()->assigned = {0};
+  poll_until([this] { return consumer_->assignment().size() == 1; });
+  EXPECT_EQ(take_events(), (Events{"commit in 1: 3 3", "revoked 1"}));
+}
+
+// Another member is the leader. A new epoch starts a rebalance.
+class ScriptedClassicGroup : public ScriptedGroup {
+ protected:
+  ScriptedClassicGroup() {
+    script(proto::ApiKey::kJoinGroup, [](Coordinator& state, FakeExchange& exchange, int16_t code) {
+      state.member_id = "member";
+      if (code == 0) state.events.emplace_back("join");
+      proto::JoinGroupResponse reply{.error_code = code, .generation_id = state.epoch, .member_id = "member"};
+      reply.protocol_name = "range";
+      exchange.respond(reply);
+    });
+    script(proto::ApiKey::kSyncGroup, [](Coordinator& state, FakeExchange& exchange, int16_t code) {
+      std::vector<uint8_t> bytes = detail::encode_member_assignment({{"t", state.assigned}});
+      exchange.respond(proto::SyncGroupResponse{.error_code = code, .assignment = bytes});
+    });
+    script(proto::ApiKey::kHeartbeat, [](Coordinator& state, FakeExchange& exchange, int16_t code) {
+      if (code == 0) ++state.heartbeats;
+      if (code == 0 && exchange.decode<proto::HeartbeatRequest>().generation_id != state.epoch) {
+        code = proto::wire(WireError::kRebalanceInProgress);
+      }
+      exchange.respond(proto::HeartbeatResponse{.error_code = code});
+    });
+    script(proto::ApiKey::kLeaveGroup, [](Coordinator&, FakeExchange& exchange, int16_t code) {
+      exchange.respond(proto::LeaveGroupResponse{.error_code = code});
+    });
+  }
+
+  void script(proto::ApiKey key, void (*respond)(Coordinator&, FakeExchange&, int16_t code)) {
+    for (FakeBroker* broker : {&first_, &second_}) {
+      broker->on(key,
+                 [broker, respond, &mutex = mutex_, &state = group_, &current = coordinator_](FakeExchange& exchange) {
+                   std::lock_guard lock(mutex);
+                   respond(state, exchange, broker == current ? int16_t{0} : proto::wire(WireError::kNotCoordinator));
+                 });
+    }
+  }
+
+  void join_classic(Properties properties) {
+    join(properties.set("group.protocol", "classic").set("heartbeat.interval.ms", "10"));
+  }
+};
+
+TEST_F(ScriptedClassicGroup, KeepsItsPartitionsWhenTheCoordinatorFails) {
+  join_classic({});
+  second_.go_down();
+  coordinator_ = &first_;
+  await_heartbeats(3);
+  EXPECT_TRUE(consumer_->poll(0ms));
+  EXPECT_FALSE(consumer_->commit());
+  EXPECT_EQ(take_events(), Events{"commit in 1: 3 3"});
+}
+
+TEST_F(ScriptedClassicGroup, FinishesARebalanceWithTheNextCoordinator) {
+  join_classic({{"enable.auto.commit", "false"}});
+  second_.on(proto::ApiKey::kSyncGroup, [](FakeExchange&) {});
+  group()->epoch = 2;
+  poll_until([this] { return second_.requests(proto::ApiKey::kSyncGroup) == 2; });
+  coordinator_ = &first_;
+  second_.go_down();
+  poll_until([this] { return records_ == 12; });
+  EXPECT_EQ(take_events(), (Events{"revoked 0 1", "join", "join", "assigned 0 1"}));
+}
+
+TEST_F(ScriptedClassicGroup, DropsItsPartitionsWhenItsSessionEnds) {
+  join_classic({{"session.timeout.ms", "2000"}});
+  second_.go_down();
+  poll_until([this] { return consumer_->assignment().empty(); });
+  EXPECT_EQ(take_events(), Events{"lost 0 1"});
+  coordinator_ = &first_;
+  poll_until([this] { return records_ == 12; });
 }
 
 }  // namespace
