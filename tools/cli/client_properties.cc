@@ -79,6 +79,8 @@ constexpr std::string_view kShareProperties[] = {
 
 bool applies_to(ClientKind kind, std::string_view name) {
   auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
+  // The commands detect the end of a partition themselves, and commit what they have printed.
+  if (name == "enable.partition.eof" || name == "enable.auto.offset.store") return false;
   if (kind == ClientKind::kShareMember && is_in(kShareProperties)) return true;
   if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
   if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer || kind == ClientKind::kGroupMember;

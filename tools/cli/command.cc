@@ -37,6 +37,8 @@ constexpr std::pair<std::string_view, std::string_view> kShortFlags[] = {
     {"-e", "--exit-at-end"},
     {"-f", "--format"},
     {"-k", "--key"},
+    {"-K", "--key-separator"},
+    {"-J", "--json"},
     {"-H", "--header"},
     {"-D", "--delimiter"},
     {"-z", "--compression-codec"},
@@ -63,9 +65,14 @@ std::string without_value(std::string_view word) {
   return separator == std::string_view::npos ? std::string(word) : fmt::format("{}...", word.substr(0, separator + 1));
 }
 
-// Splits --name=value, -n=value and -n5. Only a number can follow a letter, so that -topic is not read as -t opic.
+// Splits --name=value, -n=value, -n5 and -K:. Only a number can follow a lowercase letter, so that -topic is not read
+// as -t opic.
 std::pair<std::string_view, std::optional<std::string_view>> split_option(std::string_view word) {
-  if (word.size() > 2 && word[1] != '-' && parse_integer(word.substr(2))) return {word.substr(0, 2), word.substr(2)};
+  if (word.size() > 2 && word[1] != '-') {
+    const std::string_view rest = word.substr(2);
+    const bool is_capital = word[1] >= 'A' && word[1] <= 'Z';
+    if (parse_integer(rest) || (is_capital && (rest[0] != '=' || rest == "="))) return {word.substr(0, 2), rest};
+  }
   const size_t equals = word.find('=');
   if (equals == std::string_view::npos) return {word, std::nullopt};
   return {word.substr(0, equals), word.substr(equals + 1)};

@@ -33,6 +33,10 @@ StartPoint read_start_point(Arguments& arguments) {
   if (arguments.has("--from-time")) {
     int64_t time = parse_time(arguments.text("--from-time")).value_or(-1);
     if (time < 0) arguments.fail(fmt::format("--from-time must be {}", kTimeForms));
+    // The range covers dates such as 20260131, and times in seconds.
+    if (time >= 10'000'000 && time < 10'000'000'000) {
+      report(fmt::format("warning: --from-time is {}; a plain number counts milliseconds", format_time(time)));
+    }
     return {StartPoint::kTime, time};
   }
   bool from_beginning = arguments.has("--from-beginning") || arguments.has("--exit-at-end");

@@ -12,6 +12,9 @@
 namespace pelton::cli {
 namespace {
 
+constexpr std::pair<std::string_view, std::string_view> kKcatModes[] = {
+    {"-C", "consume"}, {"-P", "produce"}, {"-G", "consume --group"}, {"-L", "topic list"}, {"-Q", "topic describe"}};
+
 std::pair<std::string_view, std::string_view> name_words(const Command& command) {
   const std::string_view first = command.name.substr(0, command.name.find(' '));
   return {first, trim(command.name.substr(first.size()))};
@@ -83,6 +86,9 @@ std::string family_help(std::span<const Command> commands, std::string_view fami
 std::string unknown_command_message(std::span<const Command> commands, std::span<const std::string_view> words) {
   const std::string_view first = words[0];
   const std::string_view second = words.size() > 1 ? words[1] : "";
+  for (const auto& [mode, command] : kKcatModes) {
+    if (std::ranges::count(words, mode) > 0) return fmt::format("instead of {}, use 'pelton-cli {}'", mode, command);
+  }
   if (first.starts_with('-')) {
     return fmt::format("a command must come before '{}'; see 'pelton-cli --help'", first.substr(0, first.find('=')));
   }

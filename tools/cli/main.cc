@@ -48,6 +48,21 @@ int run_command(const Command& command, std::span<const std::string_view> words)
   return kExitUsage;
 }
 
+// Removes and returns the connection options before the command, which is where a shell alias puts them.
+std::vector<std::string_view> take_leading_options(std::span<const std::string_view>& words) {
+  const Command without_own_options{};
+  std::vector<std::string_view> taken;
+  while (!words.empty()) {
+    const std::string_view name = words[0].substr(0, words[0].starts_with("--") ? words[0].find('=') : 2);
+    const Option* option = find_option(without_own_options, name);
+    const size_t length = name == words[0] ? 2 : 1;
+    if (option == nullptr || option->placeholder.empty() || words.size() <= length) break;
+    for (std::string_view word : words.first(length)) taken.push_back(word);
+    words = words.subspan(length);
+  }
+  return taken;
+}
+
 int run_tool(std::span<const std::string_view> words) {
   std::vector<Command> commands = {
       produce_command(),
@@ -108,10 +123,12 @@ int run_tool(std::span<const std::string_view> words) {
 
   if (words[0] == "__complete") return exit_code(print(complete(commands, words.subspan(1))));
 
+  std::vector<std::string_view> options = take_leading_options(words);
   const bool help_first = words[0] == "help";
   if (help_first) words = words.subspan(1);
   if (const Command* command = take_command(commands, words)) {
-    return help_first ? exit_code(print(help_text(*command))) : run_command(*command, words);
+    options.insert(options.end(), words.begin(), words.end());
+    return help_first ? exit_code(print(help_text(*command))) : run_command(*command, options);
   }
   const bool is_family = !words.empty() && !words[0].empty() && !command_words(commands, words[0]).empty();
   if (help_first || std::ranges::any_of(words, [](auto word) { return word == "--help" || word == "-h"; })) {

@@ -26,16 +26,17 @@ class LineParser {
   explicit LineParser(Arguments& arguments) {
     Settings settings(arguments, "--reader-property");
     null_marker_ = settings.text("null.marker");
-    auto separator = [&](const std::string& name, const char* fallback) {
+    auto separator = [&](const std::string& name, const std::string& fallback) {
       std::string value = settings.text(name).value_or(fallback);
       if (value.empty()) arguments.fail(fmt::format("{} must not be empty", name));
       if (value == null_marker_) arguments.fail(fmt::format("{} and null.marker must differ", name));
       return value;
     };
-    parse_key_ = settings.flag("parse.key", false);
+    parse_key_ = settings.flag("parse.key", arguments.has("--key-separator"));
     parse_headers_ = settings.flag("parse.headers", false);
     ignore_error_ = settings.flag("ignore.error", false);
-    key_separator_ = separator("key.separator", "\t");
+    key_separator_ =
+        separator("key.separator", arguments.unescaped("--key-separator", arguments.text("--key-separator", "\t")));
     headers_delimiter_ = separator("headers.delimiter", "\t");
     headers_separator_ = separator("headers.separator", ",");
     headers_key_separator_ = separator("headers.key.separator", ":");
@@ -43,6 +44,7 @@ class LineParser {
         headers_separator_ == headers_key_separator_) {
       arguments.fail("headers.delimiter, headers.separator and headers.key.separator must differ");
     }
+    arguments.exclusive({"--key", "--key-separator"});
     if (parse_key_ && arguments.has("--key")) arguments.fail("--key and parse.key cannot be used together");
     if (parse_headers_ && arguments.has("--header")) {
       arguments.fail("--header and parse.headers cannot be used together");
@@ -121,6 +123,7 @@ class ProduceRun {
         json_parser_(arguments.has("--keep-partitions")) {
     arguments.exclusive({"--input-json", "--file", "--delimiter"});
     arguments.exclusive({"--input-json", "--file", "--reader-property"});
+    arguments.exclusive({"--input-json", "--file", "--key-separator"});
     arguments.exclusive({"--input-json", "--key"});
     arguments.exclusive({"--input-json", "--header"});
     arguments.exclusive({"--keep-partitions", "--partition"});
@@ -256,6 +259,7 @@ Command produce_command() {
               {"--topic", "TOPIC", "The topic to write to."},
               {"--partition", "N", "Write to this partition instead of letting the partitioner choose."},
               {"--key", "KEY", "Give every record this key."},
+              {"--key-separator", "TEXT", "Split each line into a key and a value at this text."},
               {"--header", "NAME=VALUE", "Give every record this header.", true},
               {"--file", "FILE", "Send this whole file as one value; '-' is standard input.", true},
               {"--delimiter", "TEXT", R"(Split the input at this text instead of newlines, such as '\0' or '\n\n'.)"},
@@ -274,7 +278,7 @@ With keys and headers, a line looks like this: h1:v1,h2:v2<tab>key<tab>value
 
 Examples:
   pelton-cli consume chat -e --json | pelton-cli produce chat-copy --input-json
-  echo 'alice:hello' | pelton-cli produce chat --reader-property parse.key=true --reader-property key.separator=:)",
+  echo 'alice:hello' | pelton-cli produce chat -K :)",
       .run = run_produce,
   };
 }

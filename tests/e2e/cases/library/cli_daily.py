@@ -73,6 +73,23 @@ def files_and_delimiters(context):
     expect_equal(topic.values(1), values, "values")
 
 
+@case()
+def kcat_habits(context):
+    topic, bare = _Topic(context), _Tool()
+    tool, name, address = topic.tool, topic.name, topic.broker.bootstrap
+    for flag, line in {"-K:": b"k:v:=", "-K=": b"k=v:=", r"-K \t": b"k\tv:="}.items():
+        bare.run(f"-b {address} -Xacks=1 --command-property=linger.ms=0 produce {name} {flag}", given=line)
+    expect_equal(topic.read(), [(b"k", b"v:=", [])] * 3, "records")
+    tool.fails(f"produce {name} -K: --file -", "cannot be used together", code=2)
+    bare.fails(f"-b {address} -t {name} -C", "use 'pelton-cli consume'", code=2)
+    bare.fails(f"-b {address}", "a command must come", code=2)
+    expect_equal(tool.text(f"consume {name} -e -J"), tool.text(f"consume {name} -e --json"), "the output of -J")
+    expect("1970-01-20" in tool.run(f"consume {name} -e --from-time 1700000000")[1], "no warning about seconds")
+    tool.run(f"consume {name} --timeout-ms 1000 -X enable.partition.eof=true -X fetch.wait.max.ms=10")
+    tool.run(f"consume {name} -g {name} --from-beginning -n 2 -X enable.auto.offset.store=false")
+    expect_equal([row["lag"] for row in tool.json("group list") if row["group"] == name], [1], "the lag")
+
+
 @case(smoke=True)
 def json_round_trip(context):
     source, copy = _Topic(context, partitions=2), _Topic(context, partitions=2)

@@ -283,7 +283,8 @@ def confirmations(context):
 def every_command_has_json(context):
     commands = re.findall(r"^  ([\w-]+(?: [\w-]+)?)  ", _Tool().text("--help"), re.MULTILINE)
     expect({"produce", "transaction find-hanging", "log adopt"} <= set(commands), f"the commands are {commands}")
-    expect_equal([each for each in commands if "  --json " not in _Tool().text(f"{each} --help")], [], "without --json")
+    lacking = [each for each in commands if "  -J, --json " not in _Tool().text(f"{each} --help")]
+    expect_equal(lacking, [], "without --json")
     tool, name = _Tool("--bootstrap-server", context.shared().bootstrap), context.topic("json")
     credential = {"user": name, "mechanism": "SCRAM-SHA-512", "iterations": 4096}
     for command, wanted in [
