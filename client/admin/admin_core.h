@@ -15,6 +15,7 @@ class AdminCore final : public ClusterListener {
  public:
   AdminCore(ClientConfig config, int64_t timeout_ms, std::unique_ptr<Runtime> runtime)
       : config_(std::move(config)), timeout_ms_(timeout_ms), caller_(std::move(runtime), config_, *this) {
+    caller_.must_discover_brokers = true;
     caller_.runtime().start("pelton-admin");
   }
   ~AdminCore() override { caller_.close(); }

@@ -27,9 +27,12 @@ int32_t Call::remaining_ms() const {
 
 void Call::route(int32_t broker, proto::ApiKey api, std::move_only_function<void(Connection&)> use) {
   connect(broker, [this, broker, api, use = std::move(use)](Connection& to) mutable {
-    if (broker != kAnyBroker || !to.versions().needs_controller(api)) return use(to);
+    if (broker != kAnyBroker || api == proto::ApiKey::kMetadata) return use(to);
+    bool to_controller = to.versions().needs_controller(api);
+    if (!to_controller && !caller_.must_discover_brokers) return use(to);
     // Each attempt looks the controller up, so the retry after NOT_CONTROLLER finds its successor.
-    auto redirect = [this, use = std::move(use)](const proto::MetadataResponse& reply) mutable {
+    auto redirect = [this, to_controller, use = std::move(use)](const proto::MetadataResponse& reply) mutable {
+      if (!to_controller) return connect(kAnyBroker, std::move(use));
       if (reply.controller_id.value >= 0) return connect(reply.controller_id.value, std::move(use));
       fail(broker_error(proto::wire(proto::ErrorCode::kNotController), "finding the controller"));
     };

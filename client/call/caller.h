@@ -133,6 +133,9 @@ class Caller {
     int32_t broker = -1;
   };
   Coordinator coordinator;
+  // While this is true, a Metadata request precedes any other. A client that watches no topic needs that to outlive
+  // its bootstrap broker.
+  bool must_discover_brokers = false;
 
  private:
   friend class Call;

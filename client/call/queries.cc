@@ -167,6 +167,7 @@ void query_metadata(Call& call, std::optional<std::vector<std::string>> topics, 
     for (const auto& broker : reply.brokers) {
       call.caller().cluster().add_broker(broker.node_id.value, broker.host, broker.port);
     }
+    call.caller().must_discover_brokers = false;
     then(reply);
   };
   call.request<Request, proto::MetadataResponse>(kAnyBroker, Request::kMaxVersion, std::move(write), std::move(read));
