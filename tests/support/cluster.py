@@ -204,9 +204,9 @@ class Cluster:
 
     def coordinator(self, key, transaction=False):
         """Returns the running node that coordinates a group or a transactional id. It may still be loading."""
-        body = {"KeyType": int(transaction), "CoordinatorKeys": [key]}
+        body = {"KeyType": int(transaction), "Key": key}
         found = self.until(
-            lambda: self.running()[0].call("FindCoordinator", 4, body)["Coordinators"][0],
+            lambda: self.running()[0].call("FindCoordinator", 3, body),
             lambda row: row["ErrorCode"] == 0 and self.brokers[row["NodeId"]].running(),
             f"the coordinator of {key}",
         )
@@ -316,7 +316,7 @@ class Cluster:
         (offset, end), topic_id, values = self.offsets(topic, partition), self.topic_id(topic), []
         with self.leader(topic, partition).connect() as connection:
             while offset < end:
-                fetched = connection.fetch(topic_id, partition, offset)
+                fetched = self._fetch(connection, topic, topic_id, partition, offset)
                 expect(fetched["Records"], f"reading {topic}-{partition} at {offset} of {end}: {fetched}")
                 for batch in whole_batches(fetched["Records"]):
                     if not batch["attributes"] & CONTROL:
@@ -338,6 +338,10 @@ class Cluster:
             return None if start == end or all(logs.values()) else "an empty replica"
 
         self.until(difference, lambda found: found is None, f"identical replicas of {topic}-{partition}", interval=0.2)
+
+    @staticmethod
+    def _fetch(connection, _topic, topic_id, partition, offset):
+        return connection.fetch(topic_id, partition, offset)
 
     @staticmethod
     def _offset_row(node, topic, partition, timestamp):
