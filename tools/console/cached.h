@@ -25,6 +25,7 @@ class Cached {
 
   Value get() {
     std::unique_lock lock(mutex_);
+    finished_.wait(lock, [&] { return !outdated_; });
     if (!reading_ && Clock::now() >= due_) {
       reading_ = true;
       reader_ = std::jthread([this] { refresh(); });
@@ -33,10 +34,11 @@ class Cached {
     return value_;
   }
 
-  // Makes the next get() wait for a read that starts after this call.
+  // Makes the next get() wait for a read that starts after this call. It does not wait itself, because a slow read
+  // would make a change that has succeeded look like a timeout.
   void invalidate() {
-    std::unique_lock lock(mutex_);
-    finished_.wait(lock, [&] { return !reading_; });
+    const std::lock_guard lock(mutex_);
+    outdated_ = reading_;
     due_ = Clock::time_point::min();
   }
 
@@ -52,6 +54,7 @@ class Cached {
     client::Expected<T> read = read_(value_ ? value_->get() : nullptr);
     const std::lock_guard lock(mutex_);
     due_ = Clock::now() + (read ? std::clamp(10 * (Clock::now() - started), kMinPause, kMaxPause) : kMinPause);
+    if (std::exchange(outdated_, false)) due_ = Clock::time_point::min();
     value_ = read ? Value(std::make_shared<const T>(std::move(*read))) : Value(read.error());
     reading_ = false;
     finished_.notify_all();
@@ -63,6 +66,7 @@ class Cached {
   Value value_ = client::Error();
   Clock::time_point due_ = Clock::time_point::min();
   bool reading_ = false;
+  bool outdated_ = false;  // The running read started before invalidate().
   std::jthread reader_;
 };
 

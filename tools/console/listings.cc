@@ -108,6 +108,11 @@ JsonObject member_json(const client::GroupMember& member) {
       .raw("assignment", json_array(assignment));
 }
 
+Error group_error(const Error& error, const std::string& id) {
+  if (error.code() != ErrorCode::kGroupIdNotFound) return error;
+  return {error.code(), fmt::format("group '{}' does not exist", id)};
+}
+
 }  // namespace
 
 Body session_route(Backend& backend, Query& query) {
@@ -195,7 +200,7 @@ Body config_route(Backend& backend, Query& query) {
   const std::string topic = query.required_text("topic");
   if (Error error = query.check()) return error;
   const auto entries = backend.admin.describe_configs({client::ConfigResourceType::kTopic, topic});
-  if (!entries) return entries.error();
+  if (!entries) return topic_error(entries.error(), topic);
   for (const bool own : {true, false}) {
     for (const client::ConfigEntry& entry : *entries) {
       if (own != (entry.source == client::ConfigSource::kTopic)) continue;
@@ -235,7 +240,7 @@ Body members_route(Backend& backend, Query& query) {
   const std::string id = query.required_text("group");
   if (Error error = query.check()) return error;
   const auto group = backend.admin.describe_group(id);
-  if (!group) return group.error();
+  if (!group) return group_error(group.error(), id);
   for (const auto& member : group->members) listing.add(member.client_id, {}, [&] { return member_json(member); });
   return listing.page();
 }
@@ -246,7 +251,7 @@ Body offsets_route(Backend& backend, Query& query) {
   const auto cached = checked_survey(backend, query);
   if (!cached) return cached.error();
   const GroupSurvey group = survey_group(backend.admin, **cached, id);
-  if (group.error) return group.error;
+  if (group.error) return group_error(group.error, id);
   double lag = -1;
   for (const auto& each : group.progress) {
     add_known(lag, each.second.lag);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "tools/cli/terminal.h"
-
 namespace pelton::cli::console {
 namespace {
 
@@ -21,22 +19,25 @@ void RecordScan::add_range(int32_t partition, int64_t low, int64_t high) {
 
 // A log can only be read forward, so a backward scan reads ever earlier windows. They start small because records may
 // be large, and grow to cross the gaps of compaction. An unfinished window is wasted, so large ones stop growing.
-Expected<std::vector<std::string>> RecordScan::run() {
+Expected<std::vector<std::string>> RecordScan::run(const std::atomic<bool>& abandoned) {
   deadline_ = std::chrono::steady_clock::now() + kMaxScanTime;
+  std::vector<std::string> page;
   for (int64_t width = backward_ ? 1 : INT64_MAX; !limited_;) {
     const int64_t before = records_;
     if (Error error = start_windows(width)) return error;
     if (reading_ == 0) break;
-    if (Error error = read_windows()) return error;
+    if (Error error = read_windows(abandoned)) return error;
+    page = merge();
     if (records_ - before < kMaxScanRecords / 32 && width < INT64_MAX / 8) width *= 8;
   }
-  return merge();
+  return page;
 }
 
 Error RecordScan::start_windows(int64_t width) {
   client::Consumer::Partitions partitions;
   for (auto& [partition, range] : ranges_) {
-    range.reading = range.low < range.high && range.matches.size() < limit_;
+    // If a match of a partition is not on the page, the ones after it cannot be either.
+    range.reading = range.low < range.high && range.shown == range.matches.size() && range.shown < limit_;
     range.window_start = std::max(range.low, range.high - width);
     if (range.reading) partitions.push_back({topic_, partition});
   }
@@ -49,10 +50,10 @@ Error RecordScan::start_windows(int64_t width) {
   return consumer_.resume(partitions);
 }
 
-Error RecordScan::read_windows() {
+Error RecordScan::read_windows(const std::atomic<bool>& abandoned) {
   while (reading_ > 0) {
     limited_ = records_ >= kMaxScanRecords || bytes_ >= kMaxScanBytes || std::chrono::steady_clock::now() > deadline_ ||
-               interrupted();
+               abandoned;
     if (limited_) break;
     const auto records = consumer_.poll(std::chrono::milliseconds(20));
     if (!records) return records.error();
@@ -73,6 +74,8 @@ void RecordScan::inspect(const client::ConsumerRecord& record) {
   if (auto encoded = select_(record)) {
     (backward_ ? range.window : range.matches).push_back({record.offset, record.timestamp, std::move(*encoded)});
   }
+  // One match beyond the page is enough for remaining() to return to the dropped ones.
+  if (range.window.size() > limit_ + 1) range.window.pop_front();
   if (!backward_) range.low = record.offset + 1;
 }
 
@@ -96,15 +99,15 @@ std::vector<std::string> RecordScan::merge() {
     return backward_ ? a.timestamp > b.timestamp : a.timestamp < b.timestamp;
   };
   std::vector<std::string> page;
+  for (auto& [partition, range] : ranges_) range.shown = 0;
   while (page.size() < limit_) {
-    std::deque<Match>* best = nullptr;
+    Range* best = nullptr;
     for (auto& [partition, range] : ranges_) {
-      if (range.matches.empty()) continue;
-      if (best == nullptr || precedes(range.matches.front(), best->front())) best = &range.matches;
+      if (range.shown == range.matches.size()) continue;
+      if (best == nullptr || precedes(range.matches[range.shown], best->matches[best->shown])) best = &range;
     }
     if (best == nullptr) break;
-    page.push_back(std::move(best->front().encoded));
-    best->pop_front();
+    page.push_back(best->matches[best->shown++].encoded);
   }
   return page;
 }
@@ -112,8 +115,8 @@ std::vector<std::string> RecordScan::merge() {
 client::Consumer::Offsets RecordScan::remaining() const {
   client::Consumer::Offsets offsets;
   for (const auto& [partition, range] : ranges_) {
-    if (!range.matches.empty()) {
-      offsets[{topic_, partition}] = range.matches.front().offset + (backward_ ? 1 : 0);
+    if (range.shown < range.matches.size()) {
+      offsets[{topic_, partition}] = range.matches[range.shown].offset + (backward_ ? 1 : 0);
     } else if (range.low < range.high) {
       offsets[{topic_, partition}] = backward_ ? range.high : range.low;
     }

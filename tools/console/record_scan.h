@@ -2,6 +2,7 @@
 // and time. It serves one request. A scan of the remaining ranges neither repeats nor omits a record.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -33,7 +34,7 @@ class RecordScan {
   // The range excludes `high`.
   void add_range(int32_t partition, int64_t low, int64_t high);
   // Returns the page. It keeps the order of each partition, and merges the partitions by timestamp.
-  Expected<std::vector<std::string>> run();
+  Expected<std::vector<std::string>> run(const std::atomic<bool>& abandoned);
 
   // Returns the next scan's `high` (newest first) or `low` for each partition that has records left.
   client::Consumer::Offsets remaining() const;
@@ -54,12 +55,14 @@ class RecordScan {
     bool reading = false;
     std::deque<Match> window;   // These matches are in the order of their offsets.
     std::deque<Match> matches;  // These are in the order of the page.
+    size_t shown = 0;           // This many of them are on the page.
   };
 
   Error start_windows(int64_t width);
-  Error read_windows();
+  Error read_windows(const std::atomic<bool>& abandoned);
   void inspect(const client::ConsumerRecord& record);
   Error advance(int32_t partition, Range& range);
+  // Returns the best page of the matches so far, and sets `shown`.
   std::vector<std::string> merge();
 
   client::Consumer& consumer_;

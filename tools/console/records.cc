@@ -84,7 +84,7 @@ class Search {
         filter_(query),
         limit_(query.limit()) {}
 
-  Body run(client::Admin& admin, client::Consumer& consumer) {
+  Body run(client::Admin& admin, client::Consumer& consumer, const std::atomic<bool>& abandoned) {
     if (Error error = find_partitions(admin)) return error;
     // The consumer's ends respect isolation.level. They are read first, so that no record is skipped after a time.
     auto ends = consumer.end_offsets(online_);
@@ -100,7 +100,7 @@ class Search {
       const int64_t low = std::max({start, offset_.value_or(0), number_of(after_, id), forward ? resume : 0});
       scan.add_range(id.partition, low, forward || resume < 0 ? (*ends)[id] : std::min((*ends)[id], resume));
     }
-    const auto items = scan.run();
+    const auto items = scan.run(abandoned);
     if (!items) return items.error();
     ends->merge(after_);  // An offline partition keeps its place in a live tail.
     return JsonObject()
@@ -116,7 +116,7 @@ class Search {
  private:
   Error find_partitions(client::Admin& admin) {
     const auto topic = admin.describe_topic(topic_);
-    if (!topic) return topic.error();
+    if (!topic) return topic_error(topic.error(), topic_);
     for (const client::PartitionInfo& info : topic->partitions) {
       if (partition_ && *partition_ != info.partition) continue;
       info.leader < 0 ? offline_.push_back(info.partition) : online_.push_back({topic_, info.partition});
@@ -152,7 +152,7 @@ Body read_one(Backend& backend, Query& query, const RecordScan::Select& encode) 
     if (!ends) return ends.error();
     RecordScan scan(consumer, topic, RecordScan::Order::kOldestFirst, 1, encode);
     scan.add_range(id.partition, offset, std::min(offset + 1, number_of(*ends, id)));
-    auto found = scan.run();
+    auto found = scan.run(query.abandoned);
     if (!found) return found.error();
     if (!found->empty()) return std::move(found->front());
     if (scan.limited()) return Error(ErrorCode::kTimedOut, "the broker did not return the record in time");
@@ -165,7 +165,8 @@ Body read_one(Backend& backend, Query& query, const RecordScan::Select& encode) 
 Body records_route(Backend& backend, Query& query) {
   Search search(query);
   if (Error error = query.check()) return error;
-  return backend.pool.with_consumer([&](client::Consumer& consumer) { return search.run(backend.admin, consumer); });
+  return backend.pool.with_consumer(
+      [&](client::Consumer& consumer) { return search.run(backend.admin, consumer, query.abandoned); });
 }
 
 Body record_route(Backend& backend, Query& query) { return read_one(backend, query, detail_json); }

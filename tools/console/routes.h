@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <atomic>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -45,9 +46,17 @@ class Query : public broker::QueryString {
   }
   // A route calls this after it has read its parameters, and before it has any effect.
   Error check() const { return error() ? Error(ErrorCode::kInvalidArgument, *error()) : Error(); }
+
+  // The server sets this when nobody waits for the response any more.
+  std::atomic<bool> abandoned = false;
 };
 
 using Body = Expected<std::string>;
+
+inline Error topic_error(const Error& error, const std::string& topic) {
+  const bool missing = error.code() == ErrorCode::kUnknownTopicOrPartition || error.code() == ErrorCode::kInvalidTopic;
+  return missing ? no_such_topic(topic) : error;
+}
 
 // listings.cc
 Body session_route(Backend& backend, Query& query);

@@ -27,7 +27,7 @@ namespace {
 
 using broker::HttpConnection;
 
-constexpr int kMaxJobs = 16;
+constexpr size_t kMaxJobs = 16;
 // Percent-encoding can triple the size of a record of 1 MiB.
 constexpr broker::HttpLimits kHttpLimits{.body_bytes = 4 << 20, .response_ns = 60'000'000'000};
 
@@ -88,7 +88,7 @@ struct Server::Job {
 
   void finish(int32_t) {
     const std::unique_ptr<Job> self(this);
-    --server.jobs_;
+    server.jobs_.erase(this);
     if (waiting.empty()) return;
     if (body) return respond(waiting.front(), 200, route.content_type, std::move(*body));
     respond_error(waiting.front(), body.error().retriable() ? 503 : 400, body.error().message());
@@ -109,18 +109,19 @@ Server::Server(Io& io, Backend& backend, const std::string& token)
       http_(loop_, kHttpLimits, std::bind_front(&Server::serve, this)) {}
 
 void Server::run_until_interrupted() {
-  check_interrupt();
-  while (interrupt_timer_.active()) loop_.run_turn(true);
+  on_tick();
+  while (tick_.active()) loop_.run_turn(true);
 }
 
-void Server::check_interrupt() {
+void Server::on_tick() {
+  for (Job* job : jobs_) job->query.abandoned = job->waiting.empty() || interrupted();
   if (interrupted()) return;
-  loop_.timers().start(interrupt_timer_, loop_.now_ns() + std::chrono::nanoseconds(kWaitSlice).count());
+  loop_.timers().start(tick_, loop_.now_ns() + std::chrono::nanoseconds(kWaitSlice).count());
 }
 
 void Server::stop() {
   http_.stop();
-  while (!http_.idle() || jobs_ > 0) loop_.run_turn(true);
+  while (!http_.idle() || !jobs_.empty()) loop_.run_turn(true);
 }
 
 void Server::serve(HttpConnection& connection, const broker::HttpParsed& parsed) {
@@ -145,10 +146,11 @@ void Server::start_route(HttpConnection& connection, const broker::HttpRequest& 
     return respond_error(connection, 403, "the console is read-only; start it with --allow-writes");
   }
   if (route->writes && !request.post) return respond_error(connection, 400, "this route needs POST");
-  if (jobs_ == kMaxJobs) return respond_error(connection, 503, "too many requests are waiting for the cluster");
+  if (jobs_.size() == kMaxJobs) return respond_error(connection, 503, "too many requests are waiting for the cluster");
   auto* job = new Job(*this, *route, request.post ? request.body : request.query);
   job->waiting.push_back(connection);
-  ++jobs_;
+  connection.close_on_hangup();
+  jobs_.insert(job);
   loop_.io().run_task(job->task);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 
@@ -28,14 +29,14 @@ class Server {
   struct Job;
   void serve(broker::HttpConnection& connection, const broker::HttpParsed& parsed);
   void start_route(broker::HttpConnection& connection, const broker::HttpRequest& request);
-  void check_interrupt();
+  void on_tick();
 
   Backend& backend_;
   std::string authorization_;
   Loop loop_;
-  Timer interrupt_timer_ = Timer::bind<&Server::check_interrupt>(this);
+  Timer tick_ = Timer::bind<&Server::on_tick>(this);
   broker::HttpServer http_;
-  int jobs_ = 0;
+  std::set<Job*> jobs_;
 };
 
 }  // namespace pelton::cli::console

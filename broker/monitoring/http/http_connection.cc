@@ -36,8 +36,15 @@ void HttpConnection::receive() {
   loop_.io().recv(socket_, recv_);
 }
 
+void HttpConnection::close_on_hangup() {
+  awaits_hangup_ = true;
+  received_ = 0;
+  receive();
+}
+
 void HttpConnection::on_received(int32_t result) {
   if (result <= 0 || closed_) return close();
+  if (awaits_hangup_) return receive();
   if (parsed_) {
     body_received_ += static_cast<size_t>(result);
     return continue_body();

@@ -31,7 +31,9 @@ class HttpConnection final : public ListHook<HttpTag>, public ListHook<HttpWaitT
   void answer(int status, std::string_view content_type, std::shared_ptr<const std::string> body,
               std::string_view extra_fields = {});
   void close();
-  bool reading() const { return recv_.done.pending(); }
+  // Ends the connection as soon as the client closes its side. It invalidates the views of the request.
+  void close_on_hangup();
+  bool reading() const { return recv_.done.pending() && !awaits_hangup_; }
   bool closed() const { return closed_; }
 
  private:
@@ -53,6 +55,7 @@ class HttpConnection final : public ListHook<HttpTag>, public ListHook<HttpWaitT
   std::string request_body_;
   size_t body_received_ = 0;
   bool head_only_ = false;
+  bool awaits_hangup_ = false;
   bool closed_ = false;
   std::string answer_head_;
   std::shared_ptr<const std::string> body_;

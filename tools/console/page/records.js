@@ -77,7 +77,7 @@ export class RecordBrowser {
   #parameters;
   #cursors; // These are the cursors of the pages up to the current one.
   #next = null;
-  #lastLoad = 0; // A response is ignored if a later load has started.
+  #loading = null; // A browser opens only six connections, so scans that nobody awaits would stall the page.
   #stopTail = null;
   #rows = element("tbody");
   #status = muted("");
@@ -113,7 +113,7 @@ export class RecordBrowser {
   }
 
   stop() {
-    ++this.#lastLoad;
+    this.#loading?.abort();
     this.#stopTail?.();
     this.#stopTail = null;
     this.#pause.textContent = "Resume";
@@ -136,9 +136,10 @@ export class RecordBrowser {
 
   // `show` receives the page, adds its rows, and returns the status text.
   async #load(parameters, show) {
-    const load = ++this.#lastLoad;
-    const page = await request("records", { ...this.#parameters, ...parameters }).catch((error) => ({ error }));
-    if (load !== this.#lastLoad) return;
+    this.#loading?.abort();
+    const { signal } = (this.#loading = new AbortController());
+    const page = await request("records", { ...this.#parameters, ...parameters }, signal).catch((error) => ({ error }));
+    if (signal.aborted) return;
     const offline = page.offline?.length > 0 ? ` Offline partitions are missing: ${ranges(page.offline)}.` : "";
     this.#status.textContent = page.error ? visible(explain(page.error)) : show(page) + offline;
     this.#table.hidden = this.#rows.children.length === 0 || Boolean(page.error && !this.#stopTail);
@@ -150,10 +151,12 @@ export class RecordBrowser {
     this.#back.disabled = cursors.length === 1;
     this.node.ariaBusy = this.#forward.disabled = true;
     this.#status.textContent = "Reading…";
-    this.#load({ cursor: cursors.at(-1) }, ({ items, next, scanned, limited }) => {
+    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited }) => {
       this.#rows.replaceChildren(...items.map((record) => this.#row(record)));
       this.#next = next;
       this.#forward.disabled = next === null;
+      const end = ends?.split(",").reduce((most, pair) => Math.max(most, pair.split(":")[1]), 0);
+      if (end > 0 && this.#parameters.offset >= end) return `No records: the highest offset is ${end - 1}.`;
       const found = `Page ${cursors.length}: ${items.length || "no"} ${items.length === 1 ? "record" : "records"}`;
       const effort = this.#parameters.filter ? ` of ${count(scanned)} scanned` : "";
       return `${found}${effort}.${limited ? " The scan has reached its limit; Next continues it." : ""}`;

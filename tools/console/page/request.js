@@ -12,9 +12,10 @@ export function adoptToken() {
 }
 
 // The parameters are sent in the body, because names and cursors can be too long for a request line.
-export async function send(route, parameters = {}) {
+export async function send(route, parameters = {}, signal = null) {
   const response = await fetch(`api/${route}`, {
     method: "POST",
+    signal,
     headers: { Authorization: `Bearer ${localStorage.getItem("token")}` },
     // With the page's policy of no-referrer, some browsers would send the origin "null".
     referrerPolicy: "same-origin",
@@ -29,8 +30,8 @@ async function parse(response) {
   return JSON.parse(await response.text(), (_, value) => (value?.base64 ? atob(value.base64) : value));
 }
 
-export async function request(route, parameters) {
-  return parse(await send(route, parameters));
+export async function request(route, parameters, signal) {
+  return parse(await send(route, parameters, signal));
 }
 
 export function explain(error) {

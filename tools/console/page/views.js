@@ -20,6 +20,8 @@ const health = (item) => badge(item.health, HEALTH_TONES[item.health] ?? "error"
 const state = (group) => badge(group.state || UNKNOWN, STATE_TONES[group.state] ?? "warning");
 const topicLink = (topic) => link(visible(topic), "topics", { name: topic });
 const heading = (title, action) => element("div", { class: "heading" }, element("h1", {}, visible(title)), action);
+// A view reveals this button once it knows that its topic or group exists.
+const hiddenAction = (label, action) => Object.assign(button(label, action, "primary"), { hidden: true });
 
 const totals = element("div", { class: "tiles" });
 
@@ -97,9 +99,10 @@ function configTable(topic) {
   ]);
 }
 
-function topicSummary(topic) {
+function topicSummary(topic, action) {
   const node = element("div", { class: "tiles" });
-  const show = (summary) =>
+  function show(summary) {
+    action.hidden &&= !summary.name;
     update(
       node,
       tile("Health", summary.health ?? UNKNOWN, null),
@@ -109,6 +112,7 @@ function topicSummary(topic) {
       tile("Rate", rate(summary.rate), null),
       tile("Size", bytes(summary.bytes), null),
     );
+  }
   show({});
   // The tab below the summary reports the errors.
   return { node, stop: repeat(() => request("partitions", { topic, limit: 1 }).then(show, () => show({})), 2000) };
@@ -128,8 +132,9 @@ function topicView(query, writable) {
     Object.assign(link(tab, "topics", { name: topic, tab }), { ariaCurrent: tab === current ? "page" : null }),
   );
   const content = TOPIC_TABS.get(current)(topic, query);
-  const produce = button("Produce a record", () => produceRecord(topic, () => content.search?.()), "primary");
-  return [heading(topic, writable ? produce : null), topicSummary(topic), element("nav", {}, ...tabs), content];
+  const produce = hiddenAction("Produce a record", () => produceRecord(topic, () => content.search?.()));
+  const summary = topicSummary(topic, produce);
+  return [heading(topic, writable ? produce : null), summary, element("nav", {}, ...tabs), content];
 }
 
 function assignment(member) {
@@ -142,7 +147,9 @@ function assignment(member) {
 function groupView(group, writable) {
   const summary = element("div", { class: "tiles" });
   let firstTopic = "";
+  const reset = hiddenAction("Reset offsets", () => resetOffsets(group, firstTopic));
   function onPage(page) {
+    reset.hidden = false;
     firstTopic = page.items[0]?.topic ?? "";
     const facts = { State: page.state, Type: page.type, Members: count(page.members), Lag: count(page.lag) };
     update(summary, ...Object.entries(facts).map(([label, value]) => tile(label, value, null)));
@@ -151,7 +158,7 @@ function groupView(group, writable) {
     offset === null ? UNKNOWN : link(count(offset), "topics", { name: topic, partition, from: "offset", offset });
   const parameters = { group };
   return [
-    heading(group, writable ? button("Reset offsets", () => resetOffsets(group, firstTopic), "primary") : null),
+    heading(group, writable ? reset : null),
     summary,
     table("Members", "members", { parameters, empty: "The group has no members." }, [
       name("Client", (member) => withDetail(visible(member.client_id), visible(member.id))),

@@ -11,6 +11,13 @@ from tests.support.connection import Connection
 
 _MARKUP = '<img src=x onerror="window.injected=1">'
 _FIRST_ROW = "tbody tr"
+_SEARCH_TWICE = """{
+  const [original, signals] = [fetch, []];
+  window.fetch = (url, options) => signals.push(options.signal) && original(url, options);
+  for (const _ of [1, 2]) document.querySelector(".records form").requestSubmit();
+  window.fetch = original;
+  signals.map((signal) => signal?.aborted);
+}"""
 
 
 class _ConsolePage(Page):
@@ -23,7 +30,7 @@ class _ConsolePage(Page):
 
     def follow(self, text):
         """Waits for a link or button below the header, and clicks it."""
-        nodes = '[...document.querySelectorAll(":is(main, dialog) :is(a, button:enabled)")]'
+        nodes = '[...document.querySelectorAll(":is(main, dialog) :is(a, button:enabled:not([hidden]))")]'
         node = f"{nodes}.find((node) => node.textContent === {json.dumps(text)})"
         await_that(lambda: self.tab.evaluate(f"[{node}].some((node) => node && !node.click())"), f"no {text} to click")
 
@@ -53,8 +60,13 @@ def _opened(context, broker, *options):
 
 def _check_records(page, topic):
     page.check("console-records", '{"order":119}', "Page 1: 50 records")
+    expect_equal(page.tab.evaluate(_SEARCH_TWICE), [True, False], "aborted searches")
     page.follow("Next")
     page.await_texts("key-69.", selector=_FIRST_ROW)
+    page.fill("[name=from]", "offset")
+    page.fill("[name=offset]", "9999")
+    page.follow("Search")
+    page.await_texts("the highest offset is 39.")
     page.fill("[name=from]", "time")
     page.fill("[name=time]", "2020-01-01T00:00")
     page.follow("Search")
@@ -123,6 +135,10 @@ def in_a_browser(context):
         page.follow("Configuration")
         page.check("console-config", "retention.ms")
         _check_groups(page, topic, group)
+        for kind in ("topic", "group"):
+            page.tab.evaluate(f'location.hash = "#{kind}s?name=no+{kind}"')
+            page.await_texts(f"'no {kind}' does not exist")
+            expect(page.tab.evaluate('document.querySelector(".heading button").hidden'), f"the {kind} has a form")
 
 
 @case(long=True, brokers=("pelton",))

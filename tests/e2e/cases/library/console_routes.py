@@ -2,6 +2,7 @@
 
 import base64
 import json
+import socket
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.support import console, kafka_codec, processes, sasl, secured, status, transactional, wire
@@ -137,6 +138,27 @@ def records(context):
         needles = [(offset,) for offset in range(0, 120_000, 2000)]
         expect_equal(site.rows("records", "offset", topic=long.name, filter="needle"), needles[::-1], "backward")
         expect_equal(site.rows("records", "offset", topic=long.name, filter="needle", offset=0), needles, "forward")
+        with wire.connect(site.port) as raw:
+            fields = f"Host: localhost\r\nAuthorization: Bearer {site.token}\r\n\r\n"
+            raw.sendall(f"GET /api/records?topic={long.name}&filter=x HTTP/1.1\r\n{fields}".encode(), socket.MSG_MORE)
+            raw.shutdown(socket.SHUT_WR)
+            expect_equal(raw.recv(12), b"", "the response to a client that has hung up")
+
+
+@case()
+def newest_of_many_partitions(context):
+    """A page does not cost a page of every partition, and the group in the user's properties is left alone."""
+    topic = Topic(context.shared(), context.topic("console"), 20)
+    newest = topic.fill(20, 80)[::-1]
+    topic.commit(topic.name, {0: 1})
+    options = [f"--command-property={each}" for each in (f"group.id={topic.name}", "auto.commit.interval.ms=1")]
+    with console.started(topic.broker.bootstrap, *options) as site:
+        page = site.get("records", topic=topic.name, limit=50)
+        expect_equal([(item["partition"], item["offset"]) for item in page["items"]], newest[:50], "the first page")
+        expect(page["scanned"] <= 200, f"{page['scanned']} records were scanned")
+        rows = site.rows("records", "partition offset", topic=topic.name, partition=3, limit=10)
+        expect_equal(rows, [row for row in newest if row[0] == 3], "pages that are smaller than a window")
+        expect_equal(site.rows("offsets", "committed", group=topic.name), [(1,)], "offsets of the group")
 
 
 @case()
