@@ -39,7 +39,10 @@ def _topics(_context, cluster):
         tool.run(f"produce orders --partition 1 --compression-codec {codec}", given=codec.encode())
     expect_equal(cluster.read("orders", 1), [codec.encode() for codec in clients.CODECS], "the stored values")
     expect_equal(tool.text("consume orders --from-beginning --exit-at-end").split(), list(clients.CODECS), "the values")
-    expect_equal(len(tool.json("topic describe orders")[0]["partitions"]), 2, "the described partitions")
+    expect_equal(tool.text("consume orders --last 2 -e").split(), list(clients.CODECS)[-2:], "the last values")
+    rows = tool.json("topic describe orders")[0]["partitions"]
+    extents = [(row["log_end_offset"], row["size_bytes"] > 0) for row in rows]
+    expect_equal(extents, [(0, False), (len(clients.CODECS), True)], "the described ends and sizes")
     tool.run("topic delete-records orders:1 --before-offset 2 --yes")
     expect_equal(cluster.offsets("orders", 1), (2, len(clients.CODECS)), "offsets")
     for target, key in (("--topic orders", "max.message.bytes"), ("--broker 2", "message.max.bytes")):
