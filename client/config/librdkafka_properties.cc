@@ -177,9 +177,44 @@ constexpr std::string_view kRoleProperties[] = {
     "transactional.id",
 };
 
+constexpr std::string_view kTopicProperties[] = {
+    "acks",
+    "auto.offset.reset",
+    "compression.codec",
+    "compression.level",
+    "compression.type",
+    "delivery.timeout.ms",
+    "message.timeout.ms",
+    "partitioner",
+    "request.required.acks",
+    "request.timeout.ms",
+};
+
+void fail_conflict(PropertyReader& reader, std::string_view first, std::string_view second) {
+  reader.fail(fmt::format("{} and {} are one setting with different values; remove one", first, second));
+}
+
 bool is_only_librdkafkas(std::string_view name) {
   return canonical_name(name) != name || std::ranges::count(kTuningProperties, name) > 0 ||
          std::ranges::count(kFixedProperties, name, &FixedProperty::name) > 0;
+}
+
+// librdkafka also accepts the properties of a topic with this prefix.
+std::string_view without_topic_prefix(std::string_view name) {
+  constexpr std::string_view kPrefix = "topic.";
+  if (!name.starts_with(kPrefix)) return name;
+  std::string_view rest = name.substr(kPrefix.size());
+  return std::ranges::count(kTopicProperties, rest) > 0 ? rest : name;
+}
+
+void remove_topic_prefixes(PropertyReader& reader) {
+  for (std::string_view name : kTopicProperties) {
+    std::string prefixed = fmt::format("topic.{}", name);
+    if (!reader.is_set(prefixed)) continue;
+    std::string value(reader.peek(prefixed));
+    if (reader.is_set(name) && reader.peek(name) != value) fail_conflict(reader, prefixed, name);
+    reader.rename(prefixed, name, std::move(value));
+  }
 }
 
 // Returns nothing if the value is missing or invalid. The property's own reader reports an invalid value.
@@ -257,6 +292,7 @@ void translate_producer_times(PropertyReader& reader) {
 }  // namespace
 
 std::string_view canonical_name(std::string_view name) {
+  name = without_topic_prefix(name);
   const auto* alias = std::ranges::find(kPropertyAliases, name, &PropertyAlias::name);
   return alias == std::end(kPropertyAliases) ? name : alias->canonical;
 }
@@ -266,6 +302,7 @@ bool is_librdkafka_property(std::string_view name) {
 }
 
 void rename_librdkafka_properties(PropertyReader& reader) {
+  remove_topic_prefixes(reader);
   for (const PropertyAlias& alias : kPropertyAliases) {
     reader.tolerate(alias.name);
     if (!reader.is_set(alias.name)) continue;
@@ -276,8 +313,7 @@ void rename_librdkafka_properties(PropertyReader& reader) {
     } else if (std::string_view set = reader.peek(alias.canonical);
                !set.empty() && set != value &&
                (alias.conversion != Conversion::kInFlight || set != reader.peek(alias.name))) {
-      reader.fail(
-          fmt::format("{} and {} are one setting with different values; remove one", alias.name, alias.canonical));
+      fail_conflict(reader, alias.name, alias.canonical);
     }
     reader.rename(alias.name, alias.canonical, std::move(value));
   }
@@ -294,6 +330,10 @@ void translate_librdkafka_properties(PropertyReader& reader, bool is_producer) {
   }
   for (const FixedProperty& fixed : kFixedProperties) check_fixed_property(reader, fixed);
   for (std::string_view name : kTuningProperties) reader.tolerate(name);
+  // Both socket options are always on, so only a request to turn one off deserves the warning.
+  for (std::string_view name : {"socket.keepalive.enable", "socket.nagle.disable"}) {
+    if (reader.peek(name) == "true") reader.ignore({name});
+  }
   for (std::string_view name : kRoleProperties) reader.tolerate(name);
   if (!is_producer) return;
   translate_compression_level(reader);

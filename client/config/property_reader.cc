@@ -140,7 +140,7 @@ Error PropertyReader::finish() const {
   size_t hidden = 0;
   for (const auto& [name, value] : entries_) {
     if (known_.contains(name)) continue;
-    if (std::ranges::count(tolerated_, spelling(name)) > 0) {
+    if (std::ranges::count(tolerated_, spelling(name)) > 0 || std::ranges::count(tolerated_, name) > 0) {
       unused.push_back(spelling(name));
       continue;
     }

@@ -65,6 +65,20 @@ TEST_F(LibrdkafkaProperties, ConfigureAConsumerAndWarnOfTheRest) {
   EXPECT_EQ(logged_, "These properties have no effect on this client: acks, debug, message.timeout.ms");
 }
 
+TEST_F(LibrdkafkaProperties, ATopicPropertyMayHaveAPrefix) {
+  auto config = producer({{"topic.message.timeout.ms", "5000"}, {"topic.auto.offset.reset", "end"}});
+  ASSERT_TRUE(config) << config.error().message();
+  EXPECT_EQ(config->delivery_timeout_ms, 5000);
+  EXPECT_THAT(producer({{"topic.acks", "1"}, {"acks", "all"}}).error().message(), HasSubstr("one setting"));
+}
+
+TEST_F(LibrdkafkaProperties, ClassicSettingsWarnUnlessTheProtocolIsChosen) {
+  EXPECT_TRUE(consumer({{"session.timeout.ms", "9000"}, {"group.protocol", "classic"}}));
+  EXPECT_EQ(logged_, "");
+  EXPECT_TRUE(consumer({{"session.timeout.ms", "9000"}}));
+  EXPECT_THAT(logged_, HasSubstr("group.protocol=classic"));
+}
+
 TEST_F(LibrdkafkaProperties, AnAmbiguousZeroIsReported) {
   for (const char* name : {"connections.max.idle.ms", "auto.commit.interval.ms"}) {
     EXPECT_TRUE(consumer({{name, "0"}}));
