@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -59,10 +60,21 @@ std::string no_such_profile(const std::string& name) {
                      suggestion(name, {names.begin(), names.end()}));
 }
 
+bool has_login(const std::string& path) {
+  auto file = client::Properties::load(path);
+  return file && std::ranges::any_of(file->entries(), [](const auto& entry) {
+           return entry.first == "sasl.password" || entry.first == "sasl.jaas.config" ||
+                  entry.first.starts_with("sasl.oauthbearer.");
+         });
+}
+
 std::set<std::string> add_profile(Arguments& arguments, const std::string& name, Arguments::Pairs& properties) {
   const std::string path = profile_path(arguments, name);
   if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) arguments.fail(no_such_profile(name));
   if (arguments.error()) return {};
+  if (struct stat status{}; ::stat(path.c_str(), &status) == 0 && (status.st_mode & S_IROTH) != 0 && has_login(path)) {
+    report(fmt::format("warning: all users can read the login in {}; set its mode to 600", path));
+  }
   const std::string_view words[] = {"--command-config", path};
   Arguments with_file(Command{}, words);
   std::set<std::string> classes = add_command_config(with_file, properties);
@@ -190,6 +202,12 @@ std::set<std::string> add_stored_properties(Arguments& arguments, Arguments::Pai
     if (std::string value = environment_value(variable); !value.empty()) properties.emplace(name, std::move(value));
   }
   const std::string profile = environment_value("PELTON_PROFILE");
+  if (!profile.empty() && properties.contains("bootstrap.servers") && has_login(profile_path(arguments, profile))) {
+    arguments.fail(
+        fmt::format("PELTON_PROFILE={0} has a login, and the address is set elsewhere; add --profile {0} and -b to "
+                    "send the login there, or unset the variable",
+                    profile));
+  }
   auto classes = profile.empty() ? std::set<std::string>() : add_profile(arguments, profile, properties);
   if (!environment_value("PELTON_SASL_USERNAME").empty() && !properties.contains("security.protocol")) {
     arguments.fail("PELTON_SASL_USERNAME needs PELTON_SECURITY_PROTOCOL=SASL_SSL or SASL_PLAINTEXT");
