@@ -38,8 +38,13 @@ unit = folder_units ? custom_target(input : sources, output : 'records.cc', kwar
 records_lib = static_library('records', unit, dependencies : [base_dep, dependency('libisal')])
 batch_dep = declare_dependency(link_with : [records_lib, compression_lib], dependencies : base_dep)
 
-# What the broker and the client share of SASL: JAAS text and SCRAM. Gives sasl_dep.
+# What the broker and the client share of SASL: JAAS text, SCRAM and Kerberos. Gives sasl_dep.
+# MIT Kerberos is loaded with dlopen, so only its headers are needed.
+compiler.has_header('gssapi/gssapi_ext.h', required : true)
+subdir('kerberos')
+kerberos_sources = sources
 subdir('sasl')
+sources += kerberos_sources
 unit = folder_units ? custom_target(input : sources, output : 'sasl.cc', kwargs : unit_of) : sources
 sasl_lib = static_library('sasl', unit, dependencies : [base_dep, dependency('libcrypto')])
 sasl_dep = declare_dependency(link_with : sasl_lib, dependencies : base_dep)

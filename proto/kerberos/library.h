@@ -1,0 +1,57 @@
+// The functions of MIT Kerberos. It is loaded with dlopen at the first use, so that only its users need to install it.
+//
+// Most of its functions read krb5.conf or other files, and some wait for the KDC. Never call one on an event loop.
+#pragma once
+
+#include <gssapi/gssapi.h>
+#include <gssapi/gssapi_ext.h>
+#include <gssapi/gssapi_krb5.h>
+#include <krb5.h>
+
+#include <string>
+
+#include "reactor/base/result.h"
+
+// clang-format off
+#define PELTON_KERBEROS_FUNCTIONS(X) \
+  X(gss_accept_sec_context) \
+  X(gss_acquire_cred_from) \
+  X(gss_delete_sec_context) \
+  X(gss_display_name) \
+  X(gss_display_status) \
+  X(gss_import_name) \
+  X(gss_init_sec_context) \
+  X(gss_release_buffer) \
+  X(gss_release_cred) \
+  X(gss_release_name) \
+  X(gss_unwrap) \
+  X(gss_wrap) \
+  X(krb5_free_context) \
+  X(krb5_free_default_realm) \
+  X(krb5_free_error_message) \
+  X(krb5_get_default_realm) \
+  X(krb5_get_error_message) \
+  X(krb5_init_context)
+// clang-format on
+
+namespace pelton::proto::kerberos {
+
+struct Library {
+// NOLINTNEXTLINE(bugprone-macro-parentheses)
+#define PELTON_DECLARE(name) decltype(&::name) name = nullptr;
+  PELTON_KERBEROS_FUNCTIONS(PELTON_DECLARE)
+#undef PELTON_DECLARE
+
+  gss_OID mechanism = nullptr;            // gss_mech_krb5
+  gss_OID_set mechanisms = nullptr;       // gss_mech_set_krb5
+  gss_OID principal_name_type = nullptr;  // GSS_KRB5_NT_PRINCIPAL_NAME, for "service/host@REALM"
+  gss_OID service_name_type = nullptr;    // GSS_C_NT_HOSTBASED_SERVICE, for "service@host"
+};
+
+// Any thread may call this. The first call blocks while it loads the library.
+const Result<Library, std::string>& load_library();
+
+// Call it only after load_library() has succeeded.
+inline const Library& library() { return *load_library(); }
+
+}  // namespace pelton::proto::kerberos

@@ -1,0 +1,1 @@
+sources = files('gss.cc', 'library.cc')
