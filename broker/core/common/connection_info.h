@@ -20,6 +20,7 @@ struct ConnectionInfo {
   SocketAddress dialled;         // The local address that the client connected to. It is advertised by default.
   std::string principal = "User:ANONYMOUS";
   bool sasl = false;                    // The listener requires SASL.
+  bool delegation_token = false;        // The client logged in with a delegation token that `principal` owns.
   std::string sasl_mechanism;           // It is empty until the client has authenticated.
   std::shared_ptr<const TlsFacts> tls;  // It is null if the connection is not encrypted.
   uint64_t id = 0;

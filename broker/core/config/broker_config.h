@@ -70,6 +70,10 @@ struct BrokerConfig {
   int32_t sasl_timeout_ms = 10'000;             // pelton.sasl.timeout.ms
   int32_t mutation_quota_windows = 11;          // controller.quota.window.num
   int32_t mutation_quota_window_seconds = 1;    // controller.quota.window.size.seconds
+  std::string token_secret_key;                 // delegation.token.secret.key; empty: tokens are disabled
+  int64_t token_expiry_ms = 86'400'000;         // delegation.token.expiry.time.ms
+  int64_t token_max_lifetime_ms = 604'800'000;  // delegation.token.max.lifetime.ms
+  int64_t token_check_interval_ms = 3'600'000;  // delegation.token.expiry.check.interval.ms
 
   // topics
   int32_t num_partitions = 1;

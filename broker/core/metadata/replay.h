@@ -131,6 +131,7 @@ class CatalogReplay {
   const std::map<int32_t, BrokerRegistration>& brokers() const { return brokers_; }
   const AclStore& acls() const { return acls_.get(); }
   const ScramUsers& scram_users() const { return scram_users_.get(); }
+  const TokenStore& tokens() const { return tokens_.get(); }
   const ClientQuotas& client_quotas() const { return client_quotas_.get(); }
   const KeptRecords& kept() const { return kept_; }
   int64_t next_producer_id() const { return next_producer_id_; }
@@ -194,6 +195,7 @@ class CatalogReplay {
   KeptRecords kept_;
   SharedStore<AclStore> acls_;
   SharedStore<ScramUsers> scram_users_;
+  SharedStore<TokenStore> tokens_;
   SharedStore<ClientQuotas> client_quotas_;
   std::vector<uint8_t> kraft_version_;
   std::vector<uint8_t> voters_;

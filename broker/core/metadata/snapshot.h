@@ -23,6 +23,7 @@ namespace pelton::broker {
 class AclStore;      // acl/acl_store.h
 class ClientQuotas;  // client_quotas.h
 class ScramUsers;    // scram_users.h
+class TokenStore;    // token_store.h
 
 // What only a cluster of several nodes says of a partition.
 struct PartitionExtra {
@@ -103,6 +104,7 @@ class CatalogSnapshot {
   // These are never null. A store that has not changed since the previous snapshot keeps its address.
   const std::shared_ptr<const AclStore>& acls() const { return acls_; }
   const std::shared_ptr<const ScramUsers>& scram_users() const { return scram_users_; }
+  const std::shared_ptr<const TokenStore>& tokens() const { return tokens_; }
   const std::shared_ptr<const ClientQuotas>& client_quotas() const { return client_quotas_; }
   // Of all resources, topics among them.
   ConfigTotals config_totals() const { return config_totals_; }
@@ -123,6 +125,7 @@ class CatalogSnapshot {
   ConfigsByResource configs_;
   std::shared_ptr<const AclStore> acls_;
   std::shared_ptr<const ScramUsers> scram_users_;
+  std::shared_ptr<const TokenStore> tokens_;
   std::shared_ptr<const ClientQuotas> client_quotas_;
   ConfigTotals config_totals_;
   int64_t end_offset_ = 0;

@@ -25,6 +25,8 @@ struct Step {
   std::string message;  // After kFailure it is sent to the client, so it must not reveal whether the user exists.
   std::string reason;   // After kFailure it goes to the audit log.
   std::optional<int64_t> expires_ms;  // The credential is valid until this wall-clock time.
+  std::string token_owner;            // After a login with a delegation token, it is the principal, with its type.
+  bool has_token = true;              // If it is false, a success sends no frame after SaslHandshake version 0.
 };
 
 // One authentication of one connection. It belongs to the connection's shard.
