@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,7 +12,9 @@
 
 namespace pelton::client::detail {
 
-enum class SaslMechanism { kPlain, kScramSha256, kScramSha512, kOAuthBearer };
+class KerberosLogin;
+
+enum class SaslMechanism { kPlain, kScramSha256, kScramSha512, kOAuthBearer, kGssapi };
 
 std::string_view mechanism_name(SaslMechanism mechanism);
 
@@ -21,6 +24,8 @@ struct SaslConfig {
   std::string password;
   TokenCallback token_callback;                   // This is the application's callback, or it reads the token file.
   std::map<std::string, std::string> extensions;  // These are the options extension_* of sasl.jaas.config.
+  bool is_delegation_token = false;               // The user name and the password are a token's id and HMAC.
+  std::shared_ptr<KerberosLogin> kerberos{};      // It is null unless the mechanism is GSSAPI.
 };
 
 // Returns nothing if SASL is not `enabled`.

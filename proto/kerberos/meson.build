@@ -1,1 +1,1 @@
-sources = files('gss.cc', 'library.cc')
+sources = files('gss.cc', 'library.cc', 'login_options.cc')

@@ -86,11 +86,14 @@ std::string random_nonce() {
   return nonce;
 }
 
-ScramClient::ScramClient(ScramHash hash, std::string_view user, std::string password, std::string nonce)
+ScramClient::ScramClient(ScramHash hash, std::string_view user, std::string password, std::string nonce,
+                         bool is_delegation_token)
     : hash_(hash),
       password_(std::move(password)),
       nonce_(std::move(nonce)),
-      first_bare_(fmt::format("n={},r={}", escape_sasl_name(user), nonce_)) {}
+      first_bare_(fmt::format("n={},r={}", escape_sasl_name(user), nonce_)) {
+  if (is_delegation_token) first_bare_ += ",tokenauth=true";
+}
 
 std::string ScramClient::first_message() const { return "n,," + first_bare_; }
 

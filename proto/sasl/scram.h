@@ -26,7 +26,8 @@ struct SaltedPassword {
 // The client's side of one authentication.
 class ScramClient {
  public:
-  ScramClient(ScramHash hash, std::string_view user, std::string password, std::string nonce);
+  ScramClient(ScramHash hash, std::string_view user, std::string password, std::string nonce,
+              bool is_delegation_token = false);
 
   [[nodiscard]] std::string first_message() const;
   // Returns the client-final message. It rejects iteration counts outside Kafka's range, and runs PBKDF2 unless
