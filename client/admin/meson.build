@@ -9,6 +9,7 @@ sources = files(
   'admin_quotas.cc',
   'admin_replicas.cc',
   'admin_share_offsets.cc',
+  'admin_tokens.cc',
   'admin_transactions.cc',
   'admin_users.cc',
 )

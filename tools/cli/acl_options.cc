@@ -65,7 +65,9 @@ Enum parse_acl_name(Arguments& arguments, std::string_view option, const std::st
 bool is_checked(AclOperation operation, AclResourceType type) {
   using enum AclOperation;
   auto is_in = [&](std::initializer_list<AclOperation> list) { return std::ranges::count(list, operation) > 0; };
+  if (type == AclResourceType::kUser) return is_in({kAll, kCreateTokens, kDescribeTokens});
   if (is_in({kAll, kDescribe})) return true;
+  if (type == AclResourceType::kDelegationToken) return false;
   if (type == AclResourceType::kTransactionalId) return is_in({kWrite, kTwoPhaseCommit});
   if (is_in({kDescribeConfigs, kAlterConfigs})) return true;
   if (type == AclResourceType::kTopic) return is_in({kRead, kWrite, kCreate, kDelete, kAlter});
@@ -91,18 +93,26 @@ std::vector<AclFilter> read_acl_resources(Arguments& arguments, AclUse use) {
                         "and use --resource-pattern-type prefixed",
                         name));
       }
+      if (use == AclUse::kAdd && type == AclResourceType::kUser && !is_wildcard && !name.contains(':')) {
+        arguments.fail(fmt::format("{} needs the form User:NAME, not '{}'", option, name));
+      }
       resources.push_back({type, name, pattern});
     }
   };
   add("--topic", AclResourceType::kTopic);
   add("--group", AclResourceType::kGroup);
   add("--transactional-id", AclResourceType::kTransactionalId);
+  add("--delegation-token", AclResourceType::kDelegationToken);
+  add("--user-principal", AclResourceType::kUser);
   if (arguments.has("--cluster")) {
     resources.push_back(
         {AclResourceType::kCluster, "kafka-cluster", use == AclUse::kAdd ? AclPatternType::kLiteral : pattern});
   }
   if (!resources.empty()) return resources;
-  if (use == AclUse::kAdd) arguments.fail("one of --topic, --group, --transactional-id and --cluster is required");
+  if (use == AclUse::kAdd) {
+    arguments.fail(
+        "one of --topic, --group, --transactional-id, --delegation-token, --user-principal and --cluster is required");
+  }
   if (pattern == AclPatternType::kMatch)
     arguments.fail("--resource-pattern-type match needs a resource, such as --topic");
   return {{.pattern_type = arguments.has(kOption) ? pattern : AclPatternType::kAny}};
@@ -146,6 +156,9 @@ void check_acl_roles(Arguments& arguments) {
   bool producer = arguments.has("--producer"), consumer = arguments.has("--consumer");
   if (consumer && !arguments.has("--group")) arguments.fail("--consumer needs --group");
   if (producer && !consumer && arguments.has("--group")) arguments.fail("--group needs --consumer, not --producer");
+  if ((producer || consumer) && (arguments.has("--delegation-token") || arguments.has("--user-principal"))) {
+    arguments.fail("--delegation-token and --user-principal need --operation, not --producer or --consumer");
+  }
   if (consumer && !producer && arguments.has("--transactional-id")) {
     arguments.fail("--transactional-id needs --producer, not --consumer");
   }
@@ -182,6 +195,8 @@ std::vector<Option> acl_options(AclUse use) {
       {"--topic", "TOPIC", "A topic. The name '*' stands for every topic.", true},
       {"--group", "GROUP", "A group. The name '*' stands for every group.", true},
       {"--transactional-id", "ID", "A transactional ID. The name '*' stands for every ID.", true},
+      {"--delegation-token", "ID", "A delegation token. Describe reveals its HMAC.", true},
+      {"--user-principal", "PRINCIPAL", "An owner of tokens, for CreateTokens and DescribeTokens.", true},
       {"--cluster", "", "The cluster."},
       {"--resource-pattern-type", "TYPE",
        adds ? "Whether the names are literal (the default) or prefixed."

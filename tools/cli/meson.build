@@ -33,6 +33,7 @@ admin_sources = files(
   'last_records.cc',
   'profiles.cc',
   'quota.cc',
+  'token.cc',
   'topic.cc',
   'topic_records.cc',
   'topic_selection.cc',

@@ -100,6 +100,24 @@ struct ScramCredentialInfo {
   int32_t iterations = 4096;  // The range is 4096 to 16384.
 };
 
+// A principal has the form "User:alice".
+struct NewDelegationToken {
+  std::string owner{};  // An empty owner selects the client's own principal.
+  std::vector<std::string> renewers{};
+  int64_t max_lifetime_ms = -1;  // A value below 1 selects the broker's maximum.
+};
+
+struct DelegationToken {
+  std::string id;
+  std::string hmac;  // This Base64 text is the password of a login with the token.
+  std::string owner;
+  std::string requester;
+  std::vector<std::string> renewers;
+  int64_t issue_timestamp_ms = -1;
+  int64_t expiry_timestamp_ms = -1;
+  int64_t max_timestamp_ms = -1;  // No renewal extends the token beyond this time.
+};
+
 // Maps "user", "client-id" or both, or else "ip", to a name. std::nullopt selects the default entity of that type.
 using QuotaEntity = std::map<std::string, std::optional<std::string>>;
 using Quotas = std::map<QuotaEntity, std::map<std::string, double>>;
@@ -206,6 +224,16 @@ class Admin {
   [[nodiscard]] Error set_scram_credential(const ScramCredentialInfo& credential, std::string_view password);
   // Fails with kResourceNotFound if the credential does not exist.
   [[nodiscard]] Error delete_scram_credential(const std::string& user, ScramMechanism mechanism);
+
+  // A retry after a lost response leaves a second token, which expires unused.
+  Expected<DelegationToken> create_delegation_token(const NewDelegationToken& token = {});
+  // Returns the tokens that the client may see, oldest first. If there are principals, one of them must be the token's
+  // owner, requester or renewer.
+  Expected<std::vector<DelegationToken>> list_delegation_tokens(const std::vector<std::string>& principals = {});
+  // Returns the new expiry time. The period starts now, and -1 selects the broker's maximum.
+  Expected<int64_t> renew_delegation_token(std::string_view hmac, int64_t period_ms = -1);
+  // Returns the new expiry time. A negative period removes the token at once, and the result is then -1.
+  Expected<int64_t> expire_delegation_token(std::string_view hmac, int64_t period_ms = -1);
 
   // Returns the matching ACLs in sorted order.
   Expected<std::vector<Acl>> list_acls(const AclFilter& filter = {});
