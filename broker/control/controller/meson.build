@@ -14,6 +14,7 @@ sources = files(
   'removed_topics.cc',
   'scram_records.cc',
   'snapshot_records.cc',
+  'token_sweeper.cc',
   'topic_changes.cc',
   'writer.cc',
 )

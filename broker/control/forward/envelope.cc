@@ -5,16 +5,17 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/core/metadata/token_store.h"
 #include "proto/messages/frame.h"
 #include "proto/messages/principal.h"
 
 namespace pelton::broker {
 namespace {
 
-Bytes encode_principal(std::string_view principal, proto::Arena& arena) {
+Bytes encode_principal(const ForwardedClient& client, proto::Arena& arena) {
   constexpr int16_t kVersion = 0;
-  size_t colon = principal.find(':');
-  proto::DefaultPrincipalData data{.type = principal.substr(0, colon), .name = principal.substr(colon + 1)};
+  const auto [type, name] = split_principal(client.principal);
+  proto::DefaultPrincipalData data{.type = type, .name = name, .token_authenticated = client.delegation_token};
   MutableBytes bytes = arena.array<uint8_t>(sizeof kVersion + data.size(kVersion));
   proto::WireWriter out(bytes);
   out.write_i16(kVersion);
@@ -40,7 +41,7 @@ proto::EnvelopeRequest make_envelope(const ForwardedClient& client, proto::ApiKe
   proto::write_request_header(out, api, version, client.correlation_id, client.client_id);
   out.write_raw(body);
   return {.request_data = data,
-          .request_principal = encode_principal(client.principal, arena),
+          .request_principal = encode_principal(client, arena),
           .client_host_address = encode_address(client.address, arena)};
 }
 

@@ -15,6 +15,7 @@ struct ForwardedClient {
   std::string address;    // It is numeric.
   std::string client_id;
   int32_t correlation_id = 0;
+  bool delegation_token = false;  // The client logged in with a delegation token.
 };
 
 // The result points into `arena`. `body` is the encoded request without its header.

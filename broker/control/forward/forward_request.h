@@ -15,7 +15,8 @@ namespace pelton::broker {
 
 inline ForwardedClient client_of(const Request& request) {
   const ConnectionInfo& from = request.connection();
-  return {from.principal, from.client.host, std::string(request.client_id()), request.correlation_id()};
+  return {from.principal, from.client.host, std::string(request.client_id()), request.correlation_id(),
+          from.delegation_token};
 }
 
 // Keeps the connection from starting further requests until this one has its response. A client's changes then reach

@@ -134,6 +134,12 @@ void LocalController::submit(Request& request) {
       return delete_acls_api::handle(here_, *planner_, request);
     case kCreatePartitions:
       return create_partitions_api::handle(here_, *planner_, request);
+    case kCreateDelegationToken:
+      return token_changes_api::create(here_, *planner_, request);
+    case kRenewDelegationToken:
+      return token_changes_api::renew(here_, *planner_, request);
+    case kExpireDelegationToken:
+      return token_changes_api::expire(here_, *planner_, request);
     case kElectLeaders:
       return elect_leaders_api::handle(here_, *planner_, request);
     case kAlterPartitionReassignments:

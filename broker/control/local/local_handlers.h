@@ -21,6 +21,7 @@ namespace delete_topics_api { LocalHandler handle; }
 namespace describe_quorum_api { LocalHandler handle; }
 namespace elect_leaders_api { LocalHandler handle; }
 namespace list_partition_reassignments_api { LocalHandler handle; }
+namespace token_changes_api { LocalHandler create, renew, expire; }
 namespace update_features_api { LocalHandler handle; }
 // clang-format on
 

@@ -12,5 +12,6 @@ sources = files(
   'elect_leaders.cc',
   'list_partition_reassignments.cc',
   'local_controller.cc',
+  'token_changes.cc',
   'update_features.cc',
 )

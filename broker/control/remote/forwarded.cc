@@ -12,6 +12,7 @@
 #include "broker/control/controller/config_request.h"
 #include "broker/control/forward/forward_request.h"
 #include "broker/core/acl/acl_binding.h"
+#include "broker/core/metadata/token_store.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/security/auth/audit.h"
 #include "broker/security/auth/authorize.h"
@@ -20,14 +21,17 @@
 #include "proto/messages/alter_partition_reassignments.h"
 #include "proto/messages/alter_user_scram_credentials.h"
 #include "proto/messages/create_acls.h"
+#include "proto/messages/create_delegation_token.h"
 #include "proto/messages/create_partitions.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_acls.h"
 #include "proto/messages/delete_topics.h"
 #include "proto/messages/describe_quorum.h"
 #include "proto/messages/elect_leaders.h"
+#include "proto/messages/expire_delegation_token.h"
 #include "proto/messages/list_partition_reassignments.h"
 #include "proto/messages/remove_raft_voter.h"
+#include "proto/messages/renew_delegation_token.h"
 #include "proto/messages/unregister_broker.h"
 #include "proto/messages/unregister_controller.h"
 #include "proto/messages/update_features.h"
@@ -160,6 +164,13 @@ class Audit {
                       .permission = Permission{acl.permission_type}});
   }
 
+  // The catalog may not have the token yet, or not any more.
+  void add_token(std::string_view verb, Bytes hmac) {
+    const StoredToken* token = request_.here().catalog->tokens()->find_by_hmac(as_text(hmac));
+    if (token == nullptr) return audit_change(request_, fmt::format("{} a delegation token", verb));
+    audit_change(request_, fmt::format("{} delegation token {} of {}", verb, token->id, token->owner));
+  }
+
   void add(const auto& /*decoded*/, const auto& /*response*/) {}
   void add(const proto::CreateAclsRequest& decoded, const proto::CreateAclsResponse& response) {
     for (size_t i = 0; i < std::min(decoded.creations.size(), response.results.size()); ++i) {
@@ -178,6 +189,17 @@ class Audit {
     for (const auto& result : response.results) {
       if (admit(result)) audit_change(request_, fmt::format("changed a SCRAM credential of user {}", result.user));
     }
+  }
+  void add(const auto& /*decoded*/, const proto::CreateDelegationTokenResponse& response) {
+    if (!admit(response)) return;
+    audit_change(request_, fmt::format("created delegation token {} of {}:{}", response.token_id,
+                                       response.principal_type, response.principal_name));
+  }
+  void add(const proto::RenewDelegationTokenRequest& decoded, const proto::RenewDelegationTokenResponse& response) {
+    if (admit(response)) add_token("renewed", decoded.hmac);
+  }
+  void add(const proto::ExpireDelegationTokenRequest& decoded, const proto::ExpireDelegationTokenResponse& response) {
+    if (admit(response)) add_token(decoded.expiry_time_period_ms < 0 ? "removed" : "changed the expiry of", decoded.hmac);
   }
   void add(const proto::AlterClientQuotasRequest& decoded, const proto::AlterClientQuotasResponse& response) {
     for (const auto& entry : response.entries) {
@@ -253,6 +275,12 @@ void submit(Forwarder& forwarder, Request& request) {
       return relay<proto::DeleteAclsRequest, proto::DeleteAclsResponse>(forwarder, request);
     case kCreatePartitions:
       return relay<proto::CreatePartitionsRequest, proto::CreatePartitionsResponse>(forwarder, request);
+    case kCreateDelegationToken:
+      return relay<proto::CreateDelegationTokenRequest, proto::CreateDelegationTokenResponse>(forwarder, request);
+    case kRenewDelegationToken:
+      return relay<proto::RenewDelegationTokenRequest, proto::RenewDelegationTokenResponse>(forwarder, request);
+    case kExpireDelegationToken:
+      return relay<proto::ExpireDelegationTokenRequest, proto::ExpireDelegationTokenResponse>(forwarder, request);
     case kElectLeaders:
       return relay<proto::ElectLeadersRequest, proto::ElectLeadersResponse>(forwarder, request);
     case kAlterPartitionReassignments:

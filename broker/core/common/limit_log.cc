@@ -42,6 +42,9 @@ std::string_view explanation_of(Limit limit) {
       return "the member lists more than 10000 protocols; configure fewer assignors";
     case Limit::kNamesInRequest:
       return "it names more than 10000 users or configuration keys; split it into several requests";
+    case Limit::kDelegationTokens:
+      return "a delegation token would exceed 16 KiB, the requester's tokens 16 MiB, or all tokens 64 MiB; name fewer "
+             "renewers, or expire unused tokens";
     case Limit::kCount:
       break;
   }

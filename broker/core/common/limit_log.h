@@ -17,6 +17,7 @@ enum class Limit : uint8_t {
   kCoordinatorBatch,
   kGroupProtocols,
   kNamesInRequest,
+  kDelegationTokens,
   kCount,
 };
 

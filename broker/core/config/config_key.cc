@@ -55,7 +55,7 @@ std::string_view idle_documentation(KeyUse use) {
     case KeyUse::kQuorum: return "Ignored: Pelton is not a voter, and uses fixed settings to follow a quorum.";
     case KeyUse::kThreads: return "Ignored: Pelton uses one thread per shard instead of Kafka's thread pools.";
     case KeyUse::kReplication: return "Ignored: replication uses its own rate windows.";
-    case KeyUse::kSecurity: return "Ignored: Kerberos and delegation tokens are not supported.";
+    case KeyUse::kSecurity: return "Ignored: Kerberos tickets are obtained when a login needs them.";
     case KeyUse::kRemote: return "Ignored: tiered storage is built in, and has its own cache and scheduling.";
     case KeyUse::kWarmupTasks: return "Ignored: the assignor of streams groups creates no warm-up tasks.";
     case KeyUse::kTransactionPolling:

@@ -32,7 +32,7 @@ bool is_supported_option(const JavaOption& option) {
                   {java::kTrustStore, java::kTrustStorePassword, "javax.net.ssl.trustStoreType", java::kJaasFile,
                    java::kAllowedLoginModules, java::kDisallowedLoginModules, java::kAllowedOauthUrls, "http.proxyHost",
                    "http.proxyPort", "https.proxyHost", "https.proxyPort", "proxyHost", "proxyPort", "socksProxyHost",
-                   "socksProxyPort", "http.nonProxyHosts"});
+                   "socksProxyPort", "http.nonProxyHosts", java::kKrb5Conf});
 }
 
 bool concerns_security(const JavaOption& option) {

@@ -16,6 +16,7 @@ inline constexpr std::string_view kCheckOnlyLeaf = "com.sun.security.onlyCheckRe
 inline constexpr std::string_view kTrustStore = "javax.net.ssl.trustStore";
 inline constexpr std::string_view kTrustStorePassword = "javax.net.ssl.trustStorePassword";
 inline constexpr std::string_view kJaasFile = "java.security.auth.login.config";
+inline constexpr std::string_view kKrb5Conf = "java.security.krb5.conf";
 inline constexpr std::string_view kAllowedLoginModules = "org.apache.kafka.allowed.login.modules";
 inline constexpr std::string_view kDisallowedLoginModules = "org.apache.kafka.disallowed.login.modules";
 inline constexpr std::string_view kAllowedOauthUrls = "org.apache.kafka.sasl.oauthbearer.allowed.urls";

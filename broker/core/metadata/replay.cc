@@ -13,6 +13,7 @@
 #include "broker/core/metadata/placement.h"
 #include "broker/core/metadata/replay_records.h"
 #include "broker/core/metadata/scram_users.h"
+#include "broker/core/metadata/token_store.h"
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/records/batch_builder.h"
@@ -76,6 +77,7 @@ CatalogReplay::CatalogReplay(int shards, const BrokerConfig& config)
   CHECK(shards > 0);
   acls_.change();
   scram_users_.change();
+  tokens_.change() = TokenStore(config.token_secret_key);
   client_quotas_.change();
 }
 
@@ -367,6 +369,7 @@ std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
   unshared_texts_.reset();
   snapshot->acls_ = acls_.share();
   snapshot->scram_users_ = scram_users_.share();
+  snapshot->tokens_ = tokens_.share();
   snapshot->client_quotas_ = client_quotas_.share();
   snapshot->config_totals_ = config_totals();
   snapshot->end_offset_ = end_offset_;

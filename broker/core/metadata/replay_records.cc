@@ -9,6 +9,7 @@
 #include "broker/core/metadata/partition_state.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/scram_users.h"
+#include "broker/core/metadata/token_store.h"
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 #include "proto/wire/wire.h"
@@ -209,6 +210,7 @@ struct RecordAppliers {
     };
     update(replay.acls_);
     update(replay.scram_users_);
+    update(replay.tokens_);
     update(replay.client_quotas_);
     return {};
   }

@@ -171,8 +171,10 @@ std::vector<std::string> unenforced_record_warnings(const CatalogReplay& state) 
         "every client that can connect may do everything. To enforce them, set "
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
   }
-  add(proto::DelegationTokenRecord::kRecordType, "delegation tokens",
-      "clients cannot log in with them. Give those clients SCRAM credentials instead");
+  if (state.broker_config()->token_secret_key.empty()) {
+    add(proto::DelegationTokenRecord::kRecordType, "delegation tokens",
+        "clients cannot log in with them. Set delegation.token.secret.key to the key that they were created with");
+  }
   return warnings;
 }
 

@@ -177,7 +177,17 @@ void Authenticator::on_step(const sasl::Step& step) {
                         fmt::format("Cannot change principals during re-authentication from User.{}: User.{}",
                                     info_.principal.substr(info_.principal.find(':') + 1), step.user));
   }
-  respond_with_token(step.token, begin_session(step));
+  // Other shards read info_, so its flag cannot follow such a change.
+  if (has_logged_in() && step.token_owner.empty() == info_.delegation_token) {
+    return reject_token(step.user, "the client changed between a password and a delegation token",
+                        "Cannot change between a password and a delegation token during re-authentication");
+  }
+  const int64_t lifetime_ms = begin_session(step);
+  if (state_ == State::kRawToken && !step.has_token) {
+    std::exchange(pending_, nullptr)->respond_nothing();
+  } else {
+    respond_with_token(step.token, lifetime_ms);
+  }
   state_ = State::kAuthenticated;
   exchange_.reset();
   settings_.reset();
@@ -192,6 +202,7 @@ int64_t Authenticator::begin_session(const sasl::Step& step) {
     ++here_.counters.logins;
     info_.principal = "User:" + step.user;
     info_.sasl_mechanism = mechanism_;
+    info_.delegation_token = !step.token_owner.empty();
     loop.timers().cancel(deadline_);
   }
   std::optional<int64_t> lifetime_ms;

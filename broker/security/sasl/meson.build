@@ -5,4 +5,5 @@ sources = files(
   'sasl_setup.cc',
   'sasl_shard.cc',
   'scram.cc',
+  'token_login.cc',
 )

@@ -7,6 +7,7 @@
 #include "broker/core/metadata/scram_users.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/security/sasl/password_mechanisms.h"
+#include "broker/security/sasl/token_login.h"
 
 namespace pelton::broker::sasl {
 namespace {
@@ -33,24 +34,28 @@ ScramCredential decoy_credential(const BrokerShard& here, ScramHash hash, std::s
 
 class ScramExchange final : public Exchange {
  public:
-  ScramExchange(const BrokerShard& here, ScramHash hash) : here_(here), hash_(hash) {}
+  ScramExchange(BrokerShard& here, const ConnectionInfo& connection, ScramHash hash)
+      : here_(here), connection_(connection), hash_(hash) {}
 
   void step(Bytes token, Callback done) override {
     if (token.size() > kMaxPasswordMessageBytes) return done(invalid_message("", "the SCRAM message is too long"));
-    done(server_ ? verify(as_text(token)) : challenge(as_text(token)));
+    if (server_) return done(verify(as_text(token)));
+    if (token_login_) return done(token_login_->verify(as_text(token)));
+    auto first = proto::sasl::parse_client_first(as_text(token));
+    if (!first) return done(invalid_message("", first.error()));
+    if (!first->authorization_id.empty() && first->authorization_id != first->user)
+      return done(invalid_message(first->user, "the authorization id differs from the user name"));
+    if (!first->token_authentication) return done(challenge(std::move(*first)));
+    token_login_ = std::make_unique<TokenLogin>(here_, hash_, std::move(*first));
+    token_login_->challenge(connection_, std::move(done));
   }
 
  private:
-  Step challenge(std::string_view message) {
-    auto first = proto::sasl::parse_client_first(message);
-    if (!first) return invalid_message("", first.error());
-    if (first->token_authentication) return invalid_message("", "delegation tokens are not supported");
-    if (!first->authorization_id.empty() && first->authorization_id != first->user)
-      return invalid_message(first->user, "the authorization id differs from the user name");
+  Step challenge(proto::sasl::ScramClientFirst first) {
     // The decoy is computed for every user, so that the response time does not show which users exist.
-    ScramCredential decoy = decoy_credential(here_, hash_, first->user);
-    const ScramCredential* stored = here_.catalog->scram_users()->find(hash_, first->user);
-    server_.emplace(hash_, std::move(*first), stored != nullptr ? *stored : decoy, proto::sasl::random_nonce());
+    ScramCredential decoy = decoy_credential(here_, hash_, first.user);
+    const ScramCredential* stored = here_.catalog->scram_users()->find(hash_, first.user);
+    server_.emplace(hash_, std::move(first), stored != nullptr ? *stored : decoy, proto::sasl::random_nonce());
     return {.kind = Step::Kind::kChallenge, .token = server_->first_message()};
   }
 
@@ -66,20 +71,22 @@ class ScramExchange final : public Exchange {
     return {.kind = Step::Kind::kSuccess, .token = std::move(*signature), .user = user};
   }
 
-  const BrokerShard& here_;
+  BrokerShard& here_;
+  const ConnectionInfo& connection_;
   ScramHash hash_;
   std::optional<proto::sasl::ScramServer> server_;
+  std::unique_ptr<TokenLogin> token_login_;
 };
 
 class ScramMechanism final : public Mechanism {
  public:
   explicit ScramMechanism(ScramHash hash) : hash_(hash) {}
 
-  [[nodiscard]] std::unique_ptr<Exchange> start(BrokerShard& here, const ConnectionInfo&) const override {
-    return std::make_unique<ScramExchange>(here, hash_);
+  [[nodiscard]] std::unique_ptr<Exchange> start(BrokerShard& here, const ConnectionInfo& connection) const override {
+    return std::make_unique<ScramExchange>(here, connection, hash_);
   }
   [[nodiscard]] bool has_users(const BrokerShard& here) const override {
-    return !here.catalog->scram_users()->of(hash_).empty();
+    return !here.catalog->scram_users()->of(hash_).empty() || here.catalog->tokens()->enabled();
   }
 
  private:

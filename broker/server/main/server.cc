@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "broker/control/controller/planner.h"
+#include "broker/control/controller/token_sweeper.h"
 #include "broker/control/controller/writer.h"
 #include "broker/control/local/local_controller.h"
 #include "broker/core/common/descriptors.h"
@@ -126,6 +127,7 @@ Result<void, std::string> Server::load_single_node(std::unique_ptr<CatalogReplay
   if (auto loaded = load_partitions(broker_shards_, catalog_writer_->snapshot(), run); !loaded) return loaded;
   for (auto& here : broker_shards_) here->notify_catalog_applied();
   catalog_writer_->start();
+  if (!config_.token_secret_key.empty()) token_sweeper_ = std::make_unique<TokenSweeper>(first, *catalog_writer_);
   return {};
 }
 

@@ -35,6 +35,7 @@ class CatalogBackup;
 class CatalogWriter;
 class ChangePlanner;
 class ProducerIdAllocator;
+class TokenSweeper;
 class MemberStartup;   // member_startup.h
 
 class Server {
@@ -110,9 +111,10 @@ class Server {
   std::unique_ptr<DiskThreads> disk_threads_;
   std::unique_ptr<DiskThreads> reserve_threads_;  // It is null with a single directory.
   std::unique_ptr<storage::LogStarts> log_starts_;
-  // Only a single node creates these three. The writer's queued changes refer to the first two.
+  // Only a single node creates these four. The writer's queued changes refer to the first three.
   std::unique_ptr<ChangePlanner> planner_;
   std::unique_ptr<ProducerIdAllocator> producer_ids_;
+  std::unique_ptr<TokenSweeper> token_sweeper_;  // It is null unless delegation tokens are enabled.
   std::unique_ptr<CatalogWriter> catalog_writer_;
   std::unique_ptr<CatalogBackup> backup_;  // It is null unless a single node enables it.
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.

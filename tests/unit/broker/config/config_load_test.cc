@@ -362,13 +362,13 @@ TEST(LoadConfig, AllErrorsAreToldAtOnce) {
 
 TEST(LoadConfig, UnknownKeysAreToldAndIgnored) {
   Sentences notices;
-  loaded(file("my.own.setting=1\nretention.ms=5\nlistener.name.x.sasl.kerberos.service.name=X\n"), &notices);
+  loaded(file("my.own.setting=1\nretention.ms=5\nlistener.name.x.sasl.kerberos.kinit.cmd=X\n"), &notices);
   Sentences expected = {
       "server.properties line 1: unknown key my.own.setting is ignored",
       "server.properties line 2: retention.ms is a topic key and is ignored in the broker configuration; the broker "
       "key is log.retention.ms",
-      "Kerberos and delegation tokens are not supported; these keys are ignored: "
-      "listener.name.x.sasl.kerberos.service.name"};
+      "Kerberos tickets are obtained when a login needs them; these keys are ignored: "
+      "listener.name.x.sasl.kerberos.kinit.cmd"};
   std::ranges::sort(notices);
   std::ranges::sort(expected);
   EXPECT_EQ(notices, expected);
