@@ -21,7 +21,7 @@ broker_units = {
   ],
   'broker_cold' : [
     ['core/config'],
-    ['security/tls', 'security/oauth'],
+    ['security/tls', 'security/oauth', 'security/kerberos'],
     ['replica/remote', 'replica/tiering', 'data/remote_metadata', 'server/tiered'],
     ['control/local', 'control/remote'],
     ['coordinator/share_group', 'api/share_group'],

@@ -1,6 +1,6 @@
 // Owners of GSSAPI objects, and the calls that both sides of a login use. They all require a loaded library.
 //
-// Releasing a name, a credential or a context may read krb5.conf, so do not destroy one on an event loop.
+// Releasing a name or a credential may read krb5.conf, so do not destroy one on an event loop.
 #pragma once
 
 #include <string>

@@ -20,6 +20,7 @@ struct EnabledMechanism {
 struct ListenerSasl {
   std::vector<EnabledMechanism> mechanisms;
   std::vector<std::string> skipped;  // The configuration lists these mechanisms, but they are not supported.
+  std::string gssapi_error;          // It is the reason if the configuration lists GSSAPI, but it is not offered.
 };
 
 }  // namespace pelton::broker::sasl

@@ -17,13 +17,13 @@ constexpr std::string_view kPlain = "PLAIN";
 constexpr std::string_view kOauthBearer = "OAUTHBEARER";
 constexpr std::string_view kJaasKey = "sasl.jaas.config";
 constexpr std::string_view kKafkaPackage = "org.apache.kafka.common.security.";
-// A JAAS section has this entry for GSSAPI, which is skipped.
+constexpr std::string_view kGssapi = "GSSAPI";
 constexpr std::string_view kKerberosModule = "com.sun.security.auth.module.Krb5LoginModule";
 
 // The class names are relative to kKafkaPackage.
 struct BuiltInMechanism {
   std::string_view name;
-  std::string_view login_module;
+  std::string_view login_module;      // It is empty for kKerberosModule, which belongs to the JDK.
   std::string_view callback_handler;  // It is empty if the mechanism checks the setting itself.
 };
 
@@ -32,6 +32,7 @@ constexpr BuiltInMechanism kBuiltInMechanisms[] = {
     {"SCRAM-SHA-256", "scram.ScramLoginModule", "scram.internals.ScramServerCallbackHandler"},
     {"SCRAM-SHA-512", "scram.ScramLoginModule", "scram.internals.ScramServerCallbackHandler"},
     {kOauthBearer, "oauthbearer.OAuthBearerLoginModule", ""},
+    {kGssapi, "", "authenticator.SaslServerCallbackHandler"},
 };
 
 const BuiltInMechanism* find_built_in(std::string_view name) {
@@ -46,7 +47,7 @@ bool is_kafka_class(std::string_view name, std::string_view relative) {
 // An unsupported mechanism is skipped if a supported one remains, which admits nobody.
 Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLayers& layers, std::string_view listener,
                                                                  std::vector<std::string>& skipped) {
-  constexpr std::string_view kAdvice = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, in upper case";
+  constexpr std::string_view kAdvice = "use GSSAPI, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, in upper case";
   SaslSetting setting = MechanismSettings{layers, listener}.get("sasl.enabled.mechanisms");
   std::vector<std::string> names;
   for (std::string& name : split_list(setting.text)) {
@@ -56,9 +57,8 @@ Result<std::vector<std::string>, std::string> enabled_mechanisms(const ConfigLay
   if (!names.empty()) return names;
   if (skipped.empty())
     return std::unexpected(fmt::format("listener {}: {} is empty; {}", listener, setting.name, kAdvice));
-  return std::unexpected(fmt::format("listener {}: {}{} contains {}{}, which is not supported; {}", listener,
-                                     setting.given ? "" : "the default of ", setting.name, skipped.front(),
-                                     skipped.front() == "GSSAPI" ? " (Kerberos)" : "", kAdvice));
+  return std::unexpected(fmt::format("listener {}: {} contains {}, which is not supported; {}", listener, setting.name,
+                                     skipped.front(), kAdvice));
 }
 
 // Returns the Java property that forbids the login module, or an empty text. An allow list overrides a deny list.
@@ -82,6 +82,11 @@ bool has_dynamic_reference(const ConfigLayers& layers, const SaslSetting& settin
     at = end;
   }
   return false;
+}
+
+bool is_from_files(const ConfigLayers& layers, const SaslSetting& setting) {
+  auto found = layers.from_files.find(setting.name);
+  return found != layers.from_files.end() && trimmed(found->second) == trimmed(setting.text);
 }
 
 // Ignoring a custom class would admit other users, or give them other names, than the operator intends.
@@ -110,9 +115,9 @@ Result<void, std::string> check_classes(const MechanismSettings& settings) {
 }  // namespace
 
 Result<std::shared_ptr<const SaslSetup>, std::string> SaslSetup::load(const BrokerConfig& config,
-
-                                                                      const MechanismFactory& make_oauthbearer) {
+    const MechanismFactory& make_oauthbearer, std::shared_ptr<const GssapiProvider> gssapi) {
   auto setup = std::make_shared<SaslSetup>();
+  setup->gssapi_ = std::move(gssapi);
   setup->jaas_file_ = JaasFile(config.layers.java);
   auto make_and_keep = [&](const MechanismSettings& settings) {
     auto mechanism = make_oauthbearer(settings);
@@ -122,6 +127,7 @@ Result<std::shared_ptr<const SaslSetup>, std::string> SaslSetup::load(const Brok
   for (const auto* group : {&config.listeners, &config.controller_listeners}) {
     for (const ListenerConfig& listener : *group) {
       if (!listener.sasl) continue;
+      setup->check_gssapi(config.layers, listener.name);
       auto built = setup->build(config.layers, listener.name, make_and_keep);
       if (!built) return std::unexpected(built.error());
     }
@@ -144,17 +150,52 @@ Result<ListenerSasl, std::string> SaslSetup::build(const ConfigLayers& layers, s
   auto names = enabled_mechanisms(layers, listener, built.skipped);
   if (!names) return std::unexpected(names.error());
   for (const std::string& name : *names) {
-    MechanismSettings settings{layers, listener, name};
-    if (auto checked = check_classes(settings); !checked) return std::unexpected(checked.error());
-    if (auto loaded = load_jaas(settings); !loaded) return std::unexpected(loaded.error());
-    auto max_session = settings.value("connections.max.reauth.ms");
-    if (!max_session) return std::unexpected(max_session.error());
-    auto hash = proto::sasl::scram_hash_named(name);
-    auto mechanism = hash ? make_scram(*hash) : name == kPlain ? make_plain(settings.jaas) : make_oauthbearer(settings);
-    if (!mechanism) return std::unexpected(mechanism.error());
-    built.mechanisms.push_back({name, std::move(*mechanism), (*max_session)->number});
+    auto mechanism = build_mechanism({layers, listener, name}, make_oauthbearer);
+    if (mechanism) {
+      built.mechanisms.push_back(std::move(*mechanism));
+    } else if (name == kGssapi) {
+      // Configurations often list Kafka's default mechanism without using it.
+      built.gssapi_error = std::move(mechanism.error());
+    } else {
+      return std::unexpected(mechanism.error());
+    }
   }
-  return built;
+  if (!built.mechanisms.empty()) return built;
+  SaslSetting setting = MechanismSettings{layers, listener}.get("sasl.enabled.mechanisms");
+  return std::unexpected(fmt::format("listener {}: {}{} contains GSSAPI (Kerberos), which cannot be used: {}", listener,
+                                     setting.given ? "" : "the default of ", setting.name, built.gssapi_error));
+}
+
+Result<EnabledMechanism, std::string> SaslSetup::build_mechanism(MechanismSettings settings,
+                                                                 const MechanismFactory& make_oauthbearer) const {
+  if (auto checked = check_classes(settings); !checked) return std::unexpected(checked.error());
+  if (auto loaded = load_jaas(settings); !loaded) return std::unexpected(loaded.error());
+  auto max_session = settings.value("connections.max.reauth.ms");
+  if (!max_session) return std::unexpected(max_session.error());
+  auto make = [&]() -> MechanismFactory::result_type {
+    if (auto hash = proto::sasl::scram_hash_named(settings.mechanism)) return make_scram(*hash);
+    if (settings.mechanism == kPlain) return make_plain(settings.jaas);
+    return settings.mechanism == kGssapi ? make_gssapi(settings) : make_oauthbearer(settings);
+  };
+  auto mechanism = make();
+  if (!mechanism) return std::unexpected(mechanism.error());
+  return EnabledMechanism{std::string(settings.mechanism), std::move(*mechanism), (*max_session)->number};
+}
+
+MechanismFactory::result_type SaslSetup::make_gssapi(const MechanismSettings& settings) const {
+  if (gssapi_ == nullptr) return std::unexpected("Kerberos is not available in this program");
+  if (auto failed = gssapi_errors_.find(settings.listener); failed != gssapi_errors_.end())
+    return std::unexpected(failed->second);
+  return gssapi_->make(settings);
+}
+
+// Errors in the settings themselves are left to build().
+void SaslSetup::check_gssapi(const ConfigLayers& layers, const std::string& listener) {
+  MechanismSettings settings{layers, listener, kGssapi};
+  std::vector<std::string> skipped;
+  auto names = enabled_mechanisms(layers, listener, skipped);
+  if (gssapi_ == nullptr || !names || std::ranges::count(*names, kGssapi) == 0 || !load_jaas(settings)) return;
+  if (auto checked = gssapi_->check(settings); !checked) gssapi_errors_[listener] = std::move(checked.error());
 }
 
 // Kafka prefers the mechanism's own key to the file, and ignores sasl.jaas.config without the mechanism's prefix. That
@@ -165,6 +206,10 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
   auto source = setting.name == own_key ? std::nullopt : jaas_file_.find(settings.listener);
   if (!source) return std::unexpected(source.error());
   if (!*source && setting.given) {
+    if (settings.mechanism == kGssapi && !is_from_files(settings.layers, setting)) {
+      return std::unexpected(fmt::format(
+          "{} names a keytab, so it cannot be set dynamically; set it in the file and restart the broker", setting.name));
+    }
     if (has_dynamic_reference(settings.layers, setting)) {
       return std::unexpected(fmt::format(
           "{}: config providers are not resolved in dynamic values; set the key in the file", setting.name));
@@ -181,14 +226,14 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
                     settings.listener, own_key));
   }
   for (proto::sasl::JaasEntry& entry : (*source)->entries) {
-    if (entry.login_module == kKerberosModule) continue;
     auto has_module = [&](const BuiltInMechanism& each) {
+      if (each.name == kGssapi) return entry.login_module == kKerberosModule;
       return is_kafka_class(entry.login_module, each.login_module);
     };
     // The name is not quoted: after a misplaced quote, it may be a part of a password.
     if (std::ranges::none_of(kBuiltInMechanisms, has_module)) {
       return std::unexpected(
-          fmt::format("{}: Pelton cannot load Java classes; the login module must be Apache Kafka's "
+          fmt::format("{}: Pelton cannot load Java classes; the login module must be Krb5LoginModule, or Apache Kafka's "
                       "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
                       (*source)->place));
     }

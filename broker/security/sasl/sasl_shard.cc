@@ -65,7 +65,7 @@ ConfigTexts SaslShard::dynamic_values(std::string_view listener) const {
   for (const auto& [name, text] : here_.config.layers.dynamic_broker) {
     std::string_view key = without_listener(name);
     bool is_own = name.starts_with(prefix);
-    bool decides_logins = key == "sasl.jaas.config" || key == "sasl.enabled.mechanisms";
+    bool decides_logins = key == "sasl.jaas.config" || key == "sasl.enabled.mechanisms" || key == "sasl.kerberos.principal.to.local.rules";
     if ((decides_logins && key == name) || (is_own && (decides_logins || key == "ssl.client.auth")))
       values.emplace(name, text);
   }
@@ -92,6 +92,8 @@ std::shared_ptr<const ListenerSasl> SaslShard::find(std::string_view listener) {
     log_warn("Listener {} does not offer these mechanisms of sasl.enabled.mechanisms, which are not supported: {}",
              listener, printable(fmt::format("{}", fmt::join(kept->skipped, ", "))));
   }
+  if (here_.shard.id() == kCatalogShard && !kept->gssapi_error.empty())
+    log_warn("Listener {} does not offer GSSAPI: {}", listener, printable(kept->gssapi_error));
   listeners_.emplace(listener, Opened{kept, tls_settings(listener).at("ssl.client.auth"), dynamic_values(listener),
                                       here_.catalog ? here_.catalog->broker_config() : nullptr});
   return kept;

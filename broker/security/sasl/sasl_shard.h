@@ -23,7 +23,7 @@ class SaslShard final : public MetadataListener {
  public:
   explicit SaslShard(const BrokerShard& here) : here_(here) {}
 
-  // Call it before start(). Without it, there is no JAAS file and no OAUTHBEARER mechanism.
+  // Call it before start(). Without it, there is no JAAS file, no OAUTHBEARER and no GSSAPI.
   void use(std::shared_ptr<const SaslSetup> setup);
   [[nodiscard]] const std::shared_ptr<const SaslSetup>& setup() const { return setup_; }
   // Call it when the listeners open, by which time the stored dynamic configuration is known.

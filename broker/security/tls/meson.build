@@ -5,6 +5,7 @@ sources = files(
   'crl_loader.cc',
   'handshake_probe.cc',
   'http_options.cc',
+  'java_regex.cc',
   'listener_tls.cc',
   'principal_mapping.cc',
   'server_keys.cc',

@@ -1,50 +1,16 @@
 #include "broker/security/tls/principal_mapping.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include <fmt/format.h>
 #include <re2/re2.h>
 
 #include "broker/core/common/ascii.h"
+#include "broker/security/tls/java_regex.h"
 #include "reactor/base/trim.h"
 
 namespace pelton::broker {
-namespace {
-
-// Certificates' names have a handful of parts.
-constexpr int kMostGroups = 31;
-using Groups = std::array<re2::StringPiece, kMostGroups + 1>;
-
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-// Java's replacement text: $n is a group, with as many digits as still name one; \ takes what follows as it is.
-// A $n beyond the groups stands for itself.
-template <class AddGroup, class AddLetter>
-bool read_replacement(std::string_view text, int groups, AddGroup add_group, AddLetter add_letter) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\') {
-      if (++i == text.size()) return false;
-      add_letter(text[i]);
-    } else if (text[i] != '$') {
-      add_letter(text[i]);
-    } else if (i + 1 == text.size() || !is_digit(text[i + 1])) {
-      return false;
-    } else if (text[i + 1] - '0' > groups) {
-      if (groups == 0) return false;
-      add_letter('$');
-    } else {
-      int group = text[++i] - '0';
-      while (i + 1 < text.size() && is_digit(text[i + 1]) && group * 10 + (text[i + 1] - '0') <= groups)
-        group = group * 10 + (text[++i] - '0');
-      add_group(group);
-    }
-  }
-  return true;
-}
-
-}  // namespace
 
 // Reads rules one after another. A part of a rule may contain anything but a bare "/".
 class PrincipalMapping::Parser {
@@ -100,17 +66,10 @@ class PrincipalMapping::Parser {
     if (!take_part(pattern) || !take_part(replacement)) return std::unexpected(malformed(fmt::format("RULE:{}", at)));
     if (take("L")) rule.letters = Letters::kLower;
     else if (take("U")) rule.letters = Letters::kUpper;
-    re2::RE2::Options options;
-    options.set_log_errors(false);
-    rule.pattern = std::make_unique<re2::RE2>(re2::StringPiece(pattern.data(), pattern.size()), options);
-    if (!rule.pattern->ok())
-      return std::unexpected(fmt::format("the pattern \"{}\" cannot be used: {}", pattern, rule.pattern->error()));
-    int groups = rule.pattern->NumberOfCapturingGroups();
-    if (groups > kMostGroups)
-      return std::unexpected(fmt::format("the pattern \"{}\" has more than {} groups", pattern, kMostGroups));
-    if (!read_replacement(replacement, groups, [](int) {}, [](char) {}))
-      return std::unexpected(fmt::format("the replacement \"{}\" names a group that \"{}\" does not have", replacement,
-                                         pattern));
+    auto compiled = java_regex::compile(pattern);
+    if (!compiled) return std::unexpected(compiled.error());
+    rule.pattern = std::move(*compiled);
+    if (auto valid = java_regex::check_replacement(*rule.pattern, replacement, /*strict=*/false); !valid) return valid;
     rule.replacement = replacement;
     return {};
   }
@@ -145,25 +104,7 @@ std::optional<std::string> PrincipalMapping::apply(const Rule& rule, std::string
   if (rule.pattern == nullptr) return std::string(subject);
   re2::StringPiece text(subject.data(), subject.size());
   if (!re2::RE2::FullMatch(text, *rule.pattern)) return std::nullopt;
-  int groups = rule.pattern->NumberOfCapturingGroups();
-  Groups found;
-  std::string name;
-  size_t copied = 0, from = 0;
-  while (from <= text.size() &&
-         rule.pattern->Match(text, from, text.size(), re2::RE2::UNANCHORED, found.data(), groups + 1)) {
-    auto begin = static_cast<size_t>(found[0].data() - text.data());
-    name.append(subject.substr(copied, begin - copied));
-    read_replacement(
-        rule.replacement, groups,
-        [&](int group) {
-          const re2::StringPiece& text_of_group = found[static_cast<size_t>(group)];
-          name.append(text_of_group.data(), text_of_group.size());
-        },
-        [&](char letter) { name.push_back(letter); });
-    copied = begin + found[0].size();
-    from = found[0].empty() ? copied + 1 : copied;
-  }
-  name.append(subject.substr(copied));
+  std::string name = java_regex::replace(subject, *rule.pattern, rule.replacement, /*all=*/true);
   if (rule.letters == Letters::kLower) std::ranges::transform(name, name.begin(), &to_lower);
   if (rule.letters == Letters::kUpper) std::ranges::transform(name, name.begin(), &to_upper);
   return name;

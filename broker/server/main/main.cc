@@ -26,6 +26,7 @@
 #include "broker/monitoring/metrics/liveness.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/peer/peer_shard.h"
+#include "broker/security/kerberos/provider.h"
 #include "broker/security/oauth/oauthbearer.h"
 #include "broker/security/sasl/sasl_shard.h"
 #include "broker/server/main/server.h"
@@ -142,7 +143,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     log_fatal("pelton: " + tls.error());
     return kExitConfig;
   }
-  auto sasl_setup = sasl::SaslSetup::load(config, &oauth::make_oauthbearer);
+  auto sasl_setup = sasl::SaslSetup::load(config, &oauth::make_oauthbearer, kerberos::make_provider(config));
   if (!sasl_setup) {
     log_fatal("pelton: " + sasl_setup.error());
     return kExitConfig;
@@ -210,6 +211,7 @@ int run(int argc, char** argv) {
     for (const std::string& error : config.error()) fmt::print(stderr, "pelton: {}\n", printable(error));
     return kExitConfig;
   }
+  kerberos::select_krb5_conf(config->layers);
   return serve(std::move(*config), notices);
 }
 

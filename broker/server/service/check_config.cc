@@ -15,6 +15,7 @@
 #include "broker/core/config/resources.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/peer/peer_settings.h"
+#include "broker/security/kerberos/provider.h"
 #include "broker/security/oauth/settings.h"
 #include "broker/security/sasl/sasl_setup.h"
 #include "broker/server/service/check_machine.h"
@@ -115,7 +116,7 @@ sasl::MechanismFactory::result_type check_oauthbearer(const sasl::MechanismSetti
 }
 
 void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
-  auto setup = sasl::SaslSetup::load(config, &check_oauthbearer);
+  auto setup = sasl::SaslSetup::load(config, &check_oauthbearer, kerberos::make_provider(config));
   if (!setup) return report.error(kExitConfig, "SASL", setup.error());
   if (auto peers = load_peer_settings(config, **setup); !peers) report.error(kExitConfig, "cluster", peers.error());
   for (const auto* group : {&config.listeners, &config.controller_listeners}) {
@@ -126,6 +127,7 @@ void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
                       sasl::MechanismSettings{config.layers, listener.name}.get("sasl.enabled.mechanisms").text);
       const auto built = (*setup)->build(config.layers, listener.name).value_or(sasl::ListenerSasl());
       for (const std::string& name : built.skipped) report.warn(subject, name + " is not supported and is not offered");
+      if (!built.gssapi_error.empty()) report.warn(subject, "GSSAPI is not offered: " + built.gssapi_error);
     }
   }
 }
@@ -138,6 +140,7 @@ int check_config(const ConfigSources& sources, bool test_store) {
   auto config = load_config(sources, notices);
   std::vector<std::string> resource_warnings;
   if (config) {
+    kerberos::select_krb5_conf(config->layers);
     resource_warnings = fit_to_limits(*config);
     print_settings(*config);
   }

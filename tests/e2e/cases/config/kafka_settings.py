@@ -89,7 +89,7 @@ def obsolete_entries_are_skipped(context):
         ({"ssl.protocol": "tlsv1.2"}, 0, "TLS of listener SSL"),
         ({"ssl.cipher.suites": f"{old_suites},TLS_AES_256_GCM_SHA384"}, 0, "not used: SSL_RSA_WITH_3DES"),
         ({"ssl.cipher.suites": old_suites}, 2, "all of these cipher suites are obsolete"),
-        (kerberos, 0, "GSSAPI is not supported and is not offered"),
+        (kerberos, 0, "GSSAPI is not offered"),
         ({"listener.name.ssl.ssl.client.auth": "REQUIRED"} | trust, 0, "TLS of listener SSL"),
         ({"listener.security.protocol.map": "SSL : SSL,", "max.connections.per.ip.overrides": "::1 : 5,"}, 0, "SSL"),
     ]:

@@ -205,7 +205,7 @@ def running_listeners_keep_their_logins(context):
         prefix + "plain.connections.max.reauth.ms": "600000",
     }
     site.start(static | {"pelton.shards": 2, "sasl.enabled.mechanisms": "GSSAPI,PLAIN"})
-    await_log(site.broker, "which are not supported: GSSAPI")
+    await_log(site.broker, "does not offer GSSAPI")
     moved = processes.free_port()
     whole = static | {
         "listeners": site.settings["listeners"].replace(f":{site.port}", f":{moved}"),
