@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "broker/security/kerberos/name_rules.h"
 #include "broker/security/oauth/initial_response.h"
 #include "broker/security/oauth/jwt.h"
 #include "proto/sasl/jaas.h"
@@ -90,12 +91,21 @@ void fuzz_key_set(std::string_view input) {
     if (auto payload = verified_payload(example.token, *set)) CHECK(*payload == example.payload);
 }
 
+// The first line has the rules, and the rest is the principal.
+void fuzz_name_rules(std::string_view input) {
+  const size_t end = input.find('\n');
+  auto rules = kerberos::NameRules::parse(input.substr(0, end));
+  if (!rules || end == std::string_view::npos) return;
+  if (auto user = rules->user_of(input.substr(end + 1), "HOME"))
+    CHECK(!user->empty() && !user->contains('/') && !user->contains('@'));
+}
+
 }  // namespace
 }  // namespace pelton::broker::oauth
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace pelton::broker::oauth;
-  for (auto* fuzz : {fuzz_base64, fuzz_plain, fuzz_scram, fuzz_jaas, fuzz_jwt, fuzz_key_set})
+  for (auto* fuzz : {fuzz_base64, fuzz_plain, fuzz_scram, fuzz_jaas, fuzz_jwt, fuzz_key_set, fuzz_name_rules})
     fuzz(pelton::as_text({data, size}));
   return 0;
 }

@@ -52,6 +52,7 @@ unit_programs += {
     'produce/record_check_test.cc',
     'produce/transaction_verifier_test.cc',
     'quota/client_meter_test.cc',
+    'security/kerberos_rules_test.cc',
     'security/key_store_test.cc',
     'security/listener_tls_test.cc',
     'security/store_entries_test.cc',
