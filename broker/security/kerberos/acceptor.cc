@@ -58,7 +58,8 @@ Result<gss::Credential, std::string> acquire_credential(const AcceptorSettings& 
     return std::unexpected(fmt::format("cannot load the key of {} from {}: {}", settings.principal,
                                        settings.keytab.empty() ? "the default keytab" : settings.keytab, failure.text));
   };
-  auto name = gss::import_name(settings.principal, library->principal_name_type);
+  auto name =
+      settings.principal == "*" ? gss::Name() : gss::import_name(settings.principal, library->principal_name_type);
   if (!name) return unusable(name.error());
   auto cache = replay_cache_name();
   if (!cache) return std::unexpected("cannot create the replay cache: " + to_string(cache.error()));
@@ -68,8 +69,9 @@ Result<gss::Credential, std::string> acquire_credential(const AcceptorSettings& 
   const gss_key_value_set_desc store{static_cast<OM_uint32>(elements.size()), elements.data()};
   gss::Credential credential;
   OM_uint32 minor = 0;
-  OM_uint32 major = library->gss_acquire_cred_from(&minor, name->get(), GSS_C_INDEFINITE, library->mechanisms,
-      GSS_C_ACCEPT, elements.empty() ? nullptr : &store, credential.out(), nullptr, nullptr);
+  OM_uint32 major =
+      library->gss_acquire_cred_from(&minor, name->get(), GSS_C_INDEFINITE, library->mechanisms, GSS_C_ACCEPT,
+                                     elements.empty() ? nullptr : &store, credential.out(), nullptr, nullptr);
   if (major != GSS_S_COMPLETE) return unusable(gss::gss_failure(major, minor));
   return credential;
 }
@@ -89,7 +91,8 @@ sasl::Step Acceptor::accept_ticket(std::string_view token) {
   gss::Buffer output;
   OM_uint32 minor = 0;
   OM_uint32 major = gss::library().gss_accept_sec_context(&minor, context_.out(), credential->get(), &input,
-      GSS_C_NO_CHANNEL_BINDINGS, client.out(), nullptr, output.out(), nullptr, nullptr, nullptr);
+                                                          GSS_C_NO_CHANNEL_BINDINGS, client.out(), nullptr,
+                                                          output.out(), nullptr, nullptr, nullptr);
   if (major != GSS_S_COMPLETE) {
     gss::Failure refused = gss::gss_failure(major, minor);
     return failure(fmt::format("{} ({})", cause_of(refused.code), refused.text));

@@ -17,8 +17,8 @@
 namespace pelton::broker::kerberos {
 
 struct AcceptorSettings {
-  std::string principal;
-  std::string keytab;  // It is empty for the default keytab.
+  std::string principal;  // "*" accepts every principal of the keytab.
+  std::string keytab;     // It is empty for the default keytab.
   NameRules rules;
 };
 

@@ -9,6 +9,7 @@
 #include "broker/core/config/java_properties.h"
 #include "broker/core/config/keys.h"
 #include "broker/security/sasl/password_mechanisms.h"
+#include "proto/kerberos/login_options.h"
 
 namespace pelton::broker::sasl {
 namespace {
@@ -18,12 +19,11 @@ constexpr std::string_view kOauthBearer = "OAUTHBEARER";
 constexpr std::string_view kJaasKey = "sasl.jaas.config";
 constexpr std::string_view kKafkaPackage = "org.apache.kafka.common.security.";
 constexpr std::string_view kGssapi = "GSSAPI";
-constexpr std::string_view kKerberosModule = "com.sun.security.auth.module.Krb5LoginModule";
 
 // The class names are relative to kKafkaPackage.
 struct BuiltInMechanism {
   std::string_view name;
-  std::string_view login_module;      // It is empty for kKerberosModule, which belongs to the JDK.
+  std::string_view login_module;      // It is empty for Krb5LoginModule, which belongs to the JDK.
   std::string_view callback_handler;  // It is empty if the mechanism checks the setting itself.
 };
 
@@ -115,7 +115,8 @@ Result<void, std::string> check_classes(const MechanismSettings& settings) {
 }  // namespace
 
 Result<std::shared_ptr<const SaslSetup>, std::string> SaslSetup::load(const BrokerConfig& config,
-    const MechanismFactory& make_oauthbearer, std::shared_ptr<const GssapiProvider> gssapi) {
+                                                                      const MechanismFactory& make_oauthbearer,
+                                                                      std::shared_ptr<const GssapiProvider> gssapi) {
   auto setup = std::make_shared<SaslSetup>();
   setup->gssapi_ = std::move(gssapi);
   setup->jaas_file_ = JaasFile(config.layers.java);
@@ -207,8 +208,9 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
   if (!source) return std::unexpected(source.error());
   if (!*source && setting.given) {
     if (settings.mechanism == kGssapi && !is_from_files(settings.layers, setting)) {
-      return std::unexpected(fmt::format(
-          "{} names a keytab, so it cannot be set dynamically; set it in the file and restart the broker", setting.name));
+      return std::unexpected(
+          fmt::format("{} names a keytab, so it cannot be set dynamically; set it in the file and restart the broker",
+                      setting.name));
     }
     if (has_dynamic_reference(settings.layers, setting)) {
       return std::unexpected(fmt::format(
@@ -227,15 +229,15 @@ Result<void, std::string> SaslSetup::load_jaas(MechanismSettings& settings) cons
   }
   for (proto::sasl::JaasEntry& entry : (*source)->entries) {
     auto has_module = [&](const BuiltInMechanism& each) {
-      if (each.name == kGssapi) return entry.login_module == kKerberosModule;
+      if (each.name == kGssapi) return proto::kerberos::is_login_module(entry);
       return is_kafka_class(entry.login_module, each.login_module);
     };
     // The name is not quoted: after a misplaced quote, it may be a part of a password.
     if (std::ranges::none_of(kBuiltInMechanisms, has_module)) {
-      return std::unexpected(
-          fmt::format("{}: Pelton cannot load Java classes; the login module must be Krb5LoginModule, or Apache Kafka's "
-                      "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
-                      (*source)->place));
+      return std::unexpected(fmt::format(
+          "{}: Pelton cannot load Java classes; the login module must be Krb5LoginModule, or Apache Kafka's "
+          "PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule",
+          (*source)->place));
     }
     if (!has_module(*find_built_in(settings.mechanism))) continue;
     if (std::string_view property = forbidding_property(entry.login_module, settings.layers.java); !property.empty())

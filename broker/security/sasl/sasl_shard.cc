@@ -65,7 +65,8 @@ ConfigTexts SaslShard::dynamic_values(std::string_view listener) const {
   for (const auto& [name, text] : here_.config.layers.dynamic_broker) {
     std::string_view key = without_listener(name);
     bool is_own = name.starts_with(prefix);
-    bool decides_logins = key == "sasl.jaas.config" || key == "sasl.enabled.mechanisms" || key == "sasl.kerberos.principal.to.local.rules";
+    bool decides_logins = key == "sasl.jaas.config" || key == "sasl.enabled.mechanisms" ||
+                          key == "sasl.kerberos.principal.to.local.rules";
     if ((decides_logins && key == name) || (is_own && (decides_logins || key == "ssl.client.auth")))
       values.emplace(name, text);
   }

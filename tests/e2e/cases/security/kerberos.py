@@ -1,0 +1,247 @@
+"""The broker accepts GSSAPI logins with the tickets of a real KDC."""
+
+import contextlib
+import os
+import pathlib
+import struct
+import time
+
+from tests.e2e.case import await_log, await_that, case, expect, expect_equal
+from tests.support import brokers, cache, kafka_tools, processes, sasl, wire
+from tests.support.connection import Connection
+from tests.support.gssapi_client import Initiator
+from tests.support.kdc import Kdc
+from tests.support.secured import Secured
+
+_PELTON = ("pelton",)
+_SERVICE = "kafka/localhost"
+_JAAS = "listener.name.sasl_plaintext.gssapi.sasl.jaas.config"
+_RULES = "sasl.kerberos.principal.to.local.rules"
+_NO_LAYER = b"\1\0\0\0"
+
+
+@contextlib.contextmanager
+def _kerberized(context, overrides=None, libdefaults=None):
+    """Yields a KDC and a broker. The default ticket cache belongs to alice, who becomes the super user ALICE."""
+    site = Secured(context.own_unstarted(), mechanisms=["GSSAPI", sasl.PLAIN], authorizer=True)
+    with Kdc(site.broker.work_dir / "kdc") as kdc:
+        for name in (_SERVICE, "alice", "bob"):
+            kdc.add(name)
+        kdc.kinit("alice")
+        jaas = kdc.directory / "jaas.conf"
+        jaas.write_text(f"KafkaServer {{ {kdc.jaas(_SERVICE)} }};")
+        config = kdc.write_config("broker.conf", libdefaults)
+        options = [f"-Djava.security.krb5.conf={config}", f"-Djava.security.auth.login.config={jaas}"]
+        settings = site.settings | {
+            "advertised.listeners": f"PLAINTEXT://127.0.0.1:{site.broker.port},SASL_PLAINTEXT://localhost:{site.port}",
+            "sasl.kerberos.service.name": "kafka",
+            _RULES: "RULE:[1:$1](a.*)/U,RULE:[2:$1/$2],DEFAULT",
+            "super.users": "User:ANONYMOUS;User:ALICE",
+            "connections.max.reauth.ms": 600000,
+            "connection.failed.authentication.delay.ms": 0,
+        } | (overrides or {})
+        if site.broker.name == "kafka":
+            site.broker.jvm_flags += options
+            site.broker.start(settings)
+        else:
+            # The Java option must override the variable, whose file has another default realm.
+            decoy = kdc.write_config("decoy.conf", {"default_realm": "OTHER.TEST"})
+            site.broker.start(settings, environment={"KAFKA_OPTS": " ".join(options), "KRB5_CONFIG": str(decoy)})
+        yield kdc, site
+
+
+def _handshake(connection, version=1):
+    expect_equal(connection.call("SaslHandshake", version, {"Mechanism": "GSSAPI"})["ErrorCode"], 0, "handshake error")
+
+
+def _login(connection, kdc, *, service=_SERVICE, mutual=True, raw=False, choice=_NO_LAYER):
+    """Returns the client's first token, or raises sasl.LoginError."""
+
+    def exchange(token, last=False):
+        if raw:
+            connection.socket.sendall(struct.pack(">i", len(token)) + token)
+            return None if last else wire.receive(connection.socket)
+        response = connection.call("SaslAuthenticate", 2, {"AuthBytes": token})
+        if response["ErrorCode"] != 0:
+            raise sasl.LoginError(response)
+        return response["AuthBytes"]
+
+    with Initiator(kdc, kdc.principal(service), mutual) as client:
+        first = client.call("init")
+        _handshake(connection, 0 if raw else 1)
+        reply = exchange(first)
+        if mutual:
+            reply = exchange(client.call("init", reply))
+        expect_equal(client.call("unwrap", reply)[0], 1, "offered security layers")
+        exchange(client.call("wrap", choice), last=True)
+    return first
+
+
+def _is_super_user(connection):
+    return connection.call("DescribeUserScramCredentials", 0, {"Users": None})["ErrorCode"] == 0
+
+
+def _admits(site, kdc, **options):
+    with Connection(site.port) as connection:
+        try:
+            _login(connection, kdc, **options)
+        except sasl.LoginError as error:
+            expect_equal(error.code, sasl.AUTHENTICATION_FAILED, "error code")
+            return False
+    return True
+
+
+def _expect_refused_token(site, token, reason):
+    with Connection(site.port) as connection:
+        _handshake(connection)
+        response = connection.call("SaslAuthenticate", 2, {"AuthBytes": token})
+    expect_equal(response["ErrorCode"], sasl.AUTHENTICATION_FAILED, f"error code for {reason}")
+    await_log(site.broker, reason)
+
+
+def _first_token(kdc):
+    with Initiator(kdc, kdc.principal(_SERVICE)) as client:
+        return client.call("init")
+
+
+@case()
+def logins(context):
+    """Every form of the exchange works, only the ticket names the user, and a token cannot be used twice."""
+    with _kerberized(context) as (kdc, site):
+        for mutual, raw in [(True, False), (False, False), (True, True), (False, True)]:
+            with Connection(site.port) as connection:
+                token = _login(connection, kdc, mutual=mutual, raw=raw)
+                expect(_is_super_user(connection), f"alice is not ALICE with {mutual=} and {raw=}")
+        if site.broker.name == "pelton":
+            _expect_refused_token(site, token, "replayed token")
+        with Connection(site.port) as connection:
+            _login(connection, kdc)
+            _login(connection, kdc)
+            expect(_is_super_user(connection), "alice is not ALICE after re-authentication")
+        expect(not _admits(site, kdc, choice=b"\4\0\1\0"), "a client has negotiated encryption")
+        kdc.kinit("bob")
+        with Connection(site.port) as connection:
+            _login(connection, kdc, choice=_NO_LAYER + kdc.principal("alice").encode())
+            expect(not _is_super_user(connection), "the authorization id has changed the user")
+
+
+@case(long=True, brokers=_PELTON)
+def invalid_tokens(context):
+    """The log names the cause of each failure."""
+    with _kerberized(context) as (kdc, site):
+        token = _first_token(kdc)
+        _expect_refused_token(site, b"", "the token cannot be accepted")
+        _expect_refused_token(site, token[:100], "the token cannot be accepted")
+        _expect_refused_token(site, token[:-1] + bytes([token[-1] ^ 1]), "the token is damaged")
+        _expect_refused_token(site, bytes(70000), "too large")
+        # The broker's keytab also has this key, but the JAAS entry does not name it.
+        kdc.add("http/localhost")
+        kdc.rotate("http/localhost", kdc.keytab(_SERVICE))
+        expect(not _admits(site, kdc, service="http/localhost"), "a ticket for another service is accepted")
+        expect(not _admits(site, kdc, choice=b""), "an empty choice of the security layer is accepted")
+        kdc.kinit(_SERVICE)
+        expect(not _admits(site, kdc), "a user name with a slash is accepted")
+        await_log(site.broker, "wrong principal", "yields 'kafka/localhost'")
+    with _kerberized(context, libdefaults={"clockskew": 1}) as (kdc, site):
+        token = _first_token(kdc)
+        time.sleep(3)  # The token then looks like that of a client whose clock is late.
+        _expect_refused_token(site, token, "clock skew: ")
+
+
+@case(long=True, brokers=_PELTON)
+def keytab_replacement(context):
+    """A replaced keytab applies without a restart, and a client that has its ticket needs no KDC."""
+    with _kerberized(context) as (kdc, site):
+        old_token = _first_token(kdc)
+        newer = kdc.rotate(_SERVICE, kdc.directory / "newer.keytab")
+        kdc.kinit("alice")
+        expect(not _admits(site, kdc), "a login has succeeded without its key")
+        await_log(site.broker, "key version mismatch")
+        kdc.stop()
+        kdc.keytab(_SERVICE).unlink()
+        expect(not _admits(site, kdc), "a login has succeeded without a keytab")
+        await_log(site.broker, "cannot load the key of")
+        newer.rename(kdc.keytab(_SERVICE))
+        expect(_admits(site, kdc), "the new keytab is not used")
+        _expect_refused_token(site, old_token, "key version mismatch")
+
+
+@case(long=True, brokers=_PELTON)
+def hung_keytab(context):
+    """While opening the keytab blocks, Kerberos logins time out, and other clients and shutdown proceed."""
+    with _kerberized(context, {"pelton.shards": 1, "pelton.sasl.timeout.ms": 3000}) as (kdc, site):
+        token = _first_token(kdc)
+        kdc.keytab(_SERVICE).unlink()
+        os.mkfifo(kdc.keytab(_SERVICE))
+        with contextlib.ExitStack() as stack:
+            for _ in range(8):
+                connection = stack.enter_context(Connection(site.port))
+                _handshake(connection)
+                connection.send("SaslAuthenticate", 2, {"AuthBytes": token})
+            await_log(site.broker, "did not finish within")
+        site.await_login("bob")
+        with site.admin() as admin:
+            admin.create_topic(context.topic())
+        site.broker.stop()
+        await_log(site.broker, "Stopped")
+
+
+@case(long=True, brokers=_PELTON)
+def settings(context):
+    """--check-config finds an unusable setup, a client cannot choose the keytab, and the library loads on demand."""
+    with _kerberized(context, {"sasl.enabled.mechanisms": "PLAIN"}) as (kdc, site):
+        usable = {"listeners": f"SASL_PLAINTEXT://127.0.0.1:{processes.free_port()}", _JAAS: kdc.jaas(_SERVICE)}
+        usable["log.dirs"] = kdc.directory / "data"
+        absent = {_JAAS: kdc.jaas(_SERVICE, kdc.directory / "absent")}
+        for changed, code, wanted in [
+            ({}, 0, "GSSAPI"),
+            (absent, 2, "cannot load the key of"),
+            (absent | {"sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-256"}, 0, "GSSAPI is not offered: cannot load"),
+            ({_JAAS: kdc.jaas(_SERVICE, kdc.keytab("bob"))}, 2, "cannot load the key of"),
+            ({_RULES: "RULE:[1:$2]"}, 2, "invalid rule"),
+        ]:
+            command = [brokers.pelton_binary(), "--check-config", *brokers.override_arguments(usable | changed)]
+            done = processes.run(command, check=False, timeout=60, env=os.environ | kdc.environment)
+            expect(done.returncode == code and wanted in done.stdout, f"{changed}: {done.returncode}: {done.stdout}")
+
+        maps = pathlib.Path(f"/proc/{site.broker.pid}/maps")
+        expect("krb5" not in maps.read_text(), "MIT Kerberos is loaded although no listener uses it")
+        site.port = processes.free_port()
+        added = {
+            "listeners": f"{site.settings['listeners']},ADDED://127.0.0.1:{site.port}",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,ADDED:SASL_PLAINTEXT",
+            "listener.name.added.sasl.enabled.mechanisms": "GSSAPI",
+        }
+        refusal = _alter(site, added | {"listener.name.added.gssapi.sasl.jaas.config": kdc.jaas("bob")})
+        expect("cannot be set dynamically" in refusal, f"the response to a dynamic keytab: {refusal}")
+        expect_equal(_alter(site, added), "", "error of adding a listener that uses the JAAS file")
+        await_log(site.broker, "Listening on ADDED")
+        await_that(lambda: _admits(site, kdc), "the added listener refuses alice")
+
+
+def _alter(site, values):
+    """Sets dynamic keys of the broker, and returns the error message."""
+    configs = [{"Name": key, "ConfigOperation": 0, "Value": value} for key, value in values.items()]
+    request = {"Resources": [{"ResourceType": 4, "ResourceName": "1", "Configs": configs}]}
+    with site.admin() as admin:
+        return admin.call("IncrementalAlterConfigs", 1, request)["Responses"][0]["ErrorMessage"] or ""
+
+
+@case(long=True)
+def java_and_librdkafka(context):
+    """The Java producer logs in from a keytab and outlasts its session. kcat reads with a ticket cache."""
+    with _kerberized(context, {"connections.max.reauth.ms": 4000}) as (kdc, site):
+        topic, address = context.topic(), f"localhost:{site.port}"
+        with site.admin() as admin:
+            admin.create_topic(topic)
+        common = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n"
+        file = kdc.directory / "client.properties"
+        file.write_text(f"{common}sasl.jaas.config={kdc.jaas('alice')}\n")
+        arguments = ["--bootstrap-server", address, "--topic", topic, "--command-config", file]
+        arguments += ["--max-messages", 30, "--throughput", 4]
+        flags = [*kafka_tools.tool_flags(), kdc.java_option]
+        processes.run(kafka_tools.java("org.apache.kafka.tools.VerifiableProducer", *arguments, flags=flags), 180)
+        file.write_text(f"{common}sasl.kerberos.min.time.before.relogin=0\nbroker.address.family=v4\n")
+        command = [cache.program("kcat", "kcat"), "-F", file, "-b", address, "-m", 60, "-C", "-t", topic, "-e"]
+        read = processes.run(command, 120, env=os.environ | kdc.environment).stdout
+        expect_equal(read.split(), [str(number) for number in range(30)], "records")
