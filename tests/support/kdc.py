@@ -13,7 +13,7 @@ import socket
 import subprocess
 import time
 
-import processes
+from tests.support import processes
 
 REALM = "PELTON.TEST"
 _SECONDS = 60
