@@ -1,6 +1,7 @@
 sources = files(
   'client_config.cc',
   'errors.cc',
+  'kerberos_login.cc',
   'librdkafka_properties.cc',
   'properties.cc',
   'property_reader.cc',

@@ -1,12 +1,14 @@
 #include "client/config/sasl_config.h"
 
 #include <fmt/format.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <charconv>
 #include <initializer_list>
 #include <utility>
 
+#include "client/config/kerberos_login.h"
 #include "client/config/token_endpoint.h"
 #include "proto/sasl/jaas.h"
 #include "reactor/base/printable.h"
@@ -16,8 +18,8 @@
 namespace pelton::client::detail {
 namespace {
 
-constexpr std::string_view kMechanismNames[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"};
-constexpr std::string_view kMechanismHint = "set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER";
+constexpr std::string_view kMechanismNames[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"};
+constexpr std::string_view kServiceName = "sasl.kerberos.service.name";
 constexpr std::string_view kKafkaSecurityPackage = "org.apache.kafka.common.security.";
 constexpr std::string_view kTokenUrl = "sasl.oauthbearer.token.endpoint.url";
 constexpr std::string_view kTokenHint =
@@ -73,6 +75,8 @@ class SaslConfigLoader {
     if (config_.mechanism == SaslMechanism::kOAuthBearer) {
       take_token_source(std::move(token_callback));
       take_extensions();
+    } else if (config_.mechanism == SaslMechanism::kGssapi) {
+      take_kerberos();
     } else {
       take_password();
     }
@@ -84,16 +88,18 @@ class SaslConfigLoader {
     // The plural is librdkafka's name.
     bool is_plural = !reader_.is_set("sasl.mechanism") && reader_.is_set("sasl.mechanisms");
     std::string_view name = is_plural ? "sasl.mechanisms" : "sasl.mechanism";
-    std::string value = reader_.text(name);
-    if (value.empty()) {
-      return reader_.fail(fmt::format(
-          "sasl.mechanism is required, because Java's default, GSSAPI, is not supported: {}", kMechanismHint));
+    if (reader_.text(name).empty()) {
+      // GSSAPI is the default of Java and librdkafka. Without a sign of Kerberos, the property was probably forgotten.
+      config_.mechanism = SaslMechanism::kGssapi;
+      if (reader_.is_set(kServiceName) || reader_.is_set("sasl.kerberos.keytab") ||
+          reader_.peek("sasl.jaas.config").contains("Krb5LoginModule")) {
+        return;
+      }
+      return reader_.fail(
+          "sasl.mechanism is required: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI");
     }
-    if (value == "GSSAPI") {
-      return reader_.fail(fmt::format("GSSAPI (Kerberos) is not supported: {}", kMechanismHint));
-    }
-    config_.mechanism = static_cast<SaslMechanism>(
-        reader_.choice(name, {kMechanismNames[0], kMechanismNames[1], kMechanismNames[2], kMechanismNames[3]}, 0));
+    config_.mechanism = static_cast<SaslMechanism>(reader_.choice(
+        name, {kMechanismNames[0], kMechanismNames[1], kMechanismNames[2], kMechanismNames[3], kMechanismNames[4]}, 0));
   }
 
   // The library behaves like the listed classes of Apache Kafka, and cannot load any other.
@@ -111,6 +117,7 @@ class SaslConfigLoader {
     if (!entries) return reader_.fail("Invalid value for sasl.jaas.config: " + entries.error());
     if (entries->size() != 1) return reader_.fail("sasl.jaas.config must contain exactly one login module");
     jaas_ = std::move(entries->front());
+    if (config_.mechanism == SaslMechanism::kGssapi) return;
     auto is_module = [&](std::string_view name) {
       return jaas_->login_module == fmt::format("{}{}", kKafkaSecurityPackage, name);
     };
@@ -138,8 +145,9 @@ class SaslConfigLoader {
       if (!config_.username.empty() || !config_.password.empty()) {
         return reader_.fail("sasl.jaas.config cannot be combined with sasl.username or sasl.password; remove one");
       }
-      if (jaas_option("tokenauth") == "true") {
-        return reader_.fail("Delegation tokens are not supported: remove tokenauth from sasl.jaas.config");
+      config_.is_delegation_token = strcasecmp(jaas_option("tokenauth").c_str(), "true") == 0;
+      if (config_.is_delegation_token && config_.mechanism == SaslMechanism::kPlain) {
+        return reader_.fail("Delegation tokens need sasl.mechanism=SCRAM-SHA-256 or SCRAM-SHA-512");
       }
       config_.username = jaas_option("username");
       config_.password = jaas_option("password");
@@ -153,6 +161,31 @@ class SaslConfigLoader {
     if (config_.username.contains('\0') || config_.password.contains('\0')) {
       reader_.fail("A SASL user name or password must not contain a NUL character");
     }
+  }
+
+  // librdkafka uses the principal only to run kinit with the keytab.
+  KerberosSettings librdkafka_kerberos_settings() {
+    KerberosSettings settings;
+    settings.service_name = reader_.text(kServiceName, "kafka");
+    settings.login.keytab = reader_.text("sasl.kerberos.keytab");
+    settings.login.use_keytab = !settings.login.keytab.empty();
+    settings.login.use_ticket_cache = !settings.login.use_keytab;
+    if (settings.login.use_keytab) settings.login.principal = reader_.text("sasl.kerberos.principal", "kafkaclient");
+    return settings;
+  }
+
+  void take_kerberos() {
+    if (!reader_.text("sasl.password").empty()) {
+      return reader_.fail("GSSAPI (Kerberos) uses a keytab or a ticket cache, so remove sasl.password");
+    }
+    if (jaas_ && !reader_.text("sasl.kerberos.keytab").empty()) {
+      return reader_.fail("sasl.jaas.config cannot be combined with sasl.kerberos.keytab; remove one");
+    }
+    auto settings =
+        jaas_ ? KerberosSettings::from_jaas(*jaas_, reader_.text(kServiceName)) : librdkafka_kerberos_settings();
+    if (!settings) return reader_.fail("Invalid value for sasl.jaas.config: " + settings.error());
+    config_.username = settings->login.principal;
+    config_.kerberos = std::make_shared<KerberosLogin>(std::move(*settings), std::chrono::seconds(1));
   }
 
   void take_token_source(TokenCallback callback) {

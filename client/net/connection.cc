@@ -342,6 +342,11 @@ struct Connection::State {
     uint64_t deadline_ns = next_deadline_ns();
     if (deadline_ns > loop.now_ns()) return check_deadlines_at(deadline_ns);
     if (!is_busy()) return disconnect({});
+    if (phase == Phase::kAuthenticating && awaiting.empty()) {
+      return disconnect(
+          {ErrorCode::kTimedOut,
+           fmt::format("Cannot log in to {}: the KDC or the source of tokens is unreachable or slow", peer)});
+    }
     disconnect({ErrorCode::kTimedOut,
                 fmt::format("{} did not respond to {} in time (request.timeout.ms is {})", peer,
                             awaiting.empty() ? "a request" : api_name(awaiting[0].key), config.request_timeout_ms)});

@@ -4,6 +4,7 @@ sources = files(
   'buffers.cc',
   'cluster.cc',
   'connection.cc',
+  'kerberos_exchange.cc',
   'sasl_authenticator.cc',
   'token_source.cc',
   'topic_update.cc',

@@ -40,7 +40,16 @@ void SaslAuthenticator::authenticate(Connection& connection) {
   send_handshake();
 }
 
-void SaslAuthenticator::cancel() { credentials_.tokens.cancel(*this); }
+void SaslAuthenticator::cancel() {
+  credentials_.tokens.cancel(*this);
+  kerberos_.reset();
+}
+
+void SaslAuthenticator::on_kerberos_message(Expected<KerberosMessage> message) {
+  if (!message) return fail(quote(message.error().message()), message.error().code());
+  if (message->is_last) kerberos_.reset();
+  send_message(Step::kKerberos, message->bytes);
+}
 
 void SaslAuthenticator::on_token(const Expected<OAuthToken>& token) {
   if (!token) return connection_->finish_authentication(token.error());
@@ -73,6 +82,11 @@ void SaslAuthenticator::on_handshake(Response& response) {
 }
 
 void SaslAuthenticator::send_first_message() {
+  if (config_.mechanism == SaslMechanism::kGssapi) {
+    KerberosWaiter& waiter = *this;
+    kerberos_.emplace(credentials_.loop, credentials_.config, connection_->endpoint().host, waiter);
+    return;
+  }
   if (config_.mechanism == SaslMechanism::kOAuthBearer) {
     return send_message(Step::kToken, bearer_message(token_, config_.extensions));
   }
@@ -81,7 +95,7 @@ void SaslAuthenticator::send_first_message() {
   }
   using proto::sasl::ScramHash;
   scram_.emplace(config_.mechanism == SaslMechanism::kScramSha256 ? ScramHash::kSha256 : ScramHash::kSha512,
-                 config_.username, config_.password, proto::sasl::random_nonce());
+                 config_.username, config_.password, proto::sasl::random_nonce(), config_.is_delegation_token);
   send_message(Step::kScramFirst, scram_->first_message());
 }
 
@@ -99,11 +113,13 @@ void SaslAuthenticator::on_response(Response& response) {
   if (step_ == Step::kTokenErrorAcknowledgement) return fail("the broker rejected the token: " + token_error_);
   if (reply->error_code == 0) return on_challenge(as_text(reply->auth_bytes), reply->session_lifetime_ms);
   credentials_.tokens.forget();
+  if (config_.kerberos) config_.kerberos->distrust_tickets();
   std::string_view detail = reply->error_message.value_or("");
   fail(detail.empty() ? broker_error(reply->error_code, "").message() : quote(detail));
 }
 
 void SaslAuthenticator::on_challenge(std::string_view challenge, int64_t session_lifetime_ms) {
+  if (kerberos_) return kerberos_->respond_to(challenge);
   if (step_ == Step::kScramFirst) {
     auto message = scram_->final_message(challenge, &credentials_.salted_password);
     return message ? send_message(Step::kScramFinal, *message) : fail(message.error());
@@ -118,11 +134,11 @@ void SaslAuthenticator::on_challenge(std::string_view challenge, int64_t session
   connection_->finish_authentication({}, session_lifetime_ms);
 }
 
-void SaslAuthenticator::fail(std::string_view why) {
+void SaslAuthenticator::fail(std::string_view why, ErrorCode code) {
   std::string user = config_.username.empty() ? "" : fmt::format(" as \"{}\"", printable(config_.username));
   connection_->finish_authentication(
-      {ErrorCode::kAuthentication, fmt::format("Cannot log in to {}{} with {}: {}", connection_->endpoint().to_string(),
-                                               user, mechanism_name(config_.mechanism), why)});
+      {code, fmt::format("Cannot log in to {}{} with {}: {}", connection_->endpoint().to_string(), user,
+                         mechanism_name(config_.mechanism), why)});
 }
 
 std::string SaslAuthenticator::quote(std::string_view text) const {

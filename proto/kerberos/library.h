@@ -21,17 +21,40 @@
   X(gss_display_status) \
   X(gss_import_name) \
   X(gss_init_sec_context) \
+  X(gss_krb5_import_cred) \
   X(gss_release_buffer) \
   X(gss_release_cred) \
   X(gss_release_name) \
   X(gss_unwrap) \
   X(gss_wrap) \
+  X(krb5_build_principal) \
+  X(krb5_cc_close) \
+  X(krb5_cc_default) \
+  X(krb5_cc_destroy) \
+  X(krb5_cc_get_principal) \
+  X(krb5_cc_initialize) \
+  X(krb5_cc_new_unique) \
+  X(krb5_cc_resolve) \
+  X(krb5_cc_retrieve_cred) \
+  X(krb5_cc_store_cred) \
   X(krb5_free_context) \
+  X(krb5_free_cred_contents) \
   X(krb5_free_default_realm) \
   X(krb5_free_error_message) \
+  X(krb5_free_host_realm) \
+  X(krb5_free_principal) \
   X(krb5_get_default_realm) \
   X(krb5_get_error_message) \
-  X(krb5_init_context)
+  X(krb5_get_host_realm) \
+  X(krb5_get_init_creds_keytab) \
+  X(krb5_get_renewed_creds) \
+  X(krb5_init_context) \
+  X(krb5_kt_close) \
+  X(krb5_kt_default) \
+  X(krb5_kt_resolve) \
+  X(krb5_parse_name) \
+  X(krb5_principal_compare) \
+  X(krb5_timeofday)
 // clang-format on
 
 namespace pelton::proto::kerberos {

@@ -16,6 +16,8 @@ struct LoginOptions {
   bool use_ticket_cache = false;
   std::string ticket_cache;
   bool is_initiator = true;
+
+  bool operator==(const LoginOptions&) const = default;
 };
 
 // Returns whether the entry names the Krb5LoginModule of OpenJDK or of IBM.

@@ -113,7 +113,8 @@ std::string new_profile_text(Arguments& arguments) {
   std::string text;
   for (auto& [name, value] : properties) {
     // A profile must work from any directory.
-    if (std::error_code ignored; name.ends_with(".location") && std::filesystem::exists(value, ignored)) {
+    const bool is_path = name.ends_with(".location") || name == "sasl.kerberos.keytab";
+    if (std::error_code ignored; is_path && std::filesystem::exists(value, ignored)) {
       value = std::filesystem::absolute(value, ignored);
     }
     text += fmt::format("{}={}\n", escape_property(name, true), escape_property(value, false));

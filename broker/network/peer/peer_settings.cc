@@ -10,6 +10,7 @@
 #include "broker/security/tls/cipher_suites.h"
 #include "broker/security/tls/crl_cache.h"
 #include "client/config/tls_config.h"
+#include "proto/kerberos/library.h"
 #include "reactor/base/log.h"
 #include "reactor/tls/subject_name.h"
 #include "reactor/tls/tls_context.h"
@@ -63,6 +64,30 @@ SourceStatus read_password(const sasl::SaslSetup& setup, sasl::MechanismSettings
   return {};
 }
 
+SourceStatus read_kerberos(const sasl::SaslSetup& setup, sasl::MechanismSettings& settings,
+                           std::string_view mechanism_key, PeerSource& source) {
+  if (auto loaded = setup.load_jaas(settings); !loaded) return loaded;
+  if (settings.jaas.empty()) {
+    return std::unexpected(
+        fmt::format("{} is GSSAPI, which needs a Krb5LoginModule in {}, or in the KafkaServer section of the JAAS file",
+                    mechanism_key, listener_key(settings.listener, "gssapi.sasl.jaas.config")));
+  }
+  auto kerberos = client::detail::KerberosSettings::from_jaas(settings.jaas.front(),
+                                                              settings.get("sasl.kerberos.service.name").text);
+  if (!kerberos) return std::unexpected(kerberos.error());
+  source.kerberos = std::move(*kerberos);
+  return {};
+}
+
+// A shard may destroy the login, so the destructor must not wait for its thread.
+client::detail::SaslConfig kerberos_config(const client::detail::KerberosSettings& settings) {
+  client::detail::SaslConfig config;
+  config.mechanism = client::detail::SaslMechanism::kGssapi;
+  config.username = settings.login.principal;
+  config.kerberos = std::make_shared<client::detail::KerberosLogin>(settings, std::chrono::seconds(0));
+  return config;
+}
+
 SourceStatus read_sasl_source(const ConfigLayers& layers, const sasl::SaslSetup& setup, PeerListener kind,
                               PeerSource& source) {
   bool to_brokers = kind == PeerListener::kInterBroker;
@@ -70,9 +95,10 @@ SourceStatus read_sasl_source(const ConfigLayers& layers, const sasl::SaslSetup&
   sasl::SaslSetting mechanism =
       settings.get(to_brokers ? "sasl.mechanism.inter.broker.protocol" : "sasl.mechanism.controller.protocol");
   const std::string& name = mechanism.text;
-  if (name != "PLAIN" && name != "SCRAM-SHA-256" && name != "SCRAM-SHA-512" && name != "OAUTHBEARER") {
+  if (name != "PLAIN" && name != "SCRAM-SHA-256" && name != "SCRAM-SHA-512" && name != "OAUTHBEARER" &&
+      name != "GSSAPI") {
     return std::unexpected(
-        fmt::format("{} is {}, which is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or "
+        fmt::format("{} is {}, which is not supported; use GSSAPI, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or "
                     "OAUTHBEARER",
                     mechanism.name, name));
   }
@@ -80,8 +106,9 @@ SourceStatus read_sasl_source(const ConfigLayers& layers, const sasl::SaslSetup&
   if (to_brokers && std::ranges::count(split_list(enabled.text), name) == 0) {
     return std::unexpected(fmt::format("{}={} is not in {}", mechanism.name, name, enabled.name));
   }
-  source.properties.emplace("sasl.mechanism", name);
   settings.mechanism = name;
+  if (name == "GSSAPI") return read_kerberos(setup, settings, mechanism.name, source);
+  source.properties.emplace("sasl.mechanism", name);
   return name == "OAUTHBEARER" ? read_token_source(settings, source) : read_password(setup, settings, source);
 }
 
@@ -124,6 +151,7 @@ Result<std::shared_ptr<const PeerSettings>, std::string> PeerSettings::load(cons
     return std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, why));
   };
   if (!source.error.empty()) return failure(source.error);
+  if (source.kerberos && !proto::kerberos::load_library()) return failure(proto::kerberos::load_library().error());
   auto revocation = CrlCache::shared(source.revocation);
   if (!revocation) return failure(revocation.error());
   client::Properties properties;
@@ -132,7 +160,8 @@ Result<std::shared_ptr<const PeerSettings>, std::string> PeerSettings::load(cons
   auto settings = std::make_shared<PeerSettings>();
   settings->source = source;
   settings->config.tls = client::detail::read_tls_config(reader, source.tls, *revocation);
-  settings->config.sasl = client::detail::read_sasl_config(reader, source.sasl, {});
+  settings->config.sasl =
+      source.kerberos ? kerberos_config(*source.kerberos) : client::detail::read_sasl_config(reader, source.sasl, {});
   if (client::Error error = reader.finish()) return failure(error.message());
   return settings;
 }

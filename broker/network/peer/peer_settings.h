@@ -5,12 +5,14 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "broker/core/config/broker_config.h"
 #include "broker/security/sasl/sasl_setup.h"
 #include "broker/security/tls/store_files.h"
 #include "client/config/client_config.h"
+#include "client/config/kerberos_login.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
@@ -33,6 +35,7 @@ struct PeerSource {
   client::Properties::Map properties;  // They have the names that the client library reads.
   TlsDigest stores{};
   RevocationSettings revocation;
+  std::optional<client::detail::KerberosSettings> kerberos;  // With GSSAPI, it replaces the SASL properties.
   std::string error;
 };
 

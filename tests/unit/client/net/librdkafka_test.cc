@@ -107,6 +107,7 @@ TEST_F(LibrdkafkaProperties, OneErrorListsAllMistakesUnderTheUsersNames) {
                           {"enable.ssl.certificate.verification", "false"},
                           {"security.protocol", "sasl_ssl"},
                           {"sasl.mechanisms", "GSSAPI"},
+                          {"sasl.password", "x"},
                           {"ssl.ca.pem", "x"},
                           {"ssl.key.location", "x"}})
                     .error();

@@ -89,9 +89,17 @@ TEST(SaslConfigTest, ExplainsMistakesWithoutTheSecret) {
         {"security.protocol", "SASL_PLAINTEXT"}, {"sasl.mechanism", mechanism}, {"sasl.jaas.config", text}};
   };
   const std::string entry = jaas("plain.PlainLoginModule required username=a password=horse");
+  const std::string kerberos = "com.sun.security.auth.module.Krb5LoginModule required ";
   const std::pair<Properties, std::string> mistakes[] = {
       {{{"security.protocol", "SASL_SSL"}}, "sasl.mechanism is required"},
-      {login("GSSAPI"), "GSSAPI (Kerberos) is not supported"},
+      {login("GSSAPI"), "remove sasl.password"},
+      {with_jaas("GSSAPI", entry + ";"), "needs the login module"},
+      {with_jaas("GSSAPI", kerberos + ";"), "useKeyTab=true or useTicketCache=true"},
+      {with_jaas("GSSAPI", kerberos + "useKeyTab=true;"), "needs the option principal"},
+      {with_jaas("GSSAPI", kerberos + "useKeyTab=true principal=a isInitiator=false;"), "cannot log in"},
+      {with_jaas("GSSAPI", kerberos + "useTicketCache=true;").set("sasl.kerberos.keytab", "a"), "cannot be combined"},
+      {with_jaas("GSSAPI", kerberos + "useTicketCache=true serviceName=a;").set("sasl.kerberos.service.name", "b"),
+       "serviceName differs"},
       {login("SCRAM-SHA-1"), "one of PLAIN, SCRAM-SHA-256"},
       {login("PLAIN").set("security.protocol", "SSL"), "set security.protocol to SASL_SSL"},
       {login("PLAIN").set("sasl.password", ""), "needs a password"},
@@ -102,7 +110,7 @@ TEST(SaslConfigTest, ExplainsMistakesWithoutTheSecret) {
       {with_jaas("PLAIN", entry), "Invalid value for sasl.jaas.config"},
       {with_jaas("PLAIN", entry + ";" + entry + ";"), "exactly one"},
       {with_jaas("PLAIN", "my.Module required password=horse;"), "must name"},
-      {with_jaas("SCRAM-SHA-256", entry + " tokenauth=true;"), "Delegation tokens"},
+      {with_jaas("PLAIN", entry + " tokenauth=true;"), "Delegation tokens"},
       {with_jaas("OAUTHBEARER", entry + ";"), "OAuthBearerLoginModule"},
       {with_jaas("OAUTHBEARER", jaas("oauthbearer.OAuthBearerLoginModule required extension_auth=horse;"))
            .set(kTokenUrl, "file:/token"),

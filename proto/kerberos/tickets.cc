@@ -1,0 +1,183 @@
+#include "proto/kerberos/tickets.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace pelton::proto::kerberos {
+namespace {
+
+// Logins that keep failing request at most one TGT in this time.
+constexpr std::chrono::seconds kMinRefreshInterval{1};
+constexpr int64_t kMaxRefreshRetrySeconds = 60;
+
+// The type is signed, but its values continue past 2038.
+int64_t seconds_of(krb5_timestamp time) { return static_cast<uint32_t>(time); }
+
+std::string describe_source(std::string_view kind, const std::string& path) {
+  return path.empty() ? fmt::format("the default {}", kind) : fmt::format("the {} {}", kind, path);
+}
+
+}  // namespace
+
+std::string explain_client_failure(const Failure& failure) {
+  auto because = [&](std::string_view cause) { return fmt::format("{} ({})", cause, failure.text); };
+  switch (failure.code) {
+    case KRB5_KDC_UNREACH:
+    case KRB5_REALM_UNKNOWN:
+    case KRB5_REALM_CANT_RESOLVE:
+      return because("the KDC is unreachable");
+    case KRB5KDC_ERR_C_PRINCIPAL_UNKNOWN:
+    case KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN:
+    case KRB5_KT_NOTFOUND:
+    case KRB5_PRINC_NOMATCH:
+      return because("wrong principal");
+    case KRB5KDC_ERR_PREAUTH_FAILED:
+    case KRB5KRB_AP_ERR_BAD_INTEGRITY:
+      return because("the key is wrong or has an old key version");
+    case KRB5KRB_AP_ERR_SKEW:
+    case KRB5_KDCREP_SKEW:
+    case KRB5KRB_AP_ERR_TKT_NYV:
+      return because("clock skew between this host and the KDC");
+    case KRB5_FCC_NOFILE:
+    case KRB5_CC_NOTFOUND:
+    case KRB5KRB_AP_ERR_TKT_EXPIRED:
+      return because("there is no valid ticket; run kinit");
+    default:
+      return failure.text;
+  }
+}
+
+Tickets::~Tickets() {
+  if (cache_ != nullptr) library().krb5_cc_destroy(context_.get(), cache_);
+  if (client_ != nullptr) library().krb5_free_principal(context_.get(), client_);
+}
+
+Result<Credential, std::string> Tickets::credential() {
+  if (krb5_error_code code = open()) {
+    return std::unexpected("check krb5.conf and the principal: " + krb5_failure(context_.get(), code).text);
+  }
+  if ((distrusted_ || now_s() >= expires_at_s_) && Clock::now() >= earliest_refresh_) refresh();
+  if (now_s() >= expires_at_s_) return std::unexpected(failures_.empty() ? "the ticket has expired" : failures_);
+  OM_uint32 minor = 0;
+  Credential credential;
+  OM_uint32 major = library().gss_krb5_import_cred(&minor, cache_, nullptr, nullptr, credential.out());
+  if (major != GSS_S_COMPLETE) return std::unexpected(gss_failure(major, minor).text);
+  return credential;
+}
+
+std::string Tickets::realm_of(const std::string& host) const {
+  char** realms = nullptr;
+  if (library().krb5_get_host_realm(context_.get(), host.c_str(), &realms) != 0) return {};
+  std::string realm = realms[0] != nullptr ? realms[0] : "";
+  library().krb5_free_host_realm(context_.get(), realms);
+  return realm;
+}
+
+void Tickets::refresh() {
+  failures_.clear();
+  if (options_.use_ticket_cache) {
+    note_failure(describe_source("ticket cache", options_.ticket_cache), copy_from_cache());
+  }
+  if (options_.use_keytab && wants_tgt())
+    note_failure(describe_source("keytab", options_.keytab), request_with_keytab());
+  if (renewable_ && wants_tgt() && now_s() < expires_at_s_) note_failure("a renewal", renew());
+  distrusted_ = false;
+  earliest_refresh_ = Clock::now() + kMinRefreshInterval;
+  const int64_t now = now_s();
+  if (now >= expires_at_s_) return next_refresh_.reset();
+  const int64_t retry_s = std::clamp<int64_t>((expires_at_s_ - now) / 2, 1, kMaxRefreshRetrySeconds);
+  next_refresh_ = Clock::now() + std::chrono::seconds(now < renew_at_s_ ? renew_at_s_ - now : retry_s);
+}
+
+krb5_error_code Tickets::open() {
+  if (cache_ != nullptr) return 0;
+  context_ = {};
+  if (krb5_error_code code = library().krb5_init_context(context_.out())) return code;
+  if (client_ == nullptr && !options_.principal.empty()) {
+    if (auto code = library().krb5_parse_name(context_.get(), options_.principal.c_str(), &client_)) return code;
+  }
+  return library().krb5_cc_new_unique(context_.get(), "MEMORY", nullptr, &cache_);
+}
+
+krb5_error_code Tickets::copy_from_cache() {
+  krb5_context context = context_.get();
+  krb5_ccache source = nullptr;
+  krb5_error_code code = options_.ticket_cache.empty()
+                             ? library().krb5_cc_default(context, &source)
+                             : library().krb5_cc_resolve(context, options_.ticket_cache.c_str(), &source);
+  if (code != 0) return code;
+  krb5_principal owner = nullptr;
+  code = library().krb5_cc_get_principal(context, source, &owner);
+  if (code == 0) code = copy_tgt(source, owner);
+  if (code == 0 && client_ == nullptr) std::swap(client_, owner);
+  library().krb5_free_principal(context, owner);
+  library().krb5_cc_close(context, source);
+  return code;
+}
+
+krb5_error_code Tickets::copy_tgt(krb5_ccache source, krb5_principal owner) {
+  krb5_context context = context_.get();
+  if (client_ != nullptr && library().krb5_principal_compare(context, client_, owner) == 0) return KRB5_PRINC_NOMATCH;
+  const std::string realm(owner->realm.data, owner->realm.length);
+  krb5_creds wanted{};
+  wanted.client = owner;
+  krb5_error_code code = library().krb5_build_principal(context, &wanted.server, owner->realm.length, realm.c_str(),
+                                                        KRB5_TGS_NAME, realm.c_str(), nullptr);
+  krb5_creds tgt{};
+  if (code == 0) code = library().krb5_cc_retrieve_cred(context, source, 0, &wanted, &tgt);
+  library().krb5_free_principal(context, wanted.server);
+  return code != 0 ? code : store(tgt);
+}
+
+krb5_error_code Tickets::request_with_keytab() {
+  if (client_ == nullptr) return KRB5_PRINC_NOMATCH;
+  krb5_context context = context_.get();
+  krb5_keytab keytab = nullptr;
+  krb5_error_code code = options_.keytab.empty() ? library().krb5_kt_default(context, &keytab)
+                                                 : library().krb5_kt_resolve(context, options_.keytab.c_str(), &keytab);
+  if (code != 0) return code;
+  krb5_creds tgt{};
+  code = library().krb5_get_init_creds_keytab(context, &tgt, client_, keytab, 0, nullptr, nullptr);
+  library().krb5_kt_close(context, keytab);
+  return code != 0 ? code : store(tgt);
+}
+
+krb5_error_code Tickets::renew() {
+  krb5_creds tgt{};
+  krb5_error_code code = library().krb5_get_renewed_creds(context_.get(), &tgt, client_, cache_, nullptr);
+  return code != 0 ? code : store(tgt);
+}
+
+// Replaces all tickets with `tgt` if that is an improvement, and frees its contents.
+krb5_error_code Tickets::store(krb5_creds& tgt) {
+  const int64_t start = seconds_of(tgt.times.starttime != 0 ? tgt.times.starttime : tgt.times.authtime);
+  const int64_t end = seconds_of(tgt.times.endtime);
+  krb5_error_code code = end > now_s() ? 0 : KRB5KRB_AP_ERR_TKT_EXPIRED;
+  if (code == 0 && (distrusted_ || end > expires_at_s_)) {
+    code = library().krb5_cc_initialize(context_.get(), cache_, tgt.client);
+    if (code == 0) code = library().krb5_cc_store_cred(context_.get(), cache_, &tgt);
+    expires_at_s_ = code == 0 ? end : 0;
+    // This is the default of Java's sasl.kerberos.ticket.renew.window.factor.
+    renew_at_s_ = expires_at_s_ - (end - start) / 5;
+    renewable_ = seconds_of(tgt.times.renew_till) > end;
+    distrusted_ = false;
+  }
+  library().krb5_free_cred_contents(context_.get(), &tgt);
+  return code;
+}
+
+void Tickets::note_failure(const std::string& source, krb5_error_code code) {
+  if (code == 0) return;
+  failures_ += fmt::format("{}no ticket from {}: {}", failures_.empty() ? "" : "; ", source,
+                           explain_client_failure(krb5_failure(context_.get(), code)));
+}
+
+// The library corrects the time by its offset from the KDC's clock.
+int64_t Tickets::now_s() const {
+  krb5_timestamp now = 0;
+  library().krb5_timeofday(context_.get(), &now);
+  return seconds_of(now);
+}
+
+}  // namespace pelton::proto::kerberos
