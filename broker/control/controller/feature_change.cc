@@ -8,6 +8,7 @@
 #include "broker/control/controller/registration.h"
 #include "broker/core/config/features.h"
 #include "proto/messages/metadata_records.h"
+#include "reactor/base/bytes.h"
 
 namespace pelton::broker {
 namespace {
@@ -15,11 +16,20 @@ namespace {
 // Levels of metadata.version that brought records which the level before cannot read.
 constexpr auto kLevelsWithNewRecords = std::to_array<int16_t>({7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33});
 
+// These features have no effect on a single node, but `kafka-features.sh --release-version` names them with the others.
+constexpr std::string_view kKraftVersionName = "kraft.version";
+constexpr std::string_view kEligibleLeadersName = "eligible.leader.replicas.version";
+
 bool loses_records(int16_t from, int16_t to) {
   return std::ranges::any_of(kLevelsWithNewRecords, [&](int16_t level) { return level > to && level <= from; });
 }
 
 int16_t level_of(const CatalogReplay& state, std::string_view feature) {
+  if (feature == kKraftVersionName) {
+    // The level is in a control record, after the record's version.
+    const std::vector<uint8_t>& record = state.kraft_version();
+    return record.size() < 2 * sizeof(int16_t) ? int16_t{0} : load_be<int16_t>(record.data() + sizeof(int16_t));
+  }
   auto found = state.features().find(feature);
   return found == state.features().end() ? int16_t{0} : found->second;
 }
@@ -46,12 +56,17 @@ std::string plan_feature_change(const CatalogReplay& state, std::string_view fea
   if (type < UpgradeType::kUpgrade || type > UpgradeType::kUnsafeDowngrade) {
     return fmt::format("feature {}: unknown upgrade type", feature);
   }
+  int16_t current = level_of(state, feature);
+  if (feature == kKraftVersionName || feature == kEligibleLeadersName) {
+    if (level == current) return {};
+    return fmt::format("a single node does not use {} and keeps it at level {}; change the other features by name",
+                       feature, current);
+  }
   const Feature* known = std::ranges::find(kFeatures, feature, &Feature::name);
   if (known == kFeatures.end()) {
     if (feature != kMetadataVersionFeature) return fmt::format("this broker does not support feature {}", feature);
     known = nullptr;
   }
-  int16_t current = level_of(state, feature);
   std::string wrong = check(known, current, level, type);
   if (!wrong.empty()) return fmt::format("cannot change {} from level {} to {}: {}", feature, current, level, wrong);
   if (level == current) return {};

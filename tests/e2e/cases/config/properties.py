@@ -39,7 +39,7 @@ def kraft_without_voters(context):
 def formatted_by_kafka(context):
     """On a directory that kafka-storage formatted: its cluster id is honoured."""
     broker = _with_properties(context, {})
-    kafka_tools.run("kafka-storage", "format", "-t", brokers.CLUSTER_ID, "-c", broker.properties)
+    _format(broker)
     broker.start()
     expect_equal(_describe(broker)["ClusterId"], brokers.CLUSTER_ID, "cluster id")
     with Connection(broker.port) as connection:
@@ -49,6 +49,44 @@ def formatted_by_kafka(context):
     with Connection(broker.port) as connection:
         answer = connection.call("Metadata", 12, {"Topics": [{"Name": "formatted"}]})
         expect_equal(len(answer["Topics"][0]["Partitions"]), 2, "partitions after a restart")
+
+
+@case(long=True, brokers=("pelton",))
+def downgrade_to_a_release(context):
+    """`kafka-features --release-version` also names the features of clusters, whose levels a single node keeps."""
+    broker = _with_properties(context, {})
+    _format(broker, "--release-version=3.8-IV0")
+    broker.start()
+    _features(broker, "downgrade", "--release-version=3.7-IV3")
+    refused = _features(broker, "upgrade", "--release-version=3.9-IV0", check=False)
+    expect(refused.returncode == 1 and "kraft.version and keeps it at level 0" in refused.stdout, refused.stdout)
+    described = _features(broker, "describe").stdout
+    expect("FinalizedVersionLevel: 3.7-IV3" in described, described)
+
+
+@case(long=True, brokers=("pelton",))
+def upgrade_to_a_release(context):
+    """A directory that Apache Kafka served with a dynamic quorum has the highest levels of the features of clusters."""
+    kafka = context.own_unstarted("kafka")
+    quorum = {
+        "controller.quorum.voters": "",
+        "controller.quorum.bootstrap.servers": f"127.0.0.1:{kafka.controller_port}",
+    }
+    brokers.write_properties(kafka.properties, brokers.combined_mode_properties(kafka) | quorum)
+    _format(kafka, "--standalone", "--release-version=4.1-IV1")
+    kafka.start(quorum).stop()
+    broker = context.own_unstarted().start(context.overrides, data_dir=kafka.data_dir)
+    _features(broker, "upgrade", "--release-version=4.3-IV0")
+    described = _features(broker, "describe").stdout
+    expect("FinalizedVersionLevel: 4.3-IV0" in described, described)
+
+
+def _format(broker, *arguments):
+    kafka_tools.run("kafka-storage", "format", "-t", brokers.CLUSTER_ID, "-c", broker.properties, *arguments)
+
+
+def _features(broker, *arguments, check=True):
+    return kafka_tools.run("kafka-features", "--bootstrap-server", f"127.0.0.1:{broker.port}", *arguments, check=check)
 
 
 @case(smoke=True, brokers=("pelton",))
