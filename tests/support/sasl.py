@@ -50,7 +50,7 @@ def login(connection, mechanism, user, secret, *, version=2, extensions=None):
             exchange(b"\x01")
             raise AssertionError(f"the broker accepted a login after reporting {problem!r}")
     else:
-        scram = Scram(mechanism, user, secret)
+        scram = Scram(mechanism, user, secret, extensions=extensions)
         scram.verify(exchange(scram.final_message(exchange(scram.first_message()))))
     return last.get("SessionLifetimeMs", 0)
 
@@ -69,10 +69,11 @@ def salted_password(mechanism, password, salt, iterations):
 class Scram:
     """The client's messages of one SCRAM exchange."""
 
-    def __init__(self, mechanism, user, password, nonce=None):
+    def __init__(self, mechanism, user, password, nonce=None, extensions=None):
         self._mechanism, self._password = mechanism, password
         self._nonce = nonce or secrets.token_hex(16)
-        self._first_bare = f"n={_escaped(user)},r={self._nonce}".encode()
+        pairs = "".join(f",{key}={value}" for key, value in (extensions or {}).items())
+        self._first_bare = f"n={_escaped(user)},r={self._nonce}{pairs}".encode()
         self._server_signature = b""
 
     def first_message(self):
