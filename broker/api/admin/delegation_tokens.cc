@@ -160,7 +160,8 @@ void describe_delegation_token_api::handle(BrokerShard& here, Request& request) 
   using enum proto::ErrorCode;
   const auto* decoded = request.decode<proto::DescribeDelegationTokenRequest>();
   if (decoded == nullptr) return;
-  if (!may_request_tokens(request.connection())) return refuse_token_listing(request, kDelegationTokenRequestNotAllowed);
+  if (!may_request_tokens(request.connection()))
+    return refuse_token_listing(request, kDelegationTokenRequestNotAllowed);
   if (!here.catalog->tokens()->enabled()) return refuse_token_listing(request, kDelegationTokenAuthDisabled);
   if (decoded->owners && decoded->owners->size() > TokenListing::kMaxOwners) {
     log_limit(Limit::kNamesInRequest, "DescribeDelegationToken");

@@ -199,7 +199,8 @@ class Audit {
     if (admit(response)) add_token("renewed", decoded.hmac);
   }
   void add(const proto::ExpireDelegationTokenRequest& decoded, const proto::ExpireDelegationTokenResponse& response) {
-    if (admit(response)) add_token(decoded.expiry_time_period_ms < 0 ? "removed" : "changed the expiry of", decoded.hmac);
+    if (admit(response))
+      add_token(decoded.expiry_time_period_ms < 0 ? "removed" : "changed the expiry of", decoded.hmac);
   }
   void add(const proto::AlterClientQuotasRequest& decoded, const proto::AlterClientQuotasResponse& response) {
     for (const auto& entry : response.entries) {

@@ -120,7 +120,12 @@ def _check_changes(site, renewer, stranger, token):
 def rules(context):
     """The responses, permissions and logins that Pelton shares with Apache Kafka."""
     site = Secured(context.own_unstarted(), users=["alice", "bob", "carol"], authorizer=True).start(_SETTINGS)
-    with site.admin() as admin, site.connect("alice") as alice, site.connect("bob") as bob, site.connect("carol") as carol:
+    with (
+        site.admin() as admin,
+        site.connect("alice") as alice,
+        site.connect("bob") as bob,
+        site.connect("carol") as carol,
+    ):
         tokens = [_check_creation(alice, version) for version in (1, 2, 3)]
         _check_logins(site, tokens[0])
         for owners, wanted in [(None, tokens), ([], []), (["alice"], tokens), (["bob"], tokens), (["carol"], [])]:
