@@ -18,7 +18,12 @@ class Initiator:
     def __init__(self, kdc, service, mutual=True):
         self._child = processes.spawn(
             [sys.executable, "-m", __name__, service, str(_INTEGRITY | (_MUTUAL if mutual else 0))],
-            env=os.environ | kdc.environment, cwd=processes.ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+            env=os.environ | kdc.environment,
+            cwd=processes.ROOT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
 
     def __enter__(self):
         return self
@@ -52,7 +57,8 @@ def _serve(service, flags):
         data = _input(bytes.fromhex(digits))
         if operation == "init":
             major = gss.gss_init_sec_context(
-                ref(minor), None, ref(context), name, None, flags, 0, None, data, None, ref(out), None, None)
+                ref(minor), None, ref(context), name, None, flags, 0, None, data, None, ref(out), None, None
+            )
         elif operation == "wrap":
             major = gss.gss_wrap(ref(minor), context, 0, 0, data, None, ref(out))
         else:

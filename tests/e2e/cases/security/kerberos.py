@@ -39,7 +39,8 @@ def _kerberized(context, overrides=None, libdefaults=None):
             "super.users": "User:ANONYMOUS;User:ALICE",
             "connections.max.reauth.ms": 600000,
             "connection.failed.authentication.delay.ms": 0,
-        } | (overrides or {})
+        }
+        settings |= overrides or {}
         if site.broker.name == "kafka":
             site.broker.jvm_flags += options
             site.broker.start(settings)
@@ -78,7 +79,7 @@ def _login(connection, kdc, *, service=_SERVICE, mutual=True, raw=False, choice=
 
 
 def _is_super_user(connection):
-    return connection.call("DescribeUserScramCredentials", 0, {"Users": None})["ErrorCode"] == 0
+    return connection.call("DescribeUserScramCredentials", 0, {"Users": []})["ErrorCode"] == 0
 
 
 def _admits(site, kdc, **options):
