@@ -8,6 +8,7 @@
 #include "broker/security/kerberos/name_rules.h"
 #include "broker/security/oauth/initial_response.h"
 #include "broker/security/oauth/jwt.h"
+#include "proto/kerberos/login_options.h"
 #include "proto/sasl/jaas.h"
 #include "proto/sasl/plain.h"
 #include "proto/sasl/scram.h"
@@ -52,6 +53,10 @@ void fuzz_scram(std::string_view input) {
 void fuzz_jaas(std::string_view input) {
   if (auto entries = wire::parse_jaas_entries(input)) CHECK(!entries->empty() && entries->size() <= input.size());
   if (auto sections = wire::parse_jaas_file(input)) CHECK(sections->size() <= input.size());
+  auto entries =
+      wire::parse_jaas_entries("com.sun.security.auth.module.Krb5LoginModule required " + std::string(input));
+  if (!entries) return;
+  if (auto options = proto::kerberos::read_login_options(entries->front())) CHECK(!options->keytab.contains('\0'));
 }
 
 // Only the examples of the RFCs have a signature from these keys, so no other payload may be accepted.

@@ -11,6 +11,7 @@
 
 #include "tools/cli/client_properties.h"
 #include "tools/cli/first_contact.h"
+#include "tools/cli/java_kerberos.h"
 #include "tools/cli/password.h"
 #include "tools/cli/profiles.h"
 #include "tools/cli/terminal.h"
@@ -42,6 +43,7 @@ Clients::Clients(Arguments& arguments)
     : arguments_(arguments), properties_(with_canonical_names(arguments, arguments.pairs("--command-property"))) {
   set_from_option("bootstrap.servers", "--bootstrap-server");
   ignored_classes_ = add_stored_properties(arguments, properties_);
+  add_java_kerberos(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
     set("sasl.password", line.substr(0, line.find('\0')));

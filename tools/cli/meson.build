@@ -30,6 +30,7 @@ admin_sources = files(
   'group.cc',
   'group_reset.cc',
   'help.cc',
+  'java_kerberos.cc',
   'last_records.cc',
   'profiles.cc',
   'quota.cc',

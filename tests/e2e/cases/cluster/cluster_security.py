@@ -4,6 +4,7 @@ Brokers reach the controller on the listener QUORUM and each other on INTERNAL. 
 listeners, on which it is a super user.
 """
 
+import re
 import socket
 import time
 
@@ -11,6 +12,7 @@ from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support import certificates, metrics, processes, sasl, secured, tokens
 from tests.support.cluster import BROKER, own_cluster
 from tests.support.connection import Connection
+from tests.support.kdc import Kdc
 from tests.support.transactional import error_codes
 
 _PELTON = ("pelton",)
@@ -101,6 +103,46 @@ def certificates_and_scram_in_a_mixed_cluster(context):
     )
     _expect_replication(cluster, "second")
     cluster.brokers[1].stop()
+
+
+@case(long=True, brokers=_PELTON)
+def kerberos_in_a_mixed_cluster(context):
+    """A broker waits for the KDC, logs in to both kinds of nodes, and outlives its tickets and its key."""
+    service = "node/localhost"
+    with Kdc(context.folder("kdc")) as kdc:
+        kdc.add(service)
+        settings = {
+            "sasl.kerberos.service.name": "node",
+            "listener.name.quorum.gssapi.sasl.jaas.config": kdc.jaas(service),
+            "listener.name.internal.gssapi.sasl.jaas.config": kdc.jaas(service),
+            "connections.max.reauth.ms": 3000,
+        }
+        kinds = ["pelton", "kafka", "pelton"]
+        cluster = _cluster(context, kinds, "SASL_PLAINTEXT", "SASL_PLAINTEXT", settings, session_ms=60_000)
+        for node in cluster.nodes:
+            node.environment |= kdc.environment | {"JAVA_TOOL_OPTIONS": kdc.java_option}
+            voters = "controller.quorum.voters"
+            node.overrides[voters] = node.overrides[voters].replace("127.0.0.1", "localhost")
+            node.overrides["advertised.listeners"] = re.sub(
+                "(QUORUM|INTERNAL)://127.0.0.1", r"\1://localhost", node.overrides["listeners"]
+            )
+        first = cluster.brokers[1]
+        short = kdc.write_config("short.conf", {"ticket_lifetime": "10s"})
+        first.environment["JAVA_TOOL_OPTIONS"] = f"-Djava.security.krb5.conf={short}"
+        cluster.controllers[0].launch()
+        cluster.brokers[3].start()
+        kdc.stop()
+        await_log(first.launch(), "the KDC is unreachable")
+        kdc.start()
+        first.await_ready()
+        _expect_replication(cluster.start(), "first")
+
+        kdc.rotate(service)
+        before = kdc.log.read_text().count("AS_REQ")
+        # The first broker has one ticket for each of the two listeners.
+        cluster.until(lambda: kdc.log.read_text().count("AS_REQ"), lambda count: count >= before + 4, "two renewals")
+        _expect_replication(cluster, "second")
+        first.stop()
 
 
 @case(long=True, brokers=_PELTON)

@@ -1,0 +1,163 @@
+"""The client library logs in with the tickets of a real KDC, driven through pelton-cli."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import time
+
+from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.support import processes
+from tests.support.built import built
+from tests.support.kdc import Kdc
+from tests.support.secured import Secured
+
+_SERVICE = "kafka/localhost"
+_MODULE = "com.sun.security.auth.module.Krb5LoginModule required"
+_JAAS = "sasl.jaas.config"
+_GSSAPI = {"sasl.mechanism": "GSSAPI"}
+
+
+class _Site:
+    """A broker with the topic "orders", which only alice can see."""
+
+    def __init__(self, context, kdc, overrides=None):
+        self.kdc = kdc
+        self.environment = os.environ | kdc.environment
+        for name in (_SERVICE, "alice", "bob"):
+            kdc.add(name, "+requires_preauth", "-maxrenewlife", "1h")
+        server = Secured(context.own_unstarted(), mechanisms=["GSSAPI"], authorizer=True)
+        self.address = f"localhost:{server.port}"
+        settings = server.settings | {
+            "advertised.listeners": f"PLAINTEXT://127.0.0.1:{server.broker.port},SASL_PLAINTEXT://{self.address}",
+            "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.jaas(_SERVICE),
+            "sasl.kerberos.service.name": "kafka",
+            "super.users": "User:ANONYMOUS;User:alice",
+        }
+        environment = kdc.environment | {"JAVA_TOOL_OPTIONS": kdc.java_option}
+        server.broker.start(settings | (overrides or {}), environment=environment)
+        self.alice = {_JAAS: kdc.jaas("alice")}
+        self.succeeds(self.alice, "topic create orders --partitions 1")
+
+    def words(self, properties, command):
+        words = [built("tools/pelton-cli"), *command.split(), "-b", self.address]
+        defaults = {"security.protocol": "SASL_PLAINTEXT", "default.api.timeout.ms": 40_000}
+        for name, value in (defaults | properties).items():
+            words += ["-X", f"{name}={value}"]
+        return words
+
+    def succeeds(self, properties, command="topic list", given=None, **variables):
+        return processes.run(self.words(properties, command), 60, input=given, env=self.environment | variables).stdout
+
+    def fails(self, properties, text, code=1, **variables):
+        done = processes.run(self.words(properties, "topic list"), 60, check=False, env=self.environment | variables)
+        expect(text in done.stderr, f"{done.stderr!r} lacks {text!r}")
+        expect_equal(done.returncode, code, f"exit code after {done.stderr!r}")
+
+    @contextlib.contextmanager
+    def consumer(self, properties):
+        """Runs a consumer, and yields a function that checks that it receives a new record."""
+        output = self.kdc.directory / "consumed"
+
+        def receives(record):
+            self.succeeds(self.alice, "produce orders", f"{record}\n")
+            await_that(lambda: f"{record}\n" in output.read_text(), f"{record} is not in {output}")
+
+        words = self.words(properties, "consume orders --from-beginning")
+        with (
+            output.open("w") as file,
+            processes.spawn(words, env=self.environment, stdout=file, stderr=subprocess.STDOUT) as child,
+        ):
+            try:
+                yield receives
+            finally:
+                child.kill()
+
+    def await_issued(self, request, server, count):
+        """Waits until the KDC has issued `count` further tickets for `server` to alice."""
+
+        def issued():
+            texts = (request, "ISSUE", f"{self.kdc.principal('alice')} for {server}")
+            return sum(all(text in line for text in texts) for line in self.kdc.log.read_text().splitlines())
+
+        wanted = issued() + count
+        await_that(lambda: issued() >= wanted, f"too few {request} for {server}")
+
+
+@case()
+def logins_and_their_failures(context):
+    """Java's and librdkafka's settings select the right principal, and each failure names its cause."""
+    with Kdc(context.folder("kdc")) as kdc:
+        site = _Site(context, kdc)
+        site.fails(_GSSAPI, "run kinit")
+        both = {_JAAS: kdc.jaas("alice").replace(";", " useTicketCache=true;")}
+        site.succeeds(both, "produce orders", "one\n")
+        kdc.kinit("bob")
+        expect("orders" not in site.succeeds(_GSSAPI), "bob sees the topic")
+        cache = kdc.kinit("alice", cache=kdc.directory / "alice.ccache")
+        for properties in (
+            both,
+            {_JAAS: f'{_MODULE} useTicketCache=true ticketCache="{cache}" serviceName=kafka;'},
+            {"sasl.kerberos.keytab": kdc.keytab("alice"), "sasl.kerberos.principal": "alice"},
+        ):
+            expect_equal(site.succeeds(properties, "consume orders --exit-at-end"), "one\n", "records")
+
+        jaas = kdc.directory / "jaas.conf"
+        options = f"{kdc.java_option} -Djava.security.auth.login.config={jaas}"
+        site.fails(_GSSAPI, "cannot use the JAAS file", 2, KAFKA_OPTS=options)
+        jaas.write_text(f"KafkaClient {{ {kdc.jaas('alice')} }};")
+        closed = str(kdc.write_config("closed.conf", port=processes.free_port()))
+        expect("orders" in site.succeeds({}, KAFKA_OPTS=options, KRB5_CONFIG=closed), "the JAAS file was not used")
+
+        site.fails(site.alice, "the KDC is unreachable", KRB5_CONFIG=closed)
+        site.fails({_JAAS: kdc.jaas("alice", kdc.keytab("bob"))}, "wrong principal")
+        site.fails({_JAAS: kdc.jaas("alice", kdc.directory / "missing")}, "not found")
+        site.fails(site.alice | {"sasl.kerberos.service.name": "other"}, "other/localhost: wrong principal")
+        kdc.rotate("alice", kdc.directory / "new.keytab")
+        site.fails(site.alice, "old key version")
+
+
+@case(long=True)
+def a_silent_kdc_does_not_block_the_client(context):
+    with Kdc(context.folder("kdc")) as kdc, socket.create_server((processes.LOOPBACK, 0)) as silent:
+        site = _Site(context, kdc)
+        config = str(kdc.write_config("silent.conf", port=silent.getsockname()[1]))
+        site.fails(site.alice | {"default.api.timeout.ms": 8000}, "the KDC is unreachable or slow", KRB5_CONFIG=config)
+
+
+@case(long=True)
+def tickets_are_renewed(context):
+    """A consumer that re-authenticates outlives its tickets, both with a replaced keytab and with a ticket cache."""
+    with Kdc(context.folder("kdc")) as kdc:
+        site = _Site(context, kdc, {"connections.max.reauth.ms": 2000})
+        kdc.run("kadmin.local", "modprinc", "-maxlife", "15s", "alice")
+        with site.consumer(site.alice) as receives:
+            receives("first")
+            shutil.move(kdc.rotate("alice", kdc.directory / "new.keytab"), kdc.keytab("alice"))
+            site.await_issued("AS_REQ", "krbtgt", 2)
+            receives("second")
+        cache = kdc.kinit("alice", "-r", "1h")
+        original = cache.read_bytes()
+        with site.consumer(_GSSAPI) as receives:
+            site.await_issued("TGS_REQ", "krbtgt", 2)
+            receives("third")
+        expect(cache.read_bytes() == original, "the client has changed the ticket cache")
+        site.fails(_GSSAPI, "run kinit")
+
+
+@case(long=True, brokers=("pelton",))
+def a_rejected_ticket_is_replaced(context):
+    """Logins continue while the KDC is down, and recover after the broker has lost its previous key."""
+    with Kdc(context.folder("kdc")) as kdc:
+        site = _Site(context, kdc, {"connections.max.reauth.ms": 2000})
+        with site.consumer(site.alice) as receives:
+            receives("first")
+            kdc.stop()
+            time.sleep(4)  # This is the length of two sessions.
+            expect("KDC" not in (kdc.directory / "consumed").read_text(), "a re-authentication needed the KDC")
+            kdc.start()
+            keytab = kdc.rotate(_SERVICE, kdc.directory / "new.keytab")
+            shutil.move(keytab, kdc.keytab(_SERVICE))
+            site.await_issued("TGS_REQ", _SERVICE, 1)
+            receives("second")
