@@ -7,7 +7,7 @@ import shlex
 
 from tests.compatibility import monitoring_observers, stored_security
 from tests.compatibility.interface import json_fields
-from tests.support import brokers, log_tool, processes
+from tests.support import brokers, log_tool, processes, secured
 from tests.support.built import built
 from tests.support.connection import Connection
 
@@ -97,6 +97,19 @@ def observe(work_dir):
             if "--json" in words:
                 yield f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
         yield from _exit_codes(broker, server)
+    yield from _token_fields(work_dir / "tokens")
+
+
+def _token_fields(work_dir):
+    with contextlib.closing(brokers.Pelton(work_dir)) as broker:
+        site = secured.Secured(broker).start({"delegation.token.secret.key": "secret"}, create_users=False)
+        login = f"-b {site.bootstrap} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN"
+        login += f" -X sasl.username=alice -X sasl.password={secured.password('alice')}"
+        token = {}
+        for line in ("create", "list --show-hmac", "renew {token_id}", "expire {token_id} --after 1h --yes"):
+            words = f"{line.format(**token)} --json {login}".split()
+            token = json.loads(processes.run([built("tools/pelton-cli"), "token", *words], timeout=60).stdout)
+            yield f"cli token {words[0]} fields", json_fields([token])
 
 
 def _exit_codes(broker, server):
