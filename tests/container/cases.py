@@ -13,6 +13,7 @@ from tests.container.runtimes import DATA, DEFAULT_PROFILE, Image, Namespaces, O
 from tests.e2e.case import await_that, expect, expect_equal
 from tests.support import certificates, processes, sasl, tokens
 from tests.support.connection import Connection
+from tests.support.kdc import Kdc
 
 SHIPPED = processes.ROOT / "tools/package/image"
 READY = "Transitioning from RECOVERY to RUNNING"
@@ -298,6 +299,36 @@ def oauth_keys_are_downloaded_by_host_name(context):
     )
 
 
+def expect_kerberos_login(context, start, cli):
+    """Checks that the broker and pelton-cli both load Kerberos, and need no writable directory for it."""
+    secrets = context.new_folder("kerberos")
+    with Kdc(context.folder / "kdc") as kdc:
+        shutil.copyfile(kdc.add("kafka/localhost"), secrets / "broker.keytab")
+        shutil.copyfile(kdc.add("alice"), secrets / "alice.keytab")
+        (secrets / "jaas.conf").write_text(
+            f"KafkaServer {{ {kdc.jaas('kafka/localhost', f'{SECRETS}/broker.keytab')} }};"
+        )
+        (secrets / "alice.properties").write_text(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n"
+            f"sasl.jaas.config={kdc.jaas('alice', f'{SECRETS}/alice.keytab')}\n"
+        )
+        environment = {
+            "KAFKA_LISTENERS": "PLAINTEXT://127.0.0.1:9092,SASL_PLAINTEXT://127.0.0.1:9093",
+            "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093",
+            "KAFKA_SASL_KERBEROS_SERVICE_NAME": "kafka",
+            "KAFKA_DELEGATION_TOKEN_SECRET_KEY": "secret",
+            "KAFKA_OPTS": f"-Djava.security.auth.login.config={SECRETS}/jaas.conf",
+        }
+        container = start(environment, {SECRETS: secrets, "/etc/krb5.conf": kdc.config})
+        login = ("-b", "localhost:9093", "--command-config", f"{SECRETS}/alice.properties")
+        token = json.loads(container.execute(cli, "token", "create", "--json", *login).stdout)
+        expect_equal(token["owner"], "User:alice", "the principal of the Kerberos login")
+
+
+def kerberos_login_creates_a_delegation_token(context):
+    expect_kerberos_login(context, lambda env, mounts: context.serve(env=env, mounts=mounts), "pelton-cli")
+
+
 def tarball_runs_in_a_root_with_only_glibc(context):
     archive = processes.run([processes.ROOT / "tools/tarball", context.folder], timeout=3600).stdout.strip()
     root = context.new_folder("root")
@@ -307,15 +338,17 @@ def tarball_runs_in_a_root_with_only_glibc(context):
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(name, copy)
     home = "/opt/any place"
-    for folder in ("/dev", "/proc", "/etc/ssl/certs", home):
+    for folder in ("/dev", "/proc", "/etc/ssl/certs", SECRETS, home):
         (root / folder.lstrip("/")).mkdir(parents=True)
+    (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
     processes.run(["tar", "-xf", archive, "-C", f"{root}{home}", "--strip-components=1"], timeout=120)
     expect_header_only_notices(root / home.lstrip("/") / "licenses")
     command = [f"{home}/bin/pelton", f"{home}/config/server.properties"]
     runtime = Namespaces(context.folder, root, {"Env": [], "Volumes": [], "Cmd": command})
+    data = context.new_folder("data", 0o777)
 
     def start(env, mounts):
-        container = runtime.start(Options(env=env, mounts=mounts | {"/pelton-data": context.new_folder("data", 0o777)}))
+        container = runtime.start(Options(env=env, mounts=mounts | {"/pelton-data": data}))
         await_log(container, " ready in ")
         return container
 
@@ -328,6 +361,7 @@ def tarball_runs_in_a_root_with_only_glibc(context):
         )
         expect_equal(container.stop(), 0, "the exit code after SIGTERM")
         expect(READY not in container.log(), "the line for Testcontainers appears outside the image")
+        expect_kerberos_login(context, start, cli)
     finally:
         runtime.remove_containers()
 
@@ -344,5 +378,6 @@ CASES = [
     volume_at_the_default_path_of_apache_kafka_is_used,
     tls_from_the_secrets_folder,
     oauth_keys_are_downloaded_by_host_name,
+    kerberos_login_creates_a_delegation_token,
     tarball_runs_in_a_root_with_only_glibc,
 ]

@@ -66,19 +66,30 @@ default = FILE:{self.log}
     def write_config(self, name, libdefaults=None, port=None):
         """Writes a krb5.conf and returns its path. `port` replaces the KDC's port."""
         settings = {
-            "default_realm": self.realm, "dns_lookup_kdc": "false", "dns_lookup_realm": "false",
-            "dns_uri_lookup": "false", "dns_canonicalize_hostname": "false", "rdns": "false",
-            "qualify_shortname": '""', "udp_preference_limit": 1, **(libdefaults or {})}
+            "default_realm": self.realm,
+            "dns_lookup_kdc": "false",
+            "dns_lookup_realm": "false",
+            "dns_uri_lookup": "false",
+            "dns_canonicalize_hostname": "false",
+            "rdns": "false",
+            "qualify_shortname": '""',
+            "udp_preference_limit": 1,
+            **(libdefaults or {}),
+        }
         path = self.directory / name
-        path.write_text("[libdefaults]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items())
-                        + f"[realms]\n{self.realm} = {{\n  kdc = {processes.LOOPBACK}:{port or self.port}\n}}\n")
+        path.write_text(
+            "[libdefaults]\n"
+            + "".join(f"{key} = {value}\n" for key, value in settings.items())
+            + f"[realms]\n{self.realm} = {{\n  kdc = {processes.LOOPBACK}:{port or self.port}\n}}\n"
+        )
         return path
 
     def start(self):
         """Starts the KDC, also after stop(), and waits until it listens."""
         with self.log.open("a") as log:
-            self._process = processes.spawn([_program("krb5kdc"), "-n"], env=os.environ | self.environment,
-                                            stdout=log, stderr=subprocess.STDOUT)
+            self._process = processes.spawn(
+                [_program("krb5kdc"), "-n"], env=os.environ | self.environment, stdout=log, stderr=subprocess.STDOUT
+            )
         deadline = time.monotonic() + _SECONDS
         while self._process.poll() is None and time.monotonic() < deadline:
             with socket.socket() as probe:
@@ -123,5 +134,7 @@ default = FILE:{self.log}
 
     def jaas(self, name, keytab=None):
         """Returns the JAAS entry with which a client or a broker logs in from a keytab."""
-        return ("com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
-                f'keyTab="{keytab or self.keytab(name)}" principal="{self.principal(name)}";')
+        return (
+            "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+            f'keyTab="{keytab or self.keytab(name)}" principal="{self.principal(name)}";'
+        )

@@ -5,9 +5,9 @@
 source tools/package/notices.sh
 
 system_libraries=/usr/lib/$(uname -m)-linux-gnu
-# The broker loads these libraries with dlopen(3), so ldd does not list them: libcurl serves OAuth and S3, and
-# OpenSSL's legacy provider reads old PKCS12 keystores.
-libcurl=$system_libraries/libcurl.so.4
+# The broker loads these libraries with dlopen(3), so ldd does not list them: libcurl serves OAuth and S3,
+# libgssapi_krb5 serves Kerberos, and OpenSSL's legacy provider reads old PKCS12 keystores.
+loaded_libraries=("$system_libraries"/{libcurl.so.4,libgssapi_krb5.so.2})
 legacy_provider=$system_libraries/ossl-modules/legacy.so
 
 project_version() { sed -nE "s/^ *version : '([^']+)',/\1/p" meson.build | head -n 1; }
@@ -24,12 +24,16 @@ install_programs() {
   install -D --strip "$cli" "$1/pelton-cli"
 }
 
-# libraries_of FILE...: prints the path of each shared library that the files need, directly or indirectly.
+# libraries_of FILE...: prints the path of each shared library that the files need, directly or indirectly, and
+# of the loaded libraries and what they need. Each name appears once.
 libraries_of() {
   local listing
-  listing=$(ldd "$@") || return
+  listing=$(ldd "$@" "${loaded_libraries[@]}") || return
   if grep 'not found' <<<"$listing" >&2; then return 1; fi
-  awk '$2 == "=>" { print $3 }' <<<"$listing" | sort -u
+  {
+    awk '$2 == "=>" { print $3 }' <<<"$listing"
+    printf '%s\n' "${loaded_libraries[@]}"
+  } | sort | awk -F / '!seen[$NF]++'
 }
 
 # packages_of FILE...: prints the Debian packages that own the files. dpkg may know a file with or without /usr.
