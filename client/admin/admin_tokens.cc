@@ -29,6 +29,8 @@ std::string_view token_error_cause(ErrorCode code) {
       return "the client is neither the token's owner nor one of its renewers";
     case ErrorCode::kDelegationTokenAuthorizationFailed:
       return "a token for another user needs CreateTokens on that user";
+    case ErrorCode::kDelegationTokenExpired:
+      return "the token has expired; create a new one";
     case ErrorCode::kInvalidPrincipalType:
       return "a principal must have the type User";
     default:

@@ -57,9 +57,12 @@ std::string token_json(const DelegationToken& token, bool with_hmac) {
 std::string token_table(const std::vector<DelegationToken>& tokens, bool with_hmac) {
   TableRows rows = {{"TOKEN-ID", "OWNER", "REQUESTER", "RENEWERS", "EXPIRES", "RENEWABLE-UNTIL"}};
   if (with_hmac) rows.back().emplace_back("HMAC");
+  auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
   for (const DelegationToken& token : tokens) {
+    // A broker lists an expired token until its next check removes it.
+    const char* mark = token.expiry_timestamp_ms < now.count() ? " (expired)" : "";
     rows.push_back({token.id, token.owner, token.requester, fmt::format("{}", fmt::join(token.renewers, ",")),
-                    format_time(token.expiry_timestamp_ms), format_time(token.max_timestamp_ms)});
+                    format_time(token.expiry_timestamp_ms) + mark, format_time(token.max_timestamp_ms)});
     if (with_hmac) rows.back().push_back(token.hmac);
   }
   return table(rows);

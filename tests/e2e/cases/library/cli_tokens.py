@@ -102,6 +102,11 @@ def commands(context):
     job.fails("topic list", "SCRAM-SHA-512")
     alice.fails("token renew", "no token with this ID", name)
 
+    expect("(expired)" not in alice.text("token list"), "a valid token is marked as expired")
+    (brief,) = alice.json("token create --max-lifetime 1ms")
+    await_that(lambda: "(expired)" in alice.text("token list"), "an expired token is not marked")
+    alice.fails("token renew", "create a new one", brief["token_id"])
+
     allow = "acl add --allow-principal User:bob"
     for command, message in {
         "token renew": "--token-id",
@@ -124,6 +129,7 @@ def lost_response(context):
     alice = _as_user(context, port, "alice")
     with _LossyTap(port, site.port) as tap:
         (token,) = alice.json("token create")
+        expect(_logs_in(site.port, token), "the new token does not log in")
         tap.api, tap.losses = "ExpireDelegationToken", 1
         printed = alice.text("token expire --yes", token["token_id"])
         expect(tap.losses == 0 and "Expired token" in printed, f"the command printed {printed!r}")
@@ -140,8 +146,9 @@ def java_tools(context):
         return done.stdout + done.stderr
 
     created = java("kafka-delegation-tokens", alice, "--create --max-life-time-period -1 --renewer-principal User:bob")
+    await_that(lambda: alice.json("token list"), f"no token is listed after {created}")
     (token,) = alice.json("token list --show-hmac")
-    for printed in (created, java("kafka-delegation-tokens", alice, "--describe")):
+    for printed in (created, java("kafka-delegation-tokens", alice, "--describe --owner-principal User:alice")):
         expect(all(text in printed for text in (token["token_id"], token["hmac"], "User:bob")), printed)
     for mechanism in sasl.SCRAM_TYPES:
         job = _as_token(context, site.port, token, mechanism)
@@ -160,7 +167,7 @@ def mixed_cluster(context):
     """A token that one kind of broker creates works on both, and the other kind renews and expires it."""
     settings = _ENABLED | _PLAIN_LOGINS | secured.login_settings("internal", [sasl.SCRAM_512])
     settings["listener.name.internal.sasl.enabled.mechanisms"] = "PLAIN,SCRAM-SHA-512"
-    cluster = _cluster(context, ["pelton", "kafka"], "SASL_PLAINTEXT", "SASL_PLAINTEXT", settings, session_ms=60_000)
+    cluster = _cluster(context, ["pelton", "kafka"], "SASL_PLAINTEXT", "SASL_PLAINTEXT", settings, session_ms=15_000)
     ports = [node.internal_port for node in cluster.start().brokers.values()]
     cluster.change("CreateAcls", 3, {"Creations": [secured.acl("alice", "CREATE", "TOPIC", "orders")]})
 
@@ -189,7 +196,9 @@ def mixed_cluster(context):
                 expect_equal(codes, {"orders": 0, "other": 29}, "the permissions of the token at the controller")
                 expect_equal(job.call("CreateDelegationToken", 2, {})["ErrorCode"], 64, "a token from a token")
         renewed = call(second, "RenewDelegationToken", 2, {"Hmac": created["Hmac"], "RenewPeriodMs": _HOUR_MS})
-        await_equal(lambda: [row["ExpiryTimestamp"] for (row,) in views()], [renewed["ExpiryTimestampMs"]] * 2, "expiry")
+        await_equal(
+            lambda: [row["ExpiryTimestamp"] for (row,) in views()], [renewed["ExpiryTimestampMs"]] * 2, "expiry"
+        )
         expect_equal(*views(), "Pelton's description beside Kafka's")
         call(second, "ExpireDelegationToken", 2, {"Hmac": created["Hmac"], "ExpiryTimePeriodMs": -1})
         await_logins(token, False)
