@@ -115,7 +115,9 @@ void SaslAuthenticator::on_response(Response& response) {
   credentials_.tokens.forget();
   if (config_.kerberos) config_.kerberos->distrust_tickets();
   std::string_view detail = reply->error_message.value_or("");
-  fail(detail.empty() ? broker_error(reply->error_code, "").message() : quote(detail));
+  std::string why = detail.empty() ? broker_error(reply->error_code, "").message() : quote(detail);
+  if (config_.is_delegation_token) why += "; the delegation token may have expired";
+  fail(why);
 }
 
 void SaslAuthenticator::on_challenge(std::string_view challenge, int64_t session_lifetime_ms) {

@@ -57,7 +57,12 @@ void add_java_kerberos(Arguments& arguments, Arguments::Pairs& properties) {
   for (char** variable = environ; *variable != nullptr; ++variable) variables.emplace_back(*variable);
   broker::ConfigFindings ignored;
   for (const broker::JavaOption& option : broker::read_java_options(variables, ignored)) {
-    if (option.name == broker::java::kKrb5Conf) ::setenv("KRB5_CONFIG", option.value.c_str(), 1);
+    if (option.name == broker::java::kKrb5Conf) {
+      if (std::string error = read_store_file(option.value).error; !error.empty()) {
+        arguments.fail(fmt::format("cannot read the krb5.conf {} ({}): {}", option.value, option.place, error));
+      }
+      ::setenv("KRB5_CONFIG", option.value.c_str(), 1);
+    }
     if (option.name != broker::java::kJaasFile || has_own_login) continue;
     if (auto entry = read_client_section(option.value)) {
       properties["sasl.jaas.config"] = *entry;

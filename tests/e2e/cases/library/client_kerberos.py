@@ -106,6 +106,7 @@ def logins_and_their_failures(context):
         jaas = kdc.directory / "jaas.conf"
         options = f"{kdc.java_option} -Djava.security.auth.login.config={jaas}"
         site.fails(_GSSAPI, "cannot use the JAAS file", 2, KAFKA_OPTS=options)
+        site.fails(_GSSAPI, "krb5.conf.typo", 2, KAFKA_OPTS=f"{kdc.java_option}.typo", KRB5CCNAME="MEMORY:empty")
         jaas.write_text(f"KafkaClient {{ {kdc.jaas('alice')} }};")
         closed = str(kdc.write_config("closed.conf", port=processes.free_port()))
         expect("orders" in site.succeeds({}, KAFKA_OPTS=options, KRB5_CONFIG=closed), "the JAAS file was not used")
