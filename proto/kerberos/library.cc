@@ -2,6 +2,11 @@
 
 #include <dlfcn.h>
 #include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
 
 namespace pelton::proto::kerberos {
 namespace {
@@ -40,6 +45,17 @@ Result<Library, std::string> open_library() {
 const Result<Library, std::string>& load_library() {
   static const Result<Library, std::string> loaded = open_library();
   return loaded;
+}
+
+Result<void, std::string> check_krb5_conf() {
+  const char* paths = std::getenv("KRB5_CONFIG");
+  if (paths == nullptr || *paths == '\0') return {};
+  for (std::string_view rest = paths; !rest.empty();) {
+    const std::string path(rest.substr(0, rest.find(':')));
+    if (::eaccess(path.c_str(), R_OK) == 0) return {};
+    rest.remove_prefix(std::min(rest.size(), path.size() + 1));
+  }
+  return std::unexpected(fmt::format("cannot read {}, which java.security.krb5.conf or KRB5_CONFIG names", paths));
 }
 
 }  // namespace pelton::proto::kerberos

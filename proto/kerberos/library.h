@@ -74,6 +74,9 @@ struct Library {
 // Any thread may call this. The first call blocks while it loads the library.
 const Result<Library, std::string>& load_library();
 
+// Fails if KRB5_CONFIG names no readable file, which the library would take for an empty configuration. It blocks.
+Result<void, std::string> check_krb5_conf();
+
 // Call it only after load_library() has succeeded.
 inline const Library& library() { return *load_library(); }
 

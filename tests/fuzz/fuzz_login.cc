@@ -51,7 +51,11 @@ void fuzz_scram(std::string_view input) {
 }
 
 void fuzz_jaas(std::string_view input) {
-  if (auto entries = wire::parse_jaas_entries(input)) CHECK(!entries->empty() && entries->size() <= input.size());
+  if (auto entries = wire::parse_jaas_entries(input)) {
+    CHECK(!entries->empty() && entries->size() <= input.size());
+    if (auto options = proto::kerberos::read_login_options(entries->front()))
+      CHECK(options->use_ticket_cache || (options->use_keytab && !options->principal.empty()));
+  }
   if (auto sections = wire::parse_jaas_file(input)) CHECK(sections->size() <= input.size());
   auto entries =
       wire::parse_jaas_entries("com.sun.security.auth.module.Krb5LoginModule required " + std::string(input));

@@ -49,12 +49,14 @@ struct Trial {
   std::optional<ListenerTls> now;     // and to be allowed after this
   std::optional<ConfigLayers> sasl_layers;  // The listener's SASL settings must be valid under this configuration.
   std::shared_ptr<const sasl::SaslSetup> sasl_setup;
+  bool offers_gssapi = false;  // A change that made it unusable would lock its clients out at the next restart.
   std::string fault;
 
   std::string run() const {
     if (sasl_layers) {
       auto built = sasl_setup->build(*sasl_layers, listener);
       if (!built) return built.error();
+      if (offers_gssapi && !built->gssapi_error.empty()) return built->gssapi_error;
     }
     Status free = port ? posix::check_free(*port) : Status();
     if (!free && !(becomes_free && free.error().code == EADDRINUSE))
@@ -110,6 +112,8 @@ class ListenerTrial {
         if (listener.sasl && (is_new || touches_sasl(change))) {
           trial.sasl_layers = layers;
           trial.sasl_setup = here_.services->sasl.setup();
+          if (auto offered = here_.services->sasl.find(listener.name))
+            trial.offers_gssapi = std::ranges::count(offered->mechanisms, "GSSAPI", &sasl::EnabledMechanism::name) > 0;
         }
         if (trial.port || trial.texts || trial.sasl_layers) trials_.push_back(std::move(trial));
       }

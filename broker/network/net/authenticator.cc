@@ -224,8 +224,8 @@ void Authenticator::respond_with_token(std::string_view token, int64_t lifetime_
 // ---------------------------------------------------------------- failures
 
 void Authenticator::reject_token(std::string_view user, std::string_view reason, std::string message) {
-  // Raw tokens have no way to report an error.
-  if (state_ == State::kRawToken) return fail(user, reason, &Request::respond_nothing);
+  // Raw tokens have no way to report an error, and sasl::temporary_failure() has no message.
+  if (state_ == State::kRawToken || message.empty()) return fail(user, reason, &Request::respond_nothing);
   fail(user, reason, [message = std::move(message)](Request& refused) {
     refused.respond(proto::SaslAuthenticateResponse{
         .error_code = static_cast<int16_t>(proto::ErrorCode::kSaslAuthenticationFailed), .error_message = message});

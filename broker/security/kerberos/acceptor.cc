@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "broker/security/kerberos/replay_cache.h"
+#include "broker/security/sasl/temporary_failure.h"
 
 namespace pelton::broker::kerberos {
 namespace {
@@ -54,6 +55,7 @@ Result<std::string, gss::Failure> read_default_realm() {
 Result<gss::Credential, std::string> acquire_credential(const AcceptorSettings& settings) {
   const auto& library = gss::load_library();
   if (!library) return std::unexpected(library.error());
+  if (auto readable = gss::check_krb5_conf(); !readable) return std::unexpected(readable.error());
   auto unusable = [&](const gss::Failure& failure) {
     return std::unexpected(fmt::format("cannot load the key of {} from {}: {}", settings.principal,
                                        settings.keytab.empty() ? "the default keytab" : settings.keytab, failure.text));
@@ -85,7 +87,8 @@ sasl::Step Acceptor::step(std::string_view token) {
 // Kerberos establishes a context with one token, so a request to continue is a failure too.
 sasl::Step Acceptor::accept_ticket(std::string_view token) {
   auto credential = acquire_credential(*settings_);
-  if (!credential) return failure(std::move(credential.error()));
+  // The keytab is missing or empty for a moment while a tool such as cp replaces it.
+  if (!credential) return sasl::temporary_failure(std::move(credential.error()));
   gss_buffer_desc input = gss::input_buffer(token);
   gss::Name client;
   gss::Buffer output;
@@ -95,7 +98,10 @@ sasl::Step Acceptor::accept_ticket(std::string_view token) {
                                                           output.out(), nullptr, nullptr, nullptr);
   if (major != GSS_S_COMPLETE) {
     gss::Failure refused = gss::gss_failure(major, minor);
-    return failure(fmt::format("{} ({})", cause_of(refused.code), refused.text));
+    std::string reason = fmt::format("{} ({})", cause_of(refused.code), refused.text);
+    // Apache Kafka also lets the client retry after these two.
+    const bool temporary = refused.code == KRB5KRB_AP_ERR_REPEAT || refused.code == KRB5KRB_AP_ERR_TKT_NYV;
+    return temporary ? sasl::temporary_failure(std::move(reason)) : failure(std::move(reason));
   }
   auto name = gss::display_name(client);
   if (!name) return failure(std::move(name.error().text));
@@ -118,7 +124,7 @@ sasl::Step Acceptor::finish(std::string_view token) {
   if (choice->size() < kNoSecurityLayer.size() || (choice->front() & kNoSecurityLayer.front()) == 0)
     return failure("the client did not accept a session without a SASL security layer; use SASL_SSL for encryption");
   auto realm = read_default_realm();
-  if (!realm) return failure("cannot read krb5.conf: " + realm.error().text);
+  if (!realm) return sasl::temporary_failure("cannot read krb5.conf: " + realm.error().text);
   auto user = settings_->rules.user_of(client_, *realm);
   if (!user) return failure(std::move(user.error()));
   sasl::Step success;

@@ -8,6 +8,7 @@
 #include "broker/core/common/helper_turn.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/security/sasl/password_mechanisms.h"
+#include "broker/security/sasl/temporary_failure.h"
 
 namespace pelton::broker::kerberos {
 namespace {
@@ -20,8 +21,14 @@ struct Login {
   explicit Login(std::shared_ptr<const AcceptorSettings> settings) : acceptor(std::move(settings)) {}
 
   void work(HelperContext& /*context*/) {
-    if (!abandoned) result = acceptor.step(std::exchange(token, {}));
+    if (claim_token()) result = acceptor.step(std::exchange(token, {}));
   }
+  // The job cannot leave the queue, and the tokens of closed connections would fill 512 MiB per shard there.
+  void abandon() {
+    abandoned = true;
+    if (claim_token()) std::string().swap(token);
+  }
+  bool claim_token() { return token_waits.exchange(false); }
   void on_done(Shard& /*here*/) {
     std::shared_ptr<Login> alive = std::move(self);
     if (!abandoned) std::exchange(done, nullptr)(std::move(result));
@@ -30,9 +37,10 @@ struct Login {
   Acceptor acceptor;
   std::string token;
   sasl::Step result;
-  std::atomic<bool> abandoned{false};
+  std::atomic<bool> token_waits{false};  // The thread that clears it owns the token.
 
   // Only the shard uses these.
+  bool abandoned = false;
   sasl::Exchange::Callback done;
   std::shared_ptr<Login> self;
   HelperJob job = HelperJob::bind<&Login::work, &Login::on_done>(this);
@@ -44,13 +52,14 @@ class GssapiExchange final : public sasl::Exchange {
       : login_(std::move(login)), workers_(workers), shard_(shard), turn_(turn) {}
   GssapiExchange(const GssapiExchange&) = delete;
   GssapiExchange& operator=(const GssapiExchange&) = delete;
-  ~GssapiExchange() override { login_->abandoned = true; }
+  ~GssapiExchange() override { login_->abandon(); }
 
   void step(Bytes token, Callback done) override {
     if (token.size() > kMaxGssapiTokenBytes) return done(sasl::invalid_message({}, "the Kerberos token is too large"));
     login_->token = as_text(token);
+    login_->token_waits = true;
     if (!workers_.submit(shard_, login_->job, turn_))
-      return done(sasl::invalid_message({}, "too many Kerberos logins are waiting"));
+      return done(sasl::temporary_failure("too many Kerberos logins are waiting"));
     login_->done = std::move(done);
     login_->self = login_;
   }

@@ -11,6 +11,7 @@
 #include "broker/security/oauth/jwt.h"
 #include "broker/security/oauth/key_source.h"
 #include "broker/security/oauth/settings.h"
+#include "broker/security/sasl/temporary_failure.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker::oauth {
@@ -109,7 +110,7 @@ class BearerExchange final : public sasl::Exchange {
   void submit() {
     validation_->now_s = here_.shard.loop().wall_ms() / 1'000;
     if (!here_.helpers->submit(here_.shard, validation_->job, turn_))
-      return fail("Authentication failed: the broker is too busy", "the worker pool is full");
+      return finish(sasl::temporary_failure("the worker pool is full"));
     validation_->self = validation_;
   }
 

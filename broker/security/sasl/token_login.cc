@@ -5,6 +5,7 @@
 #include "broker/core/common/helper_turn.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/security/sasl/password_mechanisms.h"
+#include "broker/security/sasl/temporary_failure.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker::sasl {
@@ -55,7 +56,7 @@ void TokenLogin::challenge(const ConnectionInfo& connection, Exchange::Callback 
   derivation_->hash = hash_;
   derivation_->login = this;
   if (!here_.helpers->submit(here_.shard, derivation_->job, turn_of(connection, Derivation::kCostNs)))
-    return done(invalid_message(first_.user, "the broker is too busy"));
+    return done(temporary_failure("the worker pool is full"));
   derivation_->self = derivation_;
   done_ = std::move(done);
 }

@@ -100,6 +100,16 @@ def _expect_refused_token(site, token, reason):
     await_log(site.broker, reason)
 
 
+def _expect_closed(site, token, reason):
+    """Clients retry after a closed connection, whereas an error code is fatal."""
+    with Connection(site.port) as connection:
+        _handshake(connection)
+        connection.send("SaslAuthenticate", 2, {"AuthBytes": token})
+        expect(wire.closed_by_peer(connection.socket, 60), f"the connection is not closed for {reason}")
+    if site.broker.name == "pelton":
+        await_log(site.broker, reason)
+
+
 def _first_token(kdc):
     with Initiator(kdc, kdc.principal(_SERVICE)) as client:
         return client.call("init")
@@ -113,8 +123,7 @@ def logins(context):
             with Connection(site.port) as connection:
                 token = _login(connection, kdc, mutual=mutual, raw=raw)
                 expect(_is_super_user(connection), f"alice is not ALICE with {mutual=} and {raw=}")
-        if site.broker.name == "pelton":
-            _expect_refused_token(site, token, "replayed token")
+        _expect_closed(site, token, "replayed token")
         with Connection(site.port) as connection:
             _login(connection, kdc)
             _login(connection, kdc)
@@ -160,11 +169,22 @@ def keytab_replacement(context):
         await_log(site.broker, "key version mismatch")
         kdc.stop()
         kdc.keytab(_SERVICE).unlink()
-        expect(not _admits(site, kdc), "a login has succeeded without a keytab")
-        await_log(site.broker, "cannot load the key of")
+        _expect_closed(site, old_token, "cannot load the key of")
+        kdc.keytab(_SERVICE).touch()
+        _expect_closed(site, old_token, "cannot load the key of")
         newer.rename(kdc.keytab(_SERVICE))
         expect(_admits(site, kdc), "the new keytab is not used")
         _expect_refused_token(site, old_token, "key version mismatch")
+
+
+def _abandon_logins(site, count):
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(Connection(site.port)) for _ in range(count)]
+        for connection in connections:
+            _handshake(connection)
+            connection.send("SaslAuthenticate", 2, {"AuthBytes": bytes(65000)})
+        for connection in connections:
+            expect(wire.closed_by_peer(connection.socket, 60), "a login has not timed out")
 
 
 @case(long=True, brokers=_PELTON)
@@ -180,6 +200,13 @@ def hung_keytab(context):
                 _handshake(connection)
                 connection.send("SaslAuthenticate", 2, {"AuthBytes": token})
             await_log(site.broker, "did not finish within")
+        if not brokers.sanitized():  # AddressSanitizer keeps freed memory.
+            _abandon_logins(site, 128)
+            before = site.broker.rss_bytes()
+            for _ in range(4):
+                _abandon_logins(site, 128)
+            growth = (site.broker.rss_bytes() - before) >> 20
+            expect(growth < 16, f"{growth} MiB remain of the 32 MiB that closed connections have sent")
         site.await_login("bob")
         with site.admin() as admin:
             admin.create_topic(context.topic())
@@ -204,6 +231,10 @@ def settings(context):
             command = [brokers.pelton_binary(), "--check-config", *brokers.override_arguments(usable | changed)]
             done = processes.run(command, check=False, timeout=60, env=os.environ | kdc.environment)
             expect(done.returncode == code and wanted in done.stdout, f"{changed}: {done.returncode}: {done.stdout}")
+        command = [brokers.pelton_binary(), "--check-config", *brokers.override_arguments(usable)]
+        mistyped = {"KAFKA_OPTS": f"{kdc.java_option}.absent"}
+        done = processes.run(command, check=False, timeout=60, env=os.environ | kdc.environment | mistyped)
+        expect(done.returncode == 2 and "krb5.conf.absent" in done.stdout, f"a missing krb5.conf: {done.stdout}")
 
         maps = pathlib.Path(f"/proc/{site.broker.pid}/maps")
         expect("krb5" not in maps.read_text(), "MIT Kerberos is loaded although no listener uses it")
@@ -218,6 +249,16 @@ def settings(context):
         expect_equal(_alter(site, added), "", "error of adding a listener that uses the JAAS file")
         await_log(site.broker, "Listening on ADDED")
         await_that(lambda: _admits(site, kdc), "the added listener refuses alice")
+
+
+@case(long=True, brokers=_PELTON)
+def dynamic_changes(context):
+    """A change that would leave a listener with only its other mechanisms after a restart is refused."""
+    with _kerberized(context) as (kdc, site):
+        expect("invalid rule" in _alter(site, {_RULES: "RULE:[1:$2]"}), "invalid rules are accepted")
+        expect("cannot be set dynamically" in _alter(site, {_JAAS: kdc.jaas("bob")}), "a dynamic keytab is accepted")
+        expect_equal(_alter(site, {_RULES: "DEFAULT"}), "", "error of setting valid rules")
+        expect_equal(_alter(site, {"sasl.enabled.mechanisms": "PLAIN"}), "", "error of removing GSSAPI")
 
 
 def _alter(site, values):
