@@ -54,6 +54,9 @@ Tickets::~Tickets() {
 }
 
 Result<Credential, std::string> Tickets::credential() {
+  if (cache_ == nullptr) {
+    if (auto readable = check_krb5_conf(); !readable) return std::unexpected(readable.error());
+  }
   if (krb5_error_code code = open()) {
     return std::unexpected("check krb5.conf and the principal: " + krb5_failure(context_.get(), code).text);
   }

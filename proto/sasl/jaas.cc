@@ -169,7 +169,10 @@ Result<std::map<std::string, std::vector<JaasEntry>, std::less<>>, std::string> 
   while (!tokens.at_end()) {
     if (!tokens.at_text() || sections.contains(tokens.text())) return tokens.expected("the name of a new section");
     std::vector<JaasEntry>& entries = sections[tokens.take_text()];
-    if (!tokens.take('{')) return tokens.expected("an opening brace");
+    if (!tokens.take('{')) {
+      if (text.starts_with("\xEF\xBB\xBF")) return std::unexpected("it starts with a byte order mark; remove that");
+      return tokens.expected("an opening brace");
+    }
     while (!tokens.take('}')) {
       auto entry = parse_jaas_entry(tokens);
       if (!entry) return std::unexpected(entry.error());

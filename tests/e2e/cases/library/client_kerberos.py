@@ -107,10 +107,15 @@ def logins_and_their_failures(context):
         options = f"{kdc.java_option} -Djava.security.auth.login.config={jaas}"
         site.fails(_GSSAPI, "cannot use the JAAS file", 2, KAFKA_OPTS=options)
         site.fails(_GSSAPI, "krb5.conf.typo", 2, KAFKA_OPTS=f"{kdc.java_option}.typo", KRB5CCNAME="MEMORY:empty")
+        jaas.write_text("// A comment\nKafkaClient {};", encoding="utf-8-sig")
+        site.fails(_GSSAPI, "byte order mark", 2, KAFKA_OPTS=options)
         jaas.write_text(f"KafkaClient {{ {kdc.jaas('alice')} }};")
         closed = str(kdc.write_config("closed.conf", port=processes.free_port()))
         expect("orders" in site.succeeds({}, KAFKA_OPTS=options, KRB5_CONFIG=closed), "the JAAS file was not used")
 
+        # Without a ticket cache, the client cannot start to look for a KDC in DNS.
+        missing = kdc.directory / "missing"
+        site.fails(_GSSAPI, f"cannot read {missing}.conf", KRB5_CONFIG=f"{missing}.conf", KRB5CCNAME=str(missing))
         site.fails(site.alice, "the KDC is unreachable", KRB5_CONFIG=closed)
         site.fails({_JAAS: kdc.jaas("alice", kdc.keytab("bob"))}, "wrong principal")
         site.fails({_JAAS: kdc.jaas("alice", kdc.directory / "missing")}, "not found")
