@@ -42,7 +42,8 @@ def _kerberized(context, overrides=None, libdefaults=None):
         }
         settings |= overrides or {}
         if site.broker.name == "kafka":
-            site.broker.jvm_flags += options
+            # Apache Kafka recognizes the retriable Kerberos errors only if it can access this package.
+            site.broker.jvm_flags += [*options, "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED"]
             site.broker.start(settings)
         else:
             # The Java option must override the variable, whose file has another default realm.
