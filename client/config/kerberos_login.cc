@@ -33,48 +33,78 @@ struct KerberosLogin::Shared {
   using Tickets = proto::kerberos::Tickets;
   using Lock = std::unique_lock<std::mutex>;
 
+  enum class Lane { kKdc, kCached };
+
   struct Exchange {
     std::string host;
+    std::optional<proto::kerberos::ServiceTicket> ticket;
     std::optional<std::string> challenge;  // It is set while the exchange waits for the thread.
     std::optional<Outcome> outcome;
   };
 
   explicit Shared(KerberosSettings its_settings) : settings(std::move(its_settings)) {}
 
-  // The mutex is released during every call to the library, including those of destructors.
   void run() {
-    Tickets tickets(settings.login);
+    tickets = std::make_unique<Tickets>(settings.login);
+    auto serve_cached = [](void* self) -> void* {
+      static_cast<Shared*>(self)->serve_all(Lane::kCached);
+      return nullptr;
+    };
+    pthread_t second{};
+    has_cached_lane = pthread_create(&second, nullptr, serve_cached, this) == 0;
+    serve_all(Lane::kKdc);
+    if (has_cached_lane) pthread_join(second, nullptr);
+    tickets.reset();
+  }
+
+  // The mutex is released during every call to the library, including those of destructors.
+  void serve_all(Lane lane) {
     std::map<ExchangeId, Initiator> initiators;
     Lock lock(mutex);
     while (!closed) {
-      if (std::exchange(distrusted, false)) tickets.distrust();
+      if (lane == Lane::kKdc && std::exchange(distrusted, false)) tickets->distrust();
       auto ended = std::ranges::find_if(initiators, [&](const auto& each) { return !exchanges.contains(each.first); });
-      auto waiting =
-          std::ranges::find_if(exchanges, [](const auto& each) { return each.second.challenge.has_value(); });
-      const auto refresh = tickets.next_refresh();
+      auto waiting = std::ranges::find_if(exchanges, [&](const auto& each) {
+        return each.second.challenge.has_value() && each.second.ticket.has_value() == (lane == Lane::kCached);
+      });
+      const auto refresh = lane == Lane::kKdc ? tickets->next_refresh() : std::nullopt;
       if (ended != initiators.end()) {
         lock.unlock();
         initiators.erase(ended);
         lock.lock();
       } else if (waiting != exchanges.end()) {
         const auto& [id, exchange] = *waiting;
-        serve(lock, id, initiators.try_emplace(id, tickets, settings.service_name, exchange.host).first->second);
+        auto added = initiators.try_emplace(id, *tickets, settings.service_name, exchange.host, exchange.ticket);
+        serve(lock, lane, id, added.first->second);
       } else if (!refresh) {
         changed.wait(lock);
       } else if (changed.wait_until(lock, *refresh) == std::cv_status::timeout) {
         lock.unlock();
-        tickets.refresh();
+        tickets->refresh();
         lock.lock();
+        forget_dropped_tickets();
       }
     }
   }
 
-  void serve(Lock& lock, ExchangeId id, Initiator& initiator) {
+  void serve(Lock& lock, Lane lane, ExchangeId id, Initiator& initiator) {
     const std::string challenge = *std::exchange(exchanges.at(id).challenge, std::nullopt);
+    const std::string host = exchanges.at(id).host;
+    const bool gets_ticket = !initiator.ticket();
     lock.unlock();
     Outcome outcome = step(initiator, challenge);
     lock.lock();
+    if (lane == Lane::kKdc) forget_dropped_tickets();
+    if (!outcome) {
+      service_tickets.erase(host);
+    } else if (gets_ticket && has_cached_lane) {
+      service_tickets[host] = *initiator.ticket();
+    }
     if (auto found = exchanges.find(id); found != exchanges.end()) found->second.outcome.emplace(std::move(outcome));
+  }
+
+  void forget_dropped_tickets() {
+    if (std::exchange(generation, tickets->generation()) != tickets->generation()) service_tickets.clear();
   }
 
   static Outcome step(Initiator& initiator, std::string_view challenge) {
@@ -85,7 +115,13 @@ struct KerberosLogin::Shared {
   }
 
   const KerberosSettings settings;
+  // Only the first thread changes these three members.
+  std::unique_ptr<Tickets> tickets;
+  uint64_t generation = 0;
+  bool has_cached_lane = false;
+
   std::mutex mutex;
+  std::map<std::string, proto::kerberos::ServiceTicket> service_tickets;  // The key is the host.
   std::condition_variable changed;
   std::map<ExchangeId, Exchange> exchanges;  // A connection has at most one entry, and only while it logs in.
   ExchangeId last_id = 0;
@@ -102,7 +138,7 @@ KerberosLogin::~KerberosLogin() {
     std::lock_guard lock(shared_->mutex);
     shared_->closed = true;
   }
-  shared_->changed.notify_one();
+  shared_->changed.notify_all();
   timespec deadline{};
   clock_gettime(CLOCK_REALTIME, &deadline);
   deadline.tv_sec += max_close_wait_.count();
@@ -139,9 +175,13 @@ KerberosLogin::ExchangeId KerberosLogin::begin(std::string host) {
   if (int error = thread_ ? 0 : start_thread()) {
     exchange.outcome.emplace(std::unexpect, "cannot create a thread: " + pelton::to_string(SysError{error}));
   } else {
+    auto cached = shared_->service_tickets.find(host);
+    if (cached != shared_->service_tickets.end() && Shared::Tickets::Clock::now() < cached->second.expiry) {
+      exchange.ticket = cached->second;
+    }
     exchange.host = std::move(host);
     exchange.challenge.emplace();
-    shared_->changed.notify_one();
+    shared_->changed.notify_all();
   }
   return shared_->last_id;
 }
@@ -149,7 +189,7 @@ KerberosLogin::ExchangeId KerberosLogin::begin(std::string host) {
 void KerberosLogin::submit(ExchangeId id, std::string challenge) {
   std::lock_guard lock(shared_->mutex);
   shared_->exchanges.at(id).challenge = std::move(challenge);
-  shared_->changed.notify_one();
+  shared_->changed.notify_all();
 }
 
 std::optional<KerberosLogin::Outcome> KerberosLogin::poll(ExchangeId id) {
@@ -160,12 +200,13 @@ std::optional<KerberosLogin::Outcome> KerberosLogin::poll(ExchangeId id) {
 void KerberosLogin::end(ExchangeId id) {
   std::lock_guard lock(shared_->mutex);
   shared_->exchanges.erase(id);
-  shared_->changed.notify_one();
+  shared_->changed.notify_all();
 }
 
 void KerberosLogin::distrust_tickets() {
   std::lock_guard lock(shared_->mutex);
   shared_->distrusted = true;
+  shared_->service_tickets.clear();
 }
 
 }  // namespace pelton::client::detail

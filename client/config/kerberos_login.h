@@ -1,7 +1,8 @@
 // KerberosLogin: the Kerberos identity of a client, and the thread that makes all its calls to MIT Kerberos.
 //
 // Any thread may use it, and only the destructor can wait. The thread starts with the first login, and renews the
-// tickets between logins. Callers poll for results, so the thread never touches an event loop.
+// tickets between logins. Callers poll for results, so the thread never touches an event loop. A second thread serves
+// the logins that have a service ticket already, so that they do not wait for a silent KDC.
 #pragma once
 
 #include <pthread.h>

@@ -15,9 +15,14 @@ Result<std::string, std::string> Initiator::step(std::string_view challenge) {
 // Java uses the host name as it is written, whereas librdkafka lets krb5.conf canonicalize it. Trying both names
 // serves the principals of either setup.
 Result<std::string, std::string> Initiator::start() {
-  auto credential = tickets_.credential();
+  auto credential = ticket_ ? tickets_.current_credential() : tickets_.credential();
   if (!credential) return std::unexpected(credential.error());
   credential_ = std::move(*credential);
+  if (ticket_) {
+    auto token = start_with(ticket_->target, ticket_->name_type);
+    if (!token) return std::unexpected(explain_client_failure(token.error()));
+    return std::move(*token);
+  }
   for (char& c : host_) {
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   }
@@ -36,7 +41,11 @@ Result<std::string, Failure> Initiator::start_with(std::string_view target, gss_
   if (!name) return std::unexpected(name.error());
   target_ = std::move(*name);
   context_ = {};
-  return continue_context({});
+  auto token = continue_context({});
+  // The lifetime is rounded to whole seconds, so the last one is not relied on.
+  const auto expiry = Tickets::Clock::now() + std::chrono::seconds(int64_t{lifetime_s_} - 1);
+  if (token) ticket_ = ServiceTicket{std::string(target), type, expiry};
+  return token;
 }
 
 Result<std::string, Failure> Initiator::continue_context(std::string_view challenge) {
@@ -46,7 +55,7 @@ Result<std::string, Failure> Initiator::continue_context(std::string_view challe
   OM_uint32 major =
       library().gss_init_sec_context(&minor, credential_.get(), context_.out(), target_.get(), library().mechanism,
                                      GSS_C_MUTUAL_FLAG | GSS_C_SEQUENCE_FLAG | GSS_C_INTEG_FLAG, 0,
-                                     GSS_C_NO_CHANNEL_BINDINGS, &input, nullptr, token.out(), nullptr, nullptr);
+                                     GSS_C_NO_CHANNEL_BINDINGS, &input, nullptr, token.out(), nullptr, &lifetime_s_);
   if (GSS_ERROR(major) != 0) return std::unexpected(gss_failure(major, minor));
   established_ = major == GSS_S_COMPLETE;
   return token.str();

@@ -62,6 +62,10 @@ Result<Credential, std::string> Tickets::credential() {
   }
   if ((distrusted_ || now_s() >= expires_at_s_) && Clock::now() >= earliest_refresh_) refresh();
   if (now_s() >= expires_at_s_) return std::unexpected(failures_.empty() ? "the ticket has expired" : failures_);
+  return current_credential();
+}
+
+Result<Credential, std::string> Tickets::current_credential() const {
   OM_uint32 minor = 0;
   Credential credential;
   OM_uint32 major = library().gss_krb5_import_cred(&minor, cache_, nullptr, nullptr, credential.out());
@@ -158,6 +162,7 @@ krb5_error_code Tickets::store(krb5_creds& tgt) {
   const int64_t end = seconds_of(tgt.times.endtime);
   krb5_error_code code = end > now_s() ? 0 : KRB5KRB_AP_ERR_TKT_EXPIRED;
   if (code == 0 && (distrusted_ || end > expires_at_s_)) {
+    ++generation_;
     code = library().krb5_cc_initialize(context_.get(), cache_, tgt.client);
     if (code == 0) code = library().krb5_cc_store_cred(context_.get(), cache_, &tgt);
     expires_at_s_ = code == 0 ? end : 0;

@@ -29,6 +29,10 @@ class Tickets {
 
   // Gets a TGT unless there is a valid one.
   Result<Credential, std::string> credential();
+  // Returns the tickets as they are. Any thread may call this once credential() has succeeded.
+  [[nodiscard]] Result<Credential, std::string> current_credential() const;
+  // Counts the replacements of the TGT, each of which drops the service tickets.
+  [[nodiscard]] uint64_t generation() const { return generation_; }
   // Returns the realm that krb5.conf assigns to the host, or an empty text. credential() must have succeeded.
   [[nodiscard]] std::string realm_of(const std::string& host) const;
   // Makes the next login try to replace the tickets, because one was rejected.
@@ -54,6 +58,7 @@ class Tickets {
   Krb5Context context_;
   krb5_ccache cache_ = nullptr;
   krb5_principal client_ = nullptr;  // Without the option principal, the first TGT determines it.
+  uint64_t generation_ = 0;
   int64_t renew_at_s_ = 0;
   int64_t expires_at_s_ = 0;
   bool renewable_ = false;

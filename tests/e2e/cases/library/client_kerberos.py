@@ -167,3 +167,25 @@ def a_rejected_ticket_is_replaced(context):
             shutil.move(keytab, kdc.keytab(_SERVICE))
             site.await_issued("TGS_REQ", _SERVICE, 1)
             receives("second")
+
+
+@case(long=True, brokers=("pelton",))
+def a_hung_renewal_does_not_delay_logins(context):
+    """A keytab that never delivers its keys blocks the renewal, as a silent KDC does, but without a timeout."""
+    with Kdc(context.folder("kdc")) as kdc:
+        site = _Site(context, kdc, {"connections.max.reauth.ms": 2000})
+        kdc.run("kadmin.local", "modprinc", "-maxlife", "120s", "alice")
+        keytab = shutil.copy(kdc.keytab("alice"), kdc.directory / "hung.keytab")
+        with site.consumer({_JAAS: kdc.jaas("alice", keytab)}) as receives, contextlib.ExitStack() as cleanup:
+            receives("first")
+            os.unlink(keytab)
+            os.mkfifo(keytab)
+
+            def is_being_read():
+                with contextlib.suppress(OSError):
+                    return cleanup.callback(os.close, os.open(keytab, os.O_WRONLY | os.O_NONBLOCK))
+                return None
+
+            await_that(is_being_read, "the renewal did not begin", 120)
+            time.sleep(4)  # This is the length of two sessions.
+            receives("second")
