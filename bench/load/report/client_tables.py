@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_clients as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_clients as Markdown, for the terminal and the performance report."""
 
 import textwrap
 from typing import Any

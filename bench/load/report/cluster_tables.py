@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_cluster as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_cluster as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 
@@ -23,6 +23,7 @@ _TABLE: Table = (
         ("truncation", "cpu_us_per_replica", "The former leader's CPU per replica, µs"),
     ],
 )
+TABLES = [_TABLE]
 
 
 def markdown(document: Document) -> str:
@@ -30,4 +31,4 @@ def markdown(document: Document) -> str:
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
     if document["settings"]["quick"]:
         versions += " In this quick run, the idle cluster and the truncation have 1,000 partitions."
-    return render(document, versions, [_TABLE])
+    return render(document, versions, TABLES)

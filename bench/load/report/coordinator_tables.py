@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_coordinators as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_coordinators as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 from bench.load.suite.goals import KAFKA_SHORT_BACKOFF
@@ -8,7 +8,7 @@ _JOIN_METRICS = {
     "cpu_ms_to_stable": "broker CPU until the group is stable, ms",
     "longest_stall_ms": "longest request of another client, ms",
 }
-_TABLES: list[Table] = [
+TABLES: list[Table] = [
     (
         {"kafka": "Apache Kafka", KAFKA_SHORT_BACKOFF: "Apache Kafka, 1 ms backoff", "pelton": "Pelton", "raw": "Raw"},
         [
@@ -38,4 +38,4 @@ def markdown(document: Document) -> str:
     )
     if document["settings"]["quick"]:
         versions += " In this quick run, the groups have 1/10 of the stated sizes."
-    return render(document, versions, _TABLES)
+    return render(document, versions, TABLES)

@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_failover as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_failover as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 

@@ -1,4 +1,4 @@
-"""Renders a result set as the Markdown that the README and docs/performance.md contain."""
+"""Renders a result set as the Markdown of docs/performance-report.md."""
 
 import statistics
 import textwrap
@@ -12,7 +12,7 @@ from bench.load.suite.results import KINDS, short, value
 # A result file, as results.write() creates it.
 Document = dict[str, Any]
 
-# The README's figures: row, metric and label.
+# A published run must have these figures of the README: row, metric and label.
 HEADLINES = [
     ("produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (Kafka's perf tool, page cache)"),
     ("produce-synced", "mb_per_s", "Synced produce throughput (Kafka's perf tool, 1 producer)"),
@@ -30,6 +30,7 @@ _DETAILS = {
     "start_us_per_partition",
     "other_max_us",
 }
+SHOWN_METRICS = [metric for metric in METRICS if metric not in _DETAILS]
 _COLUMNS = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "Raw"}
 
 
@@ -42,23 +43,18 @@ def missing_headlines(document: Document) -> list[str]:
     ]
 
 
-def headlines(document: Document) -> str:
-    machine = document["machine"]
-    lines = [
-        _paragraph(
-            f"One run against Apache Kafka {machine['apache_kafka']}, with clients and broker sharing "
-            f"{machine['cores']} cores ({machine['processor']}) and the loopback device. Both brokers use the same "
-            "durability setting in each row."
-        ),
-        "",
-        "| Measurement | Pelton | Apache Kafka | Pelton to Kafka |",
-        "|---|---|---|---|",
-    ]
-    for row, metric, label in HEADLINES:
-        ours, theirs = (short(value(document["summary"], row, kind, metric)) for kind in ("pelton", "kafka"))
-        unit = _unit(metric)
-        lines.append(f"| {label} | {ours} {unit} | {theirs} {unit} | {_ratio(document, row, metric)} |")
-    return "\n".join(lines) + "\n"
+def commit(document: Document) -> str:
+    return str(document["machine"]["pelton"]).rpartition("commit ")[2]
+
+
+def missed_targets(document: Document) -> str:
+    verdicts = goals.judge(document["summary"])
+    missed = sum(not verdict.reached for verdict in verdicts)
+    return f"This run misses {missed} of the {len(verdicts)} performance targets that the suite checked."
+
+
+def absent_rows(document: Document) -> list[str]:
+    return [row.name for row in sections.choose([]) if not document["summary"].get(row.name)]
 
 
 def all_figures(document: Document) -> str:
@@ -88,7 +84,7 @@ def _section(document: Document, section: sections.Section) -> list[str]:
     ratios = ["Pelton to Kafka", "Pelton, TLS to plaintext"][: 2 if section.also else int("kafka" in kinds)]
     head = ["Case", "Metric", *(_COLUMNS[kind] for kind in kinds), *ratios]
     first, *others = (f"| {' | '.join(cells[: len(head)])} |" for cells in (head, *rows))
-    return ["", f"## {section.title}", "", _paragraph(section.text), "", first, "|---" * len(head) + "|", *others]
+    return ["", f"## {section.title}", "", paragraph(section.text), "", first, "|---" * len(head) + "|", *others]
 
 
 def _setup(document: Document) -> list[str]:
@@ -117,22 +113,26 @@ def _setup(document: Document) -> list[str]:
 def _rows(document: Document, label: str, row: str, kinds: list[str]) -> list[list[str]]:
     """Returns the cells of one table row for each metric of a case. Only the first names the case."""
     lines: list[list[str]] = []
-    for metric, about in METRICS.items():
-        if metric in _DETAILS or value(document["summary"], row, "pelton", metric) is None:
+    for metric in SHOWN_METRICS:
+        if value(document["summary"], row, "pelton", metric) is None:
             continue
         case = "" if lines else f"{tables.case_label(document, row, label)} (`{row}`)"
-        title = f"{about.title}, {_unit(metric)}" if about.unit else about.title
-        figures = [_cell(document, row, kind, metric) for kind in kinds]
+        title = metric_title(metric)
+        figures = [cell(document, row, kind, metric) for kind in kinds]
         lines.append([case, title, *figures, _ratio(document, row, metric), _to_plaintext(document, row, metric)])
     return lines
 
 
-def _unit(metric: str) -> str:
+def metric_title(metric: str) -> str:
+    return ", ".join(filter(None, (METRICS[metric].title, unit(metric))))
+
+
+def unit(metric: str) -> str:
     """The labels already say that a figure is CPU time."""
     return str(METRICS[metric].unit).removeprefix("CPU ")
 
 
-def _cell(document: Document, row: str, kind: str, metric: str) -> str:
+def cell(document: Document, row: str, kind: str, metric: str) -> str:
     compared = value(document["summary"], row, kind, metric)
     if compared is None:
         return ""
@@ -159,18 +159,15 @@ def _to_plaintext(document: Document, row: str, metric: str) -> str:
 
 def _gaps(document: Document) -> list[str]:
     """Reports what the tables do not show: missed targets, lost samples and cases without results."""
-    verdicts, failures = goals.judge(document["summary"]), document["failures"]
-    missed = sum(not verdict.reached for verdict in verdicts)
-    text = f"This run misses {missed} of the {len(verdicts)} performance targets that the suite checked."
-    if failures:
+    text = missed_targets(document)
+    if failures := document["failures"]:
         text += f" It lacks {len(failures)} planned samples, which failed, ran out of time or were withdrawn."
     text += " The [HTML report](benchmarking.md#publish-results) of the result set has the details."
-    lines = ["", "## Gaps in this run", "", _paragraph(text)]
-    absent = [f"`{row.name}`" for row in sections.choose([]) if not document["summary"].get(row.name)]
-    if absent:
-        lines += ["", _paragraph(f"These cases of the default suite have no results: {', '.join(absent)}.")]
+    lines = ["", "## Gaps in this run", "", paragraph(text)]
+    if absent := [f"`{row}`" for row in absent_rows(document)]:
+        lines += ["", paragraph(f"These cases of the default suite have no results: {', '.join(absent)}.")]
     return lines
 
 
-def _paragraph(text: str) -> str:
+def paragraph(text: str) -> str:
     return textwrap.fill(text, 120, break_on_hyphens=False)

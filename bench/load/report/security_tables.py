@@ -1,9 +1,9 @@
-"""Renders the results of bench/load/compare_security as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_security as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 from bench.load.suite.goals import QUOTA_MB_PER_S, WITH_ACLS, WITHOUT_ACLS
 
-_TABLES: list[Table] = [
+TABLES: list[Table] = [
     (
         {WITHOUT_ACLS: "No authorizer", WITH_ACLS: "10,000 ACLs"},
         [
@@ -37,4 +37,4 @@ def markdown(document: Document) -> str:
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
     if document["settings"]["quick"]:
         versions += " In this quick run, the quota is measured for 4 s and Apache Kafka is not warm."
-    return render(document, versions, _TABLES)
+    return render(document, versions, TABLES)

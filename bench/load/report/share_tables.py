@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_share_groups as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_share_groups as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 from bench.load.suite.share_rows import MEMBERS
@@ -9,7 +9,7 @@ _DRAIN_METRICS = {
     "records_per_s": "Records per second",
     "records_per_fetch": "Records per ShareFetch",
 }
-_TABLES: list[Table] = [
+TABLES: list[Table] = [
     (
         _BROKERS,
         [
@@ -36,4 +36,4 @@ def markdown(document: Document) -> str:
         '"Synced" means that both brokers have `flush.messages=1` on the data topic and on `__share_group_state`: a '
         "record is on disk before it is delivered, and its acceptance is on disk before it is confirmed."
     )
-    return render(document, versions, _TABLES)
+    return render(document, versions, TABLES)

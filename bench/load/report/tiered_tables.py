@@ -1,4 +1,4 @@
-"""Renders the results of bench/load/compare_tiered as Markdown, for the terminal and for docs/performance.md."""
+"""Renders the results of bench/load/compare_tiered as Markdown, for the terminal and the performance report."""
 
 from bench.load.report.client_tables import Document, Table, render
 
@@ -14,9 +14,10 @@ _TABLE: Table = (
         ("replica-10x", "in_sync_ms", "New replica in sync, 160 remote segments, ms"),
     ],
 )
+TABLES = [_TABLE]
 
 
 def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
-    return render(document, versions, [_TABLE])
+    return render(document, versions, TABLES)

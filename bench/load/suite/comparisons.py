@@ -86,7 +86,7 @@ def _parse_arguments(cases: Sequence[Case], description: str) -> argparse.Namesp
     names, kinds = [case.name for case in cases], sorted({kind for case in cases for kind in case.kinds})
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("--quick", action="store_true", help="take one round of small loads; the figures are rough")
-    parser.add_argument("--publish", action="store_true", help="replace these figures in docs/performance.md")
+    parser.add_argument("--publish", action="store_true", help="replace these figures in docs/performance*.md")
     parser.add_argument("--rounds", type=int, help="the default is 3 for most cases")
     parser.add_argument("--only", action="append", choices=kinds, help="measure only this; it can be repeated")
     parser.add_argument("cases", nargs="*", help=f"names, or their beginnings, out of: {', '.join(names)}")

@@ -204,7 +204,7 @@ SECURITY_GOALS = [
                   ("kafka",)) for bits in (256, 512)),
 ]
 
-# docs/performance.md shows the verdict on each of these.
+# docs/performance-report.md shows the verdict on each of these.
 DESIGN_GOALS: list[Any] = [
     OrNearRaw("produce", "cpu_s_per_gb", 1 / 4, "CPU at most 1/4 of Apache Kafka's"),
     *(Target(row, "mb_per_s", 1, "kafka", "throughput at least Apache Kafka's", ">=")

@@ -61,10 +61,10 @@ class Publishing(unittest.TestCase):
 
     def setUp(self) -> None:
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ("README.md", "docs/performance.md", "docs/performance.svg", published.RESULT_SET):
+        for name in ("README.md", published.OVERVIEW, published.REPORT, published.RESULT_SET):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
-        self.page = self.root / "docs" / "performance.md"
+        self.page = self.root / published.REPORT
         self.comparison = published.CLIENTS
 
     def publish(self, samples: dict[str, Any], quick: bool = False, failures: tuple[str, ...] = ()) -> None:
@@ -115,6 +115,17 @@ class Publishing(unittest.TestCase):
         self.publish(all_samples(777, self.comparison))
         self.assertIn("| Remote read, MB/s | 777 | 777 | 777 |", self.page.read_text())
         self.assertNotIn(self.page, published.stale_files(self.root))
+
+    def test_the_overview_follows_a_comparison(self) -> None:
+        self.comparison = published.CLUSTER
+        samples = all_samples(100, self.comparison)
+        samples["produce"]["pelton"] = samples["idle"]["pelton"] = [dict.fromkeys(METRICS, 50)]
+        self.publish(samples)
+        gains, _, behind = (self.root / published.OVERVIEW).read_text().partition(published.overview_marker("behind"))
+        self.assertIn("s per GB produced | 50 | 100 | 2.0× less | 1 |", gains)
+        [line] = [line for line in behind.splitlines() if "Three brokers" in line]
+        self.assertIn("throughput, MB/s | 50 (1 round) | 100 (1 round) | 2.0× less | 1 |", line)
+        self.assertEqual(published.stale_files(self.root), [])
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
         self.publish(all_samples(2e-6))

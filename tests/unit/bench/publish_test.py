@@ -5,6 +5,7 @@ import importlib.machinery
 import importlib.util
 import io
 import pathlib
+import re
 import sys
 import tempfile
 import unittest
@@ -20,6 +21,8 @@ from bench.load.suite import progress, results  # noqa: E402
 ROWS = [row for row, _, _ in manual.HEADLINES]
 TEXT_FACTS = ["date", "processor", "virtual", "kernel", "system", "file_system", "pelton", "apache_kafka", "java"]
 MACHINE = dict.fromkeys([*TEXT_FACTS, "openssl", "kernel_tls"], "yes") | {"cores": 2, "memory_gib": 8}
+MACHINE["pelton"] = "9.9.9, commit abc1234"
+OVERVIEW = (ROOT / published.OVERVIEW).read_text()
 PAGE = f"Before.\n{published.BEGIN}Old figures.\n{published.END}After.\n"
 
 
@@ -35,11 +38,13 @@ class Publish(unittest.TestCase):
 
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.readme, self.page = self.root / "README.md", self.root / "docs" / "performance.md"
-        self.plot, self.result_set = self.page.with_suffix(".svg"), self.root / published.RESULT_SET
+        self.readme, self.page = self.root / "README.md", self.root / published.REPORT
+        self.overview = self.root / published.OVERVIEW
+        self.plot, self.result_set = self.overview.with_suffix(".svg"), self.root / published.RESULT_SET
         for path, text in ((self.readme, PAGE), (self.page, PAGE), (self.result_set, "old")):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
+        self.overview.write_text(OVERVIEW)
         self.samples = {
             row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
             for row, metric, _ in manual.HEADLINES
@@ -60,7 +65,11 @@ class Publish(unittest.TestCase):
 
     def assert_nothing_published(self):
         self.assertEqual([path.read_text() for path in (self.readme, self.page, self.result_set)], [PAGE, PAGE, "old"])
+        self.assertEqual(self.overview.read_text(), OVERVIEW)
         self.assertFalse(self.plot.exists())
+
+    def section(self, name):
+        return self.overview.read_text().partition(published.overview_marker(name))[2].partition(published.END)[0]
 
     def test_replaces_the_result_set_and_only_the_generated_text(self):
         self.run_script("--publish", *ROWS)
@@ -90,6 +99,38 @@ class Publish(unittest.TestCase):
         self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}], "kafka": [{"cpu_s_per_gb": 666}]}
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
+        self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
+        chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
+        self.assertEqual([text for text in chart.itertext() if text.isdigit()], ["111", "222", "444", "666"])
+
+    def test_shows_the_defaults_only_as_measured(self):
+        self.run_script("--publish", *ROWS)
+        self.assertIn("own defaults) | not measured | not measured |", self.readme.read_text())
+        self.samples["defaults-produce"] = {
+            "pelton": [{"cpu_s_per_gb": 2, "mb_per_s": 10}],
+            "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}],
+        }
+        self.run_script("--publish", *ROWS)
+        for text in (self.readme.read_text(), self.section("gains")):
+            self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", text)
+            self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", text)
+
+    def test_lists_exactly_the_figures_in_which_pelton_is_behind(self):
+        self.samples["slow-consumers"] = {
+            "pelton": [{"threads_more": 3, "rss_mib_more": 101, "records_per_request": 9}],
+            "kafka": [{"threads_more": 0, "rss_mib_more": 100, "records_per_request": 1}],
+        }
+        self.run_script("--publish", *ROWS)
+        metrics = re.findall(r"\. ([^|]+) \|", self.section("behind"))
+        self.assertEqual(metrics, ["Throughput, MB/s", "Throughput, MB/s", "Additional threads"])
+
+    def test_every_page_and_chart_names_the_measured_commit(self):
+        self.run_script("--publish", *ROWS)
+        for path in (self.readme, *self.page.parent.iterdir()):
+            self.assertIn("commit abc1234", path.read_text())
+
+    def test_the_overview_has_no_hand_written_figure(self):
+        self.assertNotRegex(re.sub(f"(?s)<!-- generated.*?{published.END}", "", OVERVIEW), r"\d")
 
     def test_names_the_cases_without_results(self):
         self.run_script("--publish", *ROWS)
@@ -100,9 +141,9 @@ class Publish(unittest.TestCase):
     def test_finds_every_edited_file(self):
         self.run_script("--publish", *ROWS)
         self.assertEqual(published.stale_files(self.root), [])
-        for path in (self.readme, self.page, self.plot):
+        for path in (self.readme, self.overview, self.page, self.plot):
             path.write_text(path.read_text().replace("111", "99"))
-        self.assertEqual(published.stale_files(self.root), [self.readme, self.page, self.plot])
+        self.assertEqual(published.stale_files(self.root), [self.readme, self.overview, self.page, self.plot])
 
     def test_publishes_only_on_request(self):
         self.run_script(*ROWS)

@@ -1,0 +1,168 @@
+"""Selects the figures of the README and docs/performance.md from the result sets, and renders them as Markdown."""
+
+import dataclasses
+from collections.abc import Iterator
+
+from bench.load.report import (
+    charts,
+    cluster_tables,
+    coordinator_tables,
+    manual,
+    security_tables,
+    share_tables,
+    tables,
+    tiered_tables,
+)
+from bench.load.report.manual import Document, commit, paragraph
+from bench.load.report.metrics import METRICS, MORE
+from bench.load.suite import sections
+from bench.load.suite.results import short, value
+
+_BROKERS = ("pelton", "kafka")
+_HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
+_NOT_MEASURED = "not measured"
+# Unlike manual.HEADLINES, these rows may be absent from a published run.
+_DEFAULTS = [
+    ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
+    ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
+]
+_GAINS = [
+    ("flat-synced-16x16", "mb_per_s", "Synced produce throughput (16 producers, 16 partitions)"),
+    ("start-1000", "start_ms", "Startup with 1,000 partitions"),
+]
+# These comparisons include an Apache Kafka broker. Each has a title, its tables, and the case and metric to show.
+_COMPARISONS = {
+    "cluster": ("Three brokers", cluster_tables.TABLES, ("produce", "cpu_s_per_gb")),
+    "tiered": ("Tiered storage", tiered_tables.TABLES, ("read", "mb_per_s")),
+    "coordinators": ("Coordinators", coordinator_tables.TABLES, ("transactions-16", "transactions_per_s")),
+    "share_groups": ("Share groups", share_tables.TABLES, ("produce-to-consumer", "p50_us")),
+    "security": ("Logins", security_tables.TABLES, None),
+}
+_MORE_IS_BETTER = {"transactions_per_s", *(name for name, about in METRICS.items() if about.better == MORE)}
+_DESCRIBE_THE_LOAD = {"commits", "records_per_fetch", *(name for name, about in METRICS.items() if not about.better)}
+
+
+@dataclasses.dataclass
+class _Figure:
+    """One metric of one case, on both brokers."""
+
+    document: Document
+    row: str
+    metric: str
+    label: str
+
+    def values(self) -> list[float]:
+        """Returns Pelton's value and Apache Kafka's, or nothing unless both were measured."""
+        found = [value(self.document["summary"], self.row, kind, self.metric) for kind in _BROKERS]
+        return [] if None in found else found
+
+    def is_behind(self) -> bool:
+        if self.metric in _DESCRIBE_THE_LOAD or not self.values():
+            return False
+        ours, theirs = self.values()
+        return _times(ours, theirs) != "equal" and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
+
+    def ratio(self) -> str:
+        text = _times(*self.values())
+        return f"**{text} (worse)**" if self.is_behind() else text
+
+    def cells(self, unit: str = "") -> list[str]:
+        if not self.values():
+            return [self.label, _NOT_MEASURED, _NOT_MEASURED, ""]
+        return [self.label, *(f"{short(each)} {unit}".strip() for each in self.values()), self.ratio()]
+
+    def cells_with_ranges(self) -> list[str]:
+        ranges = (manual.cell(self.document, self.row, kind, self.metric) for kind in _BROKERS)
+        return [self.label, *ranges, _times(*self.values())]
+
+
+def readme(document: Document) -> str:
+    durability = (
+        "With their own defaults, Pelton syncs before it acknowledges and Apache Kafka does not. In the other rows, "
+        "both have the same durability setting."
+    )
+    return paragraph(f"{_source(document)} {durability}") + "\n\n" + _headlines(document, [])
+
+
+def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
+    """Returns the generated sections of docs/performance.md by name."""
+    separate = list(_comparison_figures(comparisons))
+    features = [[*figure.cells(), commit(figure.document)] for figure, shown in separate if shown]
+    return {
+        "source": paragraph(_source(document)) + "\n",
+        "gains": _headlines(document, _GAINS),
+        "features": _table([*_HEAD, "Commit"], features),
+        "tls": _tls(document),
+        "behind": _behind([*_main_figures(document), *(figure for figure, _ in separate)]),
+        "method": _method(document),
+    }
+
+
+def _source(document: Document) -> str:
+    machine = document["machine"]
+    return (
+        f"These figures are from one run of commit {commit(document)} against Apache Kafka {machine['apache_kafka']}, "
+        f"with clients and broker sharing {machine['cores']} cores ({machine['processor']}) and the loopback device."
+    )
+
+
+def _headlines(document: Document, further: list[tuple[str, str, str]]) -> str:
+    figures = (_Figure(document, *line) for line in (*manual.HEADLINES, *further, *_DEFAULTS))
+    return _table(_HEAD, [figure.cells(manual.unit(figure.metric)) for figure in figures])
+
+
+def _tls(document: Document) -> str:
+    summary, rows = document["summary"], []
+    for row, cpu, label in charts.TLS_CASES:
+        in_kernel = summary.get(f"{row}-tls", {}).get("pelton", {}).get("kernel_tls")
+        cells = [f"{label} ({tables.encryption(in_kernel)})" if in_kernel else label]
+        for metric in (cpu, "mb_per_s"):
+            pair = [value(summary, name, "pelton", metric) for name in (f"{row}-tls", row)]
+            cells.append(_NOT_MEASURED if None in pair else _times(*pair))
+        rows.append(cells)
+    return _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
+
+
+def _behind(figures: list[_Figure]) -> str:
+    rows = [[*figure.cells_with_ranges(), commit(figure.document)] for figure in figures if figure.is_behind()]
+    return _table([*_HEAD, "Commit"], rows)
+
+
+def _method(document: Document) -> str:
+    settings = document["settings"]
+    text = (
+        f"The main run has up to {settings['rounds']} rounds, with loads of {settings['scale']:g} times the full size. "
+        f"{manual.missed_targets(document)}"
+    )
+    if absent := manual.absent_rows(document):
+        text += f" It has no results for {len(absent)} of the suite's default cases."
+    return paragraph(text) + "\n"
+
+
+def _main_figures(document: Document) -> Iterator[_Figure]:
+    for section in sections.SECTIONS:
+        for label, row in section.cases:
+            case = f"{section.title}: {tables.case_label(document, row.name, label)}"
+            for metric in manual.SHOWN_METRICS:
+                yield _Figure(document, row.name, metric, f"{case}. {manual.metric_title(metric)}")
+
+
+def _comparison_figures(comparisons: dict[str, Document]) -> Iterator[tuple[_Figure, bool]]:
+    """Yields each line of the comparisons' tables, and whether it represents its comparison on the page."""
+    for name, (title, its_tables, shown) in _COMPARISONS.items():
+        if name in comparisons:
+            for row, metric, label in (line for _, lines in its_tables for line in lines):
+                yield _Figure(comparisons[name], row, metric, f"{title}. {label}"), (row, metric) == shown
+
+
+def _times(ours: float, theirs: float) -> str:
+    low, high = sorted((ours, theirs))
+    factor = f"{high / low:.1f}× " if low > 0 else ""
+    return "equal" if low == high or factor == "1.0× " else factor + ("less" if ours < theirs else "more")
+
+
+def _table(head: list[str], rows: list[list[str]]) -> str:
+    if not rows:
+        return "The published results have no such figure.\n"
+    first, *others = (f"| {' | '.join(cells)} |" for cells in (head, *rows))
+    return "\n".join([first, "|---" * len(head) + "|", *others]) + "\n"
