@@ -246,7 +246,7 @@ def bash_completion(context):
         topic.tool.run(f"group reset-offsets {group} -t {name} --to-earliest --execute")
     script = 'source <("$0" completion bash); COMP_LINE="$0 $1"; COMP_POINT=${#COMP_LINE}; _pelton_cli'
     candidates = {
-        "to": "topic",
+        "to": "topic token",
         "profile ": "list create delete",
         "help group des": "describe",
         "consume t --from": "--from-beginning --from-time",
