@@ -19,7 +19,9 @@ namespace pelton::client {
 namespace {
 
 // Brokers accept at most 10,000 changes in a request.
-constexpr size_t kAclsPerRequest = 1000;
+constexpr size_t kCreationsPerRequest = 1000;
+// Apache Kafka's controller compares each filter with every ACL, and handles no other event until the request ends.
+constexpr size_t kDeletionsPerRequest = 100;
 // Each listed ACL gets a copy of its resource's name, so this limit keeps a response from multiplying its size.
 constexpr size_t kMaxListedNameBytes = size_t{256} << 20;
 
@@ -68,12 +70,12 @@ Error acl_result_error(const proto::DeleteAclsResponse::DeleteAclsFilterResult& 
 
 // Sends the ACLs in batches. Creating or deleting one exact ACL twice has the same result, so a batch can be repeated.
 template <class Request, class Entry, class Reply, auto kResults>
-Error change_acls(detail::AdminCore& core, std::span<const Acl> acls, std::string_view action) {
+Error change_acls(detail::AdminCore& core, std::span<const Acl> acls, size_t batch_size, std::string_view action) {
   for (const Acl& acl : acls) {
     if (Error error = check_acl(acl)) return error;
   }
-  for (size_t start = 0; start < acls.size(); start += kAclsPerRequest) {
-    std::span<const Acl> batch = acls.subspan(start, std::min(kAclsPerRequest, acls.size() - start));
+  for (size_t start = 0; start < acls.size(); start += batch_size) {
+    std::span<const Acl> batch = acls.subspan(start, std::min(batch_size, acls.size() - start));
     std::vector<Entry> entries;
     for (const Acl& acl : batch) entries.push_back(encode_acl<Entry>(acl));
     size_t succeeded = 0;
@@ -136,13 +138,15 @@ Expected<std::vector<Acl>> Admin::list_acls(const AclFilter& filter) {
 Error Admin::create_acls(const std::vector<Acl>& acls) {
   using Request = proto::CreateAclsRequest;
   using Reply = proto::CreateAclsResponse;
-  return change_acls<Request, Request::AclCreation, Reply, &Reply::results>(*core_, acls, "creating");
+  return change_acls<Request, Request::AclCreation, Reply, &Reply::results>(*core_, acls, kCreationsPerRequest,
+                                                                            "creating");
 }
 
 Error Admin::delete_acls(const std::vector<Acl>& acls) {
   using Request = proto::DeleteAclsRequest;
   using Reply = proto::DeleteAclsResponse;
-  return change_acls<Request, Request::DeleteAclsFilter, Reply, &Reply::filter_results>(*core_, acls, "deleting");
+  return change_acls<Request, Request::DeleteAclsFilter, Reply, &Reply::filter_results>(
+      *core_, acls, kDeletionsPerRequest, "deleting");
 }
 
 }  // namespace pelton::client

@@ -44,9 +44,9 @@ class _Tool:
             finally:
                 child.kill()
 
-    def run(self, command, *more, given=b"", code=0):
+    def run(self, command, *more, given=b"", code=0, deadline_s=_DEADLINE_S):
         with self.started(command, *more) as child:
-            out, errors = child.communicate(given, timeout=_DEADLINE_S)
+            out, errors = child.communicate(given, timeout=deadline_s)
         expect_equal(child.returncode, code, f"exit code of `{command}`, which printed {errors!r}")
         return out, errors.decode()
 

@@ -305,7 +305,8 @@ def _check_acls(context, site):
     many = [f"--topic=t{number}" for number in range(3400)]
     expect("Added 10200 ACLs" in tool.text("acl add --allow-principal User:y --producer", *many), "a wrong count")
     await_equal(lambda: len(_stored_acls(site)), 10_209, "the number of ACLs")
-    tool.run("acl delete --resource-pattern-type any --execute")
+    # Apache Kafka makes 50 million comparisons for this command.
+    tool.run("acl delete --resource-pattern-type any --execute", deadline_s=600)
     expect_stored(set())
 
 
