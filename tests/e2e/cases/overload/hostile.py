@@ -361,11 +361,16 @@ def names_in_fetch_sessions(context):
         answer = _fetch_names(connection, session, 2, ["n" * _LONG])
         expect_equal((answer["ErrorCode"], answer["SessionId"]), (70, 0), "a long name ends the session")
         _expect_memory(broker, before, 64)
+        started, sessions = time.monotonic(), []
         for number in range(40):  # beyond what there is room for: answered without a session
             names = [f"{number:03}-{name:05}".ljust(249, "m") for name in range(4_000)]
             answer = _fetch_names(connection, 0, 0, names)
             expect_equal((answer["ErrorCode"], len(answer["Responses"])), (0, len(names)), "the answer")
-        expect_equal(answer["SessionId"], 0, "no room for more")
+            sessions.append(answer["SessionId"])
+        if sessions[-1] != 0:
+            # On a slow machine, the first session has been idle for long enough to make room for a later one.
+            expect(time.monotonic() - started > 120, "a session was created although none could be evicted")
+            expect_equal(_fetch_names(connection, sessions[0], 1, [])["ErrorCode"], 70, "the evicted session")
         _expect_memory(broker, before, 64 + 128)
     _expect_served(context, broker)
 
