@@ -276,25 +276,23 @@ def damage_found_by_a_read(context):
 def missed_tombstone(context):
     """The leader is Apache Kafka."""
     cluster = own_cluster(context, ["kafka", "pelton"], {"log.cleaner.backoff.ms": 100})
-    leader, node = cluster.brokers.values()
+    node = cluster.brokers[2]
     compacted = {"cleanup.policy": "compact", "delete.retention.ms": 500, "min.cleanable.dirty.ratio": 0}
     cluster.create_topic("t", [[1, 2]], _SMALL_SEGMENTS | compacted | {"min.insync.replicas": 1})
 
     def write(key, value):
         cluster.produce("t", batch([(key, value)], timestamp=int(time.time() * 1000)))
 
-    def has_key(broker):
-        return any(b"doomed" in data for data in broker.stored_batches("t").values())
-
     write(b"doomed", b"value")
     cluster.await_identical("t")
     node.stop()
     write(b"doomed", None)
-    cluster.until(lambda: write(b"other", _VALUES[0]) or has_key(leader), lambda found: not found, "compaction")
+    # The leader's files would mislead: while its cleaner swaps a segment, neither version is named *.log.
+    cluster.until(lambda: write(b"other", _VALUES[0]) or cluster.read("t"), {_VALUES[0]}.issuperset, "compaction")
     node.start()
     await_log(node, "may have missed deletions")
     _await_online(cluster, "t")
-    expect(not has_key(node), "the deleted record has returned")
+    expect(all(b"doomed" not in data for data in node.stored_batches("t").values()), "the deleted record has returned")
     await_equal(lambda: list(node.data_dir.glob("*-stray")), [], "the old files")
 
 
