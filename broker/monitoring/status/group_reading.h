@@ -11,6 +11,7 @@
 
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/core/shard/share_progress.h"
 #include "broker/core/shard/share_state_channel.h"
 #include "broker/monitoring/status/query.h"
