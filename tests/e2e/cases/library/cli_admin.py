@@ -306,7 +306,8 @@ def _check_acls(context, site):
     expect("Added 10200 ACLs" in tool.text("acl add --allow-principal User:y --producer", *many), "a wrong count")
     await_equal(lambda: len(_stored_acls(site)), 10_209, "the number of ACLs")
     # Apache Kafka makes 50 million comparisons for this command.
-    tool.run("acl delete --resource-pattern-type any --execute", deadline_s=600)
+    deadline_s = 600 if context.kind == "kafka" else _DEADLINE_S
+    tool.run("acl delete --resource-pattern-type any --execute", deadline_s=deadline_s)
     expect_stored(set())
 
 
