@@ -3,6 +3,7 @@
 import base64
 import json
 import pathlib
+import socket
 import urllib.request
 
 from tests.e2e.case import expect
@@ -19,6 +20,12 @@ _SMALL_MACHINE = (
     r"controller.config.controller\.quorum\.fetch\.timeout\.ms=8000",
     r"controller.config.controller\.quorum\.request\.timeout\.ms=8000",
 )
+
+
+def _accepts_connections(address):
+    with socket.socket() as probe:
+        probe.settimeout(5)
+        return probe.connect_ex((address, 9092)) == 0
 
 
 class Release:
@@ -53,6 +60,9 @@ class Release:
         """Installs or upgrades the release, with these values in addition to the earlier ones."""
         self.values += values
         self.helm("upgrade", "--install", "pelton", CHART, "--wait", "--set", ",".join(self.values))
+        # Helm waits for the pods, but kube-proxy rejects connections until it too has seen that one is ready.
+        address = self.get("service/pelton")["spec"]["clusterIP"]
+        until(lambda: _accepts_connections(address), "the bootstrap Service to accept connections", seconds=60)
 
     def expect_refusal(self, value, message):
         done = self.helm("upgrade", "pelton", CHART, "--set", ",".join([*self.values, value]), check=False)
