@@ -2,6 +2,8 @@
 
 #include "proto/messages/offset_for_leader_epoch.h"
 
+#include <algorithm>
+
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/request/request.h"
@@ -22,6 +24,7 @@ struct EpochSlot : FanOut<EpochSlot>::SlotBase {
   int32_t index = 0;
   int32_t current_leader_epoch = -1;
   int32_t leader_epoch = -1;
+  bool for_follower = false;
   ErrorCode error = ErrorCode::kNone;
   storage::EpochEnd end;
 };
@@ -34,7 +37,12 @@ struct EpochState {
 bool look_up(BrokerShard& here, EpochSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
   slot.error = check_leader(partition, slot.current_leader_epoch);
-  if (slot.error == ErrorCode::kNone) slot.end = partition->log().end_of_epoch(slot.leader_epoch);
+  if (slot.error != ErrorCode::kNone) return true;
+  slot.end = partition->log().end_of_epoch(slot.leader_epoch);
+  // A follower waits to reach this offset, but batches that are not written yet may still be dropped.
+  if (slot.for_follower && slot.leader_epoch == partition->leader_epoch()) {
+    slot.end.end_offset = std::min(slot.end.end_offset, partition->log().written_end().offset);
+  }
   return true;
 }
 
@@ -89,6 +97,7 @@ void handle(BrokerShard& here, Request& request) {
       slot.index = partition.partition;
       slot.current_leader_epoch = partition.current_leader_epoch;
       slot.leader_epoch = partition.leader_epoch;
+      slot.for_follower = asked->replica_id.value >= 0;
       if (is_broker || permission.allows(topic.topic)) {
         locate(here, topic.topic, slot);
       } else {

@@ -154,11 +154,11 @@ ElectionGuard::Verdict ElectionGuard::refill(Partition& partition, const Partiti
   return {};
 }
 
-// An ISR that has lost all its members keeps the last one, so membership alone does not show that this copy is
-// complete.
+// An earlier copy may have made the broker a candidate, so that alone does not show that this one is complete. Being in
+// the ISR is not required, because one catalog can contain both the admission and the removal.
 bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
   ReplicaCondition& condition = partition.replica()->condition();
-  const bool rejoined = info.directory == kIncompleteDirectoryId && is_in_isr(info) && condition.caught_up;
+  const bool rejoined = info.directory == kIncompleteDirectoryId && is_candidate(info) && condition.caught_up;
   if (!rejoined && info.replicas.size() > 1) return false;
   // If the new copy has a gap, the old files may be the last that hold those offsets.
   if (rejoined && partition.config().compact_policy && !partition.log().gap_from(0)) {
@@ -180,7 +180,10 @@ ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, con
         "one of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
         absolute_path(partition.log().directory()));
   }
-  if (refilling) return {.check_again = is_in_isr(info)};
+  if (refilling) return {.check_again = is_candidate(info)};
+  // The controller elects an eligible leader replica only if the ISR is empty. Repeating the assignment leaves it.
+  const bool blocks_others = is_in_isr(info) && info.extra != nullptr && !info.extra->eligible_leader_replicas.empty();
+  if (blocks_others && info.directory == kIncompleteDirectoryId) return {.assign = kIncompleteDirectoryId};
   // Until this copy starts to fetch, the one that the metadata names may return and is still complete.
   if (follows(info) || vouches_for(info, partition.log().home())) return {.assign = kIncompleteDirectoryId};
   return {.assign = is_electable(info) ? std::optional(withdrawn_id(info.directory)) : std::nullopt};

@@ -108,11 +108,17 @@ void Fetcher::list_remote(FollowedPartition& partition, bool last_tiered) {
   (last_tiered ? need_last_tiered_ : need_local_start_).push_back(partition);
 }
 
+void Fetcher::request_epoch_end(FollowedPartition& partition) {
+  withdraw(partition);
+  need_epoch_end_.push_back(partition);
+}
+
 void Fetcher::advance() {
   if (in_flight_) return;
   const uint64_t now_ns = loop_.now_ns();
   loop_.timers().cancel(wake_);
   if (now_ns < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
+  if (!need_epoch_end_.empty()) return send_epoch_request();
   if (!need_end_.empty()) return send_list_offsets(need_end_, kListLatest);
   if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
   if (!need_local_start_.empty()) return send_list_offsets(need_local_start_, kListEarliestLocal);
@@ -237,6 +243,44 @@ void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t time
       partition.on_remote_offset(remote, found->second.leader_epoch);
     } else if (partition.on_leader_end(found->second.offset)) {
       need_start_.push_back(partition);
+    }
+  }
+}
+
+void Fetcher::send_epoch_request() {
+  using Query = proto::OffsetForLeaderEpochRequest;
+  listing_.swap(need_epoch_end_);
+  const auto build = [this](Query& request, proto::Arena& arena, int16_t /*version*/) {
+    request.replica_id = proto::BrokerId{here_.config.node_id};
+    request.topics = group_by_topic<Query::OffsetForLeaderTopic>(
+        arena, listing_, std::mem_fn(&SessionMember::topic_id),
+        [](FollowedPartition& partition, Query::OffsetForLeaderTopic& topic, Query::OffsetForLeaderPartition& row) {
+          topic.topic = partition.topic();
+          row = {partition.index(), partition.leader_epoch(), partition.leader_epoch()};
+        });
+  };
+  in_flight_ = peer_->call<Query, proto::OffsetForLeaderEpochResponse>(
+      build, [this](const auto& result) { on_epoch_ends(result.message); });
+}
+
+// The response is empty if the request has failed.
+void Fetcher::on_epoch_ends(const proto::OffsetForLeaderEpochResponse& response) {
+  in_flight_ = false;
+  loop_.at_turn_end(advance_);
+  std::map<std::pair<std::string_view, int32_t>, proto::OffsetForLeaderEpochResponse::EpochEndOffset> rows;
+  for (const auto& topic : response.topics) {
+    for (const auto& row : topic.partitions) rows[{topic.topic, row.partition}] = row;
+  }
+  while (!listing_.empty()) {
+    FollowedPartition& partition = listing_.front();
+    listing_.pop_front();
+    const auto found = rows.find({partition.topic(), partition.index()});
+    if (found == rows.end()) {
+      partition.back_off(proto::ErrorCode::kNetworkException);
+    } else if (found->second.error_code != 0) {
+      partition.back_off(static_cast<proto::ErrorCode>(found->second.error_code));
+    } else {
+      partition.on_epoch_end(found->second.end_offset);
     }
   }
 }

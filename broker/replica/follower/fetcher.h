@@ -12,6 +12,7 @@
 #include "broker/replica/follower/followed_partition.h"
 #include "broker/replica/follower/follower_session.h"
 #include "proto/messages/list_offsets.h"
+#include "proto/messages/offset_for_leader_epoch.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {
@@ -37,6 +38,9 @@ class Fetcher {
   void list_start(FollowedPartition& partition);
   // Withdraws the partition and requests the leader's last tiered offset, or else its local log start.
   void list_remote(FollowedPartition& partition, bool last_tiered);
+  // Withdraws the partition and requests the end of the current leader epoch. Unlike ListOffsets, that request needs no
+  // permission other than ClusterAction.
+  void request_epoch_end(FollowedPartition& partition);
   // Returns the wall clock time at which the last fetch was sent.
   [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
@@ -56,6 +60,8 @@ class Fetcher {
   void interrupt();
   void send_list_offsets(Queue& partitions, int64_t timestamp);
   void on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp);
+  void send_epoch_request();
+  void on_epoch_ends(const proto::OffsetForLeaderEpochResponse& response);
 
   FollowerShard& shard_;
   BrokerShard& here_;
@@ -74,7 +80,8 @@ class Fetcher {
   Queue need_start_;
   Queue need_local_start_;
   Queue need_last_tiered_;
-  Queue listing_;  // They are in the ListOffsets request in flight.
+  Queue need_epoch_end_;
+  Queue listing_;  // They are in the ListOffsets or OffsetForLeaderEpoch request in flight.
 
   bool in_flight_ = false;
   uint32_t failures_ = 0;

@@ -67,7 +67,7 @@ void FollowedPartition::unfollow() {
   repair_.reset();
   rebuild_wanted_.reset();
   rebuild_attempts_ = 0;
-  leader_high_watermark_ = last_cut_offset_ = -1;
+  leader_high_watermark_ = required_end_ = last_cut_offset_ = -1;
   min_fetch_offset_ = backoff_ms_ = 0;
   failure_logged_ = false;
 }
@@ -90,7 +90,24 @@ void FollowedPartition::advance() {
   }
   offered_end_ = end;
   offered_epoch_ = log.latest_epoch();
+  // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.
+  if (needs_required_end()) return fetcher_->request_epoch_end(*this);
+  if (required_end_ >= 0 && leader_high_watermark_ >= 0 && end >= std::max(required_end_, leader_high_watermark_)) {
+    partition_.replica()->condition().caught_up = true;
+  }
   fetcher_->offer(*this);
+}
+
+bool FollowedPartition::needs_required_end() const {
+  const ReplicaCondition& condition = partition_.replica()->condition();
+  return !condition.verified && !condition.caught_up && required_end_ < 0;
+}
+
+void FollowedPartition::on_epoch_end(int64_t offset) {
+  // Apache Kafka can forget an epoch without records when it moves the log to another directory.
+  if (offset < 0) return fetcher_->list_offsets(*this);
+  required_end_ = offset;
+  advance();
 }
 
 void FollowedPartition::stand_by() {
@@ -283,6 +300,10 @@ bool FollowedPartition::resolve_overlap(Bytes records) {
 }
 
 bool FollowedPartition::on_leader_end(int64_t offset) {
+  if (needs_required_end()) {
+    on_epoch_end(offset);
+    return false;
+  }
   if (repair_ || offset >= offered_end_) return true;
   cut(offset, /*restart=*/false, "ahead_of_leader");
   return false;

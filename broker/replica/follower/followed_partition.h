@@ -53,9 +53,10 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   // The fetcher calls these functions.
   void describe(proto::FetchRequest::FetchPartition& row) const override;
   void on_fetched(const proto::FetchResponse::PartitionData& row, const std::shared_ptr<HeldResponse>& response);
-  // These two take the results of ListOffsets after OFFSET_OUT_OF_RANGE. The first returns whether the start is needed.
+  // These two take the results of ListOffsets. The first returns whether the start is needed.
   bool on_leader_end(int64_t offset);
   void on_leader_start(int64_t offset);
+  void on_epoch_end(int64_t offset);
   // The object store has the leader's record at `offset`, whose epoch is at most `max_epoch`.
   void on_remote_offset(int64_t offset, int32_t max_epoch);
   void back_off(proto::ErrorCode error);
@@ -79,6 +80,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void reload(bool expected);
   void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
+  [[nodiscard]] bool needs_required_end() const;
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
   void on_moved_to_remote();
   void rebuild(storage::RemotePrefix prefix);
@@ -95,6 +97,8 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   Fetcher* fetcher_ = nullptr;
   Role role_;
   int64_t leader_high_watermark_ = -1;
+  // An unverified copy has to reach this offset. It is the leader's end before the first fetch, or -1 if unknown.
+  int64_t required_end_ = -1;
   // These describe the log when it was last offered.
   int64_t offered_end_ = -1;
   int32_t offered_epoch_ = -1;

@@ -178,10 +178,8 @@ void Replica::note_written() {
   }
 }
 
-void Replica::note_committed(int64_t own_end) {
-  if (!isr_) {
-    condition_.caught_up = condition_.caught_up || (leader_high_watermark_ >= 0 && own_end >= leader_high_watermark_);
-  } else if (proving_offset_ >= 0 && partition_.high_watermark_.offset >= proving_offset_) {
+void Replica::note_committed() {
+  if (isr_ && proving_offset_ >= 0 && partition_.high_watermark_.offset >= proving_offset_) {
     proving_offset_ = -1;
     condition_.caught_up_ms = proving_ms_;
   }
@@ -203,7 +201,7 @@ void Replica::update() {
     shard_.find_positions(*this);
     if (position_known_) partition_.tell_watches();
   }
-  note_committed(own_end);
+  note_committed();
   if (!isr_) partition_.raise_log_start(std::min(leader_log_start_, partition_.high_watermark_.offset));
 }
 

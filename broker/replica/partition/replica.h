@@ -68,7 +68,7 @@ class Replica : public ListHook<ReplicaShard> {
   int64_t begin_epoch();
   void note_written();
   void note_findings();
-  void note_committed(int64_t own_end);
+  void note_committed();
   void move_high_watermark(int64_t offset);
   void find_positions();
 

@@ -36,7 +36,7 @@ struct GapSearch {
 struct ReplicaCondition {
   // This copy is the one that the ISR and the eligible leader replicas refer to.
   bool verified = true;
-  // This copy has reached a leader's high watermark since it was loaded.
+  // This unverified copy has fetched everything that a leader had at some time after the copy was loaded.
   bool caught_up = false;
   // A leader has confirmed the high watermark since the log was loaded.
   bool confirmed = false;

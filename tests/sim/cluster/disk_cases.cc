@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/format/checkpoint.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 
@@ -286,14 +288,83 @@ void accepted_gap_is_not_copied(Script& s) {
   for (int32_t id : {1, 2}) s.require(!s.replica(id, s.route)->log().gap_from(0), "an accepted gap is no damage");
 }
 
-void restart_ends_eligibility_of_a_refill(Script& s) {
-  fill_segments(s, {{"min.insync.replicas", "3"}});
+// Ends with an emptied replica on broker 2, which cannot reach the other brokers.
+void begin_stalled_refill(Script& s, const char* min_isr) {
+  fill_segments(s, {{"min.insync.replicas", min_isr}});
   s.shut_down(2);
   s.remove_segment(2, s.route, 6);
   s.cut(2, {1, 3});
   restart(s, {2});
   s.await("the refill to begin", [&] { return strays(s, 2) == 1; });
   s.run_for(kSecond);
+}
+
+void refill_misses_its_time_in_the_isr(Script& s) {
+  // With a minimum of 3, the broker is eligible both before and after that time.
+  begin_stalled_refill(s, s.world.chance(0.5) ? "2" : "3");
+  s.shut_down(3);
+  bool proposed = false;
+  s.quorum.interfere = [&](proto::ApiKey api) -> ControllerQuorum::Interference {
+    if (api != proto::ApiKey::kAlterPartition) return {};
+    proposed = true;
+    return {.request_delay_ns = 200 * kMilli};
+  };
+  s.mend(2, {1, 3});
+  s.await("the proposal", [&] { return proposed; });
+  s.quorum.interfere = nullptr;
+  s.cut(2, {kControllerMachine});
+  s.await_isr({1, 2});
+  s.await_isr({1});
+  s.crash(1, CrashKind::kProcessKill);
+  restart(s, {1});
+  s.require(s.state().leader == -1 && has(s.state().elr, 2), "the partition waits for an eligible replica");
+  s.mend(2, {kControllerMachine});
+  s.await_leader(2);
+  restart(s, {3});
+  s.require_log(kLetters);
+}
+
+// Broker 1 proposes this after a late fetch of the copy that broker 2 has discarded.
+void admit_broker_2(Script& s) {
+  using Proposal = proto::AlterPartitionRequest;
+  const ClusterImage& image = s.controller.image();
+  std::vector<Proposal::BrokerState> isr{{proto::BrokerId(1)}, {proto::BrokerId(2)}};
+  Proposal::PartitionData row{
+      .leader_epoch = s.state().leader_epoch, .new_isr_with_epochs = isr, .partition_epoch = s.state().partition_epoch};
+  Proposal::TopicData topic{image.topics.at(s.route.topic).id, {&row, 1}};
+  s.controller.handle(Proposal{proto::BrokerId(1), image.brokers.at(1).record.broker_epoch, {&topic, 1}});
+  s.require(has(s.state().isr, 2), "the controller admits the broker");
+}
+
+void refill_distrusts_a_stale_high_watermark(Script& s) {
+  begin_stalled_refill(s, "3");
+  for (int32_t id : {3, 1}) s.shut_down(id);
+  for (const char* parent : {"/data", "/more"}) {
+    std::ignore = s.machine(1).disk.unlink(fmt::format("{}/{}", parent, storage::kHighWatermarkCheckpoint));
+  }
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"leader.replication.throttled.replicas", "*"}});
+  s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1"}});
+  restart(s, {1});
+  s.await_leader(1);
+  s.require(s.replica(1, s.route)->high_watermark().offset == 0, "the leader has forgotten its high watermark");
+  s.mend(2, {1, 3});
+  s.await("the first batch", [&] { return s.replica(2, s.route)->log().next_offset() > 0; });
+  s.cut(2, {1});
+  if (s.world.chance(0.5)) admit_broker_2(s);
+  s.run_for(2 * kSecond);
+  s.require(s.stored(2) != kLetters, "the copy is partial");
+  s.shut_down(1);
+  s.run_for(kHandoverNs);
+  s.require(s.state().leader == -1, "the partial copy does not lead");
+  s.require(has(s.state().elr, 2), "the partial copy has left the ISR");
+  s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1000000"}});
+  s.mend(2, {1});
+  restart(s, {1, 3});
+  s.require_log(kLetters);
+}
+
+void restart_ends_eligibility_of_a_refill(Script& s) {
+  begin_stalled_refill(s, "3");
   s.require(has(s.state().elr, 2), "the controller still lists the replica as eligible");
   s.shut_down(2);
   restart(s, {2});
@@ -480,6 +551,8 @@ constexpr DirectedCase kDiskCases[] = {
     {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},
     {"copied_gap_is_repaired", copied_gap_is_repaired},
     {"accepted_gap_is_not_copied", accepted_gap_is_not_copied},
+    {"refill_misses_its_time_in_the_isr", refill_misses_its_time_in_the_isr},
+    {"refill_distrusts_a_stale_high_watermark", refill_distrusts_a_stale_high_watermark},
     {"restart_ends_eligibility_of_a_refill", restart_ends_eligibility_of_a_refill},
     {"different_segments_missing", different_segments_missing},
     {"segment_missing_everywhere", segment_missing_everywhere},

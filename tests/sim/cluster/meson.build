@@ -61,6 +61,8 @@ foreach name : [
   'empty_replica_does_not_copy_a_gap',
   'copied_gap_is_repaired',
   'accepted_gap_is_not_copied',
+  'refill_misses_its_time_in_the_isr',
+  'refill_distrusts_a_stale_high_watermark',
   'restart_ends_eligibility_of_a_refill',
   'different_segments_missing',
   'segment_missing_everywhere',

@@ -9,6 +9,7 @@ import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
+from tests.e2e.cases.disk.replica_moves import move
 from tests.support import log_tool, metrics
 from tests.support.cluster import own_cluster
 from tests.support.kafka_codec import batch
@@ -294,6 +295,27 @@ def missed_tombstone(context):
     _await_online(cluster, "t")
     expect(all(b"doomed" not in data for data in node.stored_batches("t").values()), "the deleted record has returned")
     await_equal(lambda: list(node.data_dir.glob("*-stray")), [], "the old files")
+
+
+@case(long=True, brokers=_PELTON)
+def refill_from_an_idle_leader(context):
+    """The leader is Apache Kafka. Its epoch has no records, and it has moved the log to another directory."""
+    cluster = own_cluster(context, ["kafka", "pelton"], start=False)
+    leader, node = cluster.brokers.values()
+    folders = (leader.data_dir, leader.work_dir / "second")
+    leader.overrides["log.dirs"] = ",".join(map(str, folders))
+    cluster.start().create_topic("t", [[2, 1]], {"min.insync.replicas": 1})
+    _write(cluster, "t", _VALUES)
+    node.stop()
+    cluster.await_leader("t", 1)
+    for folder in folders:
+        move(leader, "t", folder)
+    shutil.rmtree(node.data_dir)
+    node.start()
+    await_log(node, "t-0 is refilled")
+    _await_online(cluster, "t")
+    cluster.move_leader("t", 2)
+    expect_equal(cluster.read("t"), _VALUES, "the records")
 
 
 @case(long=True, brokers=_PELTON)
