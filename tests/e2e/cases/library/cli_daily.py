@@ -2,7 +2,7 @@
 
 import time
 
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import await_equal, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _DEADLINE_S, _PELTON, _TIME, _Tool, _Topic
 from tests.e2e.cases.library.cli_admin import _SecuredSite
 from tests.support import cache, kafka_codec, processes
@@ -79,7 +79,8 @@ def kcat_habits(context):
     tool, name, address = topic.tool, topic.name, topic.broker.bootstrap
     for flag, line in {"-K:": b"k:v:=", "-K=": b"k=v:=", r"-K \t": b"k\tv:="}.items():
         bare.run(f"-b {address} -Xacks=1 --command-property=linger.ms=0 produce {name} {flag}", given=line)
-    expect_equal(topic.read(), [(b"k", b"v:=", [])] * 3, "records")
+    # With acks=1, the high watermark may still be behind the acknowledged records.
+    await_equal(topic.read, [(b"k", b"v:=", [])] * 3, "records")
     tool.fails(f"produce {name} -K: --file -", "cannot be used together", code=2)
     bare.fails(f"-b {address} -t {name} -C", "use 'pelton-cli consume'", code=2)
     bare.fails(f"-b {address}", "a command must come", code=2)

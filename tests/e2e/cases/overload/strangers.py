@@ -7,7 +7,7 @@ import resource
 import struct
 import time
 
-from tests.e2e.case import await_log, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_log, case, expect, expect_equal
 from tests.support import kafka_codec, metrics, transactional, wire
 from tests.support.connection import Connection
 
@@ -230,7 +230,7 @@ def _many_producers(broker, connection, count):
             {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": kafka_codec.batch(
                 [(None, b"")], timestamp=now, producer_id=number, producer_epoch=0, sequence=0)}]}]})
             for number in numbers])
-    expect_equal(connection.fetch(topic_id, 0, count, max_wait=0)["HighWatermark"], count, "records")
+    await_equal(lambda: connection.fetch(topic_id, 0, count, max_wait=0)["HighWatermark"], count, "records")
     grown = (broker.rss_bytes() - before) / _MIB
     expect(0 < accepted < count, f"{accepted} of {count} transactional ids were accepted")
     expect(grown < 32, f"{count} producers and transactional ids took {grown:.0f} MiB")
