@@ -40,10 +40,16 @@ def _log(context, broker):
 @case(smoke=True, brokers=("pelton",))
 def before_a_bad_request(context):
     """Behind a frame that is none come more bytes than the kernel keeps, and the client reads only after them."""
-    broker = context.shared()
-    client = _Client(broker, _log(context, broker), _BROKEN + bytes(64 << 20))
-    client.read_answer()
-    expect_equal(client.socket.recv(1), b"", "behind the answer")
+    # A response above this limit pauses reading, so the broker would not always reach the bad frame.
+    broker = context.own({"pelton.max.unsent.bytes.per.connection": 4 << 20})
+    log, garbage = _log(context, broker), _BROKEN + bytes(64 << 20)
+    for with_request, during_response in ((garbage, b""), (b"", garbage)):
+        client = _Client(broker, log, with_request)
+        client.socket.recv(1, socket.MSG_PEEK)
+        client.socket.sendall(during_response)
+        client.read_answer()
+        expect_equal(client.socket.recv(1), b"", "behind the answer")
+        client.socket.close()
 
 
 @case(smoke=True, brokers=("pelton",))
