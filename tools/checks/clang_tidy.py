@@ -20,6 +20,8 @@ _CLANG_TIDY = "clang-tidy-22"
 _UNITS = "build/check/clang-tidy"
 _GENERATED = "build/check/generated"
 _FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", "-Iclient/include", f"-I{_GENERATED}"]
+# Transparent huge pages save page faults, as they do for the compilers in tools/build.
+_ENVIRONMENT = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ}
 _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
 _MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage)(/|$)")
@@ -85,7 +87,7 @@ class _Checker:
         own_files = "|".join(re.escape(name) for name in files)
         options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=^(\\./)?({own_files})$"]
         command = [_CLANG_TIDY, *options, str(source), "--", *_FLAGS, f"-Wp,-MD,{dependency_file}"]
-        done = subprocess.run(command, cwd=self._root, capture_output=True, text=True)
+        done = subprocess.run(command, cwd=self._root, env=_ENVIRONMENT, capture_output=True, text=True)
         if done.returncode != 0:
             return done.stdout or f"{_CLANG_TIDY} exited with {done.returncode} on {files}:\n{done.stderr}"
         self._record_pass(files, dependency_file.read_text())
