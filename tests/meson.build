@@ -4,7 +4,9 @@ python = import('python').find_installation('python3')
 # Test code is large and runs once, so optimizing it costs more time than it saves.
 unoptimized = ['optimization=0']
 
-# Of the sanitizers' build, the default run needs only these programs. The suite more_seeds runs only with --all.
+# Of the sanitizers' build, the part asan-core of tools/test needs core_tests, and the parts asan and fuzz also need
+# selected_tests. The suite more_seeds runs only with --all.
+core_tests = []
 selected_tests = []
 subdir('support')
 subdir('unit')
@@ -14,4 +16,5 @@ subdir('sim')
 if get_option('fuzz')
   subdir('fuzz')
 endif
-alias_target('selected_tests', selected_tests, sim_test, cluster_sim_test)
+alias_target('core_tests', core_tests)
+alias_target('selected_tests', core_tests, selected_tests, sim_test, cluster_sim_test)

@@ -12,5 +12,8 @@ fuzzers = {
   'fuzz_members' : consumer_dep,
 }
 foreach name, uses : fuzzers
-  selected_tests += executable(name, files(name + '.cc'), dependencies : uses, link_args : '-fsanitize=fuzzer')
+  # The library lets the default run compile every fuzzer without building the code that it links.
+  compiled = static_library(name + '_objects', files(name + '.cc'), dependencies : uses)
+  core_tests += compiled
+  selected_tests += executable(name, link_whole : compiled, dependencies : uses, link_args : '-fsanitize=fuzzer')
 endforeach

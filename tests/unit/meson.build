@@ -40,7 +40,7 @@ foreach program : unit_programs
   selected = not sanitized or program['folder'] in ['reactor', 'proto']
   objects = unit_objects.extract_objects(unit_sources[name])
   tests = executable(name, objects : objects, dependencies : [unit_main_dep, program['uses']])
-  selected_tests += selected ? [tests] : []
+  core_tests += selected ? [tests] : []
   foreach file : program['files']
     test(
       program['folder'] / file.replace('_test.cc', ''),
