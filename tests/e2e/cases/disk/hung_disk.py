@@ -75,6 +75,27 @@ def writes_and_syncs_that_hang(context):
 
 
 @case(brokers=("pelton",))
+def epoch_end_during_a_write(context):
+    """A batch that is not written yet may still be dropped, so a follower is not told to wait for it."""
+    with _two_disks(context, 2) as (disk, broker, connection, topic_id, _, bad), Connection(broker.port) as stuck:
+
+        def epoch_end(replica_id):
+            topics = [{"Topic": "t", "Partitions": [{"Partition": bad[0], "LeaderEpoch": 0}]}]
+            response = connection.call("OffsetForLeaderEpoch", 4, {"ReplicaId": replica_id, "Topics": topics})
+            return response["Topics"][0]["Partitions"][0]["EndOffset"]
+
+        _produce(connection, topic_id, bad[0])
+        disk.order("held-write")
+        topics = [{"TopicId": topic_id, "PartitionData": [{"Index": bad[0], "Records": _BULK}]}]
+        stuck.send("Produce", 13, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": topics})
+        await_equal(lambda: epoch_end(-1), 2, "the epoch's end for a consumer")
+        expect_equal(epoch_end(2), 1, "the epoch's end for a follower during the write")
+        disk.order()
+        expect_equal(stuck.receive()["Responses"][0]["PartitionResponses"][0]["ErrorCode"], 0, "the held append")
+        expect_equal(epoch_end(2), 2, "the epoch's end for a follower after the write")
+
+
+@case(brokers=("pelton",))
 def reads_that_hang(context):
     """More consumers wait for the bad disk than one disk has reads. A consumer of the other disk reads cold data."""
     for backend in ("auto", "epoll"):
