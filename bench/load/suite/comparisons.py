@@ -8,10 +8,11 @@ import shlex
 import signal
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from bench.load.suite import client_programs, goals, machine, results
+from bench.load.suite import client_programs, goals, machine, measure, results
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context
 from tests.support import processes
@@ -60,7 +61,7 @@ class Run:
         for context.round in range(self._rounds(case)):
             for kind in kinds[:: -1 if context.round % 2 else 1]:
                 try:
-                    sample = self._comparison.take_sample(case, context, kind)
+                    sample = self._sample(case, context, kind)
                 except (AssertionError, OSError, ValueError) as problem:
                     self.failures.append(f"{case.name} {kind}: {problem}")
                     print(f"FAILED: {self.failures[-1]}", flush=True)
@@ -68,6 +69,14 @@ class Run:
                 self._samples.setdefault(case.name, {}).setdefault(kind, []).append(sample)
                 figures = "  ".join(f"{name}={figure:.4g}" for name, figure in sample.items())
                 print(f"{case.name:22}{kind:12}{figures}", flush=True)
+
+    def _sample(self, case: Case, context: Context, kind: str) -> Sample:
+        """Takes a sample and adds the steal time, unless the case has measured it over a narrower window."""
+        started, (_, steal_before) = time.monotonic(), measure.machine_cpu()
+        sample = self._comparison.take_sample(case, context, kind)
+        _, steal_after = measure.machine_cpu()
+        sample.setdefault("stolen_cores", round((steal_after - steal_before) / (time.monotonic() - started), 2))
+        return sample
 
     def report(self) -> None:
         """Writes the result file and the tables, and prints the tables."""
