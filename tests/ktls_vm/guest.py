@@ -2,12 +2,14 @@
 broker's ports are ports of 127.0.0.1. Ending the process is a power loss for the guest."""
 
 import base64
+import functools
 import json
 import os
 import pathlib
 import shlex
 import socket
 import subprocess
+import tempfile
 import time
 
 from tests.support import processes, wire
@@ -17,6 +19,19 @@ BOOT_SECONDS = 600  # a bound for faults; a boot takes 5 s of CPU
 # What costs a guest most without hardware support are the guards against faults that an emulated CPU does not have.
 _KERNEL_ARGUMENTS = ("console=ttyS0 quiet panic=-1 mitigations=off nokaslr random.trust_cpu=on tsc=reliable "
                      "no_timer_check")
+
+
+def compile_helper(name, folder):
+    program = pathlib.Path(folder) / name
+    processes.run(["cc", "-o", program, pathlib.Path(__file__).with_name(f"{name}.c")], timeout=60)
+    return program
+
+
+@functools.cache
+def _tsc_khz():
+    """Replaces the kernel's own calibration, which can make the clock run many times too fast on a busy host."""
+    with tempfile.TemporaryDirectory() as folder:
+        return int(processes.run([compile_helper("tsc_khz", folder)], timeout=60).stdout)
 
 
 class _Monitor:
@@ -68,7 +83,7 @@ class Guest:
         command = [
             "qemu-system-x86_64", "-accel", "tcg", "-machine", "pc", "-cpu", "max", "-smp", cores, "-m", 1024,
             "-nodefaults", "-no-reboot", "-display", "none",
-            "-kernel", kernel.image, "-initrd", image, "-append", _KERNEL_ARGUMENTS,
+            "-kernel", kernel.image, "-initrd", image, "-append", f"{_KERNEL_ARGUMENTS} tsc_early_khz={_tsc_khz()}",
             "-serial", f"file:{self.console}",
             "-chardev", f"socket,id=line,fd={line_of_guest.fileno()}", "-serial", "chardev:line",
             "-chardev", f"socket,id=monitor,fd={monitor_of_guest.fileno()}", "-mon", "monitor,mode=control",

@@ -4,8 +4,8 @@ import pathlib
 import shutil
 
 from tests.ktls_vm import image, kernel, lossy_disk
-from tests.ktls_vm.guest import Guest
-from tests.support import brokers, processes
+from tests.ktls_vm.guest import Guest, compile_helper
+from tests.support import brokers
 
 
 class Machine:
@@ -33,8 +33,7 @@ class Machine:
     def _system(self, series):
         if series not in self._systems:
             system = kernel.fetch(series)
-            reseed = self.work_dir / "reseed"
-            processes.run(["cc", "-o", reseed, pathlib.Path(__file__).with_name("reseed.c")], timeout=60)
+            reseed = compile_helper("reseed", self.work_dir)
             programs = {"pelton": brokers.pelton_binary(), "strace": shutil.which("strace"), "reseed": reseed}
             self._systems[series] = system, image.build(system, programs, self.work_dir)
         return self._systems[series]
@@ -64,7 +63,7 @@ class Machine:
         return notes
 
     def log_tail(self):
-        return self._guests[-1].log_tail() if self._guests else ""
+        return "\n".join(guest.log_tail() for guest in self._guests if guest.alive() or guest is self._guests[-1])
 
     def power_off(self):
         for guest in self._guests:
