@@ -28,7 +28,7 @@ def single_node():
         release.cli("user", "set", "admin", input="replaced\n")
         release.create_secret("pelton-auth", {"admin": "replaced", "node": "unused"})
         release.expect_refusal("mode=cluster", "mode cannot change")
-        release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
+        release.uninstall()
         release.create_secret("users", {"alice": "changed"})
         release.apply()
         expect_equal(release.kcat(*read, client=alice | {"sasl.password": "changed"}).stdout, "one\n", "records")
@@ -60,7 +60,7 @@ def plain_cluster():
         release.apply("mode=cluster", "controller.replicas=1")
         release.cli("produce", "kept", input="one\n")
         _stop_a_second_broker(release)
-        release.helm("uninstall", "pelton", "--wait", "--cascade=foreground")
+        release.uninstall()
         release.apply()
         expect_equal(release.kcat("-C", "-c2", "-t", "kept").stdout, "one\ntwo\n", "records")
 

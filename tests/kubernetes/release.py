@@ -64,6 +64,10 @@ class Release:
         address = self.get("service/pelton")["spec"]["clusterIP"]
         until(lambda: _accepts_connections(address), "the bootstrap Service to accept connections", seconds=60)
 
+    def uninstall(self):
+        # Helm's default watcher can stop before it has seen every resource. The legacy strategy polls each one.
+        self.helm("uninstall", "pelton", "--wait=legacy", "--cascade=foreground")
+
     def expect_refusal(self, value, message):
         done = self.helm("upgrade", "pelton", CHART, "--set", ",".join([*self.values, value]), check=False)
         expect(done.returncode != 0 and message in done.stdout + done.stderr, f"{value} was not refused: {done}")
