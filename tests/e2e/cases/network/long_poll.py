@@ -144,9 +144,12 @@ def waiting(context):
         count, seconds = bench.end(consumer)
         expect_equal(count, 0, "records")
         expect(seconds >= 5, f"gave up after {seconds} s")
+        # The consumer polls for as long as the checks above take. Only a fetch that expired is followed by another.
+        expired = bench.fetches()[:-2]
+        expect(expired and all(fetch.seconds >= 4.0 for fetch in expired), f"not every fetch expired: {expired}")
         expect_equal(bench.shapes(), [
             ((4000, _MIB, 0, 0, [_RECORDS]), ("S", [(_RECORDS, 0)])),
-            ((4000, _MIB, "S", 1, []), ("S", [])),
+            *(((4000, _MIB, "S", epoch + 1, []), ("S", [])) for epoch in range(len(expired))),
             ((4000, _MIB, "S", -1, []), (0, []))], "the conversation")
         expect(4.0 <= bench.fetches()[0].seconds < 5.5, f"waited {bench.fetches()[0].seconds} s")
         if context.kind == "pelton":  # exact after expiries: nothing is left behind to be cleaned up later
