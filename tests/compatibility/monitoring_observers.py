@@ -13,7 +13,7 @@ _ENUMERATED_LABELS = ("covers", "operation", "reason", "result", "stage", "state
 def create_samples(connection):
     """Labels show only on samples, and fields only on items. This gives each family and each list at least one."""
     client = RecordingClient(connection, StoredState(cluster_id="", settings={}))
-    client.create_topic("topic", 2)
+    client.create_topic("topic", 2, {"retention.ms": -1})  # The record is dated 2020.
     client.produce("topic", 0, [(b"key", b"value", ())])
     connection.fetch(client.state.topic_id("topic"), 0, offset=100, max_wait=0)  # This causes an error response.
     client.join_consumer_group("group", "topic")

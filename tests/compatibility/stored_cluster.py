@@ -38,13 +38,13 @@ def check_archive(archive, work_dir):
     with contextlib.closing(cluster_in(work_dir, state.settings, session_ms=60_000)) as cluster:
         first, second = cluster.brokers.values()
         listener = stored_security.ScramListener(second)
+        stored_bytes = sum(path.stat().st_size for path in first.data_dir.glob("*[0-9]/*.log"))
         cluster.controllers[0].launch()
 
         # The controller elects broker 1 only if it proves its clean shutdown. Its high watermark cannot advance now.
         first.start()
         cluster.await_leader(ELIGIBLE_TOPIC, first.id)
         expect_equal(cluster.read(ELIGIBLE_TOPIC), ELIGIBLE_VALUES, "records up to the stored high watermark")
-        stored_bytes = sum(path.stat().st_size for path in first.data_dir.glob("*/*.log"))
         cluster.delete_topic(ELIGIBLE_TOPIC)
 
         second.start(listener.settings)
