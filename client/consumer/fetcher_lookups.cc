@@ -42,7 +42,11 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
       }
     });
   };
-  caller_.start({.timeout_ms = config_.client.request_timeout_ms, .ordered = true}, attempt, std::move(done));
+  // Commits reach the loop as tasks. The lookup takes the same way, so that it cannot overtake an earlier commit.
+  caller_.runtime().post([this, attempt, done = std::move(done)]() mutable {
+    if (stopped_) return;
+    caller_.start({.timeout_ms = config_.client.request_timeout_ms, .ordered = true}, attempt, std::move(done));
+  });
 }
 
 void Fetcher::look_up_offsets(int32_t leader, std::vector<Asked> asked) {

@@ -19,6 +19,7 @@
 
 #include "client/consumer/commit_queue.h"
 #include "client/consumer/consumer_config.h"
+#include "client/consumer/consumer_core.h"
 #include "pelton/admin.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/fetch.h"
@@ -73,9 +74,10 @@ class ScriptedConsumer : public testing::Test {
         exchange.respond(proto::FindCoordinatorResponse{.coordinators = {&found, 1}});
       });
     }
-    first_.on(proto::ApiKey::kOffsetFetch, [=](FakeExchange& exchange) {
+    committed_ = offset;
+    first_.on(proto::ApiKey::kOffsetFetch, [this, epoch](FakeExchange& exchange) {
       using Reply = proto::OffsetFetchResponse;
-      Reply::OffsetFetchResponsePartitions partition{.committed_offset = offset, .committed_leader_epoch = epoch};
+      Reply::OffsetFetchResponsePartitions partition{.committed_offset = committed_, .committed_leader_epoch = epoch};
       Reply::OffsetFetchResponseTopics topic{.name = "t", .partitions = {&partition, 1}};
       Reply::OffsetFetchResponseGroup group{.group_id = "g", .topics = {&topic, 1}};
       exchange.respond(Reply{.groups = {&group, 1}});
@@ -145,6 +147,7 @@ class ScriptedConsumer : public testing::Test {
   Log log_, other_log_;
   std::atomic<int16_t> next_error_{0};
   std::atomic<int> count_{0};
+  std::atomic<int64_t> committed_{-1};
   FakeBroker first_{0}, second_{1};
   std::optional<Consumer> consumer_;
   std::map<int32_t, Offsets> offsets_;
@@ -382,6 +385,36 @@ TEST_F(ScriptedConsumer, ReportsAnAuthorizationFailure) {
   serve(first_, [](const Asked&, Data& data) { data.error_code = proto::wire(WireError::kTopicAuthorizationFailed); });
   open({});
   EXPECT_EQ(consumer_->poll(30s).error().code(), ErrorCode::kTopicAuthorizationFailed);
+}
+
+TEST_F(ScriptedConsumer, TheLookupOfAReassignedPartitionFollowsItsCommit) {
+  serve(first_, [](const Asked&, Data&) {});
+  serve_committed(4, -1);
+  first_.on(proto::ApiKey::kOffsetCommit, [this](FakeExchange& exchange) {
+    committed_ = exchange.decode<proto::OffsetCommitRequest>().topics[0].partitions[0].committed_offset;
+    proto::OffsetCommitResponse::OffsetCommitResponsePartition partition;
+    proto::OffsetCommitResponse::OffsetCommitResponseTopic topic{.name = "t", .partitions = {&partition, 1}};
+    exchange.respond(proto::OffsetCommitResponse{.topics = {&topic, 1}});
+  });
+  auto config = detail::read_consumer_config({{"bootstrap.servers", first_.address()}, {"group.id", "g"}}, {}, {});
+  ASSERT_TRUE(config);
+  auto runtime = detail::Runtime::create(config->client, true);
+  ASSERT_TRUE(runtime);
+  std::promise<void> reassigned;
+  detail::ConsumerCore core(std::move(*config), std::move(*runtime));
+
+  // Inside a task, the calls are certain to come after the loop has taken its tasks and before the fetcher runs.
+  core.caller().runtime().post([&] {
+    EXPECT_FALSE(core.assign({{"t", 0}}));
+    EXPECT_FALSE(core.seek({{"t", 0}}, detail::Lookup::kNone, {8}));
+    EXPECT_FALSE(core.assign({}));
+    EXPECT_FALSE(core.assign({{"t", 0}}));
+    reassigned.set_value();
+  });
+  reassigned.get_future().wait();
+  auto position = core.position({"t", 0});
+  ASSERT_TRUE(position) << position.error().message();
+  EXPECT_EQ(*position, 8);
 }
 
 TEST_F(ScriptedConsumer, CommitFollowsTheCoordinator) {
