@@ -13,14 +13,18 @@ reads both topics with read_committed, and commits its offsets.
 
 import collections
 import subprocess
+import time
 
 from tests.e2e.case import expect, expect_equal
-from tests.support import java_clients, processes, transactional
+from tests.support import java_clients, processes, status, transactional
 
 PLAIN, ATOMIC = TOPICS = ("plain", "atomic")
 GROUPS = ("classic", "consumer")
 TRANSACTIONAL_ID = "load"
 PARTITIONS = range(3)
+# Each value has the Java hash code of its key, so both groups belong to the same partition of the offsets topic.
+_NEIGHBOURS = {"classic": "classjD", "consumer": "consumfS"}
+_WAKE_SECONDS = 20
 
 
 def _expect_same(got, wanted, what):
@@ -62,12 +66,30 @@ class Load:
         """Waits until every client has done new work on every partition. Each count must rise by 2, because one
         operation may have been complete, but not yet reported, at the time of the call."""
         before = self._progress()
-        self._cluster.until(
-            lambda: [name for name, count in self._progress().items() if count < before[name] + 2],
-            lambda stalled: not stalled,
-            "the stalled clients to continue",
-            seconds=180,
-        )
+        wake_at = time.monotonic() + _WAKE_SECONDS
+
+        def look():
+            nonlocal wake_at
+            stalled = [name for name, count in self._progress().items() if count < before[name] + 2]
+            if time.monotonic() > wake_at:
+                wake_at = time.monotonic() + _WAKE_SECONDS
+                for group in GROUPS:
+                    if f"commits of {group}" in stalled:
+                        self._wake_kafka_coordinator(group)
+            return stalled
+
+        self._cluster.until(look, lambda stalled: not stalled, "the stalled clients to continue", seconds=180)
+
+    def _wake_kafka_coordinator(self, group):
+        """Apache Kafka 4.4.0 misses a rise of the high watermark between a coordinator's load and its activation.
+        OffsetFetch then times out until the next write to that partition, and these consumers fetch their offsets
+        before each commit. A commit of another group ends that state. A Pelton coordinator gets no such help."""
+        body = status.commit_request(PLAIN, {0: 0}) | {"GroupId": _NEIGHBOURS[group]}
+        for node in self._cluster.running():
+            if node.kind == "kafka":
+                response = node.call("OffsetCommit", 9, body)
+                if response["Topics"][0]["Partitions"][0]["ErrorCode"] == 0:
+                    self._context.note(f"wrote to the offsets partition of the stalled group {group} on {node.name}")
 
     def verify(self):
         """Stops the producers and checks the history. All brokers must be running."""
