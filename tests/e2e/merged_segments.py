@@ -49,6 +49,8 @@ class MergedTopics:
         folder = pelton.data_dir / "merged-0"
         wanted = [f"{base:020}.log" for base in (0, len(_RECORDS) - 1)]
         await_equal(lambda: sorted(path.name for path in folder.glob("*.log*")), wanted, "log files")
+        # The indexes get their final names after the log, and a stop does not wait for that.
+        await_equal(lambda: list(folder.glob("*.swap")), [], "files of an unfinished merge")
 
     @staticmethod
     def interrupt_merges(data_dir):
