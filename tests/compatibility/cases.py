@@ -1,0 +1,38 @@
+"""The compatibility cases: the broker opens the data of every release and still offers its interface."""
+
+import functools
+import tempfile
+from pathlib import Path
+
+from tests.compatibility import interface, observers, stored_cluster, stored_data
+
+
+def check_interface(kind, work_dir):
+    interface.check(kind, observers.observe(kind, work_dir))
+
+
+def all_cases():
+    """Returns {name: function of a work folder}. It starts no process."""
+    archives, kinds = sorted(stored_data.ARCHIVES.glob("*/*.tar.xz")), interface.kinds()
+    assert archives, f"{stored_data.ARCHIVES} has no archives"
+    assert kinds, f"{interface.LIST} is empty"
+    unknown = sorted(set(kinds) - set(observers.OBSERVERS))
+    assert not unknown, f"{interface.LIST} has lines that start with an unknown word: {', '.join(unknown)}"
+    cases = {f"interface.{kind}": functools.partial(check_interface, kind) for kind in kinds}
+    for archive in archives:
+        name = f"stored_data.{archive.parent.name}.{archive.name.removesuffix('.tar.xz')}"
+        if archive.name == "cluster.tar.xz":
+            cases[name] = functools.partial(stored_cluster.check_archive, archive)
+            continue
+        cases[name] = functools.partial(stored_data.check_archive, archive)
+        if stored_data.read_state(archive).synced_sizes:
+            cases[f"{name}.power_loss"] = functools.partial(stored_data.check_power_loss, archive)
+    return cases
+
+
+def add_interface():
+    """Adds the entries of the current build to interface.txt, and prints the new ones."""
+    for kind in observers.OBSERVERS:
+        with tempfile.TemporaryDirectory(prefix="pelton-compatibility-") as work_dir:
+            for line in interface.add(observers.observe(kind, Path(work_dir))):
+                print(f"added   {line}")
