@@ -8,7 +8,6 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -25,6 +24,7 @@ namespace {
 constexpr mode_t kFileMode = 0644;
 constexpr mode_t kDirectoryMode = 0755;
 constexpr int kMaxPieces = IOV_MAX;
+constexpr int kFuseMagic = 0x65735546;  // Older kernel headers lack FUSE_SUPER_MAGIC.
 
 int open_flags(OpenMode mode) {
   switch (mode) {
@@ -244,7 +244,7 @@ Result<FileSystemSpace> PosixFiles::space(const std::string& path) {
   struct statfs info;
   if (::statfs(path.c_str(), &info) != 0) return last_sys_error();
   const auto block = static_cast<uint64_t>(info.f_frsize != 0 ? info.f_frsize : info.f_bsize);
-  return FileSystemSpace{info.f_blocks * block, info.f_bavail * block, info.f_type == FUSE_SUPER_MAGIC};
+  return FileSystemSpace{info.f_blocks * block, info.f_bavail * block, info.f_type == kFuseMagic};
 }
 
 Result<FileFd> PosixFiles::lock(const std::string& path) { return posix::lock_file(*this, path); }

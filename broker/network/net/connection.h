@@ -41,8 +41,7 @@ class ConnectionSet;
 struct Admission;
 struct ConnectionTag;
 struct NewConnectionTag;
-using ConnectionIdHook = boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>,
-                                                         boost::intrusive::optimize_size<true>>;
+using ConnectionIdHook = boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
 
 class Connection final : public FrameSink,
                          public RequestOrigin,

@@ -159,7 +159,7 @@ void LogOpener::dispatch() {
   if (entries_.empty() && !loading()) {
     active_ = false;
     batches_.clear();
-    entries_ = {};
+    entries_ = decltype(entries_)();
     disks_.clear();
   }
   for (Disk& disk : disks_) start_batches(disk);

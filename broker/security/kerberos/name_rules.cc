@@ -37,7 +37,7 @@ std::vector<std::string_view> split_principal(std::string_view principal) {
   static const re2::RE2 syntax(R"(([^/@\\]+)(?:/([^/@\\]+))?@([^/@\\]+))");
   re2::StringPiece name, host, realm;
   if (principal.size() > kMaxPrincipalBytes || printable(principal) != principal ||
-      !re2::RE2::FullMatch(principal, syntax, &name, &host, &realm))
+      !re2::RE2::FullMatch({principal.data(), principal.size()}, syntax, &name, &host, &realm))
     return {};
   std::vector parts{std::string_view(realm), std::string_view(name)};
   if (!host.empty()) parts.emplace_back(host);
@@ -52,8 +52,8 @@ Result<NameRules::Rule, std::string> NameRules::Rule::parse(std::string_view tex
   rule.is_default = text == "DEFAULT";
   if (rule.is_default) return rule;
   re2::StringPiece filter_text, pattern_text, flag;
-  if (!re2::RE2::FullMatch(text, syntax, &rule.components, &rule.format, &filter_text, &pattern_text, &rule.replacement,
-                           &flag, &rule.letter_case))
+  if (!re2::RE2::FullMatch({text.data(), text.size()}, syntax, &rule.components, &rule.format, &filter_text,
+                           &pattern_text, &rule.replacement, &flag, &rule.letter_case))
     return std::unexpected("expected DEFAULT or RULE:[count:format](filter)s/pattern/replacement/");
   rule.replaces_all = !flag.empty();
   if (!expand_format(rule.format, std::vector<std::string_view>(rule.components + 1)))

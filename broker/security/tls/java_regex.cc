@@ -40,7 +40,7 @@ bool expand(std::string_view text, const Groups& groups, int count, bool strict,
 Result<std::unique_ptr<re2::RE2>, std::string> compile(std::string_view pattern) {
   re2::RE2::Options options;
   options.set_log_errors(false);
-  auto compiled = std::make_unique<re2::RE2>(pattern, options);
+  auto compiled = std::make_unique<re2::RE2>(std::string(pattern), options);
   if (!compiled->ok())
     return std::unexpected(fmt::format("the pattern \"{}\" cannot be used: {}", pattern, compiled->error()));
   if (compiled->NumberOfCapturingGroups() > kMaxGroups)
@@ -57,11 +57,13 @@ Result<void, std::string> check_replacement(const re2::RE2& pattern, std::string
 
 std::string replace(std::string_view text, const re2::RE2& pattern, std::string_view replacement, bool all) {
   const int count = pattern.NumberOfCapturingGroups();
+  const re2::StringPiece input(text.data(), text.size());
   Groups found;
   std::string out;
   size_t copied = 0;
   size_t from = 0;
-  while (from <= text.size() && pattern.Match(text, from, text.size(), re2::RE2::UNANCHORED, found.data(), count + 1)) {
+  while (from <= text.size() &&
+         pattern.Match(input, from, text.size(), re2::RE2::UNANCHORED, found.data(), count + 1)) {
     auto begin = static_cast<size_t>(found[0].data() - text.data());
     out.append(text.substr(copied, begin - copied));
     expand(replacement, found, count, /*strict=*/false, out);
