@@ -4,7 +4,14 @@ project(
   version : '0.3.0',
   license : 'Apache-2.0',
   meson_version : '>=1.0.0',
-  default_options : ['cpp_std=none', 'warning_level=2', 'werror=true', 'b_ndebug=false', 'pkgconfig.relocatable=true'],
+  default_options : [
+    'optimization=2',
+    'debug=false',
+    'cpp_std=none',
+    'warning_level=2',
+    'b_ndebug=false',
+    'pkgconfig.relocatable=true',
+  ],
 )
 
 compiler = meson.get_compiler('cpp')
