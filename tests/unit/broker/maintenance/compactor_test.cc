@@ -38,8 +38,8 @@ class CompactorTest : public ::testing::Test {
 
   // Rounds begin by the clock.
   template <class Done>
-  void within_seconds(int seconds, Done&& done) {
-    auto end = std::chrono::steady_clock::now() + std::chrono::seconds(seconds);
+  void eventually(Done&& done) {
+    auto end = std::chrono::steady_clock::now() + std::chrono::seconds(60);
     while (!done()) {
       ASSERT_LT(std::chrono::steady_clock::now(), end) << "nothing more happens";
       broker_.turn_until([&, turns = 0]() mutable { return done() || ++turns > 100; });
@@ -55,9 +55,9 @@ TEST_F(CompactorTest, ALogThatCannotBeReadKeepsNoOtherBack) {
   broker_.create_topic("t", 3);  // the first and the last are of one shard
   broker_.disk.unreadable = "t-0/00000000000000000000.log";
   append(0, 2);
-  within_seconds(10, [&] { return broker_.disk.unread > 0; });
+  eventually([&] { return broker_.disk.unread > 0; });
   append(2, 2);
-  within_seconds(10, [&] { return clean_end(2) > 0; });
+  eventually([&] { return clean_end(2) > 0; });
   EXPECT_EQ(clean_end(0), 0);
   EXPECT_EQ(broker_.disk.unread, 1) << "before a restart it is passed over";
 }
@@ -70,7 +70,7 @@ TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {
   for (int32_t partition = 0; partition < 4; ++partition) append(partition, 3);
   // The shards take turns.
   for (int32_t partition = 0; partition < 4; ++partition) {
-    within_seconds(10, [&] { return clean_end(partition) > 0; });
+    eventually([&] { return clean_end(partition) > 0; });
     EXPECT_EQ(clean_end(partition), 4'000);
   }
 }

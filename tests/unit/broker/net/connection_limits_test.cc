@@ -118,12 +118,12 @@ TEST_F(ConnectionLimitsTest, WhoGivesUpInLineTakesNothingOfTheRate) {
   for (int i = 0; i < 50; ++i) drop(connect_one_more());
   turn_until([&] { return accepted() == 51; });
   connect_one_more();
-  uint64_t came_ns = server->shard(0).shard.loop().now_ns();
+  const uint64_t ahead_before_ns = ahead_ns_;  // Only the simulated part of the wait counts.
   turn_until([&] {
     ahead_ns_ += 1'000'000;
     return accepted() == 52 && count().waiting == 0;
   });
-  EXPECT_LT(server->shard(0).shard.loop().now_ns() - came_ns, 2'000'000'000u) << "behind all of them: nine seconds";
+  EXPECT_LT(ahead_ns_ - ahead_before_ns, 2'000'000'000u) << "behind all of them: nine seconds";
   turn_until([&] { return count().connections == 2; });
 }
 

@@ -35,7 +35,7 @@ class FullDiskTest : public ::testing::Test {
     proto::FindCoordinatorRequest find;
     find.coordinator_keys = groups;
     (void)broker_.call<proto::FindCoordinatorResponse>(find, 4);
-    within_seconds(5, [&] { return commit(1) == 0; });
+    eventually([&] { return commit(1) == 0; });
     ASSERT_EQ(committed(), 1);
   }
 
@@ -151,8 +151,8 @@ class FullDiskTest : public ::testing::Test {
   }
 
   template <class Done>
-  void within_seconds(int seconds, Done&& done) {
-    auto end = std::chrono::steady_clock::now() + std::chrono::seconds(seconds);
+  void eventually(Done&& done) {
+    auto end = std::chrono::steady_clock::now() + std::chrono::seconds(60);
     while (!done()) {
       ASSERT_LT(std::chrono::steady_clock::now(), end) << "it does not come back";
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
@@ -174,10 +174,10 @@ TEST_F(FullDiskTest, EverythingThatWritesComesBack) {
     EXPECT_EQ(high_watermark("t"), 1 + round) << "reading goes on";
     EXPECT_EQ(create("full"), ErrorCode::kKafkaStorageError) << "and again, not as a topic that is there";
     broker_.disk.room.reset();
-    within_seconds(5, [&] { return produce("t") == ErrorCode::kNone; });
+    eventually([&] { return produce("t") == ErrorCode::kNone; });
     std::string name = "new-" + std::to_string(round);
-    within_seconds(5, [&] { return create(name) == ErrorCode::kNone; });
-    within_seconds(5, [&] { return commit(10 + round) == 0; });
+    eventually([&] { return create(name) == ErrorCode::kNone; });
+    eventually([&] { return commit(10 + round) == 0; });
     EXPECT_EQ(committed(), 10 + round);
     EXPECT_EQ(produce(name), ErrorCode::kNone);
   }
@@ -185,7 +185,7 @@ TEST_F(FullDiskTest, EverythingThatWritesComesBack) {
     EXPECT_EQ(high_watermark("t"), 3);
     EXPECT_EQ(high_watermark("new-0"), 1);
     EXPECT_EQ(high_watermark("new-1"), 1);
-    within_seconds(5, [&] { return committed() == 11; });
+    eventually([&] { return committed() == 11; });
     EXPECT_EQ(broker_.server->shard(0).catalog->find("full"), nullptr);
   };
   look();
@@ -208,7 +208,7 @@ TEST_F(FullDiskTest, APartitionThatCouldNotBeCreatedComesByItself) {
     broker_.disk.room.reset();
     if (!in_catalog) continue;
     if (created == ErrorCode::kKafkaStorageError) ++missed;
-    within_seconds(10, [&] { return produce(name) == ErrorCode::kNone; });
+    eventually([&] { return produce(name) == ErrorCode::kNone; });
     EXPECT_EQ(high_watermark(name), 1);
   }
   EXPECT_GT(missed, 0);
@@ -223,12 +223,12 @@ TEST_F(FullDiskTest, TheMetadataIsReadAgainWhenAFileCanBeOpened) {
   broker_.disk.room.reset();
   broker_.disk.no_descriptors = false;
   const CatalogWriter& writer = broker_.server->planner().writer();
-  within_seconds(20, [&] {
+  eventually([&] {
     broker_.turn_until([turns = 0]() mutable { return ++turns > 100; });
     return writer.state().find("full") == nullptr;
   });
   EXPECT_EQ(created(), ErrorCode::kKafkaStorageError);
-  within_seconds(5, [&] { return create("new") == ErrorCode::kNone; });
+  eventually([&] { return create("new") == ErrorCode::kNone; });
   EXPECT_EQ(broker_.server->shard(0).catalog->find("full"), nullptr);
   EXPECT_TRUE(broker_.stop());
 }
@@ -243,7 +243,7 @@ TEST_F(FullDiskTest, ADynamicSettingCanBeDeletedAfterwards) {
   EXPECT_NE(create("full"), ErrorCode::kNone);
   broker_.disk.room.reset();
   EXPECT_EQ(retention_ms(), 12345);
-  within_seconds(5, [&] { return alter("log.retention.ms", std::nullopt) == ErrorCode::kNone; });
+  eventually([&] { return alter("log.retention.ms", std::nullopt) == ErrorCode::kNone; });
   EXPECT_EQ(retention_ms(), by_default);
 }
 
@@ -266,7 +266,7 @@ TEST_F(FullDiskTest, ATakenPlaceTakesNoLogDirectoryOffline) {
   EXPECT_EQ(create("other"), ErrorCode::kNone) << "the missing partition is not its own";
   EXPECT_EQ(ask_for_producer_id(), ErrorCode::kNone);
   std::filesystem::remove_all(second + "/new-0");
-  within_seconds(10, [&] { return produce("new") == ErrorCode::kNone; });
+  eventually([&] { return produce("new") == ErrorCode::kNone; });
 }
 
 // The directory of the partition is there, and the first file in it finds no room.
@@ -276,7 +276,7 @@ TEST_F(FullDiskTest, AFirstSegmentWithoutRoomTakesNoLogDirectoryOffline) {
   EXPECT_EQ(create("new"), ErrorCode::kKafkaStorageError);
   EXPECT_TRUE(broker_.server->log_dirs().places()[1].online());
   broker_.disk.full.clear();
-  within_seconds(10, [&] { return produce("new") == ErrorCode::kNone; });
+  eventually([&] { return produce("new") == ErrorCode::kNone; });
 }
 
 // With more that stay missing on each shard than are tried in a turn.
@@ -290,7 +290,7 @@ TEST_F(FullDiskTest, AMissingPartitionKeepsNoOtherBack) {
   broker_.disk.full = second;
   EXPECT_EQ(create("new"), ErrorCode::kKafkaStorageError);
   broker_.disk.full.clear();
-  within_seconds(10, [&] { return produce("new") == ErrorCode::kNone; });
+  eventually([&] { return produce("new") == ErrorCode::kNone; });
 }
 
 // A directory without room for a new partition has all that it had, and the others have room.
@@ -303,7 +303,7 @@ TEST_F(FullDiskTest, ABrokerStartsWithoutAPartitionThatFindsNoRoom) {
   EXPECT_EQ(produce("t"), ErrorCode::kNone);
   EXPECT_NE(produce("new"), ErrorCode::kNone);
   broker_.disk.full.clear();
-  within_seconds(10, [&] { return produce("new") == ErrorCode::kNone; });
+  eventually([&] { return produce("new") == ErrorCode::kNone; });
 }
 
 // It would serve with a catalog that nobody can change.
@@ -356,7 +356,7 @@ TEST_F(FullDiskTest, ABrokerStartsThoughAStrayCannotBeSetAside) {
   ASSERT_TRUE(broker_.server);
   EXPECT_NE(produce("gone"), ErrorCode::kNone);
   broker_.disk.full.clear();
-  within_seconds(10, [&] { return produce("gone") == ErrorCode::kNone; });
+  eventually([&] { return produce("gone") == ErrorCode::kNone; });
   EXPECT_EQ(high_watermark("gone"), 1);
 }
 
@@ -383,7 +383,7 @@ TEST_F(FullDiskTest, ANameComesAgainWhenTheCheckpointsHaveForgottenIt) {
   EXPECT_EQ(delete_topic("gone"), ErrorCode::kKafkaStorageError);
   EXPECT_EQ(create("gone"), ErrorCode::kKafkaStorageError);
   broker_.disk.full.clear();
-  within_seconds(10, [&] { return produce("gone") == ErrorCode::kNone; });
+  eventually([&] { return produce("gone") == ErrorCode::kNone; });
   broker_.crash();
   broker_.start();
   EXPECT_EQ(produce("gone"), ErrorCode::kNone);

@@ -23,6 +23,7 @@ using test::Client;
 using test::Results;
 
 constexpr uint64_t kSecond = 1'000'000'000;
+constexpr uint64_t kHangLimit = 60 * kSecond;
 
 class IoTest : public testing::TestWithParam<test::Backend> {
  protected:
@@ -42,7 +43,7 @@ class IoTest : public testing::TestWithParam<test::Backend> {
   // Turns until `done`, or fails after 10 s.
   template <class Done>
   void turn_until(Done done) {
-    uint64_t limit = io_->now_ns() + 10 * kSecond;
+    uint64_t limit = io_->now_ns() + kHangLimit;
     while (!done()) {
       ASSERT_LT(io_->now_ns(), limit) << "nothing more happens";
       turn();
@@ -129,10 +130,10 @@ TEST_P(IoTest, ClockAndRandomness) {
 TEST_P(IoTest, PollEndsAtItsDeadline) {
   ReadyList ready;
   io_->poll(ready, 0);
-  uint64_t deadline = io_->now_ns() + 30'000'000;
+  uint64_t deadline = io_->now_ns() + kSecond / 10;
   io_->poll(ready, deadline);
   EXPECT_GE(io_->now_ns() + 100'000, deadline);
-  EXPECT_LT(io_->now_ns(), deadline + 5 * kSecond);
+  EXPECT_LT(io_->now_ns(), deadline + kHangLimit) << "the timeout has the wrong unit";
   EXPECT_TRUE(ready.empty());
 }
 

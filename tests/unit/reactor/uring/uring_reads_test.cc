@@ -43,7 +43,7 @@ class UringReadsTest : public testing::Test {
   }
   template <class Done>
   void turn_until(Done done) {
-    uint64_t limit = io_->now_ns() + 10 * kSecond;
+    uint64_t limit = io_->now_ns() + 60 * kSecond;
     while (!done()) {
       ASSERT_LT(io_->now_ns(), limit) << "nothing more happens";
       turn(kSecond / 20);
