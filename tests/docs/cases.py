@@ -8,7 +8,7 @@ import tempfile
 
 from tests.docs import checkout, links, private_network, transcript
 from tests.e2e.case import Impossible
-from tests.support import brokers, cache, kafka_tools
+from tests.support import brokers, cache, kafka_tools, quick_run
 from tests.support.processes import ROOT
 
 
@@ -101,11 +101,13 @@ def _follow(page):
     """Runs the commands of the page's `console` blocks in order, and compares their output with the page."""
     steps = transcript.steps((ROOT / page).read_text())
     assert steps, f"{page} has no commands"
+    if any(re.search(r"kafka-[\w-]+\.sh|tools/cluster|keytool", step.command) for step in steps):
+        quick_run.needs("a JVM")
     with _checkout() as place:
         for step in steps:
-            if step.command == "tools/test":
+            if step.command.split()[0] == "tools/test":
                 # Running it would recurse into this test.
-                assert os.access(ROOT / step.command, os.X_OK), f"{step.command} is not executable"
+                assert os.access(ROOT / "tools/test", os.X_OK), "tools/test is not executable"
             elif step.command.split()[0] == "tools/run":
                 assert not step.shown, f"{page} shows output of `{step.command}`, which this test cannot compare"
                 place.start_broker(step.command)
@@ -129,7 +131,8 @@ def _isolate():
     assert brokers.pelton_binary().exists(), f"{brokers.pelton_binary()} does not exist: build it, or set PELTON_BIN"
     for program in ("kcat", "curl", "openssl"):
         cache.program(program, program)
-    kafka_tools.libs()
+    if not quick_run.enabled:
+        kafka_tools.libs()
     try:
         private_network.enter()
     except OSError as error:

@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from tests.support import brokers, kafka_tools, processes
+from tests.support import brokers, kafka_tools, processes, quick_run
 from tests.support.built import built
 
 _DEADLINE_S = 120
@@ -37,7 +37,7 @@ class Checkout:
         self._script("tools/build", "true")
         for script in ("run", "cluster"):
             shutil.copy(processes.ROOT / "tools" / script, self._root / "tools")
-        for tool in kafka_tools.CLASSES:
+        for tool in () if quick_run.enabled else kafka_tools.CLASSES:
             self._script(f"kafka-bin/{tool}.sh", f'exec {shlex.join(kafka_tools.command(tool))} "$@"')
         programs = {"broker/pelton": brokers.pelton_binary(), "tools/pelton-cli": built("tools/pelton-cli")}
         for target, program in programs.items():

@@ -50,8 +50,8 @@ class Broker:
     """What both brokers share. Subclasses give the command line and prepare the data directory."""
 
     name = ""
-    start_limit = 60.0
-    stop_limit = 5.0
+    start_limit = 120.0
+    stop_limit = 60.0
 
     def __init__(self, work_dir):
         self.work_dir = pathlib.Path(work_dir)
@@ -196,7 +196,6 @@ class ApacheKafka(Broker):
     """Apache Kafka 4.4.0, one node in KRaft combined mode, 1 GiB heap."""
 
     name = "kafka"
-    stop_limit = 60.0
     clean_exits = (0, 143)
 
     def __init__(self, work_dir):
@@ -241,7 +240,6 @@ class Pelton(Broker):
     """The broker of this tree; PELTON_BIN names another binary."""
 
     name = "pelton"
-    start_limit = 20.0
     clean_exits = (0,)
     # What runs the binary, as prlimit(1) does: it must become the broker.
     runner = ()

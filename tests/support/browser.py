@@ -7,7 +7,7 @@ import select
 import shutil
 import subprocess
 
-from tests.support import processes
+from tests.support import processes, quick_run
 
 _FLAGS = (
     "--headless",
@@ -27,6 +27,7 @@ _TIMEOUT_SECONDS = 120
 
 
 def program():
+    quick_run.needs("a browser")
     return shutil.which("chromium") or shutil.which("chromium-browser")
 
 

@@ -9,12 +9,14 @@ import shutil
 import sys
 import time
 
-from tests.support import processes
+from tests.support import processes, quick_run
 
 
-def entry(name, sources, build):
+def entry(name, sources, build, small=False):
     """The folder for these sources (files, or texts such as a version), filled by build(folder) when
-    it is not complete. Runs side by side wait for one another."""
+    it is not complete. Runs side by side wait for one another. The quick run uses only small entries."""
+    if not small:
+        quick_run.needs("a large download")
     digest = hashlib.sha256(sys.version.encode())
     for source in sources:
         digest.update(source.read_bytes() if isinstance(source, pathlib.Path) else source.encode())

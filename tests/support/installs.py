@@ -16,7 +16,7 @@ def _pip():
     def build(folder):
         processes.run([sys.executable, "-m", "venv", folder / "venv"], timeout=120)
 
-    return cache.entry("pip", [], build) / "venv" / "bin" / "pip"
+    return cache.entry("pip", [], build, small=True) / "venv" / "bin" / "pip"
 
 
 @functools.cache
@@ -30,7 +30,7 @@ def venv(requirements):
                      "--no-deps", "-r", source], folder, 300)
 
     name = source.stem
-    return cache.entry(f"python-{name}", [source], build) / "venv" / "bin" / "python"
+    return cache.entry(f"python-{name}", [source], build, small=True) / "venv" / "bin" / "python"
 
 
 def python_command(requirements, script, *arguments):

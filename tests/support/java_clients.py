@@ -4,7 +4,7 @@ cached by version and source."""
 import functools
 import os
 
-from tests.support import cache, kafka_tools, processes
+from tests.support import cache, kafka_tools, processes, quick_run
 
 SOURCES = processes.ROOT / "tests" / "e2e" / "clients" / "java"
 FLAGS = [*kafka_tools.FAST_START, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
@@ -16,6 +16,7 @@ SPRING = ("SpringClient.java", "spring_pom.xml", "4.1.2")
 @functools.cache
 def libraries(pom, version):
     """The folder with the jars of a pom of clients/java for one version of Kafka."""
+    quick_run.needs("a JVM")
 
     def build(folder):
         options = " ".join(["-XX:TieredStopAtLevel=1", os.environ.get("MAVEN_OPTS", "")])

@@ -6,7 +6,7 @@ import os
 import pathlib
 import subprocess
 
-from tests.support import processes
+from tests.support import processes, quick_run
 
 CLASSES = {
     "client-compatibility": "org.apache.kafka.tools.ClientCompatibilityTest",
@@ -57,6 +57,7 @@ resident = None  # resident_tools.enabled() sets it.
 @functools.cache
 def libs():
     """The folder of Apache Kafka's jars; assembles it the first time."""
+    quick_run.needs("a JVM")
     fetch = processes.ROOT / "tests" / "support" / "fetch_kafka"
     done = processes.run([fetch], timeout=600)
     return pathlib.Path(done.stdout.strip())

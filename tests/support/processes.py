@@ -12,6 +12,8 @@ import signal
 import socket
 import subprocess
 
+from tests.support import quick_run
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 CACHE = pathlib.Path(os.environ.get("PELTON_CACHE", pathlib.Path.home() / ".cache" / "pelton"))
 LOOPBACK = "127.0.0.1"
@@ -35,6 +37,8 @@ def die_with_parent():
 def spawn(command, **options):
     """Starts a child that the kernel kills when this process ends. Call from the main thread: the
     kernel watches the thread that forked."""
+    if command[0] in ("java", "javac", "keytool"):
+        quick_run.needs("a JVM")
     child = subprocess.Popen(
         [str(part) for part in command], preexec_fn=die_with_parent, **options)
     _children.append(child)

@@ -1,0 +1,9 @@
+"""Gives the cases of this folder to pytest."""
+
+from tests.docs.cases import CASES
+from tests.runner import cases
+
+
+@cases.each_function("docs", CASES)
+def test_case(case):
+    case()

@@ -1,0 +1,6 @@
+"""The options of the guest suite."""
+
+
+def pytest_addoption(parser):
+    parser.addoption("--rounds", type=int)
+    parser.addoption("--deadline", type=int)

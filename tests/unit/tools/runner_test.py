@@ -1,0 +1,93 @@
+"""Tests the options and the report of the Python suites, and the rotation of the long cases."""
+
+import os
+import tempfile
+import unittest
+from pathlib import Path
+
+from tests.e2e import shares
+from tests.runner import wrapper
+from tests.support import processes
+
+SUITE = """
+import os, pathlib, pytest
+from tests.e2e.case import Skip
+from tests.runner import cases
+from tests.support import quick_run
+
+def first(): pass
+def second(): assert pathlib.Path("repaired").exists()
+def third(): quick_run.needs("a JVM")
+def skips(): raise Skip("the reason")
+def dies(): os._exit(1)
+def fails_once(): pathlib.Path("made").exists() or pathlib.Path("made").touch() or pytest.fail("once")
+def fails_late(): pass
+LONG = [skips, dies, fails_once, fails_late]
+
+@cases.each_function("s", [first, second, third, *LONG], long=LONG)
+def test_case(case, request):
+    with open("calls", "a") as calls:
+        print(case.__name__, file=calls)
+    request.addfinalizer(lambda: case is not fails_late or pytest.fail("late"))
+    case()
+"""
+
+
+class FolderTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+
+class SuiteTest(FolderTest):
+    def expect(self, arguments, calls, passed, failed, skipped=0):
+        (self.root / "suite.py").write_text(SUITE)
+        (self.root / "calls").write_text("")
+        options = ["--record=records", f"--confcutdir={self.root}", *arguments.split()]
+        done = processes.run(wrapper.command(self.root / "suite.py", options), 600, check=False, cwd=self.root)
+        self.assertTrue(done.stdout.endswith(f"\n{passed} passed, {failed} failed, {skipped} skipped\n"), done)
+        self.assertEqual(done.returncode, int(failed > 0))
+        self.assertCountEqual((self.root / "calls").read_text().split(), calls.split())
+        return done.stdout
+
+    def test_a_run_stops_and_continues_with_what_failed_or_has_not_run(self):
+        self.expect("third", "third", 1, 0)
+        self.expect("-x", "first second", 1, 1)
+        (self.root / "repaired").touch()
+        self.assertIn("taken from earlier runs: 1 ", self.expect("--continue --lanes=2", "second third", 3, 0))
+
+    def test_one_failed_repetition_is_not_forgotten(self):
+        self.expect("fails_once --repeat 3", "fails_once " * 3, 2, 1)
+        self.expect("fails_once --continue", "fails_once", 1, 0)
+
+    def test_every_omission_has_its_reason(self):
+        output = self.expect("--quick first third skips", "first third skips", 1, 0, 1)
+        self.assertIn("left out: 1 that need a JVM", output)
+        self.assertIn("the reason", output)
+
+    def test_a_failed_cleanup_a_dead_lane_and_an_unknown_name_are_failures(self):
+        self.expect("fails_late", "fails_late", 0, 1)
+        self.expect("dies --lanes=2", "dies", 0, 1)
+        self.assertIn("there is no case fourth", self.expect("first fourth", "", 0, 1))
+
+
+class ShareTest(FolderTest):
+    def git(self, *arguments):
+        environment = {"PATH": os.environ["PATH"], "EMAIL": "test@localhost"}
+        processes.run(["git", "-c", "user.name=test", *arguments], 60, cwd=self.root, env=environment)
+
+    def test_a_change_keeps_its_share_and_the_next_change_takes_the_next(self):
+        self.git("init")
+        changes = []
+        for change in range(shares.COUNT + 1):
+            changes.append(set())
+            for commit in range(2):
+                now = 1_800_000_000 + change * 50_000 + commit * 3600
+                (self.root / "file").write_text(str(now))
+                self.git("add", "file")
+                changes[-1].add(shares.current(self.root, now - 60))
+                self.git("commit", "-m", "test", f"--date=@{now}")
+                changes[-1].add(shares.current(self.root, now + 1_000_000))
+        self.assertCountEqual(changes[1:], [{share} for share in range(shares.COUNT)])
+
+    def test_a_case_is_in_exactly_one_share(self):
+        self.assertEqual(sum(shares.contains(share, "tls.ends") for share in range(-3, shares.COUNT - 3)), 1)
