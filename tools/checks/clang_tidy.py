@@ -2,7 +2,8 @@
 
 Most of clang-tidy's time goes into the headers that a file includes. A unit that includes all new sources and headers
 of a folder, or of several small folders, pays for those headers once. A unit is checked again only when the content of
-a file that it read, the flags, the configuration or the version of clang-tidy has changed.
+a file that it read, the flags, the configuration or the version of clang-tidy has changed. Checkouts share the
+cache, which keeps the last few versions of each unit that passed.
 """
 
 import hashlib
@@ -15,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from proto.gen import main as generator
+from tests.support import processes
 
 _CLANG_TIDY = "clang-tidy-22"
 _UNITS = "build/check/clang-tidy"
@@ -26,6 +28,7 @@ _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
 _MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage)(/|$)")
 _SMALL_FOLDER_FILES = 20
+_KEPT_VERSIONS = 4
 _ENTRY_POINT = re.compile(rb'^(?:extern "C" )?int (?:main|LLVMFuzzerTestOneInput)\(', re.MULTILINE)
 
 
@@ -38,7 +41,7 @@ def check(root: Path, files: list[str]) -> str:
         module = _MODULES.match(folder) if len(names) <= _SMALL_FOLDER_FILES else None
         units.setdefault(module[1] if module else folder, []).extend(names)
     largest_first = sorted(units.values(), key=len, reverse=True)
-    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+    with ThreadPoolExecutor(int(subprocess.check_output([processes.ROOT / "tools/compiler_jobs"]))) as pool:
         return "".join(pool.map(checker.check_files, largest_first))
 
 
@@ -61,6 +64,7 @@ class _Checker:
         self._root = root
         self._started = time.time()
         version = subprocess.run([_CLANG_TIDY, "--version"], check=True, capture_output=True, text=True).stdout
+        version = re.sub(r"Host CPU: .*", "", version)
         self._settings = [version, (root / ".clang-tidy").read_text(), *_FLAGS]
         self._digests: dict[str, str] = {}
 
@@ -94,18 +98,31 @@ class _Checker:
         return ""
 
     def _passed_before(self, files: list[str]) -> bool:
+        return any(
+            all(self._digest(name) == digest for name, digest in inputs.items()) for inputs in self._passes(files)
+        )
+
+    def _passes(self, files: list[str]) -> list[dict[str, str]]:
         try:
-            inputs: dict[str, str] = json.loads(self._path(files, ".passed").read_text())
-            return all(self._digest(name) == digest for name, digest in inputs.items())
+            return list(json.loads(self._cache_file(files).read_text()))
         except (FileNotFoundError, json.JSONDecodeError):
-            return False
+            return []
+
+    def _cache_file(self, files: list[str]) -> Path:
+        return Path(processes.CACHE, "clang-tidy", self._path(files, ".json").name)
 
     def _record_pass(self, files: list[str], make_rule: str) -> None:
         words = re.findall(r"(?:\\ |[^\s\\])+", make_rule.partition(": ")[2])
         inputs = [word.replace("\\ ", " ") for word in words[1:]]  # The first prerequisite is the unit itself.
         # If a file was edited during the run, clang-tidy may have read other content than the digest would describe.
         if all((self._root / name).stat().st_mtime <= self._started for name in inputs):
-            self._path(files, ".passed").write_text(json.dumps({name: self._digest(name) for name in inputs}))
+            passes = [{self._portable(name): self._digest(name) for name in inputs}, *self._passes(files)]
+            self._cache_file(files).parent.mkdir(parents=True, exist_ok=True)
+            self._cache_file(files).write_text(json.dumps(passes[:_KEPT_VERSIONS]))
+
+    def _portable(self, name: str) -> str:
+        """Another checkout must compare the digest with its own file."""
+        return name.removeprefix(f"{self._root}/")
 
     def _path(self, files: list[str], suffix: str) -> Path:
         key = hashlib.sha256(json.dumps([self._settings, files]).encode()).hexdigest()[:24]
@@ -113,5 +130,6 @@ class _Checker:
 
     def _digest(self, name: str) -> str:
         if name not in self._digests:
-            self._digests[name] = hashlib.sha256((self._root / name).read_bytes()).hexdigest()
+            path = self._root / name
+            self._digests[name] = hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
         return self._digests[name]

@@ -19,6 +19,7 @@ class Linter:
     check: Callable[[Path, list[str]], str]
     fix: Callable[[Path, list[str]], str] | None = None
     includes_tests: bool = True
+    quick: bool = True
 
     def select(self, files: Mapping[str, Language]) -> list[str]:
         return [
@@ -71,5 +72,5 @@ LINTERS = (
     Linter("ruff", Language.PYTHON, lambda root, files: _python_tool(root, "ruff", "check", *files)),
     Linter("mypy", Language.PYTHON, _mypy, includes_tests=False),
     Linter("shellcheck", Language.SHELL, lambda root, files: findings_of(root, "shellcheck", "-x", *files)),
-    Linter("clang-tidy", Language.CPP, clang_tidy.check),
+    Linter("clang-tidy", Language.CPP, clang_tidy.check, quick=False),
 )

@@ -38,6 +38,7 @@ class LinterTest(TreeTest):
         super().setUp()
         # These trees include no protocol message, and generating the headers would take most of the test's time.
         self.enterContext(mock.patch.object(clang_tidy, "_generate_headers"))
+        self.enterContext(mock.patch.object(clang_tidy.processes, "CACHE", self.root / "build/cache"))
 
     def findings(self, name):
         return LINTERS[name].check(self.root, LINTERS[name].select(self.new_files()))
@@ -85,6 +86,16 @@ class LinterTest(TreeTest):
         self.assertEqual(self.findings("clang-tidy"), "")
         self.write("a/second.cc", NULL_AS_ZERO + "int main() {}\n")
         self.assertRegex(self.findings("clang-tidy"), "second.cc.*modernize-use-nullptr")
+
+    def test_checkouts_share_clang_tidy_results_for_equal_content(self):
+        self.write("new.cc", "int* none() { return nullptr; }\n")
+        self.assertEqual(self.findings("clang-tidy"), "")
+        super().setUp()
+        self.write("new.cc", "int* none() { return nullptr; }\n")
+        self.assertEqual(self.findings("clang-tidy"), "")
+        self.assertEqual(list(self.root.glob("build/check/clang-tidy/*.cc")), [])
+        self.write("new.cc", "int* none() { return 0; }\n")
+        self.assertIn("modernize-use-nullptr", self.findings("clang-tidy"))
 
     def test_clang_tidy_runs_again_only_after_an_input_has_changed(self):
         self.write(exemptions.LIST, "old.h\n")
