@@ -4,10 +4,9 @@ python = import('python').find_installation('python3')
 # Test code is large and runs once, so optimizing it costs more time than it saves.
 unoptimized = ['optimization=0']
 
-# Of the sanitizers' build, the part asan-core of tools/test needs core_tests, and the parts asan and fuzz also need
-# selected_tests. The suite more_seeds runs only with --all.
-core_tests = []
-selected_tests = []
+# Plain `meson test` leaves out the suites that download Apache Kafka, run benchmarks or take long.
+add_test_setup('quick', exclude_suites : ['golden', 'bench', 'more_seeds'], timeout_multiplier : 10, is_default : true)
+
 subdir('support')
 subdir('unit')
 subdir('client')
@@ -17,4 +16,5 @@ if get_option('fuzz')
   subdir('fuzz')
 endif
 alias_target('core_tests', core_tests)
-alias_target('selected_tests', core_tests, selected_tests, sim_test, cluster_sim_test)
+alias_target('unit_tests', unit_tests)
+alias_target('simulations', simulations, sim_world_test, sim_test, cluster_sim_test)

@@ -1,10 +1,14 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 # The machinery of tools/test: it runs steps in parallel lanes, reports each one, and adds up their results.
 #
 # A step writes its output to build/test-logs/NAME.log. When it ends, it writes one tab-separated line to NAME.result:
-# part, passed, failed, skipped, seconds and processor seconds. Other lanes wait for that file.
+# part, passed, failed, skipped, seconds and processor seconds. Other lanes wait for that file. The line of a step that
+# passed is also kept in $records/PART, for --continue.
+#
+# The caller sets records, resume, exit_first and repeat.
 
 logs=build/test-logs
+stopped=99 # The exit status of a lane that ends the run because of --exitfirst.
 
 file_of() { echo "$logs/${1// /-}.$2"; }
 
@@ -31,13 +35,24 @@ passes() {
   [ "$failed" -eq 0 ]
 }
 
+# take_earlier_result NAME FILE: reports a step that passed in the run that this one continues.
+take_earlier_result() {
+  [ -s "$2" ] || return
+  local part passed
+  read -r part passed _ <"$2"
+  echo "$1: taken from earlier runs: all $passed results, from $(date -r "$2" '+%F %R')" >>"$logs/notes"
+  printf '%s\t%s\t0\t0\t0\t0\n' "$part" "$passed" >"$(file_of "$1" result)"
+}
+
 # step PART NAME PREREQUISITE COMMAND...
 # The output of the command ends in "N passed, N failed, N skipped". Without that line, it counts as one test.
 step() {
   local part=$1 name=$2 prerequisite=$3 log code=1 times="0 0 0" TIMEFORMAT='%0R %0U %0S'
   log=$(file_of "$name" log)
   shift 3
+  local record=$records/$part/${name// /-}
   if passes "$prerequisite"; then
+    take_earlier_result "$name" "$record.passed" && return
     times=$({ time "$@" >"$log" 2>&1; } 2>&1)
     code=$?
   else
@@ -63,11 +78,20 @@ step() {
       echo "$name: $avoidable could not run (see $log)" >>"$logs/failures"
     fi
   fi
+  grep -aE '^(left out|taken from earlier runs): ' "$log" | sed "s/^/$name: /" >>"$logs/notes"
   # One write keeps the reports of different lanes apart.
   printf '%s   %s\n' "$report" "$passed passed, $failed failed, $skipped skipped in $seconds s"
   printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$part" "$passed" "$failed" "$skipped" "$seconds" $((user + system)) \
     >"$(file_of "$name" result)"
+  if [ "$failed" -gt 0 ]; then
+    [ -z "$exit_first" ] || exit "$stopped"
+  elif [[ $skipped -eq 0 && ! $part =~ ^(build|install|checks)$ ]]; then # These parts must see every change.
+    install -D -m 644 "$(file_of "$name" result)" "$record.passed"
+  fi
 }
+
+# cases RUNNER ARGUMENT...: as the command of a step, runs a pytest suite with the options of this run.
+cases() { "$@" --record="$record" --repeat="$repeat" ${resume:+--continue} ${exit_first:+--exitfirst}; }
 
 # Prints the tests that GoogleTest skipped, with their reasons. Meson counts them as passed.
 skipped_by_googletest() {
@@ -79,10 +103,10 @@ skipped_by_googletest() {
 meson_test() {
   local dir=$1 name=$2 out code skips
   shift 2
-  out=$(meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes 2 --timeout-multiplier 10 \
-    --logbase "$name" "$@" 2>&1)
+  out=$(meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes "$(tools/compiler_jobs)" \
+    --repeat "$repeat" ${exit_first:+--maxfail=1} --logbase "$name" "$@" 2>&1)
   code=$?
-  skips=$(skipped_by_googletest "$dir/meson-logs/$name.txt")
+  skips=$(skipped_by_googletest "$dir/meson-logs/$name-quick.txt")
   printf '%s\n%s\n' "$out" "$skips"
   awk '/^Ok: / { passed = $2 } /^(Fail|Timeout): / { failed += $2 } /^Skipped: / { skipped += $2 }
     /^skipped / { skipped++ }
@@ -90,10 +114,15 @@ meson_test() {
   return $code
 }
 
-# Runs the named functions at the same time and waits for all of them.
-run_lanes() {
+# Takes the log folder for this run.
+begin_run() {
   mkdir -p "$logs"
-  rm -f "$logs"/*.result "$logs/failures"
+  rm -f "$logs"/*.result "$logs/failures" "$logs/notes"
+}
+
+# Runs the named functions at the same time and waits for all of them. It fails if the run must stop.
+run_lanes() {
+  local lane status
   lanes=()
   set -m # Each lane gets a process group, so that it can be stopped together with this script.
   for lane in "$@"; do
@@ -102,11 +131,24 @@ run_lanes() {
   done
   set +m
   trap 'kill -- "${lanes[@]/#/-}" 2>/dev/null' EXIT
-  for _ in "${lanes[@]}"; do
-    wait -n && continue
-    echo "a lane ended with status $?, so some steps did not run" >>"$logs/failures"
-    printf 'lanes\t0\t1\t0\t0\t0\n' >"$logs/lanes.result"
-    return # The other lanes may be waiting for one of those steps.
+  # `wait -n` would miss a lane that has already ended.
+  local running=("${lanes[@]}")
+  while [ ${#running[@]} -gt 0 ]; do
+    sleep 0.2
+    for lane in "${!running[@]}"; do
+      kill -0 "${running[lane]}" 2>/dev/null && continue
+      wait "${running[lane]}"
+      status=$?
+      unset 'running[lane]'
+      [ $status -ne 0 ] || continue
+      echo "the steps after the first failure; --continue runs them" >>"$logs/notes"
+      if [ $status -ne $stopped ]; then
+        echo "a lane ended with status $status" >>"$logs/failures"
+        printf 'lanes\t0\t1\t0\t0\t0\n' >"$logs/lanes.result"
+      fi
+      kill -- "${lanes[@]/#/-}" 2>/dev/null # They may be waiting for a step of that lane.
+      return 1
+    done
   done
 }
 
@@ -116,6 +158,7 @@ summarize() {
   awk '{ seconds[$1] += $5; processor[$1] += $6 }
     END { for (part in seconds) printf "  %-14s %5d s, CPU %5d s\n", part, seconds[part], processor[part] }' \
     "$logs"/*.result | sort
+  [ ! -s "$logs/notes" ] || { echo "Not run:"; sed 's/^/  /' "$logs/notes"; }
   [ ! -s "$logs/failures" ] || { echo "Failed:"; sed 's/^/  /' "$logs/failures"; }
   awk '{ passed += $2; failed += $3; skipped += $4 }
     END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 }' "$logs"/*.result

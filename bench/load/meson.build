@@ -118,6 +118,7 @@ if not sanitized
     args : files('../../tests/unit/bench/programs_test.py'),
     env : {'PELTON_BUILD_DIR' : meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE' : '1'},
     depends : load_programs,
+    suite : 'bench',
     timeout : 300,
   )
 endif
@@ -131,5 +132,5 @@ test(
     override_options : unoptimized,
     implicit_include_directories : false,
   ),
-  suite : sanitized ? 'more_seeds' : 'unit',
+  suite : sanitized ? 'more_seeds' : 'bench',
 )

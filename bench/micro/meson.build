@@ -24,7 +24,7 @@ if benchmark_dep.found() and not sanitized
     dependencies : [benchmark_dep, gtest_dep, reactor_dep],
     build_by_default : false,
   )
-  test('tls bench', tls_bench, args : '--benchmark_min_time=0.001', timeout : 120)
+  test('tls bench', tls_bench, args : '--benchmark_min_time=0.001', suite : 'bench', timeout : 120)
   # That every bench runs to its end; its figures are no figures.
-  test('micro bench', micro_bench, args : '--benchmark_min_time=0.001', timeout : 120)
+  test('micro bench', micro_bench, args : '--benchmark_min_time=0.001', suite : 'bench', timeout : 120)
 endif

@@ -11,9 +11,8 @@ fuzzers = {
   'fuzz_client' : client_dep,
   'fuzz_members' : consumer_dep,
 }
+programs = []
 foreach name, uses : fuzzers
-  # The library lets the default run compile every fuzzer without building the code that it links.
-  compiled = static_library(name + '_objects', files(name + '.cc'), dependencies : uses)
-  core_tests += compiled
-  selected_tests += executable(name, link_whole : compiled, dependencies : uses, link_args : '-fsanitize=fuzzer')
+  programs += executable(name, files(name + '.cc'), dependencies : uses, link_args : '-fsanitize=fuzzer')
 endforeach
+alias_target('fuzzers', programs)

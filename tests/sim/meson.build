@@ -90,6 +90,7 @@ sim_world_test = executable(
 slow_suite = sanitized ? 'more_seeds' : 'sim'
 test('simulated machine', sim_world_test, suite : slow_suite, timeout : 300)
 
+simulations = []
 # By itself: it measures the heap, which is another one with sanitizers.
 if not sanitized
   waiting_fetches_test = executable(
@@ -98,6 +99,7 @@ if not sanitized
     dependencies : [unit_main_dep, sim_dep],
     override_options : unoptimized,
   )
+  simulations += waiting_fetches_test
   test('waiting fetches', waiting_fetches_test, suite : 'sim', timeout : 300)
 endif
 

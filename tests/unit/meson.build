@@ -34,13 +34,15 @@ unit_objects = static_library(
   build_by_default : false,
 )
 
+unit_tests = []
+core_tests = []
 foreach program : unit_programs
   name = program['name'] + '_test'
-  # The simulations and the smoke cases cover the other modules under the sanitizers, so their programs are for --all.
-  selected = not sanitized or program['folder'] in ['reactor', 'proto']
+  core = program['folder'] in ['reactor', 'proto']
   objects = unit_objects.extract_objects(unit_sources[name])
   tests = executable(name, objects : objects, dependencies : [unit_main_dep, program['uses']])
-  core_tests += selected ? [tests] : []
+  unit_tests += tests
+  core_tests += core ? [tests] : []
   foreach file : program['files']
     test(
       program['folder'] / file.replace('_test.cc', ''),
@@ -48,7 +50,7 @@ foreach program : unit_programs
       args : '--file=' + file,
       workdir : meson.project_source_root(),
       timeout : 120,
-      suite : selected ? 'unit' : 'more_seeds',
+      suite : core ? ['unit', 'core'] : 'unit',
     )
   endforeach
 endforeach
