@@ -5,7 +5,7 @@
 FROM debian:12 AS build
 WORKDIR /src
 COPY tools/install_packages tools/
-RUN tools/install_packages build && tools/install_packages image-root
+RUN tools/install_packages build image-root
 COPY . .
 RUN tools/image --root /image
 

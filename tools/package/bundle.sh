@@ -17,7 +17,6 @@ install_programs() {
   local build=${PELTON_BUILD_DIR:-build/release}
   local broker=${PELTON_BIN:-$build/broker/pelton} cli=${PELTON_CLI:-$build/tools/pelton-cli}
   if [ -z "${PELTON_BIN:-}" ] || [ ! -e "$cli" ]; then
-    tools/install_packages build
     tools/build release broker/pelton tools/pelton-cli >&2
   fi
   install -D --strip "$broker" "$1/pelton"
@@ -47,7 +46,7 @@ install_licenses() {
   local folder=$1 package
   shift
   install -D -m 644 LICENSE "$folder/pelton/copyright"
-  for package in "$@" "${compiled_into_programs[@]}"; do
+  for package in "$@" $(installed_names "${compiled_into_programs[@]}"); do
     install -D -m 644 "/usr/share/doc/$package/copyright" "$folder/$package/copyright"
   done
   cp -r /usr/share/common-licenses "$folder/"
