@@ -51,8 +51,11 @@ step() {
   log=$(file_of "$name" log)
   shift 3
   local record=$records/$part/${name// /-}
+  # Builds and checks must see every change, and a pytest suite records each case itself.
+  local kept=
+  [[ $part =~ ^(build|install|checks)$ || $1 = cases ]] || kept=$record.$(cksum <<<"$* $repeat" | cut -d' ' -f1)
   if passes "$prerequisite"; then
-    take_earlier_result "$name" "$record.passed" && return
+    take_earlier_result "$name" "$kept" && return
     times=$({ time "$@" >"$log" 2>&1; } 2>&1)
     code=$?
   else
@@ -63,7 +66,7 @@ step() {
   read -r passed failed skipped < <(grep -aoE '[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?' "$log" | tail -n 1 |
     sed -E 's/[^0-9]+/ /g')
   : "${passed:=$((code == 0))}" "${failed:=0}" "${skipped:=0}"
-  [ "$code" -ne 0 ] && [ "$failed" -eq 0 ] && failed=1
+  ((failed == 0 && (code != 0 || passed + skipped == 0))) && failed=1
 
   local report="== $name"$'\n'
   if [ "$failed" -gt 0 ]; then
@@ -85,8 +88,8 @@ step() {
     >"$(file_of "$name" result)"
   if [ "$failed" -gt 0 ]; then
     [ -z "$exit_first" ] || exit "$stopped"
-  elif [[ $skipped -eq 0 && ! $part =~ ^(build|install|checks)$ ]]; then # These parts must see every change.
-    install -D -m 644 "$(file_of "$name" result)" "$record.passed"
+  elif [[ $skipped -eq 0 && -n $kept ]]; then
+    install -D -m 644 "$(file_of "$name" result)" "$kept"
   fi
 }
 
@@ -106,7 +109,7 @@ meson_test() {
   out=$(meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes "$(tools/compiler_jobs)" \
     --repeat "$repeat" ${exit_first:+--maxfail=1} --logbase "$name" "$@" 2>&1)
   code=$?
-  skips=$(skipped_by_googletest "$dir/meson-logs/$name-quick.txt")
+  skips=$(skipped_by_googletest "$dir/meson-logs/$name-quick.txt") || code=1
   printf '%s\n%s\n' "$out" "$skips"
   awk '/^Ok: / { passed = $2 } /^(Fail|Timeout): / { failed += $2 } /^Skipped: / { skipped += $2 }
     /^skipped / { skipped++ }

@@ -153,6 +153,10 @@ class Context:
             self.cluster.close()
             self.cluster = None
 
+    def stop_shared(self):
+        if self._shared is not None and self._shared.alive():
+            self._shared.stop()
+
     def expect_no_cluster_crash(self):
         for fixture in (*self._own, self.cluster):
             if hasattr(fixture, "expect_no_crash"):

@@ -1,7 +1,7 @@
 """Divides the long cases into shares, and selects the share of a checkout. As a program, it prints that share.
 
-A change is a series of commits without a long pause, and each change takes the next share. Author and CI therefore run
-the same cases, further commits keep them, and COUNT changes in a row run all cases.
+A change is a series of commits without a long pause, and each change takes the next share. Author and CI run the same
+cases for a commit, and further commits keep them. Work that spans a long pause counts as two changes.
 """
 
 import itertools

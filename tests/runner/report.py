@@ -43,7 +43,6 @@ class Report:
         cost = f" ({sum(phase.duration for phase in phases):.1f} s, CPU {properties.get('cpu', 0):.1f} s)"
         output = phases[-1].capstdout
         if failures := [phase.longreprtext for phase in phases if phase.failed]:
-            self._record.forget(name)
             detail = "\n".join([*failures, output + phases[-1].capstderr])
             self.add("failed", name, f"{cost}: {properties.get('error', 'its lane died')}", detail)
         elif "passed_at" in properties:
@@ -54,9 +53,9 @@ class Report:
         elif skips := [phase.longrepr[2].removeprefix("Skipped: ") for phase in phases if phase.skipped]:
             self.add("skipped", name, cost, skips[0])
         else:
-            if name not in self._names["failed"]:
-                self._record.add(name, properties)
             self.add("passed", name, cost, output)
+            if self._names["passed"].count(name) == self._config.option.repeat:
+                self._record.add(name, properties)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_sessionfinish(self, session):

@@ -3,7 +3,6 @@
 import contextlib
 import fcntl
 import hashlib
-import os
 import pathlib
 import shutil
 import sys
@@ -54,10 +53,7 @@ def fetch(command, folder, timeout, **options):
 
 
 def program(name, package):
-    """A program of the machine; when it is missing, root installs its Debian package."""
+    """A program of the machine; when it is missing, its Debian package is installed."""
     if shutil.which(name) is None:
-        if os.geteuid() != 0:
-            raise AssertionError(f"{name} is missing and only root can install it")
-        processes.run(["apt-get", "update", "-qq"], timeout=300)
-        processes.run(["apt-get", "install", "-y", "-qq", "--no-install-recommends", package], timeout=600)
+        processes.run([processes.ROOT / "tools/install_packages", "--packages", package], timeout=3600)
     return shutil.which(name)

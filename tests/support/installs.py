@@ -63,7 +63,7 @@ def check_go(source):
 
 
 def _cargo(*arguments):
-    cargo, folder = cache.program("cargo", "cargo-web"), _CLIENTS / "rust"
+    cargo, folder = cache.program("cargo", "cargo-web,cargo"), _CLIENTS / "rust"
     cache.fetch([cargo, "fetch", "--locked", "--quiet"], folder, 300)
     processes.run([cargo, *arguments, "--locked", "--quiet"], timeout=3600, cwd=folder)
 
@@ -87,7 +87,7 @@ def check_rust():
     """Type-checks the programs of clients/rust without building the C libraries that they link."""
 
     def build(entry):
-        version = processes.run([cache.program("cargo", "cargo-web"), "-vV"], timeout=60).stdout
+        version = processes.run([cache.program("cargo", "cargo-web,cargo"), "-vV"], timeout=60).stdout
         host = version.partition("host: ")[2].split()[0]
         # Cargo skips a build script if the configuration has a table for the native library of that script.
         libraries = ("rdkafka", "lz4", "z", "zstd")

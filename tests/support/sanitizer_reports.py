@@ -8,10 +8,10 @@ def collect_in(folder):
         os.environ[name] = f'{os.environ.get(name, "")}:log_path="{folder}/sanitizer"'
 
 
-def take(folder):
-    """Returns the text that has been reported since the last call."""
+def expect_none(folder):
+    """Fails with the text that has been reported since the last call."""
     text = ""
     for path in folder.glob("sanitizer.*"):
         text += path.read_text(errors="backslashreplace").strip("\0")
         os.truncate(path, 0)  # Its process may still be running.
-    return text
+    assert not text, f"a sanitizer reported an error\n{text}"

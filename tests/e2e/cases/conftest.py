@@ -100,6 +100,11 @@ def lane(pytestconfig, lane_dir):
     tools = resident_tools.enabled(lane_dir / "tools") if context.kind == "pelton" else contextlib.nullcontext()
     with context.running(), tools:
         yield context
+        try:
+            if context.kind == "pelton":
+                context.stop_shared()  # LeakSanitizer checks a process only when it exits.
+        finally:
+            sanitizer_reports.expect_none(lane_dir)
 
 
 @pytest.fixture
@@ -110,5 +115,4 @@ def context(request, lane):
     failed = plugin.failed(request.node)
     logs = lane.end_case(failed)
     print(*lane.take_notes(), *([logs, f"The files are in {lane.work_dir}."] if failed else []), sep="\n")
-    reports = sanitizer_reports.take(lane.work_dir)
-    assert not reports, f"a sanitizer reported an error\n{reports}"
+    sanitizer_reports.expect_none(lane.work_dir)

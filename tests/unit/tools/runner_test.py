@@ -57,7 +57,7 @@ class SuiteTest(FolderTest):
 
     def test_one_failed_repetition_is_not_forgotten(self):
         self.expect("fails_once --repeat 3", "fails_once " * 3, 2, 1)
-        self.expect("fails_once --continue", "fails_once", 1, 0)
+        self.expect("fails_once --repeat 3 --continue", "fails_once " * 3, 3, 0)
 
     def test_every_omission_has_its_reason(self):
         output = self.expect("--quick first third skips", "first third skips", 1, 0, 1)
