@@ -4,7 +4,7 @@ import functools
 import tempfile
 from pathlib import Path
 
-from tests.compatibility import interface, observers, stored_cluster, stored_data
+from tests.compatibility import interface, observers, stored_backup, stored_cluster, stored_data, stored_profiles
 
 
 def check_interface(kind, work_dir):
@@ -24,8 +24,15 @@ def all_cases():
         if archive.name == "cluster.tar.xz":
             cases[name] = functools.partial(stored_cluster.check_archive, archive)
             continue
+        if archive.name == "profiles.tar.xz":
+            cases[name] = functools.partial(stored_profiles.check_archive, archive)
+            continue
         cases[name] = functools.partial(stored_data.check_archive, archive)
-        if stored_data.read_state(archive).synced_sizes:
+        state = stored_data.read_state(archive)
+        # The backup of a killed broker lacks an unknown part of the last writes.
+        if archive.name == "clean.tar.xz" and "pelton.remote.backup.enable" in state.settings:
+            cases[f"{name}.restore"] = functools.partial(stored_backup.check_restore, archive)
+        if state.synced_sizes:
             cases[f"{name}.power_loss"] = functools.partial(stored_data.check_power_loss, archive)
     return cases
 

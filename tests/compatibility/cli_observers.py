@@ -5,9 +5,9 @@ import json
 import re
 import shlex
 
-from tests.compatibility import monitoring_observers, stored_security
+from tests.compatibility import monitoring_observers, stored_security, stored_tiering
 from tests.compatibility.interface import json_fields
-from tests.support import brokers, log_tool, processes, secured
+from tests.support import brokers, log_tool, processes, secured, tiered, transactional
 from tests.support.built import built
 from tests.support.connection import Connection
 
@@ -27,6 +27,12 @@ _COMMAND_LINES = (
     " --formatter-property null.literal=NULL",
     "group list --json",
     "group describe group --json",
+    "group describe 'share group' --json",
+    "group reset-offsets 'share group' --topic topic --to-earliest --execute --json",
+    "consume topic --share-group 'share group' --max-messages 1 --json",
+    "transaction list --json",
+    "transaction describe open --json",
+    "transaction abort open --yes --json",
     "group reset-offsets billing --topic orders --to-earliest --execute --json",
     "config set --topic orders retention.bytes=-1",
     "config get --topic orders retention.bytes --json",
@@ -86,6 +92,10 @@ def observe(work_dir):
         broker.start({"pelton.metrics.listener": "", "pelton.shards": 2} | stored_security.SETTINGS)
         with Connection(broker.port) as connection:
             monitoring_observers.create_samples(connection)
+            transactional.wait_for_transaction_coordinators(connection)
+            producer = transactional.Producer(transactional.checked_calls(connection), "open")
+            producer.init(TransactionTimeoutMs=900_000)
+            producer.add_partitions({"topic": [1]})
         server = ["--bootstrap-server", broker.bootstrap]
         for line in _COMMAND_LINES:
             command, words = next(each for each in commands if line.startswith(f"{each} ")), shlex.split(line)
@@ -98,18 +108,49 @@ def observe(work_dir):
                 yield f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
         yield from _exit_codes(broker, server)
     yield from _token_fields(work_dir / "tokens")
+    yield from _tiering_fields(work_dir / "tiered")
+    yield from _profile_fields(work_dir / "home")
+
+
+def _fields(command, *words, **options):
+    done = processes.run([built("tools/pelton-cli"), *command.split(), *words, "--json"], timeout=60, **options)
+    return f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
+
+
+def _profile_fields(home):
+    for command, *words in (("create", "saved", "-b", "broker.invalid:9092"), ("list",), ("delete", "saved")):
+        yield _fields(f"profile {command}", *words, env={"HOME": str(home)})
+
+
+def _tiering_fields(work_dir):
+    (store := work_dir / stored_tiering.STORE).mkdir(parents=True)
+    settings = tiered.settings(store) | {"pelton.remote.backup.enable": "true", "pelton.remote.backup.interval.ms": 100}
+    with contextlib.closing(brokers.Pelton(work_dir)) as broker:
+        tiered.Topic(broker.start(settings | {"pelton.metrics.listener": ""}), "topic").fill(1)
+        yield _fields("topic describe", "topic", "-b", broker.bootstrap)
+        stored_tiering.await_backup(work_dir)
+    brokers.write_properties(work_dir / "restore.properties", settings | {"log.dirs": work_dir / "restored"})
+    yield _fields("log restore", work_dir / "restore.properties")
 
 
 def _token_fields(work_dir):
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         site = secured.Secured(broker).start({"delegation.token.secret.key": "secret"}, create_users=False)
-        login = f"-b {site.bootstrap} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN"
-        login += f" -X sasl.username=alice -X sasl.password={secured.password('alice')}"
+        login = {
+            "PELTON_BOOTSTRAP_SERVER": site.bootstrap,
+            "PELTON_SECURITY_PROTOCOL": "SASL_PLAINTEXT",
+            "PELTON_SASL_MECHANISM": "PLAIN",
+            "PELTON_SASL_USERNAME": "alice",
+            "PELTON_SASL_PASSWORD": secured.password("alice"),
+        }
         token = {}
         for line in ("create", "list --show-hmac", "renew {token_id}", "expire {token_id} --after 1h --yes"):
-            words = f"{line.format(**token)} --json {login}".split()
-            token = json.loads(processes.run([built("tools/pelton-cli"), "token", *words], timeout=60).stdout)
+            words = f"{line.format(**token)} --json".split()
+            token = json.loads(
+                processes.run([built("tools/pelton-cli"), "token", *words], timeout=60, env=login).stdout
+            )
             yield f"cli token {words[0]} fields", json_fields([token])
+        yield "cli environment variables", login
 
 
 def _exit_codes(broker, server):

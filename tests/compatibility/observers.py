@@ -4,6 +4,7 @@ An observer takes an empty work folder and yields (subject, items). It ignores h
 """
 
 import contextlib
+import json
 import os
 import re
 import signal
@@ -204,9 +205,25 @@ def scripts(work_dir, root=processes.ROOT):
         yield f"script tools/cluster exit code for {situation}", [done.returncode]
 
 
+def chart_values(_work_dir, root=processes.ROOT):
+    """Yields the types or choices of each value of the Helm chart. Helm rejects a value that the schema lacks."""
+    schema = json.loads((root / "tools/deploy/helm/values.schema.json").read_text())
+
+    def values(parent, prefix):
+        others = parent.get("additionalProperties")
+        for name, rule in (parent.get("properties", {}) | ({"*": others} if isinstance(others, dict) else {})).items():
+            resolved = schema["definitions"][rule["$ref"].rpartition("/")[2]] if "$ref" in rule else rule
+            accepted = resolved.get("enum") or resolved["type"]
+            yield f"chart {prefix}{name}", accepted if isinstance(accepted, list) else [accepted]
+            yield from values(resolved, f"{prefix}{name}.")
+
+    yield from values(schema, "")
+
+
 # Each observer by the first word of the subjects that it yields.
 OBSERVERS = {
     "api": apis,
+    "chart": chart_values,
     "config": configuration,
     "command": command_line,
     "cli": cli_observers.observe,

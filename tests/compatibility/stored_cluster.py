@@ -6,7 +6,7 @@ Broker 1 led them until it was shut down. Broker 2, which has two log directorie
 
 import contextlib
 
-from tests.compatibility import stored_data, stored_security
+from tests.compatibility import stored_data, stored_security, stored_tokens
 from tests.compatibility.stored_comparison import compare
 from tests.compatibility.stored_state import RecordingClient
 from tests.e2e.case import expect, expect_equal
@@ -15,11 +15,13 @@ from tests.support.cluster import Cluster
 
 # This topic has min.insync.replicas=2, so broker 1 has remained an eligible leader replica. It is not in the state.
 ELIGIBLE_TOPIC, ELIGIBLE_VALUES = "eligible", [b"one", b"two", b"three"]
+_CONTROLLER_KEYS = (*stored_security.SETTINGS, "delegation.token.", "remote.log.storage.system.enable")
 
 
 def cluster_in(work_dir, settings, session_ms):
     """Returns the cluster, which has not started."""
-    options = {"controller_overrides": stored_security.SETTINGS, "session_ms": session_ms}
+    shared = {key: value for key, value in settings.items() if key.startswith(_CONTROLLER_KEYS)}
+    options = {"controller_overrides": shared, "session_ms": session_ms}
     cluster = Cluster(work_dir, ["pelton", "pelton"], settings, **options)
     second = cluster.brokers[2]
     second.overrides["log.dirs"] = f"{second.data_dir},{second.data_dir}2"
@@ -57,6 +59,7 @@ def check_archive(archive, work_dir):
             compare(connection, state, second.id)
             stored_data.extend(RecordingClient(connection, state, [second.id, first.id]), "after-the-upgrade")
         listener.log_in(state.users)
+        stored_tokens.compare(listener, state)
 
         cluster.await_in_sync()
         second.stop()

@@ -2,7 +2,13 @@
 
 import struct
 
-from tests.compatibility import stored_security, stored_transactions
+from tests.compatibility import (
+    stored_security,
+    stored_share_groups,
+    stored_streams_groups,
+    stored_tiering,
+    stored_transactions,
+)
 from tests.compatibility.stored_state import await_coordinator, expect_success
 from tests.e2e.case import expect, expect_equal
 from tests.support import kafka_codec
@@ -17,6 +23,8 @@ def compare(connection, state, node_id=1):
     _compare_topics(connection, state)
     _compare_configs(connection, state, node_id)
     for topic, stored in state.topics.items():
+        if "local_start" in stored["partitions"][0]:
+            stored_tiering.await_remote_records(connection, state, topic)
         for partition in range(len(stored["partitions"])):
             _compare_partition(connection, state, topic, partition)
             _compare_leader_epochs(connection, state, topic, partition)
@@ -45,7 +53,7 @@ def records_of(batches):
 def _compare_topics(connection, state):
     response = connection.call("Metadata", 12, {"Topics": None})
     expect_equal(response["ClusterId"], state.cluster_id, "cluster id")
-    rows = (row for row in response["Topics"] if not row["IsInternal"])
+    rows = (row for row in response["Topics"] if not row["IsInternal"] and row["Name"] != "__remote_log_metadata")
     served = {row["Name"]: (row["TopicId"].hex(), len(row["Partitions"])) for row in rows}
     written = {name: (topic["id"], len(topic["partitions"])) for name, topic in state.topics.items()}
     expect_equal(served, written, "topic ids and partition counts")
@@ -72,7 +80,7 @@ def _compare_partition(connection, state, topic, partition):
         return expect_success(response["Topics"][0]["Partitions"][0], f"ListOffsets of {name}")["Offset"]
 
     expect_equal((list_offset(_EARLIEST), list_offset(_LATEST)), (log["start"], log["end"]), f"offsets of {name}")
-    if state.is_compacted(topic):
+    if state.is_compacted(topic) and log["start"] == 0:  # A restored one starts later, and has only unique keys.
         expect_equal(records_of(connection.read_log(topic_id, partition)), compacted_records(log), f"records of {name}")
         return
     if log["start"] > 0:
@@ -103,13 +111,18 @@ def _compare_leader_epochs(connection, state, topic, partition):
 
 
 def _compare_groups(connection, state):
-    for group_id in state.groups:
+    group_ids = sorted([*state.groups, *state.share_groups])
+    for group_id in group_ids:
         await_coordinator(connection, group_id)
     listed = connection.call("ListGroups", 4, {})["Groups"]
-    expect_equal(sorted(row["GroupId"] for row in listed), sorted(state.groups), "groups")
+    expect_equal(sorted(row["GroupId"] for row in listed), group_ids, "groups")
+    for group_id in state.share_groups:
+        stored_share_groups.compare(connection, state, group_id)
     for group_id, group in state.groups.items():
         if "subscription" in group:
             _compare_consumer_group(connection, state, group_id)
+        elif "topology" in group:
+            stored_streams_groups.compare(connection, group_id, group)
         else:
             _compare_classic_group(connection, group_id, group)
         fetched = connection.call("OffsetFetch", 7, {"GroupId": group_id, "Topics": None})

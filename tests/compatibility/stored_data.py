@@ -10,6 +10,7 @@ import os
 import tarfile
 from pathlib import Path
 
+from tests.compatibility import stored_share_groups, stored_streams_groups, stored_tiering, stored_tokens
 from tests.compatibility.stored_comparison import compare
 from tests.compatibility.stored_security import ScramListener
 from tests.compatibility.stored_state import RecordingClient, StoredState
@@ -32,6 +33,7 @@ def unpack(archive, work_dir, power_loss=False):
     with tarfile.open(archive) as files:
         files.extractall(work_dir)
     state = read_state(archive)
+    state.settings |= stored_tiering.store_setting(work_dir)
     if power_loss:
         for name, size in state.synced_sizes.items():
             expect((work_dir / name).stat().st_size > size, f"{name} has no unsynced bytes")
@@ -40,8 +42,11 @@ def unpack(archive, work_dir, power_loss=False):
 
 
 def check_archive(archive, work_dir, power_loss=False):
+    check_directory(unpack(archive, work_dir, power_loss), work_dir)
+
+
+def check_directory(state, work_dir):
     """Compares the opened directory, then extends it and compares it again after a crash and after a clean stop."""
-    state = unpack(archive, work_dir, power_loss)
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         listener = ScramListener(broker)
         broker.start(state.settings | listener.settings)
@@ -50,6 +55,7 @@ def check_archive(archive, work_dir, power_loss=False):
                 compare(connection, state)
                 extend(RecordingClient(connection, state), label=f"before-{stop.__name__}")
             listener.log_in(state.users)
+            stored_tokens.compare(listener, state)
             stop()
             broker.start()
         with Connection(broker.port) as connection:
@@ -83,6 +89,8 @@ def extend(client, label):
     for topic, stored in state.topics.items():
         for partition in range(len(stored["partitions"])):
             client.produce(topic, partition, records)
+        if "local_start" in stored["partitions"][0]:
+            stored_tiering.offload(client, topic)
     for producer in state.producers:
         if producer["batches"]:
             client.produce_idempotently(producer, records)
@@ -95,7 +103,11 @@ def extend(client, label):
     for group_id, group in state.groups.items():
         if "subscription" in group:
             client.reconcile(group_id)
+        elif "topology" in group:
+            stored_streams_groups.heartbeat(client, group_id)
         client.commit(group_id, label, 0, 1)
+    for group_id in state.share_groups:
+        stored_share_groups.consume(client, group_id)
 
     highest_id = max(producer["id"] for producer in [*state.producers, *state.transactions.values()])
     new_id = client.new_producer(label)["id"]

@@ -82,14 +82,14 @@ class ScramListener:
     """A further listener for a broker. Only a login shows that the stored salts and keys are intact."""
 
     def __init__(self, broker):
-        self._port = processes.free_port()
+        self.port = processes.free_port()
         self.settings = secured.login_settings("SASL_PLAINTEXT", sasl.SCRAM_TYPES) | {
-            "listeners": f"PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://{processes.LOOPBACK}:{self._port}",
+            "listeners": f"PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://{processes.LOOPBACK}:{self.port}",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
             "sasl.enabled.mechanisms": ",".join(sasl.SCRAM_TYPES),
         }
 
     def log_in(self, users):
         for user in users:
-            with Connection(self._port) as connection:
+            with Connection(self.port) as connection:
                 sasl.login(connection, user["mechanism"], user["name"], user["password"])

@@ -24,11 +24,13 @@ class StoredState:
     settings: dict
     # Name -> {"id", "partitions": [{"start", "end", "timestamp", "batches"}]}. "timestamp" is that of the last record.
     # A partition with transactions also has "aborted", the base offsets of the aborted batches.
+    # A tiered partition also has "local_start", below which the records are only in the object store.
     topics: dict = dataclasses.field(default_factory=dict)
     # "<resource type>/<resource name>" -> {key: value} of the dynamic configuration.
     configs: dict = dataclasses.field(default_factory=dict)
     # Group id -> {"protocol_type", "generation", "member", "offsets": {"<topic>/<partition>": [offset, epoch, text]}}.
     # A group of the consumer protocol also has "topic" and "subscription", and its "generation" is the member's epoch.
+    # A streams group also has "topology", "tasks" and the member's "details", in the form of StreamsGroupHeartbeat.
     groups: dict = dataclasses.field(default_factory=dict)
     # [{"id", "epoch", "topic", "next_sequence", "batches": [[base offset, batch]]}]. Each writes to partition 0.
     producers: list = dataclasses.field(default_factory=list)
@@ -43,6 +45,10 @@ class StoredState:
     quotas: list = dataclasses.field(default_factory=list)
     # The path of a segment in the archive -> its synced size. A power loss leaves the other bytes only in a journal.
     synced_sizes: dict = dataclasses.field(default_factory=dict)
+    # Group id -> {"topic", "member", "deliveries"}. That list has each offset's delivery count, or None once finished.
+    share_groups: dict = dataclasses.field(default_factory=dict)
+    # Token id -> fields of a DescribeDelegationToken response.
+    tokens: dict = dataclasses.field(default_factory=dict)
 
     def topic_id(self, topic):
         return bytes.fromhex(self.topics[topic]["id"])

@@ -81,8 +81,6 @@ def _log(state, topic):
 
 
 def compare(connection, state):
-    if not state.transactions:  # A request would create __transaction_state.
-        return
     for name, stored in state.transactions.items():
         transactional.wait_until_ended(connection, name)
         row = transactional.describe(connection, name)

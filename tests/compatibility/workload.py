@@ -2,11 +2,18 @@
 
 import random
 
-from tests.compatibility import stored_comparison, stored_security
+from tests.compatibility import (
+    stored_comparison,
+    stored_security,
+    stored_share_groups,
+    stored_streams_groups,
+    stored_tiering,
+    stored_tokens,
+)
 from tests.compatibility.stored_state import TOPIC_RESOURCE
 from tests.compatibility.stored_transactions import Transaction
 from tests.e2e.case import await_equal, await_that
-from tests.support import compression, journals, sasl
+from tests.support import compression, journals, sasl, share_member, streams_member, tiered
 from tests.support.secured import acl
 
 BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE = 4, 16, 32
@@ -15,18 +22,34 @@ THOUSAND_YEARS_MS = 1000 * 365 * 86_400_000
 PRODUCER_TIMESTAMP_MS = 16_725_225_600_000
 
 # Nothing may expire, whatever the date is when the directory is opened.
-SETTINGS = stored_security.SETTINGS | {
+SETTINGS = {
+    **stored_security.SETTINGS,
+    **share_member.QUICK_ASSIGNMENT,
+    **streams_member.QUICK_ASSIGNMENT,
+    **tiered.settings(),
+    "delegation.token.expiry.time.ms": str(THOUSAND_YEARS_MS),
+    "delegation.token.max.lifetime.ms": str(2 * THOUSAND_YEARS_MS),
+    "delegation.token.secret.key": "key-of-the-stored-tokens",
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.max.session.timeout.ms": "1800000",
     "group.consumer.session.timeout.ms": "1800000",
+    "group.share.max.session.timeout.ms": "1800000",
+    "group.share.session.timeout.ms": "1800000",
+    "group.streams.max.session.timeout.ms": "1800000",
+    "group.streams.session.timeout.ms": "1800000",
     "log.retention.ms": "-1",
     "offsets.retention.minutes": str(2**31 - 1),
     "pelton.shards": "2",
+    "remote.fetch.max.wait.ms": "15000",
+}
+SINGLE_NODE_SETTINGS = SETTINGS | {"pelton.metrics.listener": "", "pelton.remote.backup.enable": "true"}
+CLUSTER_SETTINGS = SETTINGS | {
+    "rlmm.config.remote.log.metadata.topic.min.isr": "1",
+    "rlmm.config.remote.log.metadata.topic.replication.factor": "2",
 }
 # These settings make the first run compact at once and replace the start of the metadata log with a snapshot.
 FIRST_RUN_SETTINGS = {
     "log.cleaner.backoff.ms": 50,
-    "log.initial.task.delay.ms": 0,
     "metadata.log.max.record.bytes.between.snapshots": 1,
     "metadata.max.retention.bytes": 1,
     "internal.metadata.log.segment.bytes": 2048,
@@ -35,7 +58,7 @@ FIRST_RUN_SETTINGS = {
 SMALL_SEGMENTS = {"internal.segment.bytes": 1024, "index.interval.bytes": 128}
 FUTURE_TIMESTAMPS = {"message.timestamp.after.max.ms": THOUSAND_YEARS_MS}
 # An archive of a killed broker must have records of these topics that only a journal has made durable.
-JOURNALED_TOPICS = {"journaled", "__consumer_offsets", "__transaction_state"}
+JOURNALED_TOPICS = {"journaled", "__consumer_offsets", "__share_group_state", "__transaction_state"}
 
 
 def varied_records(seed):
@@ -76,14 +99,14 @@ def await_compaction(client):
     )
 
 
-def write_transactions(client, run):
+def write_transactions(client, run, topic="transactional"):
     """Commits and aborts in both versions of the protocol. The transactions overlap in the log."""
     transactions = [Transaction.create(client, f"{run} {number}", version=number // 2 + 1) for number in range(4)]
     for part in range(2):
         for number, transaction in enumerate(transactions):
-            transaction.produce("transactional", varied_records(f"{run} {number} {part}"))
+            transaction.produce(topic, varied_records(f"{run} {number} {part}"))
     for number, transaction in enumerate(transactions):
-        transaction.commit_offset("standalone", "transactional", number + 1).end(commit=number % 2 == 0)
+        transaction.commit_offset("standalone", topic, number + 1).end(commit=number % 2 == 0)
 
 
 def open_transactions(client, run):
@@ -102,6 +125,7 @@ def write_security(client):
         acl("alice", "WRITE", "TOPIC", "tr", pattern="PREFIXED"),
         acl("*", "ALL", "GROUP", "*", permission="DENY", host="192.0.2.1"),
         acl("removed", "ALTER", "CLUSTER"),
+        acl(stored_tokens.REQUESTER, "CREATE_TOKENS", "USER", "User:bob"),
     )
     for name in ("alice", "bob", "removed"):
         stored_security.set_user(client, name, sasl.SCRAM_256, f"first password of {name}")
@@ -121,7 +145,51 @@ def change_security(client):
     stored_security.set_quotas(client, {"user": "alice"}, {"producer_byte_rate": None, "consumer_byte_rate": 10**7})
 
 
-def first_run(client):
+def write_tiered_records(client, run):
+    for codec in compression.CODECS:
+        client.produce("tiered", 0, varied_records(f"tiered {run} {codec}"), codec=codec)
+    write_transactions(client, f"tiered {run}", "tiered-transactional")
+    for topic in ("tiered", "tiered-transactional"):
+        stored_tiering.offload(client, topic)
+
+
+def write_tiered_topics(client):
+    configs = SMALL_SEGMENTS | {"remote.storage.enable": "true", "local.retention.bytes": 1, "file.delete.delay.ms": 0}
+    client.create_topic("tiered", 1, configs)
+    client.create_topic("tiered-transactional", 1, configs | FUTURE_TIMESTAMPS)
+    client.produce("tiered-transactional", 0, varied_records("outside a transaction"), PRODUCER_TIMESTAMP_MS)
+    client.create_topic("tiered-deleted", 1, configs)
+    for topic in ("tiered", "tiered-deleted"):
+        client.produce(topic, 0, varied_records("deleted from the store"))
+        stored_tiering.offload(client, topic)
+    write_tiered_records(client, "first")
+
+
+def consume_jobs(client, *group_ids):
+    client.produce("jobs", 0, varied_records("jobs"))
+    for group_id in group_ids:
+        stored_share_groups.consume(client, group_id)
+
+
+def write_share_groups(client):
+    client.set_config(GROUP_RESOURCE, "workers", "share.record.lock.duration.ms", "60000")
+    client.create_topic("jobs")
+    client.produce("jobs", 0, varied_records("first jobs"))
+    group_ids = ("workers", "idle workers", "reset workers", "deleted workers")
+    for start, group_id in enumerate(group_ids):
+        stored_share_groups.reset(client, group_id, "jobs", start)
+    consume_jobs(client, *group_ids)
+
+
+def change_share_groups(client):
+    consume_jobs(client, "workers", "idle workers")
+    for group_id in ("idle workers", "reset workers", "deleted workers"):
+        stored_share_groups.leave(client, group_id)
+    stored_share_groups.reset(client, "reset workers", "jobs", 1)
+    stored_share_groups.delete(client, "deleted workers")
+
+
+def first_run(client, listener):
     """Writes the state that ends up in the metadata snapshot and in producer snapshots."""
     client.set_config(BROKER_RESOURCE, "1", "max.connections.per.ip", "777")
     client.set_config(BROKER_RESOURCE, "", "message.max.bytes", "2000000")
@@ -135,6 +203,8 @@ def first_run(client):
     for topic in ("deleted", "recreated"):
         client.create_topic(topic, 2, {"retention.bytes": 10**9})
         client.produce(topic, 0, varied_records(topic))
+    for owner in ("alice", "bob", "alice"):
+        stored_tokens.create(listener, client.state, owner)
     write_records(client, range(8))
     write_compacted_topic(client)
     for number in range(2):
@@ -156,8 +226,13 @@ def first_run(client):
     write_transactions(client, "first")
     open_transactions(client, "first")
 
+    write_tiered_topics(client)
+    write_share_groups(client)
+    stored_streams_groups.join(client, "wordcount", "journaled")
+    client.commit("wordcount", "journaled", 1, 0)
 
-def second_run(client):
+
+def second_run(client, listener):
     """Writes the state that follows the snapshots, which recovery has to replay in the killed directory."""
     client.set_config(BROKER_RESOURCE, "", "log.index.interval.bytes", "2048")
     client.set_config(TOPIC_RESOURCE, "codecs", "max.message.bytes", None)
@@ -190,6 +265,17 @@ def second_run(client):
     write_transactions(client, "second")
     open_transactions(client, "second")
 
+    _, renewed, revoked = client.state.tokens
+    stored_tokens.renew(listener, client.state, renewed, THOUSAND_YEARS_MS // 2)
+    stored_tokens.revoke(listener, client.state, revoked)
+    stored_tokens.create(listener, client.state, "bob")
+    client.delete_topic("tiered-deleted")
+    client.delete_records("tiered", 0, 5)  # This offset is inside a batch of the third remote segment.
+    write_tiered_records(client, "second")
+    change_share_groups(client)
+    stored_streams_groups.join(client, "static-streams", "tiered", "instance-3")
+    client.commit("static-streams", "tiered", 0, 10, "in the store")
+
 
 def last_writes(client, log_dirs):
     """Writes small appends of each kind. Unless the broker has a second to sync them, they are only in its journals."""
@@ -207,4 +293,5 @@ def last_writes(client, log_dirs):
     for commit in (False, True, False):
         transaction.produce("transactional", varied_records(f"last {commit}"))
         transaction.commit_offset("standalone", "journaled", 2).end(commit)
+        consume_jobs(client, "workers")
     await_that(is_journaled, "no journal has the records")
