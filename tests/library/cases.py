@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from tests.e2e.case import expect, expect_equal
-from tests.support import brokers, processes, secured
+from tests.support import brokers, processes, secured, share_member
 
 _ROOT = Path(__file__).resolve().parents[2]
 _SYMBOLS = Path(__file__).with_name("symbols.txt")
@@ -92,9 +92,11 @@ def released_programs_work(installation, folder):
         _run("g++", *_STRICT, source, *flags, "-o", program)
         with contextlib.closing(brokers.Pelton(folder / f"broker-{source.stem}")) as broker:
             broker.binary = installation.prefix / "bin/pelton"
-            broker.start({"authorizer.class.name": secured.AUTHORIZER, "super.users": "User:ANONYMOUS"})
+            site = secured.Secured(broker, authorizer=True)
+            site.start({"delegation.token.secret.key": "secret"} | share_member.QUICK_ASSIGNMENT, create_users=False)
+            env = os.environ | {"SASL_BOOTSTRAP": site.bootstrap}
             brokers.write_properties(properties, {"bootstrap.servers": broker.bootstrap})
-            output = processes.run([program, broker.bootstrap, properties], timeout=300).stdout
+            output = processes.run([program, broker.bootstrap, properties], timeout=300, env=env).stdout
             expect_equal(output, "passed\n", f"the output of {source.name}")
 
 
