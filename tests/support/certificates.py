@@ -2,6 +2,7 @@
 clients, in the forms that clients want."""
 
 import pathlib
+import time
 
 from tests.support import processes
 
@@ -41,7 +42,7 @@ class Authority(Identity):
         super().__init__(pathlib.Path(folder), name)
         self.folder = pathlib.Path(folder)
         openssl("req", "-x509", *_NEW_KEY, "-days", 30, "-subj", f"/CN={name}", "-keyout", self.key,
-                "-out", self.certificate)
+                "-addext", "keyUsage=critical,digitalSignature,keyCertSign,cRLSign", "-out", self.certificate)
         self.join()
 
     def issue(self, name, subject=None, addresses="IP:127.0.0.1,DNS:localhost", days=30, issued_as=None,
@@ -52,9 +53,24 @@ class Authority(Identity):
         request = self.folder / "request"
         openssl("req", *key, "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=critical,CA:FALSE",
                 "-addext", f"subjectAltName={addresses}", "-keyout", identity.key, "-out", request)
-        openssl("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key, "-days", days,
-                "-copy_extensions", "copyall", "-out", identity.certificate)
+        if days < 0:
+            self._sign_expired(request, identity.certificate, days)
+        else:
+            openssl("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key, "-days", days,
+                    "-copy_extensions", "copyall", "-out", identity.certificate)
         return identity.join()
+
+    def _sign_expired(self, request, certificate, days):
+        """Uses `openssl ca`, because `openssl x509` takes no dates in 3.0 and no negative lifetime in 3.5."""
+        database, config = self.folder / "expired.index", self.folder / "expired.cnf"
+        database.write_text("")
+        config.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={database}\ndefault_md=sha256\n"
+                          "rand_serial=yes\ncopy_extensions=copyall\npolicy=names\n[names]\ncommonName=supplied\n")
+        start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * 86_400))
+                      for day in (days - 1, days))
+        openssl("ca", "-batch", "-notext", "-preserveDN", "-config", config, "-outdir", self.folder,
+                "-cert", self.certificate, "-keyfile", self.key, "-startdate", start, "-enddate", end,
+                "-in", request, "-out", certificate)
 
     @property
     def truststore(self):

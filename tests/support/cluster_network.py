@@ -34,6 +34,8 @@ class Network:
         self._cluster, self._rules, self._cleanup = cluster, set(), contextlib.ExitStack()
 
     def __enter__(self):
+        if os.geteuid() != 0:
+            raise Impossible("only root can route between network namespaces")
         # Downloads are impossible inside the namespace.
         cache.program("ip", "iproute2")
         java_clients.reference_command("ClusterLoad.java")
