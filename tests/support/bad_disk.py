@@ -3,6 +3,7 @@ on to a folder below. As a program it serves one mount; BadDisk starts it and gi
 
 Orders are words of the control file: `eio-read`, `eio-write`, `eio-sync` let those fail with EIO, `slow-read=MS`
 makes every read of file data wait, and the first look at each name: what the kernel knew of names before is forgotten.
+`stepped-read=N` numbers the same operations from 1 and holds those above N; see BadDisk.stepped_reads().
 `held-read`, `held-write`, `held-sync` and `held-rename` let no read of file data, no write, no sync, and no rename end
 until they are taken back.
 Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
@@ -60,8 +61,8 @@ class _Server:
             _, opcode, unique, node = struct.unpack_from("<IIQQ", request)
             if opcode in (_FORGET, _BATCH_FORGET, _INTERRUPT):
                 continue
-            waits_by = {_READ: {"slow-read", "held-read"}, _LOOKUP: {"slow-read"}, _FSYNC: {"held-sync"},
-                        _RENAME: {"held-rename"}, _WRITE: {"held-write"}}.get(opcode)
+            waits_by = {_READ: {"slow-read", "stepped-read", "held-read"}, _LOOKUP: {"slow-read", "stepped-read"},
+                        _FSYNC: {"held-sync"}, _RENAME: {"held-rename"}, _WRITE: {"held-write"}}.get(opcode)
             if waits_by and waits_by & self.orders().keys():
                 threading.Thread(target=self.answer, args=(opcode, unique, node, request[40:]),
                                  daemon=True).start()
@@ -117,9 +118,22 @@ class _Server:
 
     def wait(self):
         """How long a slow disk takes; whether it is one."""
-        slow = int(self.orders().get("slow-read", 0))
+        orders = self.orders()
+        if "stepped-read" in orders:
+            self.wait_for_step()
+            return True
+        slow = int(orders.get("slow-read", 0))
         self.hold("slow-read", slow / 1000)
         return slow > 0
+
+    def wait_for_step(self):
+        if threading.current_thread() is threading.main_thread():
+            return  # See hold().
+        with self.lock, pathlib.Path(self.control).with_suffix(".stepped").open("ab") as tally:
+            tally.write(b".")
+            number = tally.tell()
+        while int(self.orders().get("stepped-read", number)) < number:
+            time.sleep(0.02)
 
     def lookup(self, node, body):
         return self.entry(self.path(node, body), _KNOWN_SECONDS if self.wait() else 0)
@@ -281,6 +295,11 @@ class BadDisk:
         new = self.control.with_suffix(".new")
         new.write_text(" ".join(words))
         new.rename(self.control)
+
+    def stepped_reads(self):
+        """Returns how many reads and lookups have arrived under the order `stepped-read`."""
+        tally = self.control.with_suffix(".stepped")
+        return tally.stat().st_size if tally.exists() else 0
 
     def take_synced(self):
         """Returns the relative paths of the files and directories that have been synced since the last call."""

@@ -2,16 +2,14 @@
 apart, what is healthy goes on, and a slow read holds up nobody else. With each send path."""
 
 import contextlib
+import functools
 import os
-import re
-import shutil
 import signal
 import ssl
-import subprocess
 import time
 
-from tests.e2e.case import Impossible, Skip, await_log, await_that, case, expect, expect_equal
-from tests.support import kernel_trace, processes, wire
+from tests.e2e.case import Impossible, await_log, await_that, case, expect, expect_equal
+from tests.support import processes, wire
 from tests.support.bad_disk import BadDisk
 from tests.support.certificates import Authority, tls_settings
 from tests.support.connection import Connection
@@ -21,7 +19,6 @@ from tests.support.known_log import KnownLog, SlowReader, read_whole
 _STORAGE_ERROR = 56
 _PATHS = ("auto", "sendfile", "splice", "copy")
 _UNBLOCKED = ("auto", "splice", "copy")  # sendfile, forced, waits for the disk
-_SLOW_MS = 2000  # far more than a starved machine makes a thread wait
 
 
 @contextlib.contextmanager
@@ -62,12 +59,27 @@ def _cool(disk, broker, topic, files="*.log"):
     disk.hold_cache(f"{broker.data_dir.name}/{topic}-1/*")
 
 
-def _slow_down(disk, connection, hot):
-    """Makes reads slow. The fast disk lets the kernel cache no name, so a periodic lookup that is in progress would
-    lose the names that it has just loaded. It gets time to finish while the disk is only a little slow."""
+def _hold_reads(disk, connection, hot):
+    """Holds all further reads, and returns the count of earlier ones. The fast disk lets the kernel cache no name, so a
+    periodic lookup that is in progress would lose the names that it has just loaded. It gets time to finish while the
+    disk is only a little slow."""
     disk.order("slow-read=1")
-    _latencies(connection, hot, 0.1)
-    disk.order(f"slow-read={_SLOW_MS}")
+    _fetch_for(connection, hot, 0.1)
+    earlier = disk.stepped_reads()
+    disk.order(f"stepped-read={earlier}")
+    return earlier
+
+
+def _step_through_reads(disk, earlier, steps, fetch):
+    """Releases each read only after a whole call of fetch(), which therefore fails if the shard waits for a read.
+    Returns the number of those reads, and leaves the disk fast."""
+    await_that(lambda: disk.stepped_reads() > earlier, "nothing is read from the disk")
+    for _ in range(steps):
+        arrived = disk.stepped_reads()
+        fetch()
+        disk.order(f"stepped-read={arrived}")
+    disk.order()
+    return arrived - earlier
 
 
 def _error(connection, log):
@@ -220,13 +232,10 @@ def _refused(port):
 
 @case(brokers=("pelton",))
 def reads_that_take_long(context):
-    """One shard, each read of the disk takes 2 s, with each send path that does not wait for the disk: while a
-    client is sent what is not in the page cache, no system call of the shard's thread takes as long as a read,
-    nor does another client's fetch. Where its bytes begin was looked up before the trace begins. With `auto`, one more
+    """One shard, with each send path that does not wait for the disk: while a client is sent what is not in the page
+    cache, another client's fetch is answered during every read of the disk. With `auto`, one more
     client is sent a cold log of its own over TLS in user space, which is the same with every path; and `auto` is
     tried with both ways of asking the page cache."""
-    if not shutil.which("strace"):
-        raise Skip("strace is not there")
     with mounted_disk(context) as disk:
         for path, probe in [*((path, "auto") for path in _UNBLOCKED), ("auto", "mincore")]:
             tls_port = processes.free_port() if path == probe == "auto" else None
@@ -237,29 +246,21 @@ def reads_that_take_long(context):
                 logs = {broker.port: cold}
                 if tls_port:
                     logs[tls_port] = KnownLog(connection, connection.create_topic("tls"), cold.count)
-                alone = _latencies(connection, hot, 1)
+                _fetch_for(connection, hot, 1)
                 if tls_port:
                     _cool(disk, broker, "tls")
                 _cool(disk, broker, path)
-                _slow_down(disk, connection, hot)
+                earlier = _hold_reads(disk, connection, hot)
                 readers = [SlowReader(port, log, receive_buffer=1 << 20, tls=port == tls_port)
                            for port, log in logs.items()]
                 for reader in readers:
                     opened.enter_context(reader.socket).setblocking(False)
-                with _traced(context, broker) as calls:
-                    beside = _latencies(connection, hot, 2.5 * _SLOW_MS / 1000, readers)
-                got = [reader.log.check(bytes(reader.data[4:]), False) for reader in readers]
-                disk.order()
+                fetch = functools.partial(_fetch_for, connection, hot, 0.05, readers)
+                held = _step_through_reads(disk, earlier, 20, fetch)
                 for reader in readers:
                     reader.socket.settimeout(60)
                     expect_equal(reader.finish(), (len(cold.stored), True), "a cold reader's answer in the end")
-            expect(max(got) < len(cold.stored), f"a cold reader has got all: the disk was not slow: {got}")
-            expect(calls, "strace has seen no system call")
-            expect(calls[-1] < _SLOW_MS / 1000 * 0.8, f"a system call of {calls[-1] * 1000:.0f} ms")
-            expect(beside[-1] < _SLOW_MS / 1000 * 0.8, f"a fetch of {beside[-1] * 1000:.0f} ms")
-            context.note(f"{path}, {probe}: {got} cold bytes; system calls that do not wait for events: {len(calls)}, "
-                         f"p50/p99/longest {_spread(calls)} ms; hot fetch p50/p99/longest alone "
-                         f"{_spread(alone)} ms, beside, traced, {_spread(beside)} ms")
+            context.note(f"{path}, {probe}: {held} reads were held")
             broker.stop()
 
 
@@ -275,12 +276,10 @@ def _await_retention_pass(connection):
 
 @case(brokers=("pelton",))
 def lookups_that_take_long(context):
-    """One shard, each read of the disk takes 2 s, and of a log that nobody has used since the start neither inodes
-    nor indexes nor records are in memory: while an offset and a time are looked up, the first records are appended, and
-    retention looks at the log, no system call of the shard's thread takes as long as a read, nor does another
-    client's fetch. Both are found, and the records are in the log in their order."""
-    if not shutil.which("strace"):
-        raise Skip("strace is not there")
+    """One shard, and of a log that nobody has used since the start neither inodes nor indexes nor records are in
+    memory: while an offset and a time are looked up, the first records are appended, and retention looks at the log,
+    another client's fetch is answered during every read of the disk.
+    Both are found, and the records are in the log in their order."""
     with mounted_disk(context) as disk:
         broker = _start(context, disk, {"pelton.shards": 1, "log.retention.check.interval.ms": 500})
         with Connection(broker.port) as connection:
@@ -292,19 +291,17 @@ def lookups_that_take_long(context):
                 Connection(broker.port, timeout=60) as producing:
             _await_retention_pass(connection)
             read_whole(broker.port, hot)
-            _latencies(connection, hot, 0.5)
+            _fetch_for(connection, hot, 0.5)
             _cool(disk, broker, "cold", "*")
-            _slow_down(disk, connection, hot)
-            with _traced(context, broker) as calls:
-                asking.socket.sendall(cold.request(25, 1000))
-                asking.send("ListOffsets", 7, {"ReplicaId": -1, "Topics": [
-                    {"Name": "cold", "Partitions": [{"PartitionIndex": 0, "Timestamp": 1}]}]})
-                for value in range(3):
-                    producing.send("Produce", 13, {"Acks": -1, "TimeoutMs": 10000, "TopicData": [
-                        {"TopicId": topic_id, "PartitionData": [
-                            {"Index": 0, "Records": batch([(b"k", b"%d" % value)])}]}]})
-                beside = _latencies(connection, hot, 7 * _SLOW_MS / 1000)
-            disk.order()
+            earlier = _hold_reads(disk, connection, hot)
+            asking.socket.sendall(cold.request(25, 1000))
+            asking.send("ListOffsets", 7, {"ReplicaId": -1, "Topics": [
+                {"Name": "cold", "Partitions": [{"PartitionIndex": 0, "Timestamp": 1}]}]})
+            for value in range(3):
+                producing.send("Produce", 13, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": [
+                    {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": batch([(b"k", b"%d" % value)])}]}]})
+            # A step lasts as long as the retention check interval.
+            held = _step_through_reads(disk, earlier, 20, lambda: _fetch_for(connection, hot, 0.5))
             appended = [producing.receive()["Responses"][0]["PartitionResponses"][0] for _ in range(3)]
             got = cold.check(wire.receive(asking.socket), True, 25)
             (found,) = asking.receive()["Topics"][0]["Partitions"]
@@ -312,10 +309,7 @@ def lookups_that_take_long(context):
         expect_equal((found["ErrorCode"], found["Offset"]), (0, 0), "the first record by time")
         expect_equal([(each["ErrorCode"], each["BaseOffset"]) for each in appended], [(0, 60), (0, 61), (0, 62)],
                      "records appended behind the cold end")
-        expect(calls and calls[-1] < _SLOW_MS / 1000 * 0.8, f"system calls: {calls[-3:]}")
-        expect(beside[-1] < _SLOW_MS / 1000 * 0.8, f"a fetch of {beside[-1] * 1000:.0f} ms")
-        context.note(f"system calls that do not wait for events, p50/p99/longest {_spread(calls)} ms; "
-                     f"hot fetch, traced, {_spread(beside)} ms")
+        context.note(f"{held} reads were held")
 
 
 @case(brokers=("pelton",))
@@ -331,17 +325,13 @@ def syncs_beside_slow_reads(context):
                 disk.order("held-read")
                 readers = [SlowReader(broker.port, cold, offset=3 * number, receive_buffer=1 << 20)
                            for number in range(19)]
-                took = []
                 for _ in range(20):
                     time.sleep(0.1)
-                    started = time.monotonic()
                     expect_equal(_produced(connection, hot), 0, "produced")
-                    took.append(time.monotonic() - started)
                 disk.order()
                 for reader in readers:
                     expect(reader.finish()[1], "a cold reader's answer is not whole")
                     reader.close()
-            context.note(f"{path}: a synced record, p50/p99/longest {_spread(sorted(took))} ms")
             broker.stop()
 
 
@@ -376,46 +366,14 @@ def _stays(folder, pattern):
     return any(each.exists() for each in found)
 
 
-def _latencies(connection, log, seconds, readers=()):
-    """Of fetches one after the other; between them the readers take what is there."""
-    found, end = [], time.monotonic() + seconds
-    while time.monotonic() < end:
-        started = time.monotonic()
-        answer = connection.fetch(log.topic_id, log.partition, 10, max_wait=0)
-        found.append(time.monotonic() - started)
-        expect_equal(answer["ErrorCode"], 0, "a hot fetch")
+def _fetch_for(connection, log, seconds, readers=()):
+    """Fetches at least once, and until the time is over. Between the fetches, the readers take what has arrived."""
+    end = time.monotonic() + seconds
+    while True:
+        expect_equal(connection.fetch(log.topic_id, log.partition, 10, max_wait=0)["ErrorCode"], 0, "a hot fetch")
         for reader in readers:
             with contextlib.suppress(BlockingIOError, ssl.SSLWantReadError):
                 reader.data += reader.socket.recv(1 << 20)
-        time.sleep(0.001)
-    return sorted(found)
-
-
-def _spread(sorted_seconds):
-    count = len(sorted_seconds)
-    return "/".join(f"{sorted_seconds[min(count - 1, count * percent // 100)] * 1000:.2f}"
-                    for percent in (50, 99, 100))
-
-
-@contextlib.contextmanager
-def _traced(context, broker):
-    """Fills a sorted list, at its end, with the seconds of the shard thread's system calls, but for those that
-    wait for events (which wait for the next request, too)."""
-    calls, out = [], context.folder("strace") / "calls"
-    (shard,) = broker.shard_threads()
-    tracer = processes.spawn(["strace", "-T", "-o", out, "-p", shard], stdout=subprocess.DEVNULL,
-                             stderr=subprocess.PIPE)
-    await_that(lambda: kernel_trace.has_attached(tracer, [shard]), "strace does not attach")
-    try:
-        yield calls
-    finally:
-        tracer.send_signal(signal.SIGINT)
-        _, errors = tracer.communicate(timeout=10)
-        if b"ptrace" in errors:
-            raise Impossible("strace may not trace")
-        for line in out.read_text(errors="replace").splitlines():
-            took = re.search(r"<(\d+\.\d+)>$", line)
-            waits = re.match(r"io_uring_enter\d*\(\d+, \d+, [1-9]|epoll_p?wait\(.*, \d+, -1[,)]", line)
-            if took and not waits:
-                calls.append(float(took[1]))
-        calls.sort()
+        if time.monotonic() >= end:
+            return
+        time.sleep(0.005)
