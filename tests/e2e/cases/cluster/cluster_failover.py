@@ -84,6 +84,7 @@ def live_brokers_stay_in_the_cluster(context):
 
     cluster.create_topic("orders", [[1, 2]])
     cluster.produce("orders", [b"before"])
+    await_log(cluster.brokers[1], "Registered with the controller")
     epoch = int(re.search(r"Registered with the controller.*? epoch=(\d+)", cluster.brokers[1].log_file.read_text())[1])
 
     def report(broker_epoch):

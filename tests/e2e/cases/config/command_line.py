@@ -141,4 +141,4 @@ def tools_run(context):
         wire.wait_for_metadata(port, 20, lambda: broker.poll() is None)
         expect((tree / data / "meta.properties").exists(), f"the data is not in {data}")
         broker.send_signal(signal.SIGTERM)
-        expect_equal(broker.wait(5), 0, "exit code")
+        expect_equal(broker.wait(60), 0, "exit code")

@@ -130,5 +130,6 @@ def secrets_in_urls_stay_hidden(context):
     expect_equal(_check(folder, {"sasl.oauthbearer.jwks.endpoint.ur": next(iter(urls.values()))})[0], 2, "with a typo")
     broker = context.own(urls | metrics.listener() | {"pelton.log.level": "trace"})
     shown = {each["key"]: each["value"] for each in status.items(broker, "config", defaults="false")}
+    broker.stop()  # This flushes the log.
     expect(_SECRET not in json.dumps(shown) + broker.log_file.read_text(), f"a secret is shown: {shown}")
     expect_equal(shown["sasl.oauthbearer.jwks.endpoint.url"], "https://keys.invalid/jwks?[hidden]", "the URL")

@@ -17,6 +17,7 @@ _DRAIN_SECONDS = 2  # ServerStop::kDrainNs
 @case(smoke=True, brokers=("pelton",))
 def scrape(context):
     """Every line parses, families are declared once before their samples, counters count, lag is right."""
+    started = time.monotonic()
     broker = context.measured()
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic("measured", 2)
@@ -43,7 +44,7 @@ def scrape(context):
     expect_equal(errors, {(("error", "UNKNOWN_TOPIC_OR_PARTITION"), ("request", "Fetch")): 2.0}, "errors in answers")
     for stage in ("queue", "local", "total"):
         spent = second[("kafka_request_seconds_sum", (("request", "Metadata"), ("stage", stage)))]
-        expect(0 < spent < 5, f"{stage} time of all Metadata requests: {spent} s")
+        expect(0 < spent < time.monotonic() - started, f"{stage} time of all Metadata requests: {spent} s")
     for name in ("pelton_group_memory_bytes", "pelton_group_memory_limit_bytes", "pelton_helper_limit_bytes",
                  "pelton_config_resources", "pelton_config_bytes"):  # the offsets topic
         expect(metrics.total(first, name) > 0, name)

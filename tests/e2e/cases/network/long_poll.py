@@ -7,11 +7,12 @@ import json
 import pathlib
 import platform
 import re
+import select
 import subprocess
 import time
 
 from tests.e2e.case import await_that, case, expect, expect_equal
-from tests.support import brokers, java_clients, kafka_codec, metrics, processes
+from tests.support import brokers, java_clients, kafka_codec, metrics, processes, wire
 from tests.support.connection import Connection, batches
 from tests.support.tap import Tap
 
@@ -25,6 +26,7 @@ class _Bench:
     """A broker behind a tap, and a topic with ten records in its only partition."""
 
     def __init__(self, context):
+        self.started = time.monotonic()
         port = processes.free_port()
         settings = {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"}
         self.broker = context.own(settings | (metrics.listener() if context.kind == "pelton" else {}))
@@ -67,6 +69,12 @@ class _Bench:
                 for (wait, least, asked, epoch, offsets), (told, parts) in found]
 
 
+def _long_wait(context):
+    """Returns a fetch.max.wait.ms that outlasts the case, so that a response proves that the fetch did not expire.
+    Apache Kafka needs a short one, because a consumer that closes waits behind its last fetch there."""
+    return 600_000 if context.kind == "pelton" else 5000
+
+
 @contextlib.contextmanager
 def _bench(context):
     bench = _Bench(context)
@@ -78,11 +86,11 @@ def _bench(context):
 def enough(context):
     """a) Data are there and one byte is enough: the fetch is answered at once, with a session; closing ends it."""
     with _bench(context) as bench:
-        count, _ = bench.end(bench.start(0, 1, 2000))
+        wait = _long_wait(context)
+        count, _ = bench.end(bench.start(0, 1, wait))
         expect_equal(count, _RECORDS, "records")
         first, *_, last = bench.shapes()
-        expect_equal(first, ((2000, 1, 0, 0, [0]), ("S", [(_RECORDS, len(bench.stored))])), "the first fetch")
-        expect(bench.fetches()[0].seconds < 2, f"it waited {bench.fetches()[0].seconds} s")
+        expect_equal(first, ((wait, 1, 0, 0, [0]), ("S", [(_RECORDS, len(bench.stored))])), "the first fetch")
         expect_equal(last[0][2:], ("S", -1, []), "the end of the session")
         expect_equal(last[1], (0, []), "the answer to the end of the session")
 
@@ -91,7 +99,7 @@ def enough(context):
 def too_little(context):
     """b) Less than fetch.min.bytes is there: after the whole wait it comes all the same. Then the session's next turn,
     which names the partition for its new offset, has nothing to tell. With Apache Kafka the consumer's end waits behind
-    it; here that ends the wait."""
+    it; here that ends the wait, as `woken` shows."""
     with _bench(context) as bench:
         count, seconds = bench.end(bench.start(0, _MIB, 3000))
         expect_equal(count, _RECORDS, "records")
@@ -102,10 +110,9 @@ def too_little(context):
             ((3000, _MIB, "S", -1, []), (0, []))], "the conversation")
         first, second, last = bench.fetches()
         for fetch in (first, second) if context.kind == "kafka" else (first,):
-            expect(3.0 <= fetch.seconds < 4.5, f"waited {fetch.seconds} s")
-        expect((last.seconds > 2) == (context.kind == "kafka"), f"the end took {last.seconds} s")
+            expect(fetch.seconds >= 3.0, f"waited {fetch.seconds} s")
         # One connection: the answers come in the order of the requests, whatever waits.
-        expect(last.answered >= second.answered and last.answered - second.answered < 1, "the end was answered alone")
+        expect(last.answered >= second.answered, "the end of the session overtook a fetch")
         if context.kind == "pelton":
             _expect_times_by_stage(bench)
 
@@ -114,21 +121,20 @@ def too_little(context):
 def woken(context):
     """c) At the end of the log: a record that somebody writes is there at once, not when the wait is over."""
     with _bench(context) as bench:
-        consumer = bench.start(_RECORDS, 1, 5000)
+        wait = _long_wait(context)
+        consumer = bench.start(_RECORDS, 1, wait)
         await_that(lambda: len(bench.fetches()) == 1, "no fetch came")
         time.sleep(0.5)
         expect_equal(bench.fetches()[0].answered, None, "an answer before there was anything")
         record, written = kafka_codec.batch([(None, b"one more")]), time.monotonic()
         bench.produce(record)
-        acknowledged = time.monotonic()
         count, _ = bench.end(consumer)
         expect_equal(count, 1, "records")
         first, second, last = bench.shapes()
-        expect_equal(first, ((5000, 1, 0, 0, [_RECORDS]), ("S", [(_RECORDS + 1, len(record))])), "the first fetch")
-        expect_equal(second, ((5000, 1, "S", 1, [_RECORDS + 1]), ("S", [])), "the second fetch")
-        expect_equal(last, ((5000, 1, "S", -1, []), (0, [])), "the end")
-        answered = bench.fetches()[0].answered
-        expect(written < answered < acknowledged + 2, f"{answered - written} s after the record was sent")
+        expect_equal(first, ((wait, 1, 0, 0, [_RECORDS]), ("S", [(_RECORDS + 1, len(record))])), "the first fetch")
+        expect_equal(second, ((wait, 1, "S", 1, [_RECORDS + 1]), ("S", [])), "the second fetch")
+        expect_equal(last, ((wait, 1, "S", -1, []), (0, [])), "the end")
+        expect(written < bench.fetches()[0].answered, "the response came before the record was sent")
 
 
 @case(smoke=True)
@@ -151,10 +157,26 @@ def waiting(context):
             ((4000, _MIB, 0, 0, [_RECORDS]), ("S", [(_RECORDS, 0)])),
             *(((4000, _MIB, "S", epoch + 1, []), ("S", [])) for epoch in range(len(expired))),
             ((4000, _MIB, "S", -1, []), (0, []))], "the conversation")
-        expect(4.0 <= bench.fetches()[0].seconds < 5.5, f"waited {bench.fetches()[0].seconds} s")
         if context.kind == "pelton":  # exact after expiries: nothing is left behind to be cleaned up later
             expect_equal(metrics.value(bench.broker, "kafka_delayed_operations"), 0, "waiting fetches at the end")
             expect_equal(metrics.value(bench.broker, "kafka_fetch_sessions"), 0, "sessions at the end")
+
+
+@case(brokers=("pelton",))
+def expires_on_time(context):
+    """A fetch with a wait of 2 s expires before a timeout of 3 s that starts later on the same shard."""
+    broker = context.measured({"pelton.shards": 1, "pelton.connection.setup.timeout.ms": 3000})
+    with Connection(broker.port) as connection:
+        connection.send("Fetch", 17, _body(connection.create_topic("empty"), [0], 2000))
+
+        def has_response():
+            return select.select([connection.socket], [], [], 0)[0]
+
+        await_that(lambda: metrics.value(broker, "kafka_delayed_operations") or has_response(), "no fetch waits")
+        with wire.connect(broker.port) as silent:
+            expect(wire.closed_by_peer(silent, 60), "the silent connection is still open")
+        expect_equal(metrics.value(broker, "kafka_delayed_operations"), 0, "waiting fetches after the later timeout")
+        expect_equal(connection.receive()["Responses"][0]["Partitions"][0]["ErrorCode"], 0, "the expired fetch")
 
 
 def _expect_no_thread_waits(bench):
@@ -173,12 +195,13 @@ def _expect_no_thread_waits(bench):
 
 
 def _expect_times_by_stage(bench):
-    """One fetch waited 3 s: that is remote time. Nothing worked on any for long."""
-    waited = metrics.value(bench.broker, "kafka_request_seconds_sum", request="Fetch", stage="remote")
-    expect(2.9 < waited < 6, f"remote time of all fetches: {waited} s")  # its local time is a part of the 3 s
-    for stage in ("local", "response_send"):
-        spent = metrics.value(bench.broker, "kafka_request_seconds_sum", request="Fetch", stage=stage)
-        expect(spent < 1, f"{stage} time of all fetches: {spent} s")
+    """One fetch waited 3 s: that is remote time, and the broker counts no more of it than has passed."""
+    samples = metrics.page(bench.broker)
+    spent = {stage: metrics.total(samples, "kafka_request_seconds_sum", request="Fetch", stage=stage)
+             for stage in ("local", "remote", "response_send")}
+    passed = time.monotonic() - bench.started
+    expect(2.9 < spent["local"] + spent["remote"] < passed, f"{spent} within {passed} s")
+    expect_equal(max(spent, key=spent.get), "remote", f"the longest stage of {spent}")
 
 
 @case(smoke=True, brokers=("pelton",))

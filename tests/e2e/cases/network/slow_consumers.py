@@ -9,7 +9,7 @@ import socket
 import threading
 import time
 
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import await_that, case, expect, expect_equal
 from tests.support import brokers
 from tests.support.connection import Connection
 from tests.support.known_log import KnownLog, SlowReader, read_whole
@@ -37,7 +37,7 @@ def a_thousand_of_each(context):
         reading = threading.Thread(target=_read_slowly, args=(slow, done))
         reading.start()
         try:
-            time.sleep(3)
+            await_that(lambda: all(len(reader.data) > 1024 for reader in slow), "a slow consumer gets nothing")
             beside = _latencies(broker, small)
             whole_log = read_whole(broker.port, log)
             grown = (broker.rss_bytes() - resident) / _MIB
@@ -49,7 +49,7 @@ def a_thousand_of_each(context):
             reading.join()
         for reader in slow:
             expect(log.check(bytes(reader.data[4:]), False) > 0, "a slow consumer got nothing")
-        expect(all(not reader.data for reader in never), "who never reads has read")
+        expect(all(reader.socket.recv(1) for reader in never), "a consumer that never reads was sent nothing")
         # Two thousand connections, each at most a few buffers of the broker's own.
         expect(grown < 128, f"resident memory grew by {grown:.0f} MiB")
         context.note(f"a fetch of 100 kB alone: p50 {_ms(alone, 50)}, p99 {_ms(alone, 99)} ms; beside 2,000 "

@@ -6,6 +6,7 @@ import struct
 import threading
 import time
 import zlib
+from concurrent import futures
 
 from tests.e2e.case import case, expect, expect_equal
 from tests.e2e.cases.security.tls_certificates import Served
@@ -92,12 +93,11 @@ def decompression_bombs(context):
     batches = {name: (kafka_codec.batch([b""], codec=codec, payload=make()), wanted)
                for name, (codec, make, wanted) in _BOMBS.items()}
     broker = context.own({"message.max.bytes": 2 * _MIB})
-    with Connection(broker.port) as connection:
+    with Connection(broker.port) as connection, futures.ThreadPoolExecutor(1) as pool:
         topic_id = connection.create_topic(context.topic("bombs"))
         waited, stop = [], threading.Event()
         beside_id = connection.create_topic(context.topic("beside"), 1, _UNSYNCED)
-        beside = threading.Thread(target=_produce_beside, args=(broker, beside_id, waited, stop))
-        beside.start()
+        beside = pool.submit(_produce_beside, broker, beside_id, waited, stop)
         try:
             for name, (batch, wanted) in batches.items():
                 expect(len(batch) < 2 * _MIB, f"{name}: {len(batch)} bytes")
@@ -111,9 +111,8 @@ def decompression_bombs(context):
                 expect(grown < 64, f"{name}: resident memory grew by {grown:.0f} MiB")
         finally:
             stop.set()
-            beside.join()
-    context.note(f"{len(waited)} batches beside, the slowest {max(waited):.2f} s")
-    expect(len(waited) > 20 and max(waited) < 1, f"{len(waited)} batches beside, the slowest {max(waited):.2f} s")
+        beside.result()
+    expect(max(waited) < 1, f"a batch beside the bombs waited for {max(waited):.2f} s of the broker's CPU time")
 
 
 def _inflating_seconds(size):
@@ -132,10 +131,10 @@ def _cpu_for(broker, connection, topic_id, batch, wanted):
 
 def _produce_beside(broker, topic_id, waited, stop):
     with Connection(broker.port) as connection:
-        while not stop.is_set():
-            started = time.monotonic()
+        while not stop.is_set() or len(waited) <= 20:
+            before = broker.cpu_seconds()
             expect_equal(connection.produce(topic_id, 0, kafka_codec.batch([(b"k", b"v")]))["ErrorCode"], 0, "beside")
-            waited.append(time.monotonic() - started)
+            waited.append(broker.cpu_seconds() - before)
             time.sleep(0.01)
 
 

@@ -6,13 +6,15 @@ import random
 import resource
 import socket
 import struct
-import threading
 import time
+from concurrent import futures
 
 from tests.e2e.case import await_that, case, expect, expect_equal
 from tests.support import brokers, kafka_codec, kafka_tools, wire
 from tests.support.connection import Connection
 
+# However long a case takes, no deadline closes a socket.
+_NO_DEADLINES = {"pelton.connection.setup.timeout.ms": 0, "pelton.request.receive.timeout.ms": 0}
 _SOCKETS = 5000
 _MIB = 1 << 20
 
@@ -23,8 +25,7 @@ def announced_frames(context):
     others are served, and the descriptors come back. (Apache Kafka allocates what is announced.)"""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 2 * _SOCKETS), hard))
-    # However long this takes, no deadline closes a socket.
-    broker = context.own({"pelton.connection.setup.timeout.ms": 0, "pelton.request.receive.timeout.ms": 0})
+    broker = context.own(_NO_DEADLINES)
     before = broker.rss_bytes()
     open_before, sockets_before = _descriptors(broker), _socket_inodes(broker)
     sockets = []
@@ -49,10 +50,7 @@ def announced_frames(context):
     finally:
         for connection in sockets:
             connection.close()
-    end = time.monotonic() + 10
-    while _descriptors(broker) > open_before + 20:
-        expect(time.monotonic() < end, f"{_descriptors(broker)} descriptors, {open_before} before")
-        time.sleep(0.05)
+    await_that(lambda: _descriptors(broker) <= open_before + 20, "the descriptors are not released")
     _expect_served(context, broker)
 
 
@@ -90,12 +88,13 @@ def _expect_memory(broker, before, limit_mib):
 
 
 def _expect_served(context, broker):
-    started = time.monotonic()
+    before = broker.cpu_seconds()
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic(context.topic("served"))
         answer = connection.produce(topic_id, 0, kafka_codec.batch([(b"k", b"v")]))
         expect_equal(answer["ErrorCode"], 0, "produce beside hostile clients")
-    expect(time.monotonic() - started < 5, f"served after {time.monotonic() - started:.1f} s")
+    spent = broker.cpu_seconds() - before
+    expect(spent < 5, f"served after {spent:.1f} s of the broker's CPU time")
 
 
 @case(smoke=True)
@@ -121,7 +120,7 @@ def unsupported_api_versions(context):
 def broken_frames(context):
     """Each of these closes the connection and nothing else: unknown key, unsupported version, negative and
     too large sizes, a body that ends early, a body with absurd counts."""
-    broker = context.shared()
+    broker = context.own(_NO_DEADLINES)
     frames = {
         "unknown key": wire.request(999, 0, 1),
         "dead key": wire.request(4, 0, 1),
@@ -140,7 +139,7 @@ def broken_frames(context):
     for what, frame in frames.items():
         with wire.connect(broker.port) as connection:
             connection.sendall(frame)
-            expect(wire.closed_by_peer(connection), f"{what}: the connection stays open")
+            expect(wire.closed_by_peer(connection, 60), f"{what}: the connection stays open")
     with wire.connect(broker.port) as connection:
         expect_equal(wire.metadata_brokers(connection), 1, "brokers afterwards")
 
@@ -259,17 +258,15 @@ def group_requests_in_pipelines(context):
     with Connection(broker.port) as connection:
         connection.call("FindCoordinator", 4, {"CoordinatorKeys": ["g0"]})
     end = time.monotonic() + 5
-    threads = [threading.Thread(target=_pipeline_groups, args=(broker, seed, end)) for seed in range(8)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    with futures.ThreadPoolExecutor(8) as pool:
+        responses = sum(pool.map(lambda seed: _pipeline_groups(broker, seed, end), range(8)))
+    expect(responses > 0, "no request was answered")
     expect(broker.alive(), "the broker has ended")
     wire.wait_for_metadata(broker.port, 30, broker.alive)
 
 
 def _pipeline_groups(broker, seed, end):
-    draw = random.Random(seed)
+    draw, responses = random.Random(seed), 0
     while time.monotonic() < end and broker.alive():
         try:
             with Connection(broker.port, timeout=2) as connection:
@@ -278,11 +275,13 @@ def _pipeline_groups(broker, seed, end):
                 connection.socket.settimeout(0.02)
                 while connection.unanswered and draw.random() < 0.7:
                     connection.receive()
+                    responses += 1
                 if draw.random() < 0.6:
                     connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
                                                  struct.pack("ii", 1, 0))
         except OSError:
             pass  # no answer yet, or the broker closed
+    return responses
 
 
 def _send_any_group_request(connection, draw):
@@ -328,10 +327,11 @@ def many_small_things(context):
     for what, frame in {"protocols": join(99_000), "assignments": wire.request(19, 2, 1, create)}.items():
         with wire.connect(broker.port, timeout=20) as connection:
             connection.sendall(frame)
-            started = time.monotonic()
+            before = broker.cpu_seconds()
             _expect_served(context, broker)
             wire.receive(connection)
-            expect(time.monotonic() - started < 8, f"{what}: {time.monotonic() - started:.1f} s")
+            spent = broker.cpu_seconds() - before
+            expect(spent < 8, f"{what}: {spent:.1f} s of CPU time")
     for count, closed in ((100_000, False), (100_001, True)):
         with wire.connect(broker.port, timeout=20) as connection:
             connection.sendall(join(count))

@@ -9,7 +9,7 @@ import struct
 import time
 from concurrent import futures
 
-from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.support import kafka_codec, metrics, wire
 from tests.support.connection import Connection
 
@@ -175,7 +175,7 @@ def nobody_reads(context):
         await_that(lambda: metrics.value(broker, "pelton_unsent_answer_bytes") > _MIB, "the answer is not made")
         other.sendall(_LARGE)
         expect(len(wire.receive(other)) > 10 * _MIB, "the answer is not large")
-        expect_equal(metrics.closed(broker, "idle"), 1, "closed clients")
+        await_equal(lambda: metrics.closed(broker, "idle"), 1, "closed clients")
 
 
 @case(brokers=("pelton",))

@@ -221,20 +221,20 @@ def _send_huge(context, mib):
             cpu = broker.cpu_seconds()
             with contextlib.suppress(ConnectionError):
                 connection.sendall(struct.pack(">i", len(payload)) + payload)
-            started = time.monotonic()
+            cpu_when_sent = broker.cpu_seconds()
             with wire.connect(broker.port) as other:
                 expect_equal(wire.metadata_brokers(other), 1, "brokers")
-            waited = time.monotonic() - started
+            waited = broker.cpu_seconds() - cpu_when_sent
             try:
                 end = f"an answer of {len(wire.receive(connection))} bytes"
             except OSError as problem:
                 end = str(problem)
         grown = (broker.peak_rss_bytes() - before) / _MIB
         context.note(f"{what}: peak +{grown:.0f} MiB, {broker.cpu_seconds() - cpu:.2f} s of CPU, "
-                     f"others waited {waited:.2f} s, {end}")
+                     f"others waited for {waited:.2f} s of it, {end}")
         # The frame, while it grows, and what docs/limits.md promises of its decoding and its answer.
         expect(grown < 2 * mib + 16 + 96, f"{what}: peak memory grew by {grown:.0f} MiB")
-        expect(waited < 5, f"{what}: another client waited {waited:.1f} s")
+        expect(waited < 5, f"{what}: another client waited for {waited:.1f} s of the broker's CPU time")
     end = time.monotonic() + 20
     while (broker.rss_bytes() - before) / _MIB > 64:
         expect(time.monotonic() < end, f"{(broker.rss_bytes() - before) / _MIB:.0f} MiB stay in use")
@@ -244,12 +244,12 @@ def _send_huge(context, mib):
 @case(smoke=True, brokers=("pelton",))
 def before_authentication(context):
     """What a client may send before it is known is refused above 64 KiB, by its first six bytes."""
-    broker = context.shared()
+    broker = context.own({"pelton.connection.setup.timeout.ms": 0, "pelton.request.receive.timeout.ms": 0})
     for key in (wire.API_VERSIONS, kafka_codec.api_key("SaslHandshake"), kafka_codec.api_key("SaslAuthenticate")):
         for size in (65_537, 100_000_000):
             with wire.connect(broker.port) as connection:
                 connection.sendall(struct.pack(">ih", size, key))
-                expect(wire.closed_by_peer(connection, 5), f"{size} bytes of API {key} are waited for")
+                expect(wire.closed_by_peer(connection, 60), f"{size} bytes of API {key} are waited for")
     # Version 3: a header with one tagged field, then a name, a version and no more tags.
     head, body = struct.pack(">hhih", wire.API_VERSIONS, 3, 7, -1) + b"\x01\x09", b"\x02a\x021\0"
     filling = 65_536 - len(head) - 3 - len(body)

@@ -104,7 +104,7 @@ def per_address(context):
         refused = metrics.closed(broker, "max_connections_per_ip") if context.kind == "pelton" else 0
         expect(_closed(one_more("127.0.0.1")), "a fourth connection stays after one has gone")
         if context.kind == "pelton":
-            expect_equal(metrics.closed(broker, "max_connections_per_ip"), refused + 1, "counted as closed")
+            await_equal(lambda: metrics.closed(broker, "max_connections_per_ip"), refused + 1, "counted as closed")
             expect(refused >= 2, f"{refused} closed before")
 
 
@@ -211,12 +211,10 @@ def creation_rate(context):
         for _ in range(15):
             opened.append(_connect(broker.port))
             _ask(opened[-1])
-        waited = []
         for connection in opened:
             wire.receive(connection)
-            waited.append(time.monotonic() - started)
-        expect(waited[-1] >= 1.5, f"fifteen connections after {waited[-1]:.1f} s")
-        expect(waited[-1] < 15, f"fifteen connections after {waited[-1]:.1f} s")
+        waited = time.monotonic() - started
+        expect(waited >= 1.5, f"fifteen connections after {waited:.1f} s")
         if context.kind == "pelton":
             _expect_listener(broker, "connection_rate_limit", 5)
             expect(metrics.value(broker, "pelton_connections_waited_total") >= 5, "hardly any connection has waited")

@@ -74,7 +74,7 @@ def silent_before_stalled_before_idle(context):
         _await_connections(broker, 3)
         _expect_served(_connect(opened, broker.port))
         expect(wire.closed_by_peer(silent), "the silent connection is still open")
-        expect_equal(metrics.closed(broker, "max_connections"), 1, "closed connections")
+        await_equal(lambda: metrics.closed(broker, "max_connections"), 1, "closed connections")
         _expect_served(_connect(opened, broker.port))
         expect(wire.closed_by_peer(stalled), "the stalled connection is still open")
         _expect_served(idle)

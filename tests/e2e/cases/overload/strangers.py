@@ -1,6 +1,7 @@
 """Who comes to the wrong door, and names that are none."""
 
 import contextlib
+import io
 import os
 import random
 import resource
@@ -22,7 +23,7 @@ _TLS_HELLO = bytes.fromhex("16030100a5010000a10303") + bytes(32) + bytes.fromhex
 def other_protocols(context):
     """HTTP, TLS, SSH and random bytes on the Kafka port: closed, some lines at a limited rate in the log, not one
     for each; Kafka on the metrics' port: refused."""
-    broker = context.measured()
+    broker = context.measured({"pelton.connection.setup.timeout.ms": 0, "pelton.request.receive.timeout.ms": 0})
     draw = random.Random(7)
     hellos = {"HTTP": b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "TLS": _TLS_HELLO,
               "SSH": b"SSH-2.0-OpenSSH_9.2p1\r\n", "HTTP/2": b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"}
@@ -32,7 +33,7 @@ def other_protocols(context):
         with wire.connect(broker.port) as connection:
             with contextlib.suppress(OSError):
                 connection.sendall(hello)
-            expect(wire.closed_by_peer(connection), f"{what}: the connection stays open")
+            expect(wire.closed_by_peer(connection, 60), f"{what}: the connection stays open")
     await_log(broker, "Closing the connection")
     lines = [line for line in broker.log_file.read_text().splitlines() if "Closing the connection" in line]
     expect(1 <= len(lines) < len(hellos) / 4, f"{len(lines)} lines for {len(hellos)} strangers")
@@ -50,43 +51,45 @@ def other_protocols(context):
 @case(brokers=("pelton",))
 def slow_crowd(context):
     """5,000 clients that send one byte of a request now and then, and others that stop in the middle of a TLS
-    hello: all are closed at the deadlines, and a good client is served all the time."""
+    hello: a good client is served while all of them are connected, and all are closed at the deadlines."""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 12_000), hard))
     count = 5_000 if hard >= 12_000 else hard // 4
-    broker = context.measured({"pelton.connection.setup.timeout.ms": 3_000,
-                               "pelton.request.receive.timeout.ms": 3_000})
     frame = wire.request(wire.METADATA, 1, 7, struct.pack(">i", 0))
-    crowd, slowest = [], 0.0
-    before = broker.rss_bytes()
-    try:
-        with Connection(broker.port) as good:
-            good.call("Metadata", 12, {"Topics": []})  # the crowd may take longer to come than its own deadline
-            for number in range(count):
-                crowd.append(wire.connect(broker.port))
+    with _beside_a_crowd(context, count, frame, deadline_ms=0) as (broker, good, _):
+        await_equal(lambda: metrics.value(broker, "kafka_connections"), count + 1, "connections")
+        good.call("Metadata", 12, {"Topics": []})
+        expect_equal(metrics.value(broker, "kafka_connections"), count + 1, "connections after the response")
+    with _beside_a_crowd(context, count, frame, deadline_ms=3_000) as (broker, good, crowd):
+        rest = io.BytesIO(frame[1:-1])
+
+        def closed_after_another_byte():
+            byte = rest.read(1)
+            for connection in crowd[1:5]:
                 with contextlib.suppress(OSError):
-                    crowd[-1].sendall(_TLS_HELLO[:3] if number % 5 == 0 else frame[:1])
-            grown = (broker.rss_bytes() - before) / _MIB
-            expect(grown < 64, f"resident memory grew by {grown:.0f} MiB")
-            end = time.monotonic() + 30
-            position = 1
-            while True:
-                started = time.monotonic()
-                good.call("Metadata", 12, {"Topics": []})
-                slowest = max(slowest, time.monotonic() - started)
-                closed = metrics.closed(broker, "setup_timeout")
-                if closed == count:
-                    break
-                expect(time.monotonic() < end, f"{closed:.0f} of {count} were closed")
-                for connection in crowd[1:5]:
-                    with contextlib.suppress(OSError):
-                        connection.sendall(frame[position:position + 1][:len(frame) - 1 - position])
-                position += 1
-                time.sleep(0.1)
-            expect(slowest < 2, f"a good client waited {slowest:.1f} s")
-    finally:
-        for connection in crowd:
-            connection.close()
+                    connection.sendall(byte)
+            time.sleep(0.1)
+            good.call("Metadata", 12, {"Topics": []})
+            return metrics.closed(broker, "setup_timeout")
+
+        await_equal(closed_after_another_byte, count, "closed connections")
+
+
+@contextlib.contextmanager
+def _beside_a_crowd(context, count, frame, deadline_ms):
+    """Yields a broker, a good client, and sockets that have sent the start of the frame or of a TLS hello."""
+    broker = context.measured({"pelton.connection.setup.timeout.ms": deadline_ms,
+                               "pelton.request.receive.timeout.ms": deadline_ms})
+    crowd, before = [], broker.rss_bytes()
+    with Connection(broker.port) as good, contextlib.ExitStack() as opened:
+        good.call("Metadata", 12, {"Topics": []})  # the crowd may take longer to come than its own deadline
+        for number in range(count):
+            crowd.append(opened.enter_context(wire.connect(broker.port)))
+            with contextlib.suppress(OSError):
+                crowd[-1].sendall(_TLS_HELLO[:3] if number % 5 == 0 else frame[:1])
+        grown = (broker.rss_bytes() - before) / _MIB
+        expect(grown < 64, f"resident memory grew by {grown:.0f} MiB")
+        yield broker, good, crowd
 
 
 # ---------------------------------------------------------------- names

@@ -5,7 +5,7 @@ import contextlib
 import subprocess
 import time
 
-from tests.e2e.case import Impossible, await_log, case, expect, expect_equal
+from tests.e2e.case import Impossible, await_equal, await_log, case, expect, expect_equal
 from tests.support import kafka_tools
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
@@ -184,10 +184,8 @@ def full_disk(context):
                 expect_equal(_count(connection, topic_id, 0), written, "readable while the disk is full")
                 time.sleep(0.7)
             filler.unlink()
-            freed = time.monotonic()
-            while connection.produce(topic_id, 0, batch([(b"k", b"v" * 50000)]))["ErrorCode"] != 0:
-                expect(time.monotonic() < freed + 5, "5 s after there is room again: still refused")
-                time.sleep(0.1)
+            await_equal(lambda: connection.produce(topic_id, 0, batch([(b"k", b"v" * 50000)]))["ErrorCode"], 0,
+                        "the error once there is room again")
             written += 1
             _write(connection, topic_id, 1, 5)
             expect_equal(_count(connection, topic_id, 0), written, "after the disk was full")

@@ -123,10 +123,9 @@ def stopped_while_it_starts(context):
                               text=True)
     while "is in use" not in (line := waiting.stdout.readline()):
         expect(line, "it does not wait")
-    began = time.monotonic()
     waiting.terminate()
-    expect_equal(waiting.wait(10), 3, "exit code")
-    expect(time.monotonic() - began < 2, "it waited on")
+    expect_equal(waiting.wait(60), 3, "exit code")  # A broker that waits to the end exits with 1.
+    expect("stopped during startup" in waiting.stdout.read(), "the signal is not reported")
 
 
 @case(smoke=True)

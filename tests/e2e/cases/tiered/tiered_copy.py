@@ -85,7 +85,7 @@ def retention_and_deletion(context):
     _await_stored(topic, [0, 4, 8, 12, 16])
     stored = sum(path.stat().st_size for path in topic.objects(".log"))
     for name in ("kafka_remote_log_size_bytes", "kafka_remote_copy_bytes_total"):
-        expect_equal(metrics.value(broker, name), stored, name)
+        await_equal(lambda name=name: metrics.value(broker, name), stored, name)
     expect_equal(_row(broker, "orders")["remote_bytes"], stored, "the partition's remote size")
     expect_equal(status.items(broker, "topics", filter="orders")[0]["remote_bytes"], stored, "the topic's remote size")
 
