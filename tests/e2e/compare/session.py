@@ -2,7 +2,10 @@
 
 A script is a module with `def run(s)`; `s` is a Session with one broker. Each labelled call becomes a step:
 its answer, decoded, goes into the transcript as it came; the script uses values of earlier answers (topic
-ids, member ids) freely. The same script runs against both brokers with the same clock value `s.now`."""
+ids, member ids) freely. The same script runs against both brokers with the same clock value `s.now`.
+
+Apache Kafka's transcript may come from the cache. A script must therefore record the same steps in every process, and
+for any `s.now` between an hour and MAX_AGE_MS in the past."""
 
 import socket
 import struct
@@ -12,9 +15,11 @@ from tests.support import kafka_codec, wire
 from tests.support.connection import Connection, batches
 
 CLOSED = {"connection": "closed"}
-SILENT = {"connection": "no answer"}
 ANSWERED = {"connection": "answered"}
-_RAW_SECONDS = 3
+# This stays below the 7 days after which segments and transactional ids expire by default.
+MAX_AGE_MS = 6 * 86_400_000
+# A socket's deadline fails the script long before a timeout of this length ends, so any response has another cause.
+ENDLESS_MS = 600_000
 # Answers that say "not yet": Apache Kafka gives them for a moment after topics or groups come to life.
 _PASSING = {14, 15, 16}
 
@@ -46,7 +51,7 @@ class Session:
         return connection
 
     def call(self, label, api, version, values, on=None, fit=False):
-        """Sends and records the answer; CLOSED or SILENT when the broker gave none."""
+        """Sends and records the answer; CLOSED when the broker closed the connection instead."""
         connection = on or self.main
         try:
             answer = connection.call(api, version, values, fit)
@@ -56,9 +61,7 @@ class Session:
             answer = {"undecodable": str(problem)}
         except ConnectionError:
             answer = CLOSED
-        except TimeoutError:
-            answer = SILENT
-        if answer in (CLOSED, SILENT) and connection is self.main:
+        if answer == CLOSED and connection is self.main:
             self.main = self.connect()
         self.record(label, api, version, answer)
         return answer
@@ -75,8 +78,8 @@ class Session:
 
     def raw(self, label, data, api, version, ends=False):
         """Sends bytes on a connection of their own and records the answer (without an api only that there is one),
-        the connection's close, or silence. `ends`: the client says that nothing more comes."""
-        with wire.connect(self.broker.port, timeout=_RAW_SECONDS) as connection:
+        or the connection's close. `ends`: the client says that nothing more comes."""
+        with wire.connect(self.broker.port, timeout=20) as connection:
             try:
                 connection.sendall(data)
                 if ends:
@@ -88,8 +91,6 @@ class Session:
                     self.answered.add((api, version))
             except kafka_codec.CodecError as problem:
                 answer = {"undecodable": str(problem)}
-            except TimeoutError:
-                answer = SILENT
             except ConnectionError:
                 answer = CLOSED
         self.record(label, api, version, answer)
@@ -124,10 +125,10 @@ class Session:
             time.sleep(0.01)
         raise AssertionError(f"the high watermark of partition {partition} does not reach {base + count}")
 
-    def waited(self, label, since, low, high):
-        """Notes whether the time since `since` (time.monotonic) lies in a range of seconds."""
+    def waited(self, label, since, at_least):
+        """Fails unless `at_least` seconds have passed since `since`, a value of time.monotonic()."""
         seconds = time.monotonic() - since
-        self.note(label, "in time" if low <= seconds < high else f"after {seconds:.2f} s")
+        assert seconds >= at_least, f"{label}: the wait took {seconds:.2f} s, but must take at least {at_least} s"
 
     def close(self):
         for connection in self._connections:

@@ -282,8 +282,11 @@ def _resources(script):
     s = script.s
     alone = {"ResourceType": _TOPIC, "ResourceName": "altered", "Configs": []}
     for api, version in (("IncrementalAlterConfigs", 1), ("AlterConfigs", 2)):
-        s.call(f"{api} a resource twice", api, version, {"Resources": [
-            alone, alone, {"ResourceType": _BROKER, "ResourceName": "1", "Configs": []}]})
+        try:
+            s.call(f"{api} a resource twice", api, version, {"Resources": [
+                alone, alone, {"ResourceType": _BROKER, "ResourceName": "1", "Configs": []}]}, on=s.connect())
+        except TimeoutError:  # Apache Kafka never responds to this AlterConfigs request.
+            s.record(f"{api} a resource twice", api, version, {"connection": "no response"})
         s.call(f"{api} several", api, version, {"Resources": [
             alone, {"ResourceType": _TOPIC, "ResourceName": "no-such-topic", "Configs": []},
             {"ResourceType": _GROUP, "ResourceName": "no-such-group", "Configs": []}]})

@@ -57,7 +57,8 @@ def _left(connection, topic_id):
 def run(s):
     ids = {retention: s.topic(f"compacted-{retention}", configs=_CONFIG | {"delete.retention.ms": retention})
            for retention in _LEFT}
-    s.plant({(f"compacted-{retention}", 0): _log(s.now).segments for retention in ids})
+    now = int(time.time() * 1000) - 3_600_000  # With an old s.now, the producers would have expired.
+    s.plant({(f"compacted-{retention}", 0): _log(now).segments for retention in ids})
     for retention, topic_id in ids.items():
         end = time.monotonic() + _SECONDS
         while (left := _left(s.main, topic_id)) != _LEFT[retention] and time.monotonic() < end:

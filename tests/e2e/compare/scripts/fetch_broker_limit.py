@@ -3,7 +3,7 @@ slots there are no sessions."""
 
 import time
 
-from tests.e2e.compare.session import fetch_body, produce_body
+from tests.e2e.compare.session import ENDLESS_MS, fetch_body, produce_body
 from tests.support.kafka_codec import batch
 
 _LIMIT = 3000
@@ -24,11 +24,9 @@ def run(s):
         fetch(f"asked for {asked}", [(0, 0, {"PartitionMaxBytes": asked}), (1, 0, {})], max_bytes=asked)
     fetch("one batch larger than all", [(2, 0, {}), (0, 0, {})])
     fetch("one batch larger than what is left", [(0, 3, {}), (2, 0, {}), (1, 3, {})])
-    started = time.monotonic()
-    fetch("the minimum is lowered", [(0, 0, {})], max_wait=8000, min_bytes=1 << 20)
-    s.waited("the minimum is lowered: time", started, 0, 3)
+    fetch("the minimum is lowered", [(0, 0, {})], max_wait=ENDLESS_MS, min_bytes=1 << 20)
     started = time.monotonic()
     fetch("the minimum is not there", [(0, 2, {})], max_wait=400, min_bytes=1 << 20)
-    s.waited("the minimum is not there: time", started, 0.39, 3)
+    s.waited("the minimum is not there: time", started, 0.39)
     fetch("no slot for a session", [(0, 0, {})], epoch=0)
     fetch("nor later", [], session=1, epoch=1)

@@ -2,7 +2,7 @@
 
 import time
 
-from tests.e2e.compare.session import fetch_body, produce_body
+from tests.e2e.compare.session import ENDLESS_MS, fetch_body, produce_body
 from tests.support.kafka_codec import batch
 
 
@@ -26,29 +26,21 @@ def run(s):
 
     started = time.monotonic()
     fetch("long poll that expires", [(0, 4, {})], max_wait=400)
-    s.waited("expired", started, 0.39, 1.5)
-    started = time.monotonic()
-    fetch("min bytes already there", [(0, 0, {})], max_wait=5000, min_bytes=2 * size)
-    s.waited("at once", started, 0, 1)
-    started = time.monotonic()
-    fetch("min bytes zero", [(0, 4, {})], max_wait=5000, min_bytes=0)
-    s.waited("at once with min bytes zero", started, 0, 1)
-    started = time.monotonic()
-    fetch("an error ends the wait", [(0, 4, {}), (1, 99, {})], max_wait=5000)
-    s.waited("at once after an error", started, 0, 1)
+    s.waited("expired", started, 0.39)
+    fetch("min bytes already there", [(0, 0, {})], max_wait=ENDLESS_MS, min_bytes=2 * size)
+    fetch("min bytes zero", [(0, 4, {})], max_wait=ENDLESS_MS, min_bytes=0)
+    fetch("an error ends the wait", [(0, 4, {}), (1, 99, {})], max_wait=ENDLESS_MS)
     started = time.monotonic()
     fetch("unknown partition and the wait", [(0, 4, {}), (8, 0, {})], max_wait=500)
-    s.note("unknown partition waits", time.monotonic() - started > 0.45)
+    s.waited("unknown partition waits", started, 0.45)
 
     waiting = s.connect()
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, {}), (1, 4, {})])], max_wait=10000))
-    time.sleep(0.2)
-    started = time.monotonic()
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, {}), (1, 4, {})])], max_wait=ENDLESS_MS))
+    fetch("a later, shorter wait expires first", [(0, 4, {})], max_wait=200)
     s.main.call("Produce", 13, produce_body([(topic, [(1, batch([(None, b"wake")]))])]))
     s.record("woken by an append", "Fetch", 17, waiting.receive())
-    s.waited("woken", started, 0, 2)
 
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, {})])], max_wait=10000, min_bytes=2 * size))
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, {})])], max_wait=ENDLESS_MS, min_bytes=2 * size))
     for number in range(2):
         time.sleep(0.1)
         s.main.call("Produce", 13, produce_body([(topic, [(0, batch([(None, b"y" * 1000)]))])]))

@@ -3,7 +3,8 @@ replica, which only a broker may be."""
 
 import time
 
-from tests.e2e.compare.session import fetch_body, produce_body, values_of
+from tests.e2e.compare.session import ENDLESS_MS, fetch_body, produce_body, values_of
+from tests.support import wire
 from tests.support.hand_made import COMMIT, Log, transaction_state
 from tests.support.kafka_codec import batch
 from tests.support.transactional import wait_for_transaction_coordinators
@@ -39,11 +40,13 @@ def _waiting(s, topic):
     waiting = {reader: s.connect() for reader in readers}
     started = time.monotonic()
     for reader, (isolation, offset) in readers.items():
-        waiting[reader].send("Fetch", 17, fetch_body([(topic, [(0, offset, {})])], max_wait=4000, isolation=isolation))
+        wait = ENDLESS_MS if reader == "all" else 4000
+        waiting[reader].send("Fetch", 17, fetch_body([(topic, [(0, offset, {})])], max_wait=wait, isolation=isolation))
+        wire.wait_until_peer_has_read(waiting[reader].socket)
     time.sleep(0.3)
     s.main.call("Produce", 13, produce_body([(topic, [(0, batch([(None, b"more")]))])]))
     for reader in readers:
         part = waiting[reader].receive()["Responses"][0]["Partitions"][0]
-        s.waited(f"waiting for {reader}: time", started, *((0.29, 3.9) if reader == "all" else (3.99, 7)))
+        s.waited(f"waiting for {reader}: time", started, 0.29 if reader == "all" else 3.99)
         s.note(f"waiting for {reader}", (part["ErrorCode"], part["HighWatermark"], part["LastStableOffset"],
                                          values_of(part["Records"] or b"")))

@@ -3,10 +3,9 @@ topic that goes, the time. After the wait, the log is read again."""
 
 import time
 
-from tests.e2e.compare.session import fetch_body, produce_body
+from tests.e2e.compare.session import ENDLESS_MS, fetch_body, produce_body
 from tests.support.kafka_codec import batch
 
-_LONG = 8000
 _SEGMENT = 1 << 20
 
 
@@ -28,14 +27,10 @@ def _produce(s, topic, partition=0, size=1000):
 def _fetch(s, label, topics, at_once=True, **more):
     """One fetch, and whether it was answered before its wait was over."""
     started = time.monotonic()
-    answer = s.call(label, "Fetch", 17, fetch_body(topics, **{"max_wait": _LONG if at_once else 300, **more}))
-    s.waited(f"{label}: time", started, *((0, 3) if at_once else (0.29, 3)))
+    answer = s.call(label, "Fetch", 17, fetch_body(topics, **{"max_wait": ENDLESS_MS if at_once else 300, **more}))
+    if not at_once:
+        s.waited(label, started, 0.29)
     return answer
-
-
-def _await(s, label, waiting, started, low=0):
-    s.record(label, "Fetch", 17, waiting.receive())
-    s.waited(f"{label}: time", started, low, low + 3)
 
 
 def _at_once(s):
@@ -71,28 +66,27 @@ def _bytes(s):
     waiting = s.connect()
     size = len(batch([(None, b"x" * 1000)]))
     waiting.send("Fetch", 17, fetch_body([(topic, [(n, 0, {"PartitionMaxBytes": size}) for n in range(3)])],
-                                         max_wait=_LONG, min_bytes=2 * size + 1))
+                                         max_wait=ENDLESS_MS, min_bytes=2 * size + 1))
     time.sleep(0.2)
     for _ in range(4):
         _produce(s, topic, 0)  # of these only the first counts
     _produce(s, topic, 1)
     time.sleep(0.3)
-    started = time.monotonic()
     _produce(s, topic, 2)
-    _await(s, "three partitions together", waiting, started)
+    s.record("three partitions together", "Fetch", 17, waiting.receive())
     started = time.monotonic()
     waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, {}), (1, 1, {})])], max_wait=3000, min_bytes=9 * size))
     time.sleep(0.2)
     _produce(s, topic, 0)
     _produce(s, topic, 1)
-    _await(s, "the time is over: what there is", waiting, started, 2.99)
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 5, {})])], max_wait=_LONG, min_bytes=size + 1))
+    s.record("the time is over: what there is", "Fetch", 17, waiting.receive())
+    s.waited("the time is over: what there is", started, 2.99)
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 5, {})])], max_wait=ENDLESS_MS, min_bytes=size + 1))
     time.sleep(0.2)
     _produce(s, topic, 0)
     time.sleep(0.2)
-    started = time.monotonic()
     _produce(s, topic, 0, size=1)
-    _await(s, "the last few bytes", waiting, started)
+    s.record("the last few bytes", "Fetch", 17, waiting.receive())
 
 
 def _segments(s):
@@ -105,19 +99,17 @@ def _segments(s):
     _fetch(s, "in an older segment, its last batch", [(topic, [(0, 1, most)])], min_bytes=1 << 23)
     _fetch(s, "in the newest segment", [(topic, [(0, 4, most)])], at_once=False, min_bytes=1 << 23)
     waiting = s.connect()
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, most)])], max_wait=_LONG, min_bytes=1 << 23))
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 4, most)])], max_wait=ENDLESS_MS, min_bytes=1 << 23))
     time.sleep(0.2)
     _produce(s, topic, size=400_000)
     time.sleep(0.2)
-    started = time.monotonic()
     _produce(s, topic, size=400_000)
-    _await(s, "the log rolls", waiting, started)
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 7, most)])], max_wait=_LONG, min_bytes=1 << 23))
+    s.record("the log rolls", "Fetch", 17, waiting.receive())
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 7, most)])], max_wait=ENDLESS_MS, min_bytes=1 << 23))
     time.sleep(0.2)
     _produce(s, topic, size=400_000)
-    started = time.monotonic()
     _produce(s, topic, size=400_000)
-    _await(s, "the log rolls ahead of one that waits at its end", waiting, started)
+    s.record("the log rolls ahead of one that waits at its end", "Fetch", 17, waiting.receive())
     other = s.topic("waits-beside-segments", 4)
     _fetch(s, "in an older segment, beside others", [(topic, [(0, 0, most)]), (other, [(n, 0, {}) for n in range(4)])],
            min_bytes=1 << 23)
@@ -126,12 +118,10 @@ def _segments(s):
 def _deleted(s):
     topic, other = s.topic("waits-deleted", 1), s.topic("waits-kept", 1)
     waiting = s.connect()
-    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 0, {})]), (other, [(0, 0, {})])], max_wait=_LONG))
+    waiting.send("Fetch", 17, fetch_body([(topic, [(0, 0, {})]), (other, [(0, 0, {})])], max_wait=ENDLESS_MS))
     time.sleep(0.3)
-    started = time.monotonic()
     s.main.call("DeleteTopics", 5, {"TopicNames": ["waits-deleted"], "TimeoutMs": 10000})
     answer = waiting.receive()
-    s.waited("a topic that goes: time", started, 0, 3)
     errors = {each["TopicId"] == topic: part["ErrorCode"]
               for each in answer["Responses"] for part in each["Partitions"]}
     s.note("a topic that goes: errors of it and of the other", [errors[True], errors[False]])
@@ -188,7 +178,7 @@ def _same_connection(s):
     pipeline.send("ApiVersions", 3, {"ClientSoftwareName": "script", "ClientSoftwareVersion": "1"})
     pipeline.send("Fetch", 17, fetch_body([(topic, [(0, 0, {})])], max_wait=0))
     s.record("first in a pipeline", "Fetch", 17, pipeline.receive())
-    s.waited("first in a pipeline: time", started, 0.89, 3)
+    s.waited("first in a pipeline: time", started, 0.89)
     s.note("second in a pipeline", pipeline.receive()["ErrorCode"])
     s.record("third in a pipeline", "Fetch", 17, pipeline.receive())
-    s.waited("third in a pipeline: time", started, 0.89, 3)
+    s.waited("third in a pipeline: time", started, 0.89)

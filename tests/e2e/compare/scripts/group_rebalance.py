@@ -4,11 +4,12 @@ heartbeats and commits while others join or sync, leaders that are absent, membe
 import time
 
 from tests.e2e.compare.group_members import Member, rejoin_both, stable_pair
+from tests.e2e.compare.session import ENDLESS_MS
 
 BOTH = [("range", b"r"), ("sticky", b"s")]
-# Members that are meant to stay must act within the rebalance timeout, even on a busy machine. The accepted range of
-# seconds ends below the session timeout of 10 s, which would remove a member too.
-_REBALANCE_MS, _TIMED_OUT = 4000, (3.7, 9)
+# Members that are meant to stay must act within the rebalance timeout, even on a busy machine. Where one timeout is
+# under test, the other is endless, because both remove a member.
+_REBALANCE_MS, _TIMED_OUT = 4000, 3.7
 
 
 def run(s):
@@ -150,7 +151,7 @@ def _while_completing(s):
 
 def _leader_absent(s):
     """The leader never syncs: it is removed after the rebalance timeout."""
-    one, two = stable_pair(s, "rebalance-leaderless", rebalance=_REBALANCE_MS)
+    one, two = stable_pair(s, "rebalance-leaderless", rebalance=_REBALANCE_MS, session=ENDLESS_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     leader.send_join()
     follower.wait_for(27)
@@ -159,7 +160,7 @@ def _leader_absent(s):
     leader.joined()
     follower.joined()
     follower.send_sync().synced("waited for a leader that does not come")
-    s.waited("until it was told", started, *_TIMED_OUT)
+    s.waited("until it was told", started, _TIMED_OUT)
     leader.heartbeat("the absent leader")
     follower.send_join().joined("joined without it")
     s.note("leads now", follower.leads)
@@ -167,7 +168,7 @@ def _leader_absent(s):
 
 def _follower_silent(s):
     """A follower that does not sync is removed, though the group is stable."""
-    one, two = stable_pair(s, "rebalance-silent", rebalance=_REBALANCE_MS)
+    one, two = stable_pair(s, "rebalance-silent", rebalance=_REBALANCE_MS, session=ENDLESS_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     leader.send_join()
     follower.wait_for(27)
@@ -177,28 +178,28 @@ def _follower_silent(s):
     follower.joined()
     leader.sync([(one, b"1"), (two, b"2")])
     leader.wait_for(27, "is told that another rebalance began")
-    s.waited("until it was told of the silent one", started, *_TIMED_OUT)
+    s.waited("until it was told of the silent one", started, _TIMED_OUT)
     follower.heartbeat("the silent one")
 
 
 def _does_not_rejoin(s):
-    one, two = stable_pair(s, "rebalance-missing", rebalance=_REBALANCE_MS)
+    one, two = stable_pair(s, "rebalance-missing", rebalance=_REBALANCE_MS, session=ENDLESS_MS)
     leader, follower = (one, two) if one.leads else (two, one)
     started = time.monotonic()
     leader.send_join().joined("joined alone: the other one did not")
-    s.waited("until it joined alone", started, *_TIMED_OUT)
+    s.waited("until it joined alone", started, _TIMED_OUT)
     follower.heartbeat("the one that did not join")
     leader.sync([(leader, b"all")])
     leader.commit("commits", "rebalanced", 9)
 
 
 def _dead_sessions(s):
-    one, two = stable_pair(s, "rebalance-dead", session=6000)
+    one, two = stable_pair(s, "rebalance-dead", session=6000, rebalance=ENDLESS_MS)
     started = time.monotonic()
     two.heartbeat("restarts its session timer")
     two.abandon()
-    one.wait_for(27, "is told of the death", seconds=15)
-    s.waited("until the death was noticed", started, 5, 9)
+    one.wait_for(27, "is told of the death")
+    s.waited("until the death was noticed", started, 5)
     one.send_join().joined("joined after the death")
     two.heartbeat("the dead one")
     one.sync([(one, b"all")])

@@ -4,6 +4,7 @@ version of JoinGroup; instance ids that do not belong to their member."""
 import time
 
 from tests.e2e.compare.group_members import Member
+from tests.e2e.compare.session import ENDLESS_MS
 
 BOTH = [("range", b"r"), ("sticky", b"s")]
 
@@ -130,10 +131,10 @@ def _while_completing(s):
 
 def _stays_away(s):
     """A static member that does not rejoin keeps its place until its session ends."""
-    leader, follower = _pair(s, "static-away", rebalance=4000, session=20000)
+    leader, follower = _pair(s, "static-away", rebalance=4000, session=ENDLESS_MS)
     started = time.monotonic()
     leader.send_join().joined("joined: the other one is away")
-    s.waited("until it went on without the other one", started, 3.7, 9)
+    s.waited("until it went on without the other one", started, 3.7)
     leader.sync([(leader, b"mine"), (follower, b"kept")])
     follower.sync((), "what was kept")
     follower.heartbeat("is back")

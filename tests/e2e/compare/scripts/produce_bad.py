@@ -1,5 +1,7 @@
 """Produce: batches that must be refused, codecs, limits of a topic's configuration."""
 
+import time
+
 from tests.e2e.compare.session import fetch_body, produce_body
 from tests.support.kafka_codec import batch, record
 
@@ -58,7 +60,7 @@ def run(s):
     produce("record longer than the batch", batch([b"\x7e" + b"\0" * 6]))
     produce("header without a name", batch([b"\x10\0\0\0\x01\x01\x02\x01\x01"]))
     produce("no timestamp", batch(pair, timestamp=-1))
-    produce("future timestamp", batch(pair, timestamp=s.now + 4 * _HOUR))
+    produce("future timestamp", batch(pair, timestamp=int(time.time() * 1000) + 3 * _HOUR))
     produce("old timestamp", batch(pair, timestamp=1000))
     produce("maximal timestamp wrong", batch(pair, timestamp=s.now, max_timestamp=s.now + 5))
     produce("gzip", batch(pair * 3, codec="gzip", timestamp=s.now))

@@ -1,10 +1,11 @@
 """Produce: what a broker checks of single records, in plain and in compressed batches, and the record errors
 that name them."""
 
-from tests.e2e.compare.session import fetch_body, produce_body
+from tests.e2e.compare.session import MAX_AGE_MS, fetch_body, produce_body
 from tests.support.kafka_codec import batch, read_batch, record, signed_varint
 
-_HOUR = 3_600_000
+# The broker checks timestamps against its own clock, which is ahead of s.now by less than this unit.
+_UNIT = MAX_AGE_MS
 # What a record says of its own length may be wrong.
 _PLAIN_AND_PACKED = ("none", "gzip", "snappy", "lz4", "zstd")
 
@@ -44,19 +45,20 @@ def _keys(s, codec):
 
 def _times(s, codec):
     topic = f"records-times-{codec}"
-    s.topic(topic, 1, {"message.timestamp.before.max.ms": 10 * _HOUR, "message.timestamp.after.max.ms": 5 * _HOUR})
+    s.topic(topic, 1, {"message.timestamp.before.max.ms": 10 * _UNIT, "message.timestamp.after.max.ms": 5 * _UNIT,
+                       "segment.ms": 100 * _UNIT})
 
     def produce(label, *offsets, base=s.now, **more):
         records = [record(number, b"k", b"v", timestamp_delta=offset) for number, offset in enumerate(offsets)]
         _produce(s, f"{codec}: {label}", topic, batch(records, codec=codec, timestamp=base, **more))
 
     produce("now", 0, 1, 2)
-    produce("too early", -11 * _HOUR)
-    produce("too late", 7 * _HOUR)
-    produce("one too early", 0, -11 * _HOUR, 1)
-    produce("one too late, one too early", 7 * _HOUR, 0, -11 * _HOUR)
-    produce("early enough", -8 * _HOUR)
-    produce("late enough", 5 * _HOUR)
+    produce("too early", -11 * _UNIT)
+    produce("too late", 7 * _UNIT)
+    produce("one too early", 0, -11 * _UNIT, 1)
+    produce("one too late, one too early", 7 * _UNIT, 0, -11 * _UNIT)
+    produce("early enough", -8 * _UNIT)
+    produce("late enough", 5 * _UNIT)
     produce("without time", 0, 0, base=-1)
     produce("one without time", 0, -s.now - 1, max_timestamp=s.now)
     produce("negative time", 0, base=-2)
@@ -68,11 +70,11 @@ def _times(s, codec):
     produce("largest timestamp too large", 5, 3, max_timestamp=s.now + 10)
     produce("marked log append time", 5, 3, attributes=0x08, max_timestamp=s.now)
     produce("marked log append time, none given", 5, 3, attributes=0x08, max_timestamp=-1)
-    produce("marked log append time, too early", 5, attributes=0x08, max_timestamp=s.now - 11 * _HOUR)
+    produce("marked log append time, too early", 5, attributes=0x08, max_timestamp=s.now - 11 * _UNIT)
     produce("unknown attributes and a wrong largest timestamp", 5, attributes=0x80, max_timestamp=-1)
     _stored(s, f"{codec}: times stored", topic)
-    s.topic(topic + "-keys", 1, {"cleanup.policy": "compact", "message.timestamp.after.max.ms": 5 * _HOUR})
-    mixed = [record(0, None, b"v"), record(1, b"k", b"v", timestamp_delta=7 * _HOUR), record(2, b"k", b"v")]
+    s.topic(topic + "-keys", 1, {"cleanup.policy": "compact", "message.timestamp.after.max.ms": 5 * _UNIT})
+    mixed = [record(0, None, b"v"), record(1, b"k", b"v", timestamp_delta=7 * _UNIT), record(2, b"k", b"v")]
     _produce(s, f"{codec}: key and time", topic + "-keys", batch(mixed, codec=codec, timestamp=s.now))
 
 
