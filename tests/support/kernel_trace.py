@@ -28,6 +28,13 @@ class Unavailable(Exception):
     """This machine does not let us look; the text says why."""
 
 
+def parse_calls(text):
+    """Returns the completed calls in the output of `strace -ff`. With -f alone, strace splits a call into two lines
+    whenever another thread makes a call meanwhile."""
+    matches = map(_CALL.match, text.splitlines())
+    return [Call(match[1], match[2], int(match[3])) for match in matches if match]
+
+
 def has_attached(tracer, threads):
     """Whether strace traces all these threads by now, or has given up."""
     return tracer.poll() is not None or all(
@@ -62,12 +69,8 @@ class SystemCalls:
         """Ends the trace; the calls that had returned."""
         self._tracer.send_signal(signal.SIGINT)
         self._tracer.communicate(timeout=30)
-        calls = []
-        for path in self._prefix.parent.glob(self._prefix.name + ".*"):
-            for line in path.read_text(errors="replace").splitlines():
-                if match := _CALL.match(line):
-                    calls.append(Call(match[1], match[2], int(match[3])))
-        return calls
+        paths = self._prefix.parent.glob(self._prefix.name + ".*")
+        return [call for path in paths for call in parse_calls(path.read_text(errors="replace"))]
 
 
 class _Trace:
@@ -75,7 +78,7 @@ class _Trace:
 
     def __init__(self, name, threads, events, settings):
         """settings: {file of the instance: text}."""
-        if not (_TRACING / "instances").exists():  # not every system mounts it by itself; root may
+        if not os.path.exists(_TRACING / "instances"):  # not every system mounts it by itself; root may
             subprocess.run(["mount", "-t", "tracefs", "tracefs", _TRACING], capture_output=True, check=False)
         self._folder = _TRACING / "instances" / f"pelton-{os.getpid()}-{name}"
         try:

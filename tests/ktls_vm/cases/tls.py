@@ -102,6 +102,9 @@ def zero_copy_after_login(machine):
         for step in ("login", "re-authentication"):
             sasl.login(connection, sasl.SCRAM_512, "alice", "secret")
             _expect_sendfile(machine, served, client, f"after the {step}")
+        short = _moved(served, lambda: served.read(client, (125_000,)))
+        expect(short["splice"] > 0, f"no short range was spliced: {short}")
+        expect_equal(short["sendfile"] + short["splice"], short["payload"], "bytes of short ranges without a copy")
     expect_equal(served.seen(), 0, "batches in plain text")
     served.guest.power_off()
 
@@ -130,27 +133,25 @@ def _expect_sendfile(machine, served, client, label, fetch=None):
     moved = _moved(served, fetch or (lambda: served.read(client, (1 << 20,))))
     expect(served.offloaded("TlsCurrTxSw") > 0, "the kernel does not encrypt")
     machine.note(f"{label}: " + ", ".join(f"{name} {count}" for name, count in moved.items()))
-    expect(moved["sendfile"] >= moved["payload"], f"not all by sendfile: {moved}")
+    expect(moved["sendfile"] + moved["splice"] == moved["payload"], f"not all by sendfile or splice: {moved}")
     expect(moved["memory"] < moved["payload"] // 100, f"through the broker's memory: {moved}")
 
 
 def _moved(served, fetch):
-    """Bytes of the answers, by sendfile, and through the broker's memory (system calls and io_uring)."""
+    """Bytes of the answers, by sendfile, by splice, and through the broker's memory (system calls and io_uring)."""
     shell, pid = served.guest.shell, served.broker.pid
-    shell("rm -f /tmp/strace; echo >/sys/kernel/tracing/trace")
+    shell("rm -f /tmp/strace /tmp/calls.*; echo >/sys/kernel/tracing/trace")
     shell("echo 1 >/sys/kernel/tracing/events/io_uring/io_uring_complete/enable")
-    shell(f"strace -f -e trace={kernel_trace.MOVING} -s 0 -o /tmp/calls -p {pid} >/tmp/strace 2>&1 & "
+    shell(f"strace -ff -e trace={kernel_trace.MOVING} -s 0 -o /tmp/calls -p {pid} >/tmp/strace 2>&1 & "
           "until grep -q attached /tmp/strace; do sleep 0.1; done")
     payload = fetch()
     shell("killall -INT strace; while killall -0 strace; do sleep 0.1; done", check=False)
-    moved = {"payload": payload, "sendfile": 0, "memory": 0}
-    returned = r"^\d+ +(?:<\.\.\. )?(\w+)(?:\(| resumed>).*= (\d+)$"
-    for call in re.finditer(returned, shell("cat /tmp/calls"), re.M):
-        if call[1] != "splice":
-            moved["sendfile" if call[1] == "sendfile" else "memory"] += int(call[2])
-        elif "SPLICE_F_NONBLOCK" in call[0]:
-            # A short range passes through a pipe without a copy. It counts once, on its way to the socket.
-            moved["sendfile"] += int(call[2])
+    moved = {"payload": payload, "sendfile": 0, "splice": 0, "memory": 0}
+    for call in kernel_trace.parse_calls(shell("cat /tmp/calls.*")):
+        # A short range, or the rest of a long one after a pause, passes through a pipe without a copy. It counts once,
+        # on its way to the socket.
+        if call.name != "splice" or "SPLICE_F_NONBLOCK" in call.arguments:
+            moved[call.name if call.name in ("sendfile", "splice") else "memory"] += max(call.result, 0)
     ring = shell("cat /sys/kernel/tracing/trace")
     moved["memory"] += sum(int(result) for result in re.findall(r"io_uring_complete: .*result (\d+)", ring))
     return moved
