@@ -293,7 +293,9 @@ def missed_tombstone(context):
     node.start()
     await_log(node, "may have missed deletions")
     _await_online(cluster, "t")
-    expect(all(b"doomed" not in data for data in node.stored_batches("t").values()), "the deleted record has returned")
+    stored = b"".join(node.stored_batches("t").values())
+    expect(b"other" in stored, "the replica lacks the remaining record")
+    expect(b"doomed" not in stored, "the deleted record has returned")
     await_equal(lambda: list(node.data_dir.glob("*-stray")), [], "the old files")
 
 

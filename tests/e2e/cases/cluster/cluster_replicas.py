@@ -45,6 +45,7 @@ def _with_directories(context, folders, kinds=2):
 def replica_leaves_and_returns(context):
     cluster, topic = shared_cluster(context), context.topic()
     _fill(cluster, topic, [1, 2])
+    expect((cluster.brokers[1].data_dir / f"{topic}-0").exists(), "the replica has no directory")
     cluster.reassign(topic, [2, 3])
     cluster.await_replicas(topic, [2, 3])
     await_that(lambda: not (cluster.brokers[1].data_dir / f"{topic}-0").exists(), "the removed replica is still there")

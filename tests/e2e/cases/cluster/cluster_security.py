@@ -292,6 +292,7 @@ def unusable_settings_prevent_startup(context):
         broker.overrides = valid | {key: value}
         expect_equal(broker.launch().wait(), 2, f"the exit code with {key}={value}")
         checked = processes.run([broker.binary, "--check-config", broker.properties], timeout=60, check=False)
+        expect_equal(checked.returncode, 2, f"the exit code of the check with {key}={value}")
         for output in (broker.log_file.read_text(), checked.stdout):
             expect(message in output and "node-secret" not in output, f"{message} is not in {output[-1500:]}")
         expect(not (broker.data_dir / "meta.properties").exists(), "the directory was formatted")

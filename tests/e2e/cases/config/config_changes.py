@@ -3,7 +3,7 @@
 import re
 import time
 
-from tests.e2e.case import await_log, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_log, case, expect, expect_equal
 from tests.support import kafka_codec, kafka_tools
 from tests.support.connection import Connection
 
@@ -20,7 +20,7 @@ def configs(broker, *arguments):
 
 def refused(broker, text, *arguments):
     done = kafka_tools.run("kafka-configs", "--bootstrap-server", broker.bootstrap, *arguments, check=False)
-    expect(done.returncode != 0 and text in done.stdout + done.stderr,
+    expect(done.returncode == 1 and text in done.stdout + done.stderr,
            f"{arguments}: {done.returncode} {done.stdout} {done.stderr}")
 
 
@@ -150,17 +150,11 @@ def at_once(context):
                 {"Name": "limited", "PartitionData": [{"Index": 0, "Records": batch}]}]})
             return answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
 
-        def wait_for(error):
-            end = time.monotonic() + 10
-            while produce() != error:
-                expect(time.monotonic() < end, f"no error {error}")
-                time.sleep(0.05)
-
         expect_equal(produce(), 0, "before the change")
         _alter(connection, 4, "", {"message.max.bytes": "2000"})
-        wait_for(10)
+        await_equal(produce, 10, "with the brokers' limit")
         _alter(connection, 2, "limited", {"max.message.bytes": "5000", "segment.bytes": "1048576"})
-        wait_for(0)
+        await_equal(produce, 0, "after the topic's limit was raised")
         for _ in range(800):
             expect_equal(produce(), 0, "with the topic's own limit")
     segments = sorted(broker.partition_dirs("limited")[0].glob("*.log"))

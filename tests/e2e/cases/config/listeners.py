@@ -90,16 +90,16 @@ def wildcards_and_ipv6(context):
 @case(brokers=("pelton",))
 def mistakes(context):
     """What cannot work is said in one sentence; what will probably not work is one warning."""
-    for setting, text in (
-            ("listeners=PLAINTEXT://no.such.host.invalid:9092", "cannot resolve no.such.host.invalid"),
-            ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "clients cannot connect to that address"),
-            ("advertised.listeners=OTHER://host:9092", "OTHER has no entry in listener.security.protocol.map"),
+    for setting, code, text in (
+            ("listeners=PLAINTEXT://no.such.host.invalid:9092", 1, "cannot resolve no.such.host.invalid"),
+            ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", 2, "clients cannot connect to that address"),
+            ("advertised.listeners=OTHER://host:9092", 2, "OTHER has no entry in listener.security.protocol.map"),
             ("advertised.listeners=OTHER://host:9092 listeners=PLAINTEXT://127.0.0.1:9092",
-             "OTHER is not among the listeners")):
+             2, "OTHER is not among the listeners")):
         overrides = [word for each in setting.split() for word in ("--override", each)]
         done = processes.run([brokers.pelton_binary(), "--override", f"log.dirs={context.folder('data')}",
                               *overrides], check=False, timeout=20)
-        expect(done.returncode != 0 and text in done.stdout + done.stderr,
+        expect(done.returncode == code and text in done.stdout + done.stderr,
                f"{setting}: {done.returncode} {done.stdout} {done.stderr}")
     broker = context.own_unstarted()
     broker.start({"listeners": f"PLAINTEXT://:{broker.port}",

@@ -6,6 +6,7 @@ from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.support import brokers, processes
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
+from tests.support.transactional import checked_calls
 
 _DAY_MS = 86_400_000
 
@@ -89,17 +90,20 @@ def initial_task_delay(context):
 @case(brokers=("pelton",))
 def producer_expiration_check(context):
     """Idle producers expire at their own check interval, without a retention check."""
-    broker = context.own(
-        brokers.NO_RETENTION | {"producer.id.expiration.ms": 1, "producer.id.expiration.check.interval.ms": 50}
-    )
+    broker = context.own(brokers.NO_RETENTION | {"producer.id.expiration.check.interval.ms": 50})
     with Connection(broker.port) as connection:
         _produce(connection, connection.create_topic("idle"), producer_id=4000, producer_epoch=0, sequence=0)
 
         def producers():
             response = connection.call("DescribeProducers", 0, {"Topics": [{"Name": "idle", "PartitionIndexes": [0]}]})
-            return response["Topics"][0]["Partitions"][0]["ActiveProducers"]
+            (partition,) = response["Topics"][0]["Partitions"]
+            expect_equal(partition["ErrorCode"], 0, "DescribeProducers")
+            return [producer["ProducerId"] for producer in partition["ActiveProducers"]]
 
-        await_equal(producers, [], "active producers", seconds=20)
+        expect_equal(producers(), [4000], "active producers with the default expiration")
+        change = {"ResourceType": 4, "Configs": [{"Name": "producer.id.expiration.ms", "Value": "1"}]}
+        checked_calls(connection)("IncrementalAlterConfigs", 1, {"Resources": [change]})
+        await_equal(producers, [], "active producers")
 
 
 @case(brokers=("pelton",))

@@ -86,6 +86,7 @@ def forgotten(context):
 
         def known():
             answer = connection.call("DescribeProducers", 0, {"Topics": [{"Name": name, "PartitionIndexes": [0]}]})
+            expect_equal(answer["Topics"][0]["Partitions"][0]["ErrorCode"], 0, "DescribeProducers")
             return [row["ProducerId"] for row in answer["Topics"][0]["Partitions"][0]["ActiveProducers"]]
 
         produce(4000)

@@ -21,7 +21,7 @@ def _expect_refused(second, data_dir, message):
         process.kill()
         process.communicate()
         raise AssertionError(f"{second.name} runs on a directory that is in use") from None
-    expect(process.returncode != 0 and message in output, f"{second.name}: {process.returncode}, {output[-2000:]}")
+    expect(process.returncode == 1 and message in output, f"{second.name}: {process.returncode}, {output[-2000:]}")
 
 
 @case(smoke=True, brokers=("pelton",))

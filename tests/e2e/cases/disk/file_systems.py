@@ -133,7 +133,7 @@ def partition_on_another_file_system(context):
         expect_equal(records - disk.take_synced(), set(), "paths not synced by recovery")
         disk.order("eio-sync=*.timeindex")
         os.kill(broker.pid, signal.SIGTERM)
-        expect(broker.wait() != 0, "the exit code is 0 although an index could not be synced")
+        expect_equal(broker.wait(), 3, "the exit code after an index could not be synced")
         expect(not (broker.data_dir / ".kafka_cleanshutdown").exists(), "the marker vouches for an unsynced index")
 
 

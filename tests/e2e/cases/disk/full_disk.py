@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import threading
 import time
+from concurrent import futures
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
@@ -106,13 +107,13 @@ def _eager_producer(port, topic_id, partitions):
                     return
                 connection.produce(topic_id, partition, _SMALL_RECORD)
 
-    thread = threading.Thread(target=produce, daemon=True)
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
+    with futures.ThreadPoolExecutor(1) as pool:
+        producing = pool.submit(produce)
+        try:
+            yield
+        finally:
+            stop.set()
+        producing.result()
 
 
 @case(brokers=("pelton",), smoke=True)

@@ -351,7 +351,7 @@ def first_loads_that_hang(context):
 
         def release():
             results = stuck.receive()["Responses"][0]["PartitionResponses"]
-            expect(all(each["ErrorCode"] for each in results), "an append to a deleted partition has succeeded")
+            expect_equal(sum(each["ErrorCode"] != 0 for each in results), 8, "refused appends to deleted partitions")
             bad_disk.close()
 
         _delete_while_held(broker, second, release)

@@ -393,7 +393,7 @@ def none_is_left(context):
             disk.order("eio-write", "eio-sync")
             connection.send("Produce", 13, {"Acks": -1, "TimeoutMs": 10000, "TopicData": [
                 {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": _RECORD}]}]})
-            expect(broker.wait() != 0, "it ended as if all were well")
+            expect_equal(broker.wait(), 3 if context.kind == "pelton" else 1, "exit code")
         if context.kind == "pelton":
             await_log(broker, "All log directories are offline; shutting down")
 
@@ -411,13 +411,13 @@ def the_metadata_log_fails(context):
             disk.order("eio-sync")
             connection.send("CreateTopics", 7, {"timeoutMs": 30000, "Topics": [
                 {"Name": context.topic(), "NumPartitions": 1, "ReplicationFactor": 1}]})
-            expect(broker.wait() != 0, "it ended as if all were well")
+            expect_equal(broker.wait(), 3, "exit code")
         await_log(broker, "The metadata log in")
         disk.order()
         broker.start()
         with Connection(broker.port) as connection:
             connection.wait_for_leader(topic_id)
-            expect(connection.fetch(topic_id, 0, 0)["Records"], "the record from before")
+            expect_equal(connection.fetch(topic_id, 0, 0)["Records"][16:], _RECORD[16:], "the record from before")
 
 
 @case(brokers=("pelton",))

@@ -88,7 +88,7 @@ def _error_of(client, bootstrap, job):
         except AssertionError as failure:
             return str(failure)
     ended = processes.run(client.command(bootstrap), timeout=120, check=False, input=json.dumps(job) + "\n")
-    expect(ended.returncode != 0, f"{client.name} completed its job")
+    expect(ended.returncode > 0, f"{client.name} ended with {ended.returncode}: {ended.stderr[-500:]}")
     return ended.stdout + ended.stderr
 
 

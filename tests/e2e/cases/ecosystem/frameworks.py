@@ -48,7 +48,8 @@ def streams(context):
     listed = set(tool(broker, "kafka-topics", "--list").split())
     expect(not internal & listed, f"after the reset: {listed}")
     rows = tool(broker, "kafka-consumer-groups", "--describe", "--group", application)
-    expect(all(line.split()[3] == "0" for line in rows.splitlines() if line.startswith(application)), rows)
+    offsets = {line.split()[3] for line in rows.splitlines() if line.startswith(application)}
+    expect_equal(offsets, {"0"}, f"the offsets in {rows}")
 
 
 @case()

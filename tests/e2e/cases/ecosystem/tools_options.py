@@ -19,7 +19,7 @@ def refused(broker, name, *arguments, error):
     """The tool ends with an exit code of its own and names the error."""
     done = kafka_tools.run(name, "--bootstrap-server", broker.bootstrap, *arguments, check=False)
     said = done.stdout + done.stderr
-    expect(done.returncode != 0 and error in said, f"{name} {arguments}: {done.returncode} {said}")
+    expect(done.returncode == 1 and error in said, f"{name} {arguments}: {done.returncode} {said}")
 
 
 def filled(context, stem, partitions=2):

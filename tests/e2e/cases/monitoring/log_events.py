@@ -357,6 +357,7 @@ def every_line_is_json(context):
     try:
         broker.start({"listeners": f"SSL://127.0.0.1:{broker.port}", "ssl.keystore.location": "missing.p12"})
     except AssertionError:
+        expect_equal(broker.wait(), 2, "exit code")
         expect(
             any(line["level"] == "error" and "missing.p12" in line["message"] for line in _lines(broker)), "no error"
         )

@@ -55,6 +55,7 @@ def each_shard_a_broker(context):
         answer = _cluster(port, "spread")
         expect_equal([(row["NodeId"], row["Host"], row["Port"]) for row in answer["Brokers"]], brokers_told, "brokers")
         expect_equal(answer["ControllerId"], brokers_told[0][0], "controller")
+        expect_equal(len(answer["Topics"][0]["Partitions"]), _PARTITIONS, "partitions")
         for row in answer["Topics"][0]["Partitions"]:
             expect(row["LeaderId"] in [each[0] for each in brokers_told], f"leader {row['LeaderId']}")
             expect_equal(row["ReplicaNodes"], replicas_of(row["LeaderId"]), "replicas")

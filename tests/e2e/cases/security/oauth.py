@@ -332,7 +332,7 @@ def checks_settings_at_startup(context):
     ):
         site.broker.overrides = {name: value for name, value in (site.settings | changes).items() if value is not None}
         result = processes.run(site.broker.command(), timeout=60, check=False)
-        expect(result.returncode != 0 and message in result.stderr, f"with {changes}: {result}")
+        expect(result.returncode == 2 and message in result.stderr, f"with {changes}: {result}")
         expect("url-secret" not in result.stderr, "the message contains a password")
 
     site.broker.overrides = {}

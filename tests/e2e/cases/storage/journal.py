@@ -35,7 +35,9 @@ class _Topic:
             for index, value in enumerate(values)
         ]
         request = {"Acks": -1, "TimeoutMs": 30000, "TopicData": [{"TopicId": self.id, "PartitionData": data}]}
-        for result in connection.call("Produce", 13, request)["Responses"][0]["PartitionResponses"]:
+        results = connection.call("Produce", 13, request)["Responses"][0]["PartitionResponses"]
+        expect_equal(len(results), len(values), "partitions in the response")
+        for result in results:
             stored = self.values[result["Index"]]
             expect_equal((result["ErrorCode"], result["BaseOffset"]), (0, len(stored)), "error and offset")
             stored.append(values[result["Index"]])
@@ -92,6 +94,7 @@ def replay(context):
     for settings, torn_bytes in steps:
         topic.lose_power(broker, torn_bytes)
         old = journals.live(broker.data_dir)
+        expect(old, "there is no journal to replay")
         topic.check(broker.start(settings))
         await_that(lambda old=old: not any(path.exists() for path in old), "a replayed journal stays")
     broker.kill9()

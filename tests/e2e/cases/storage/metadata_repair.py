@@ -47,6 +47,7 @@ def _refuse_then_accept(broker, message):
         broker.start()
     except AssertionError as refusal:
         expect(message in str(refusal), str(refusal))
+        expect_equal(broker.wait(), 1, "exit code")
     else:
         raise AssertionError("the broker starts on a damaged metadata log")
     (_folder(broker) / "accept-data-loss").touch()

@@ -5,7 +5,7 @@ import pathlib
 import shutil
 import time
 
-from tests.e2e.case import await_equal, await_log, case, expect_equal
+from tests.e2e.case import await_equal, await_log, case, expect, expect_equal
 from tests.support import kafka_codec, tiered
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
@@ -89,6 +89,7 @@ def follows_the_cluster(context):
 
     for node in cluster.brokers.values():
         node.stop()
+    expect(tiered.objects(bucket, "deleted"), "the topic has no objects before its deletion")
     cluster.delete_topic("deleted")
     cluster.start()
     await_equal(lambda: tiered.objects(bucket, "deleted"), [], "the objects of the deleted topic", 120)

@@ -145,6 +145,7 @@ def _restore_twice(broker):
         expect_equal(transactional.stable_offsets(connection, "group-0", "plain", [0]), [3], "an empty log's offset")
     consumed = _cli(broker, "consume events --group group-11 --max-messages 5").split()
     expect_equal([int(value[:9]) for value in consumed], [*range(12, 17)], "what a group reads after its lost offset")
+    expect(events.objects(), "the topic has no objects before its deletion")
     _cli(broker, "topic delete events")
     await_equal(events.objects, [], "the objects of a deleted topic")
 
