@@ -46,6 +46,14 @@ def expect_equal(got, wanted, what):
         raise AssertionError(f"{what}: got {got!r}, wanted {wanted!r}")
 
 
+def expect_growth_below(grown_mib, limit_mib):
+    """Bounds the growth of the broker's resident memory."""
+    if brokers.thread_sanitized():
+        print("Resident memory is not checked, because most of it is ThreadSanitizer's own.")
+    else:
+        expect(grown_mib < limit_mib, f"resident memory grew by {grown_mib:.0f} MiB")
+
+
 def await_that(holds, otherwise, seconds=60):
     """Waits until it holds; `otherwise` is what is wrong when it does not in that time: one that only a fault takes, or
     that is promised."""

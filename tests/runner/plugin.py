@@ -143,7 +143,8 @@ def failed(node):
 
 
 def _folder_of(node):
-    folder = Path(tempfile.mkdtemp(prefix="pelton-test-"))
+    """Some cases evict pages, which is impossible where /tmp is a tmpfs."""
+    folder = Path(tempfile.mkdtemp(prefix="pelton-test-", dir=os.environ.get("TMPDIR", "/var/tmp")))
     yield folder
     if failed(node):
         print(f"The files are in {folder}.")

@@ -272,6 +272,11 @@ def sanitized():
     return b"__asan_init" in pelton_binary().read_bytes()
 
 
+@functools.cache
+def thread_sanitized():
+    return b"__tsan_init" in pelton_binary().read_bytes()
+
+
 def combined_mode_properties(broker):
     """server.properties as Apache Kafka ships it for KRaft combined mode, with our ports."""
     return COMMON | {

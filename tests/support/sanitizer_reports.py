@@ -1,11 +1,13 @@
 """Collects the reports of sanitized child processes, so that they fail a case even if it notices nothing."""
 
 import os
+from pathlib import Path
 
 
 def collect_in(folder):
     for name in ("ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS"):
         os.environ[name] = f'{os.environ.get(name, "")}:log_path="{folder}/sanitizer"'
+    os.environ["TSAN_OPTIONS"] += f':suppressions="{Path(__file__).with_name("tsan_suppressions.txt")}"'
 
 
 def expect_none(folder):

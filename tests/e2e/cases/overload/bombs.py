@@ -115,6 +115,18 @@ def decompression_bombs(context):
     expect(max(waited) < 1, f"a batch beside the bombs waited for {max(waited):.2f} s of the broker's CPU time")
 
 
+@case(brokers=("pelton",))
+def bombs_of_small_records(context):
+    """No record announces a large size, so only the count of decompressed bytes can refuse these batches."""
+    broker = context.own({"socket.request.max.bytes": 4 * _MIB})
+    with Connection(broker.port, timeout=60) as connection:
+        topic_id = connection.create_topic(context.topic("bombs"))
+        for codec in ("gzip", "zstd", "lz4"):
+            for mebibytes, wanted in ((19, 0), (21, _INVALID_RECORD)):
+                batch = kafka_codec.batch([(None, bytes(_MIB // 16))] * 16 * mebibytes, codec=codec)
+                expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], wanted, f"{mebibytes} MiB of {codec}")
+
+
 def _inflating_seconds(size):
     zeros, left = zlib.decompressobj(), zlib.compress(bytes(size))
     began = time.thread_time()

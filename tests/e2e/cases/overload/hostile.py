@@ -9,7 +9,7 @@ import struct
 import time
 from concurrent import futures
 
-from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.e2e.case import await_that, case, expect, expect_equal, expect_growth_below
 from tests.support import brokers, kafka_codec, kafka_tools, wire
 from tests.support.connection import Connection
 
@@ -84,7 +84,7 @@ def _expect_memory(broker, before, limit_mib):
     limit_mib *= 2 if brokers.sanitized() else 1
     time.sleep(0.3)
     grown = (broker.rss_bytes() - before) / _MIB
-    expect(grown < limit_mib, f"resident memory grew by {grown:.0f} MiB")
+    expect_growth_below(grown, limit_mib)
 
 
 def _expect_served(context, broker):

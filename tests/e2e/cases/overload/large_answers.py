@@ -9,7 +9,7 @@ import struct
 import time
 from concurrent import futures
 
-from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal, expect_growth_below
 from tests.support import kafka_codec, metrics, wire
 from tests.support.connection import Connection
 
@@ -83,7 +83,7 @@ def _ask_all(broker, count, frame):
 
 def _expect_bounded(sizes, grown):
     expect(10 * _MIB < min(sizes) and max(sizes) < 50 * _MIB, f"answers of {sizes} bytes")
-    expect(grown < 250, f"resident memory grew by {grown:.0f} MiB")
+    expect_growth_below(grown, 250)
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -203,7 +203,7 @@ def on_one_connection_and_on_many(context):
             for answer in answers:
                 expect(len(answer) > 10 * _MIB, "the answer is not large")
         grown = (broker.peak_rss_bytes() - before) / _MIB
-        expect(grown < 250, f"resident memory grew by {grown:.0f} MiB")
+        expect_growth_below(grown, 250)
 
 
 @case(brokers=("pelton",))

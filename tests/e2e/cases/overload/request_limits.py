@@ -5,7 +5,7 @@ import struct
 import threading
 import time
 
-from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal, expect_growth_below
 from tests.support import brokers, kafka_codec, metrics, wire
 from tests.support.connection import Connection
 
@@ -63,7 +63,7 @@ def answers_nobody_reads(context):
         answer_bytes = len(first["Topics"][0]["Partitions"]) * 30
         expect(limit <= max(kept) + answer_bytes, f"{max(kept)} bytes of answers: the limit was not reached")
         expect(max(kept) < limit + 64 * 1024, f"{max(kept)} bytes of answers beside a limit of {limit}")
-        expect(grown < (32 if brokers.sanitized() else 16), f"resident memory grew by {grown:.0f} MiB")
+        expect_growth_below(grown, 32 if brokers.sanitized() else 16)
         for number in range(1, count):
             (correlation,) = struct.unpack_from(">i", wire.receive(connection.socket))
             expect_equal(correlation, number, "correlation id")
