@@ -48,7 +48,7 @@ def fresh_debian_13():
         expect_equal(warnings, [], "the compiler's warnings")
 
         install = "tools/install_packages quick package tarball"
-        run(install)
+        expect_equal(run(install).stdout, "", "the standard output, on which the calling scripts print their results")
         expect((root / "usr/lib/systemd/system/krb5-kdc.service").exists(), "no package with a service was installed")
         expect_equal(_enabled_services(root), before, "the enabled services")
         expect(not (root / "usr/sbin/policy-rc.d").exists(), "policy-rc.d was left behind")
