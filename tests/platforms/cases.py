@@ -10,7 +10,17 @@ from tests.platforms import arm64, debian13
 from tests.support import processes
 
 _BUILD_SECONDS = 3 * 3600
-_NOT_EMULATED = {}
+_NO_CACHESTAT = "QEMU lacks cachestat(2), so the broker maps the segment for mincore(2), which the case forbids"
+_NO_IO_URING = "QEMU fails io_uring_setup(2) with ENOSYS before the case's seccomp filter sees the call"
+_NOT_EMULATED = {
+    "command_line.falls_back_to_epoll": _NO_IO_URING,
+    "command_line.io_uring_forbidden": _NO_IO_URING,
+    "send_paths.auto": _NO_CACHESTAT,
+    "send_paths.of_three_shards": _NO_CACHESTAT,
+    "send_paths.sendfile": _NO_CACHESTAT,
+    "send_paths.splice": _NO_CACHESTAT,
+    "shards.no_kernel_workers_on_append": "under QEMU the broker starts a file worker, and the case allows none",
+}
 
 
 def without_apt():
