@@ -107,7 +107,7 @@ meson_test() {
   local dir=$1 name=$2 out code skips
   shift 2
   out=$(meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes "$(tools/compiler_jobs)" \
-    --repeat "$repeat" ${exit_first:+--maxfail=1} --logbase "$name" "$@" 2>&1)
+    --setup quick --repeat "$repeat" ${exit_first:+--maxfail=1} --logbase "$name" "$@" 2>&1)
   code=$?
   skips=$(skipped_by_googletest "$dir/meson-logs/$name-quick.txt") || code=1
   printf '%s\n%s\n' "$out" "$skips"
