@@ -18,6 +18,8 @@ struct SessionPair {
     settings.trusted.push_back(test::copy(broker.certificate));
     client = std::make_unique<TlsSession>(*TlsContext::make_client(settings), -1, false);
     server = std::make_unique<TlsSession>(*TlsContext::make(test::settings_of(broker)), -1, false);
+    // OpenSSL 3.5 prefers a key encapsulation, in which the server has no key share of its own.
+    EXPECT_EQ(SSL_set1_groups_list(client->ssl(), "X25519:P-256"), 1);
     client->handshake();
     EXPECT_EQ(step(*client, *server), TlsSession::Step::kReceive);
     step(*server, *client);
