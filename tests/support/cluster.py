@@ -18,7 +18,7 @@ import pathlib
 import time
 
 from tests.e2e.case import expect, expect_equal
-from tests.support import brokers, kafka_codec, kraft
+from tests.support import brokers, kafka_codec, kraft, quick_run
 from tests.support.cluster_nodes import Controller, Member
 from tests.support.hand_made import CONTROL
 from tests.support.transactional import error_codes, whole_batches
@@ -40,6 +40,7 @@ def own_cluster(context, kinds=3, overrides=None, *, start=True, **options):
 def shared_cluster(context):
     """Returns three brokers that the cases of a lane share. Broker N is in the rack "rack-N". Their sessions are long,
     so that an overloaded machine does not move leaders."""
+    quick_run.needs("a JVM")
     if context.cluster is None:
         context.cluster = Cluster(context.folder("cluster"), [context.kind] * 3, context.overrides, session_ms=60_000)
         for node in context.cluster.brokers.values():

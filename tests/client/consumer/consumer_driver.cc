@@ -138,6 +138,7 @@ class Driver {
     if (command == "consumer") return open(consumer_, words);
     if (command == "admin") return open(admin_, words);
     if (command == "share") return open(share_, words);
+    if (command.starts_with("on_")) return json(set_action(command.substr(3), words));
     if (command.starts_with("share.")) return run_share(*share_, command.substr(6), words);
     if (command.starts_with("admin.")) return run_admin(*admin_, command.substr(6), words);
     return run_consumer(*consumer_, command, words);
@@ -213,7 +214,6 @@ class Driver {
     if (command == "assignment") return json(consumer.assignment());
     if (command == "group_metadata") return json(consumer.group_metadata());
     if (command == "events") return json(std::exchange(events_, {}));
-    if (command.starts_with("on_")) return json(set_action(command.substr(3), words));
     if (command == "seek") return json(consumer.seek(partition_of(words.at(0)), std::stoll(words.at(1))));
     if (command == "seek_to_beginning") return json(consumer.seek_to_beginning(partitions_of(words)));
     if (command == "seek_to_end") return json(consumer.seek_to_end(partitions_of(words)));

@@ -7,7 +7,7 @@ import time
 
 from tests.e2e import records, stored
 from tests.e2e.case import case, expect_equal
-from tests.support import clients
+from tests.support import clients, quick_run
 from tests.support.connection import Connection
 
 _COUNT = 50
@@ -26,7 +26,7 @@ def read_all(context, reader):
         wanted = {place: written for place, written in wanted.items() if place.partition % 2}
     total = sum(map(len, wanted.values()))
     job = {"op": "read", "topics": [corpus.topics[codec] for codec in codecs],
-           "group": f"matrix-{reader.name}", "count": total, "extra_ms": 0, "file": str(dump),
+           "group": context.topic(f"matrix-{reader.name}"), "count": total, "extra_ms": 0, "file": str(dump),
            "from": [[corpus.topics[place.codec], place.partition, 0] for place in wanted]}
     expect_equal(reader.run(broker.bootstrap, [job]), [total], f"read by {reader.name}")
     read = {}
@@ -78,6 +78,7 @@ _tried = {}
 
 def _corpus(context):
     """The corpus of this run. It is tried once: when a client cannot write, every reader's case fails."""
+    quick_run.needs("a JVM")
     if context in _tried and _tried[context] is None:
         raise AssertionError("no corpus: see the first case of the matrix")
     if context not in _tried:

@@ -1,6 +1,15 @@
 """The kafka-python client of the end-to-end tests, version 2 or 3."""
 
+import contextlib
+import sys
+
 import jobs
+
+# The copy of six in kafka-python 2.0.2 uses an import hook that Python 3.12 removed. Version 3 needs no six.
+with contextlib.suppress(ImportError):
+    import six
+    sys.modules["kafka.vendor.six.moves"] = six.moves
+
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
 
