@@ -20,6 +20,7 @@ from tests.support import processes
 
 _CLANG_TIDY = "clang-tidy-22"
 _UNITS = "build/check/clang-tidy"
+_CACHE = Path(processes.CACHE, "clang-tidy")
 _GENERATED = "build/check/generated"
 _FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", "-Iclient/include", f"-I{_GENERATED}"]
 # Transparent huge pages save page faults, as they do for the compilers in tools/build.
@@ -109,7 +110,7 @@ class _Checker:
             return []
 
     def _cache_file(self, files: list[str]) -> Path:
-        return Path(processes.CACHE, "clang-tidy", self._path(files, ".json").name)
+        return _CACHE / self._path(files, ".json").name
 
     def _record_pass(self, files: list[str], make_rule: str) -> None:
         words = re.findall(r"(?:\\ |[^\s\\])+", make_rule.partition(": ")[2])

@@ -38,7 +38,7 @@ class LinterTest(TreeTest):
         super().setUp()
         # These trees include no protocol message, and generating the headers would take most of the test's time.
         self.enterContext(mock.patch.object(clang_tidy, "_generate_headers"))
-        self.enterContext(mock.patch.object(clang_tidy.processes, "CACHE", self.root / "build/cache"))
+        self.enterContext(mock.patch.object(clang_tidy, "_CACHE", self.root / "build/cache"))
 
     def findings(self, name):
         return LINTERS[name].check(self.root, LINTERS[name].select(self.new_files()))
