@@ -15,7 +15,7 @@ file_of() { echo "$logs/${1// /-}.$2"; }
 # Prints one line for each failed case of a log.
 failed_cases() {
   grep -aE '^failed  |^\[  FAILED  \] .* ms\)$|^FAIL |^FAILED: |^not run: |^ *[0-9]+/[0-9]+ .* (FAIL|TIMEOUT) ' "$1" |
-    cut -c1-300 | sort -u | head -n 20
+    cut -c1-300 | sort -u | awk 'NR <= 20; END { if (NR > 20) print "and " NR - 20 " more" }'
 }
 
 # Prints the parts of a log that explain a failure.

@@ -62,12 +62,12 @@ class Report:
         yield
         if self._config.option.list or session.exitstatus == pytest.ExitCode.USAGE_ERROR:
             return
-        if session.exitstatus == pytest.ExitCode.INTERRUPTED or session.shouldfail:
+        if session.testscollected and (session.exitstatus == pytest.ExitCode.INTERRUPTED or session.shouldfail):
             print("The run stopped early. --continue runs what failed or has not run.")
         for need, count in sorted(self._left_out.items()):
             print(f"left out: {count} that need {need}")
         if self._earlier:
-            print(f"taken from earlier runs: {len(self._earlier)} results, the oldest from {min(self._earlier)}")
+            print(f"taken from earlier runs: {len(self._earlier)} passed, the first at {min(self._earlier)}")
         if self._names["failed"]:
             print(f"failed: {', '.join(self._names['failed'])}")
             session.exitstatus = pytest.ExitCode.TESTS_FAILED

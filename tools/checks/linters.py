@@ -50,7 +50,7 @@ def _ruff_format(root: Path, files: list[str]) -> str:
 
 
 def _ruff_reformat(root: Path, files: list[str]) -> str:
-    fixes = _python_tool(root, "ruff", "check", "--fix-only", *files)
+    fixes = _python_tool(root, "ruff", "check", "--no-cache", "--fix-only", *files)
     return fixes + _python_tool(root, "ruff", "format", *files)
 
 
@@ -69,7 +69,7 @@ LINTERS = (
         fix=lambda root, files: findings_of(root, _CLANG_FORMAT, "-i", *files),
     ),
     Linter("ruff format", Language.PYTHON, _ruff_format, fix=_ruff_reformat),
-    Linter("ruff", Language.PYTHON, lambda root, files: _python_tool(root, "ruff", "check", *files)),
+    Linter("ruff", Language.PYTHON, lambda root, files: _python_tool(root, "ruff", "check", "--no-cache", *files)),
     Linter("mypy", Language.PYTHON, _mypy, includes_tests=False),
     Linter("shellcheck", Language.SHELL, lambda root, files: findings_of(root, "shellcheck", "-x", *files)),
     Linter("clang-tidy", Language.CPP, clang_tidy.check, quick=False),
