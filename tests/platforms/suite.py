@@ -1,7 +1,6 @@
 """Gives the cases of this folder to pytest."""
 
 from tests.platforms.cases import CASES
-
 from tests.runner import cases
 
 

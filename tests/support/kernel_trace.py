@@ -14,6 +14,7 @@ import time
 from tests.support import processes
 
 _TRACING = pathlib.Path("/sys/kernel/tracing")
+_INITIAL_PID_NAMESPACE = 0xEFFFFFFC  # PROC_PID_INIT_INO
 _CALL = re.compile(r"^(?:\d+ +)?(\w+)\((.*)\)\s+= (-?\d+)")
 # Calls by which bytes go from and to files and sockets.
 MOVING = ("read,pread64,readv,preadv,preadv2,mmap,write,pwrite64,writev,pwritev,pwritev2,sendto,sendmsg,sendmmsg,"
@@ -78,6 +79,8 @@ class _Trace:
 
     def __init__(self, name, threads, events, settings):
         """settings: {file of the instance: text}."""
+        if os.stat("/proc/self/ns/pid").st_ino != _INITIAL_PID_NAMESPACE:
+            raise Unavailable("tracefs does not know the thread ids of this PID namespace")
         if not os.path.exists(_TRACING / "instances"):  # not every system mounts it by itself; root may
             subprocess.run(["mount", "-t", "tracefs", "tracefs", _TRACING], capture_output=True, check=False)
         self._folder = _TRACING / "instances" / f"pelton-{os.getpid()}-{name}"

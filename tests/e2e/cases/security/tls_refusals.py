@@ -20,7 +20,7 @@ def _alert(served, identity=None):
     ends the connection."""
     settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     settings.check_hostname, settings.verify_mode = False, ssl.CERT_NONE
-    settings.options |= 1 << 33  # SSL_OP_NO_TX_CERTIFICATE_COMPRESSION keeps a long chain long on the wire.
+    settings.options |= 1 << 32  # SSL_OP_NO_TX_CERTIFICATE_COMPRESSION keeps a long chain long on the wire.
     if identity:
         settings.load_cert_chain(identity.pem)
     try:
