@@ -68,7 +68,7 @@ def fresh_debian_13():
 
 def emulated_arm64():
     """The programs and the library compile without warnings, and the broker passes the smoke cases in qemu-user."""
-    environment = os.environ | {"PELTON_BIN": str(arm64.build())}
+    environment = os.environ | {"PELTON_BIN": str(arm64.build()), "PELTON_TEST_RESPONSE_SECONDS": "300"}
     # QEMU does not implement io_uring.
     command = [processes.ROOT / "tests/e2e/run", "--smoke", "--quick", "--backend", "epoll"]
     names = {line.split()[0] for line in processes.run([*command, "--list"], timeout=600).stdout.splitlines()}

@@ -11,7 +11,7 @@ class Connection:
     """One socket. send() and receive() apart allow pipelining; call() does both. `over`: a connection that exists,
     of anything with a socket's sendall() and recv(), in place of a new one to `port`."""
 
-    def __init__(self, port=None, timeout=20.0, client_id="script", host="127.0.0.1", over=None):
+    def __init__(self, port=None, timeout=wire.RESPONSE_SECONDS, client_id="script", host="127.0.0.1", over=None):
         self.socket = over or wire.connect(port, timeout, host)
         self.client_id = client_id
         self._correlation = itertools.count(100)

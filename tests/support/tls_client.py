@@ -5,6 +5,8 @@ import ctypes
 import socket
 import struct
 
+from tests.support import wire
+
 
 TLS_1_2, TLS_1_3 = 0x0303, 0x0304
 # Every cipher that the broker offers, by name: version and OpenSSL's name.
@@ -35,7 +37,8 @@ class TlsClient:
     """A blocking connection. `connection`: a socket to use, otherwise a new one to `port`; `session`: of an earlier
     one, to be resumed, once."""
 
-    def __init__(self, port, cipher="1.3 AES-128", connection=None, timeout=20.0, receive_buffer=None, session=None):
+    def __init__(self, port, cipher="1.3 AES-128", connection=None, timeout=wire.RESPONSE_SECONDS, receive_buffer=None,
+                 session=None):
         version, name = CIPHERS[cipher]
         self._socket = connection or socket.socket()
         if receive_buffer:

@@ -1,6 +1,7 @@
 """Frames on a raw socket: the few bytes of the Kafka protocol that probes and hostile tests need,
 without any codec."""
 
+import os
 import pathlib
 import socket
 import struct
@@ -9,6 +10,8 @@ import time
 API_VERSIONS = 18
 METADATA = 3
 API_VERSIONS = 18
+# After this time a response counts as missing. Runs with a sanitized or emulated broker raise it.
+RESPONSE_SECONDS = float(os.environ.get("PELTON_TEST_RESPONSE_SECONDS", 20))
 
 
 def connect(port, timeout=10.0, host="127.0.0.1"):

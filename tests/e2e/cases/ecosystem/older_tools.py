@@ -38,7 +38,8 @@ def _session(context, version):
     _write(run("verifiable-producer", "--topic", name, "--max-messages", str(_COUNT)))
     _read(run("verifiable-consumer", "--topic", name, "--group-id", name, "--max-messages", str(_COUNT),
               "--reset-policy", "earliest", "--verbose"))
-    rows = group_rows(run("consumer-groups", "--describe", "--group", name))
+    # By default these versions give up after 5 s, which includes loading their classes, and still exit with 0.
+    rows = group_rows(run("consumer-groups", "--describe", "--group", name, "--timeout", "60000"))
     expect_equal(sum(row["current"] for row in rows.values()), _COUNT, "committed")
     offsets = run("get-offsets", "--topic", name)
     expect_equal(sum(int(offset) for offset in re.findall(rf"^{name}:\d:(\d+)$", offsets, re.M)), _COUNT,

@@ -106,7 +106,8 @@ def json_lines(text):
 def group_rows(text):
     """kafka-consumer-groups --describe as partition -> current, end."""
     lines = [line.split() for line in text.splitlines() if line.strip()]
-    head = next(line for line in lines if line[0] == "GROUP")
+    head = next((line for line in lines if line[0] == "GROUP"), None)
+    expect(head, f"the tool printed no table: {lines}")
     rows = lines[lines.index(head) + 1:]
     columns = {name: head.index(name) for name in ("PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET")}
     return {int(row[columns["PARTITION"]]): {"current": int(row[columns["CURRENT-OFFSET"]]),

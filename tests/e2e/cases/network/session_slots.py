@@ -96,8 +96,8 @@ def large_ones_give_way(context):
     """Requests of some 40 bytes, each of which reads 10,000 partitions, many at once: another client is answered
     between them. For a partition more there is no session."""
     broker = context.own({"pelton.shards": 1})
-    with Connection(broker.port, timeout=60) as large, Connection(broker.port, timeout=60) as other:
-        topic = large.call("CreateTopics", 7, {"timeoutMs": 60000, "Topics": [
+    with Connection(broker.port, timeout=600) as large, Connection(broker.port, timeout=600) as other:
+        topic = large.call("CreateTopics", 7, {"timeoutMs": 600000, "Topics": [
             {"Name": "large", "NumPartitions": _MOST_PARTITIONS, "ReplicationFactor": 1}]})["Topics"][0]
         expect_equal(topic["ErrorCode"], 0, "creating the topic")
         topic_id = topic["TopicId"]

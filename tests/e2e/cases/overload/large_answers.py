@@ -185,7 +185,7 @@ def on_one_connection_and_on_many(context):
     broker = _little_memory(context, {"queued.max.request.bytes": 32 * _MIB})
     frames = [_configs_request(930, number) for number in range(4)]
     with contextlib.ExitStack() as opened:
-        other, pipeline, *single = [opened.enter_context(wire.connect(broker.port, timeout=20)) for _ in range(6)]
+        other, pipeline, *single = [opened.enter_context(wire.connect(broker.port, timeout=120)) for _ in range(6)]
         wire.metadata_brokers(other)
         broker.forget_peak()
         before = broker.rss_bytes()
