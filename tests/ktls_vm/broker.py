@@ -37,7 +37,11 @@ class GuestBroker:
                                 "grep '^pelton_connections_closed_total.* [1-9]'", check=False)
 
     def journal_writes(self):
-        lines = self.guest.shell("wget -q -O- http://127.0.0.1:9404/metrics | grep ^pelton_journal_writes_total")
+        """Polls, because the broker gives an HTTP request 2 s to arrive, and under load the guest can stall wget."""
+        scrape = "wget -q -O- http://127.0.0.1:9404/metrics 2>/dev/null | grep ^pelton_journal_writes_total"
+        end = time.monotonic() + STOP_SECONDS
+        while not (lines := self.guest.shell(scrape, check=False)):
+            assert self.alive() and time.monotonic() < end, "the broker does not serve its metrics"
         return sum(int(line.split()[-1]) for line in lines.splitlines())
 
     def restored_bytes(self):
