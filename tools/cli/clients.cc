@@ -21,7 +21,18 @@ namespace {
 
 constexpr const char* kDefaultAddress = "127.0.0.1:9092";
 
-// Prints the library's warnings, such as a lost connection, but at most one in 5 s.
+// The library reports on its properties while it creates a client, on the calling thread.
+thread_local bool is_creating_client = false;
+
+// A command may create several clients from the same properties.
+void warn_once(std::string_view message) {
+  static std::mutex mutex;
+  static std::set<std::string> printed;
+  std::lock_guard lock(mutex);
+  if (printed.emplace(message).second) report(fmt::format("warning: {}", message));
+}
+
+// Prints each warning about the properties once. Of later warnings, such as a lost connection, it prints one in 5 s.
 client::LogSink warning_printer() {
   struct State {
     std::mutex mutex;
@@ -29,6 +40,7 @@ client::LogSink warning_printer() {
   };
   return [state = std::make_shared<State>()](client::LogLevel level, std::string_view message) {
     if (level < client::LogLevel::kWarn) return;
+    if (is_creating_client) return warn_once(message);
     std::lock_guard lock(state->mutex);
     auto now = std::chrono::steady_clock::now();
     if (now < state->quiet_until) return;
@@ -68,7 +80,12 @@ std::string Clients::get(const std::string& name) const {
 template <class Client, class Options>
 Expected<Client> Clients::create(ClientKind kind) {
   if (arguments_.error()) return arguments_.error();
-  auto build = [&] { return Client::create(properties_for(kind, properties_), Options{.log = warning_printer()}); };
+  auto build = [&] {
+    is_creating_client = true;
+    Expected<Client> result = Client::create(properties_for(kind, properties_), Options{.log = warning_printer()});
+    is_creating_client = false;
+    return result;
+  };
   Expected<Client> created = build();
   if (!created) return created;
   const std::string servers = get("bootstrap.servers");
