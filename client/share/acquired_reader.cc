@@ -20,12 +20,11 @@ bool AcquiredReader::normalize(std::span<Range> ranges) {
 }
 
 AcquiredReader::AcquiredReader(AcquisitionPtr source, std::shared_ptr<const void> memory, Bytes records,
-                               std::span<const Range> ranges, uint64_t lock_end_ns)
+                               std::span<const Range> ranges)
     : source_(std::move(source)),
       memory_(std::move(memory)),
       unread_(summarize_range(records, {})),
-      ranges_(ranges.begin(), ranges.end()),
-      lock_end_ns_(lock_end_ns) {}
+      ranges_(ranges.begin(), ranges.end()) {}
 
 Error AcquiredReader::read(const ConsumerConfig& config, Decompressor& decompressor, ShareReadout& out) {
   PolledRecords& polled = out.polled;

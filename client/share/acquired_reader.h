@@ -36,13 +36,12 @@ class AcquiredReader {
 
   // `memory` keeps `records` alive. `ranges` has been normalized and is not empty.
   AcquiredReader(AcquisitionPtr source, std::shared_ptr<const void> memory, Bytes records,
-                 std::span<const Range> ranges, uint64_t lock_end_ns);
+                 std::span<const Range> ranges);
 
   // Appends records until `out` is full or none is left. An error concerns one batch, and the next call skips it.
   Error read(const ConsumerConfig& config, Decompressor& decompressor, ShareReadout& out);
   [[nodiscard]] bool finished() const { return next_ == ranges_.size(); }
-  // Returns whether the broker has released the remaining records, which another member may now hold.
-  [[nodiscard]] bool lost(uint64_t now_ns) const { return source_->session->ended || now_ns >= lock_end_ns_; }
+  [[nodiscard]] int64_t next_offset() const { return finished() ? INT64_MAX : ranges_[next_].first_offset; }
   [[nodiscard]] const AcquisitionPtr& source() const { return source_; }
 
  private:
@@ -56,7 +55,6 @@ class AcquiredReader {
   std::optional<RecordReader> batch_;  // It reads a single batch, so that an error does not affect the following ones.
   std::vector<Range> ranges_;          // The range at `next_` shrinks from the front.
   size_t next_ = 0;
-  uint64_t lock_end_ns_;
 };
 
 }  // namespace pelton::client::detail

@@ -45,6 +45,7 @@ struct AcknowledgedRange {
 struct Acknowledgement {
   AcquisitionPtr source;
   AcknowledgedRange range;
+  bool automatic = false;  // The consumer's own renewals do not count for commit().
 };
 using Acknowledgements = std::vector<Acknowledgement>;
 

@@ -1,5 +1,6 @@
 sources = files(
   'acquired_reader.cc',
+  'buffered_locks.cc',
   'share_config.cc',
   'share_consumer.cc',
   'share_core.cc',

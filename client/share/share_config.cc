@@ -15,7 +15,8 @@ Expected<ShareConfig> read_share_config(const Properties& properties, ConsumerOp
   config.group.max_poll_interval_ms =
       static_cast<int32_t>(reader.number("max.poll.interval.ms", config.group.max_poll_interval_ms, 1));
   config.explicit_acknowledgement = reader.choice("share.acknowledgement.mode", {"implicit", "explicit"}, 0) == 1;
-  config.record_limit = reader.choice("share.acquire.mode", {"batch_optimized", "record_limit"}, 0) == 1;
+  config.acquire_mode = static_cast<AcquireMode>(reader.choice(
+      "share.acquire.mode", {"batch_optimized", "record_limit"}, std::to_underlying(AcquireMode::kUnset)));
 
   reader.ignore({"max.partition.fetch.bytes", "auto.commit.interval.ms", "exclude.internal.topics"});
   reader.refuse("auto.offset.reset", "set share.auto.offset.reset in the group's configuration");

@@ -1,5 +1,7 @@
-// The share consumer's settings, with the property names and defaults of Apache Kafka's Java share consumer.
+// The share consumer's settings, with the property names of Apache Kafka's Java share consumer.
 #pragma once
+
+#include <cstdint>
 
 #include "client/consumer/consumer_config.h"
 #include "pelton/consumer.h"
@@ -8,9 +10,15 @@
 
 namespace pelton::client::detail {
 
+enum class AcquireMode : uint8_t {
+  kBatchOptimized,
+  kRecordLimit,
+  kUnset,  // Each broker that supports a record limit gets a part of it, and at least 1 record.
+};
+
 struct ShareConfig : ConsumerConfig {
-  bool explicit_acknowledgement = false;  // share.acknowledgement.mode
-  bool record_limit = false;              // share.acquire.mode
+  bool explicit_acknowledgement = false;           // share.acknowledgement.mode
+  AcquireMode acquire_mode = AcquireMode::kUnset;  // share.acquire.mode
 };
 
 Expected<ShareConfig> read_share_config(const Properties& properties, ConsumerOptions options);

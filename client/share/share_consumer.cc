@@ -38,7 +38,12 @@ Expected<ShareRecords> ShareConsumer::poll(std::chrono::milliseconds timeout) { 
 
 Expected<ShareRecords> ShareConsumer::poll(std::chrono::milliseconds timeout, size_t max_records) {
   if (core_->inherited()) return detail::inherited_error();
-  return core_->poll(timeout, max_records);
+  return core_->poll(timeout, max_records, /*drain=*/false);
+}
+
+Expected<ShareRecords> ShareConsumer::drain(std::chrono::milliseconds timeout, size_t max_records) {
+  if (core_->inherited()) return detail::inherited_error();
+  return core_->poll(timeout, max_records, /*drain=*/true);
 }
 
 void ShareConsumer::wakeup() {

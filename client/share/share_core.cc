@@ -62,6 +62,7 @@ Error ShareCore::subscribe(std::vector<std::string> topics) {
   state_.report_due = true;
   state_.routes_outdated = true;
   state_.error = {};
+  state_.topic_error = {};
   group_signal_.raise();
   return {};
 }
@@ -78,7 +79,7 @@ std::vector<std::string> ShareCore::subscription() {
   return state_.topics;
 }
 
-Expected<ShareRecords> ShareCore::poll(std::chrono::milliseconds timeout, size_t max_records) {
+Expected<ShareRecords> ShareCore::poll(std::chrono::milliseconds timeout, size_t max_records, bool drain) {
   if (max_records == 0) return Error(ErrorCode::kInvalidArgument, "the record limit of poll() must be at least 1");
   uint64_t deadline_ns = now_ns() + ns_of_ms(timeout.count());
   Lock lock(state_.mutex);
@@ -93,51 +94,80 @@ Expected<ShareRecords> ShareCore::poll(std::chrono::milliseconds timeout, size_t
   delivered_.clear();
   read_config_.max_poll_records = std::min(max_records, config_.max_poll_records);
   state_.polling = true;
+  state_.draining = drain;
   auto records = await_records(lock, deadline_ns);
   state_.polling = false;
+  state_.draining = false;
   state_.last_progress_ns = now_ns();
-  if (!closed_) send(staged_);
+  if (!closed_) send(state_.staged);
   return records;
 }
 
 Expected<ShareRecords> ShareCore::await_records(Lock& lock, uint64_t deadline_ns) {
+  // A topic's error can recur faster than the application polls. After reporting one, the consumer fetches first.
+  const bool fetch_first = std::exchange(reported_topic_error_, false);
   for (bool timed_out = false;;) {
     if (closed_) return client_closed();
     if (state_.topics.empty()) return Error(ErrorCode::kInvalidArgument, "the consumer has no subscription");
     if (std::exchange(wakeup_, false)) return ShareRecords();
     if (read_error_) return std::exchange(read_error_, {});
+    if (!state_.error && !state_.draining && !std::exchange(state_.active, true)) group_signal_.raise();
     if (!readers_.empty() || !state_.fetched.empty()) {
       auto records = read_fetched(lock);
       if (!records || !records->empty()) return records;
       continue;
     }
+    if (state_.draining) {
+      if (await_fetches_in_flight(lock, deadline_ns)) continue;
+      return ShareRecords();
+    }
     if (state_.error) return std::exchange(state_.error, {});
-    if (!std::exchange(state_.active, true)) group_signal_.raise();
-    if (timed_out && state_.wanted_records > 0) return ShareRecords();
+    const bool finished = timed_out && state_.wanted_records > 0;
+    if (state_.topic_error && (finished || !fetch_first)) return take_topic_error();
+    if (finished) return ShareRecords();
     // The acknowledgements and the demand reach the loop together, so that one request carries both.
     state_.wanted_records = read_config_.max_poll_records;
     ++state_.fetch_round;
-    send(staged_);
+    send(state_.staged);
     fetch_signal_.raise();
-    timed_out = timed_out || now_ns() >= deadline_ns || !await(lock, deadline_ns, [this] {
-                  return wakeup_ || state_.topics.empty() || state_.error || state_.wanted_records == 0;
+    timed_out = timed_out || now_ns() >= deadline_ns || !await(lock, deadline_ns, [&] {
+                  return wakeup_ || (state_.topic_error && !fetch_first) || state_.topics.empty() || state_.error ||
+                         state_.wanted_records == 0;
                 });
   }
+}
+
+// Returns false if the fetches or the time have ended without anything to report.
+bool ShareCore::await_fetches_in_flight(Lock& lock, uint64_t deadline_ns) {
+  state_.wanted_records = 0;
+  send(state_.staged);
+  auto has_news = [this] { return wakeup_ || state_.topics.empty() || !state_.fetched.empty(); };
+  await(lock, deadline_ns, [&] { return has_news() || state_.granted_records == 0; });
+  return has_news();
+}
+
+Error ShareCore::take_topic_error() {
+  reported_topic_error_ = true;
+  return std::exchange(state_.topic_error, {});
 }
 
 Expected<ShareRecords> ShareCore::read_fetched(Lock& lock) {
   std::ranges::move(state_.fetched, std::back_inserter(readers_));
   state_.fetched.clear();
+  std::erase_if(readers_, [this, now = now_ns()](const AcquiredReader& reader) {
+    return state_.buffered.drop_if_lost(reader.source(), now);
+  });
   lock.unlock();
   ShareReadout out;
+  std::vector<std::pair<AcquisitionPtr, int64_t>> read_ends;
   std::vector<Delivered> delivered;
   const std::vector<ConsumerRecord>& records = out.polled.records;
   Error error;
-  for (uint64_t now = now_ns(); !readers_.empty() && !error; readers_.pop_front()) {
+  for (; !readers_.empty() && !error; readers_.pop_front()) {
     AcquiredReader& reader = readers_.front();
-    if (reader.lost(now)) continue;
     size_t before = records.size();
     error = reader.read(read_config_, decompressor_, out);
+    read_ends.emplace_back(reader.source(), reader.next_offset());
     if (size_t count = records.size() - before; count > 0) {
       Delivered& entry = delivered.emplace_back(reader.source(), std::vector<int64_t>(count), std::vector<bool>(count));
       for (size_t i = 0; i < count; ++i) entry.offsets[i] = records[before + i].offset;
@@ -148,7 +178,12 @@ Expected<ShareRecords> ShareCore::read_fetched(Lock& lock) {
   lock.lock();
   // Another thread has released the records meanwhile.
   if (state_.topics.empty()) return ShareRecords();
-  std::ranges::move(out.skipped, std::back_inserter(staged_));
+  state_.locks_aging = false;
+  for (const auto& [source, end] : read_ends) {
+    if (state_.buffered.hand_over(source, end, now_ns(), state_.outbox)) state_.locks_aging = true;
+  }
+  if (state_.locks_aging) fetch_signal_.raise();
+  std::ranges::move(out.skipped, std::back_inserter(state_.staged));
   read_error_ = std::move(error);
   delivered_ = std::move(delivered);
   unsettled_ = result.size();
@@ -181,9 +216,10 @@ Error ShareCore::acknowledge(const ShareRecord& record, AcknowledgeType type) {
       send(renewal);
       state_.last_progress_ns = now_ns();
     } else {
-      add_acknowledgement(staged_, entry.source, {record.offset, record.offset, type});
+      add_acknowledgement(state_.staged, entry.source, {record.offset, record.offset, type});
       entry.settled[index] = true;
       --unsettled_;
+      if (state_.locks_aging) send(state_.staged);
     }
     return {};
   }
@@ -196,7 +232,7 @@ void ShareCore::accept_implicitly() {
   if (config_.explicit_acknowledgement) return;
   for (const Delivered& entry : delivered_) {
     for (int64_t offset : entry.offsets) {
-      add_acknowledgement(staged_, entry.source, {offset, offset, AcknowledgeType::kAccept});
+      add_acknowledgement(state_.staged, entry.source, {offset, offset, AcknowledgeType::kAccept});
     }
   }
   delivered_.clear();
@@ -205,9 +241,7 @@ void ShareCore::accept_implicitly() {
 
 void ShareCore::send(Acknowledgements& acknowledgements) {
   if (acknowledgements.empty()) return;
-  state_.unconfirmed += acknowledgements.size();
-  std::ranges::move(acknowledgements, std::back_inserter(state_.outbox));
-  acknowledgements.clear();
+  move_to_outbox(state_, acknowledgements);
   fetch_signal_.raise();
 }
 
@@ -216,7 +250,7 @@ Expected<ShareConsumer::CommitResults> ShareCore::commit() {
   Lock lock(state_.mutex);
   if (closed_) return client_closed();
   accept_implicitly();
-  send(staged_);
+  send(state_.staged);
   ++state_.waiting_commits;
   await(lock, now_ns() + ns_of_ms(config_.api_timeout_ms), [this] { return state_.unconfirmed == 0 || closed_; });
   --state_.waiting_commits;
@@ -249,10 +283,11 @@ Metrics ShareCore::metrics() {
 // and the broker would then refuse the partition's other acknowledgements too.
 Error ShareCore::withdraw(Lock& lock, uint64_t deadline_ns) {
   state_.latest_failure = {};
-  send(staged_);
+  send(state_.staged);
   delivered_.clear();
   unsettled_ = 0;
   state_.topics.clear();
+  state_.buffered.clear();
   state_.wanted_records = 0;
   state_.active = false;
   state_.must_leave = true;

@@ -33,7 +33,7 @@ class ShareCore {
   Error subscribe(std::vector<std::string> topics);
   Error unsubscribe();
   std::vector<std::string> subscription();
-  Expected<ShareRecords> poll(std::chrono::milliseconds timeout, size_t max_records);
+  Expected<ShareRecords> poll(std::chrono::milliseconds timeout, size_t max_records, bool drain);
   void wakeup();
   Error acknowledge(const ShareRecord& record, AcknowledgeType type);
   Expected<ShareConsumer::CommitResults> commit();
@@ -56,6 +56,8 @@ class ShareCore {
 
   // These require the state's mutex.
   Expected<ShareRecords> await_records(Lock& lock, uint64_t deadline_ns);
+  bool await_fetches_in_flight(Lock& lock, uint64_t deadline_ns);
+  Error take_topic_error();
   Expected<ShareRecords> read_fetched(Lock& lock);
   void accept_implicitly();
   void send(Acknowledgements& acknowledgements);
@@ -82,8 +84,8 @@ class ShareCore {
   // The state's mutex guards these.
   std::vector<Delivered> delivered_;
   size_t unsettled_ = 0;
-  Acknowledgements staged_;  // The next poll(), commit() or close() sends them.
-  Error read_error_;         // It follows the records that preceded it.
+  Error read_error_;                   // It follows the records that preceded it.
+  bool reported_topic_error_ = false;  // The latest poll() has returned one.
   bool closed_ = false;
   bool wakeup_ = false;
   uint64_t records_consumed_ = 0;

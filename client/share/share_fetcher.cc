@@ -25,9 +25,10 @@ void ShareFetcher::step(const Work& work) {
   const bool closing = state_.must_close_sessions;
   work();
   if (std::exchange(state_.routes_outdated, false)) update_routes();
+  protect_locks();
   queue_acknowledgements();
   send_requests();
-  bool notify = closing || state_.error || !state_.fetched.empty() ||
+  bool notify = closing || state_.draining || state_.error || state_.topic_error || !state_.fetched.empty() ||
                 (state_.waiting_commits > 0 && state_.unconfirmed != unconfirmed);
   lock.unlock();
   if (notify) state_.progress.notify_all();
@@ -50,7 +51,11 @@ void ShareFetcher::on_topic(const TopicMetadata& topic) {
     config_.client.log(LogLevel::kWarn, topic.error.message() + "; the consumer waits until the topic is available");
   }
   std::lock_guard lock(state_.mutex);
-  if (topic.error && !is_transient(topic.error)) state_.error = topic.error;
+  if (topic.error && !is_transient(topic.error)) state_.topic_error = topic.error;
+  const bool denied = topic.error.code() == ErrorCode::kTopicAuthorizationFailed;
+  if (denied ? state_.denied_topics.insert(topic.name).second : state_.denied_topics.erase(topic.name) > 0) {
+    state_.report_due = true;
+  }
   // One step serves all topics of the response.
   state_.routes_outdated = true;
   wake_at(loop().now_ns());
@@ -66,8 +71,11 @@ void ShareFetcher::update_routes() {
     if (std::ranges::binary_search(state_.topics, name)) return false;
     cluster.unwatch(name);
     missing_topics_.erase(name);
+    state_.denied_topics.erase(name);
     return true;
   });
+  // Only the metadata shows that a permission has been restored.
+  if (!state_.denied_topics.empty()) cluster.request_refresh();
   std::map<Uuid, const TopicMetadata*> topics;
   for (const std::string& name : state_.topics) {
     if (watched_.insert(name).second) cluster.watch(name);
@@ -89,16 +97,34 @@ void ShareFetcher::update_routes() {
   for (auto& [id, broker] : brokers_) broker.session.set_wanted(std::move(routes[id]));
 }
 
+// The application cannot renew buffered records or those that it has acknowledged. A check after each quarter of the
+// lock duration leaves at least half of it for the request.
+void ShareFetcher::protect_locks() {
+  if (state_.lock_timeout_ms == 0) return;
+  constexpr int32_t kMinIntervalMs = 10;
+  const uint64_t interval_ns = ns_of_ms(std::max(state_.lock_timeout_ms / 4, kMinIntervalMs));
+  if (uint64_t now = loop().now_ns(); now >= locks_checked_ns_ + interval_ns) {
+    locks_checked_ns_ = now;
+    // After max.poll.interval.ms, the records must become available to other members.
+    if (state_.active) state_.buffered.renew_older(interval_ns, now, state_.outbox);
+    state_.locks_aging = true;
+    move_to_outbox(state_, state_.staged);
+  }
+  wake_at(locks_checked_ns_ + interval_ns);
+}
+
 void ShareFetcher::queue_acknowledgements() {
-  for (const Acknowledgement& acknowledgement : state_.outbox) {
+  std::erase_if(state_.outbox, [this](const Acknowledgement& acknowledgement) {
     const Acquisition& source = *acknowledgement.source;
     if (source.session->ended) {
-      settle(source.partition, 1, session_ended());
-    } else {
-      brokers_.at(source.session->broker).session.add(acknowledgement);
+      if (!acknowledgement.automatic) settle(source.partition, 1, session_ended());
+      return true;
     }
-  }
-  state_.outbox.clear();
+    ShareSession& session = brokers_.at(source.session->broker).session;
+    if (session.overtaken()) return false;
+    session.add(acknowledgement);
+    return true;
+  });
 }
 
 // The rotation matters if the record limit is too small for a request to every broker.
@@ -129,15 +155,18 @@ bool ShareFetcher::try_fetch(Broker& broker) {
     wake_at(broker.fetch_not_before_ns);
     return false;
   }
+  const bool strict = config_.acquire_mode == AcquireMode::kRecordLimit;
+  const bool limited = config_.acquire_mode != AcquireMode::kBatchOptimized || renewal_refused_;
   // The brokers divide the limit, because a record that is locked and then released has used up a delivery.
-  if (config_.record_limit) {
-    if (granted_records_ >= records) return false;
-    records = std::min(std::max<size_t>(records / leaders_, 1), records - granted_records_);
+  if (limited) records = std::max<size_t>(records / leaders_, 1);
+  if (strict) {
+    if (state_.granted_records >= state_.wanted_records) return false;
+    records = std::min(records, state_.wanted_records - state_.granted_records);
   }
   Connection* connection = caller_.cluster().data_connection(broker.id);
   if (connection == nullptr) return false;
   auto version = connection->version<proto::ShareFetchRequest>();
-  if (version && config_.record_limit && *version < kRenewAndLimitVersion) {
+  if (version && strict && *version < kRenewAndLimitVersion) {
     version = Error(ErrorCode::kUnsupportedVersion, "share.acquire.mode=record_limit needs version 2 of ShareFetch");
   }
   if (!version) {
@@ -145,21 +174,22 @@ bool ShareFetcher::try_fetch(Broker& broker) {
     back_off(broker);
     return false;
   }
-  proto::ShareFetchRequest request{.group_id = config_.group_id,
-                                   .member_id = state_.member_id,
-                                   .max_wait_ms = config_.fetch_max_wait_ms,
-                                   .min_bytes = config_.fetch_min_bytes,
-                                   .max_bytes = config_.fetch_max_bytes,
-                                   .max_records = static_cast<int32_t>(records),
-                                   .batch_size = static_cast<int32_t>(records),
-                                   .share_acquire_mode = static_cast<int8_t>(config_.record_limit)};
+  proto::ShareFetchRequest request{
+      .group_id = config_.group_id,
+      .member_id = state_.member_id,
+      .max_wait_ms = config_.fetch_max_wait_ms,
+      .min_bytes = config_.fetch_min_bytes,
+      .max_bytes = config_.fetch_max_bytes,
+      .max_records = static_cast<int32_t>(records),
+      .batch_size = static_cast<int32_t>(records),
+      .share_acquire_mode = static_cast<int8_t>(limited && *version >= kRenewAndLimitVersion)};
   ShareSession::FetchArrays arrays;
   session.build(broker.id, request, arrays);
   broker.in_flight = true;
   broker.unreachable_since_ns = 0;
   broker.fetch_round = state_.fetch_round;
   broker.granted_records = records;
-  granted_records_ += records;
+  state_.granted_records += records;
   last_fetched_broker_ = broker.id;
   auto handler = [this, &broker](Response& response) {
     auto reply = response.decode<proto::ShareFetchResponse>();
@@ -182,7 +212,9 @@ void ShareFetcher::try_acknowledge(Broker& broker, bool close) {
   auto version = connection->version<proto::ShareAcknowledgeRequest>();
   if (!version) return end_session(broker, version.error());
   if (*version < kRenewAndLimitVersion) {
-    fail_all(session.renewals, {ErrorCode::kUnsupportedVersion, "a renewal needs version 2 of ShareAcknowledge"});
+    const Error unsupported(ErrorCode::kUnsupportedVersion, "a renewal needs version 2 of ShareAcknowledge");
+    fail_all(session.renewals, unsupported);
+    fail_all(session.automatic_renewals, unsupported);
   }
   proto::ShareAcknowledgeRequest request{.group_id = config_.group_id, .member_id = state_.member_id};
   ShareSession::AcknowledgeArrays arrays;
@@ -232,12 +264,10 @@ bool ShareFetcher::begin_response(Broker& broker, const Expected<Reply>& reply) 
 }
 
 void ShareFetcher::on_fetch(Broker& broker, const Expected<proto::ShareFetchResponse>& reply, Response& response) {
-  granted_records_ -= std::exchange(broker.granted_records, 0);
+  state_.granted_records -= std::exchange(broker.granted_records, 0);
   ++state_.fetches;
   if (!begin_response(broker, reply)) return;
   ShareSession& session = broker.session;
-  int32_t lock_ms = reply->acquisition_lock_timeout_ms;
-  uint64_t lock_end_ns = lock_ms > 0 ? loop().now_ns() + ns_of_ms(lock_ms) : UINT64_MAX;
   std::shared_ptr<const void> memory;
   bool failed = false;
   for (const auto& topic : reply->responses) {
@@ -250,13 +280,15 @@ void ShareFetcher::on_fetch(Broker& broker, const Expected<proto::ShareFetchResp
         on_partition_error(known->second, data);
         failed = true;
       } else if (!AcquiredReader::normalize(data.acquired_records)) {
-        state_.error = {ErrorCode::kMalformedResponse,
-                        "the ShareFetch response has invalid acquired ranges for " + partition_name(known->second)};
+        state_.topic_error = {
+            ErrorCode::kMalformedResponse,
+            "the ShareFetch response has invalid acquired ranges for " + partition_name(known->second)};
         failed = true;
-      } else if (!data.acquired_records.empty()) {
+      } else if (!data.acquired_records.empty() && !state_.must_close_sessions) {
         if (!memory) memory = response.retain();
-        state_.fetched.emplace_back(std::make_shared<Acquisition>(known->second, id, session.token()), memory,
-                                    data.records.bytes, data.acquired_records, lock_end_ns);
+        AcquisitionPtr source = std::make_shared<Acquisition>(known->second, id, session.token());
+        state_.buffered.add(source, data.acquired_records, loop().now_ns(), ns_of_ms(state_.lock_timeout_ms));
+        state_.fetched.emplace_back(std::move(source), memory, data.records.bytes, data.acquired_records);
         state_.wanted_records = 0;
       }
     }
@@ -272,7 +304,7 @@ void ShareFetcher::on_partition_error(const TopicPartition& partition,
   Error error = broker_error(data.error_code, "fetching " + partition_name(partition), data.error_message.value_or(""));
   // A corrupt log does not recover, although Kafka's table lists the error as retriable.
   if (!is_transient(error) || error.code() == ErrorCode::kCorruptMessage) {
-    state_.error = error;
+    state_.topic_error = error;
     return;
   }
   config_.client.log(LogLevel::kDebug, error.message());
@@ -304,14 +336,29 @@ void ShareFetcher::confirm(Broker& broker, const SharePartitionId& id, int16_t c
 }
 
 void ShareFetcher::settle(const TopicPartition& partition, size_t count, const Error& error) {
+  if (count == 0) return on_automatic_renewal(partition, error);
   state_.unconfirmed -= count;
   Error& result = state_.results[partition];
   if (!error) return;
   ++state_.failed_acknowledgements;
   Error failure(error.code(), "acknowledging records of " + partition_name(partition) + ": " + error.message());
-  config_.client.log(LogLevel::kWarn, failure.message() + "; the group may receive them again");
+  // Acknowledgements that are sent one by one would each log the same failure.
+  if (failure.message() != state_.latest_failure.message() || loop().now_ns() >= repeat_warning_ns_) {
+    constexpr int32_t kRepeatWarningMs = 1000;
+    repeat_warning_ns_ = loop().now_ns() + ns_of_ms(kRepeatWarningMs);
+    config_.client.log(LogLevel::kWarn, failure.message() + "; the group may receive them again");
+  }
   if (!result) result = failure;
   state_.latest_failure = std::move(failure);
+}
+
+// Without renewals, only a record limit keeps buffered records from expiring.
+void ShareFetcher::on_automatic_renewal(const TopicPartition& partition, const Error& error) {
+  if (error.code() != ErrorCode::kInvalidRecordState && error.code() != ErrorCode::kUnsupportedVersion) return;
+  if (std::exchange(renewal_refused_, true)) return;
+  config_.client.log(LogLevel::kWarn,
+                     "renewing buffered records of " + partition_name(partition) + ": " + error.message() +
+                         "; the group may receive them again, so check its share.renew.acknowledge.enable");
 }
 
 void ShareFetcher::fail_all(ShareSession::Queue& queue, const Error& error) {
@@ -322,6 +369,9 @@ void ShareFetcher::fail_all(ShareSession::Queue& queue, const Error& error) {
 void ShareFetcher::end_session(Broker& broker, const Error& error) {
   ShareSession& session = broker.session;
   for (ShareSession::Queue* queue : {&session.sent, &session.renewals, &session.queued}) fail_all(*queue, error);
+  session.automatic_renewals.clear();
+  // The next step fails the session's acknowledgements that are still in the outbox.
+  if (session.overtaken()) wake_at(loop().now_ns());
   session.end();
   broker.unreachable_since_ns = 0;
 }

@@ -53,6 +53,7 @@ class ShareFetcher final : public ClusterListener {
   void step(const Work& work);
 
   void update_routes();
+  void protect_locks();
   void queue_acknowledgements();
   void send_requests();
   bool try_fetch(Broker& broker);
@@ -66,6 +67,7 @@ class ShareFetcher final : public ClusterListener {
   void on_partition_error(const TopicPartition& partition, const proto::ShareFetchResponse::PartitionData& data);
   void confirm(Broker& broker, const SharePartitionId& id, int16_t code, std::string_view message);
   void settle(const TopicPartition& partition, size_t count, const Error& error);
+  void on_automatic_renewal(const TopicPartition& partition, const Error& error);
   void fail_all(ShareSession::Queue& queue, const Error& error);
   void end_session(Broker& broker, const Error& error);
   void back_off(Broker& broker);
@@ -79,7 +81,9 @@ class ShareFetcher final : public ClusterListener {
   std::set<std::string> watched_;
   std::set<std::string> missing_topics_;  // A warning has been logged for each of them.
   size_t leaders_ = 0;                    // This many brokers lead an assigned partition.
-  size_t granted_records_ = 0;            // This is the sum over the brokers.
+  uint64_t locks_checked_ns_ = 0;
+  uint64_t repeat_warning_ns_ = 0;  // The latest failure is not logged again before this time.
+  bool renewal_refused_ = false;
   int32_t last_fetched_broker_ = -1;
   Timer timer_ = Timer::bind<&ShareFetcher::advance>(this);
   bool stopped_ = false;

@@ -69,7 +69,11 @@ void ShareMembership::send(Call& call, bool leave) {
     if (state_.topics.empty()) return;
     std::vector<std::string_view> topics;
     if (std::exchange(state_.report_due, false) || epoch_ == 0) {
-      topics.assign(state_.topics.begin(), state_.topics.end());
+      for (const std::string& topic : state_.topics) {
+        if (!state_.denied_topics.contains(topic)) topics.emplace_back(topic);
+      }
+      // A member cannot join without a topic.
+      if (topics.empty()) topics.assign(state_.topics.begin(), state_.topics.end());
       request.subscribed_topic_names = topics;
       if (!config_.client.client_rack.empty()) request.rack_id = config_.client.client_rack;
       unassigned_heartbeats_ = 0;
@@ -145,6 +149,12 @@ void ShareMembership::on_failure(const Error& error) {
   if (is_fenced(error) && epoch_ > 0) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer joins again");
     return drop_assignment();
+  }
+  if (error.code() == ErrorCode::kTopicAuthorizationFailed) {
+    // The metadata identifies the topic, and the next heartbeat omits it.
+    caller_.cluster().request_refresh();
+    if (!state_.topic_error) state_.topic_error = error;
+    return state_.progress.notify_all();
   }
   state_.error = error;
   if (error.code() == ErrorCode::kUnsupportedVersion) {

@@ -47,15 +47,17 @@ void ShareSession::set_wanted(Partitions partitions) {
 
 void ShareSession::add(const Acknowledgement& acknowledgement) {
   Queue& queue = acknowledgement.range.type == AcknowledgeType::kRenew ? renewals : queued;
-  PartitionAcknowledgements& entry = queue[acknowledgement.source->id];
-  if (entry.count++ == 0) entry.partition = acknowledgement.source->partition;
+  PartitionAcknowledgements& entry =
+      (acknowledgement.automatic ? automatic_renewals : queue)[acknowledgement.source->id];
+  if (!acknowledgement.automatic) ++entry.count;
+  if (entry.ranges.empty()) entry.partition = acknowledgement.source->partition;
   // The ranges stay sorted, and those with the same first offset stay in the order of their arrival.
   const auto place = std::ranges::upper_bound(entry.ranges, acknowledgement.range.first, {}, &AcknowledgedRange::first);
   entry.ranges.insert(place, acknowledgement.range);
 }
 
 bool ShareSession::can_piggyback() const {
-  return renewals.empty() &&
+  return !has_renewals() && !overtaken_ &&
          std::ranges::all_of(queued, [this](const auto& entry) { return wanted_.contains(entry.first); });
 }
 
@@ -80,15 +82,18 @@ void ShareSession::build(int32_t broker, Fetch& request, FetchArrays& arrays) {
 }
 
 void ShareSession::build(bool close, Acknowledge& request, AcknowledgeArrays& arrays) {
-  request.is_renew_ack = !renewals.empty();
-  request.share_session_epoch = close && !request.is_renew_ack ? -1 : next_epoch();
-  sent = std::exchange(request.is_renew_ack ? renewals : queued, {});
+  request.is_renew_ack = has_renewals();
+  request.share_session_epoch = close && !request.is_renew_ack && !overtaken_ ? -1 : next_epoch();
+  Queue& next_renewals = renewals.empty() ? automatic_renewals : renewals;
+  sent = std::exchange(request.is_renew_ack ? next_renewals : queued, {});
+  overtaken_ = has_queued();
   request.topics = encode_queue(sent, arrays);
 }
 
 void ShareSession::end() {
   if (token_) std::exchange(token_, nullptr)->ended = true;
   epoch_ = 0;
+  overtaken_ = false;
   cached_.clear();
   differs_ = true;
 }

@@ -23,7 +23,7 @@ class ShareSession {
   struct PartitionAcknowledgements {
     TopicPartition partition;
     std::vector<AcknowledgedRange> ranges;
-    size_t count = 0;  // This many acknowledgements have been added, before any were merged.
+    size_t count = 0;  // The application has added this many acknowledgements, before any were merged.
   };
   using Queue = std::map<SharePartitionId, PartitionAcknowledgements>;
 
@@ -50,7 +50,10 @@ class ShareSession {
   [[nodiscard]] const Partitions& wanted() const { return wanted_; }
   void set_wanted(Partitions partitions);
   void add(const Acknowledgement& acknowledgement);
-  [[nodiscard]] bool has_queued() const { return !queued.empty() || !renewals.empty(); }
+  [[nodiscard]] bool has_queued() const { return !queued.empty() || has_renewals(); }
+  // Returns whether queued acknowledgements have let a renewal go first. Nothing may be added until they have been
+  // sent, because further renewals could delay them beyond their locks.
+  [[nodiscard]] bool overtaken() const { return overtaken_; }
   // Returns whether a ShareFetch can carry all queued acknowledgements. It would fetch each partition that it names.
   [[nodiscard]] bool can_piggyback() const;
 
@@ -63,15 +66,18 @@ class ShareSession {
 
   Queue queued;
   Queue renewals;
+  Queue automatic_renewals;  // They travel apart, because the application may renew a lock that has expired.
   Queue sent;
 
  private:
+  [[nodiscard]] bool has_renewals() const { return !renewals.empty() || !automatic_renewals.empty(); }
   int32_t next_epoch();
 
   std::shared_ptr<SessionToken> token_;
   int32_t epoch_ = 0;
   Partitions wanted_;
   Partitions cached_;
+  bool overtaken_ = false;
   bool differs_ = false;  // The wanted partitions may differ from the cached ones.
 };
 

@@ -1,6 +1,7 @@
 // The share consumer reads topics as a queue (KIP-932). The members of a share group read the same partitions, and the
 // broker locks each record for one member until that member acknowledges it or the lock expires. A background thread
-// sends the heartbeats. Any thread may call the methods, but only one thread at a time may be in poll().
+// sends the heartbeats and renews the records that poll() has not returned yet. Any thread may call the methods, but
+// only one thread at a time may be in poll().
 #pragma once
 
 #include <chrono>
@@ -78,11 +79,14 @@ class ShareConsumer {
   Expected<ShareRecords> poll(std::chrono::milliseconds timeout);
   // This form lowers max.poll.records for one call. With share.acquire.mode=record_limit, it locks no more records.
   Expected<ShareRecords> poll(std::chrono::milliseconds timeout, size_t max_records);
+  // Works like poll() but starts no fetch. It returns the records that are buffered or on their way, and none when they
+  // are exhausted or after the timeout. Call it before close(), which would cost each of them a delivery attempt.
+  Expected<ShareRecords> drain(std::chrono::milliseconds timeout, size_t max_records = SIZE_MAX);
   // Makes the current or the next poll() return at once.
   void wakeup();
 
   // Needs share.acknowledgement.mode=explicit and a record of the latest poll(). A renewal is sent at once, and the
-  // other types are sent by the next poll(), commit() or close().
+  // other types are sent by the next poll(), commit() or close(), or earlier so that the lock does not expire.
   [[nodiscard]] Error acknowledge(const ShareRecord& record, AcknowledgeType type = AcknowledgeType::kAccept);
   // In implicit mode, first accepts the records of the latest poll(). Sends the acknowledgements and waits for them up
   // to default.api.timeout.ms. The result covers all acknowledgements since the previous commit(). A failed one is not

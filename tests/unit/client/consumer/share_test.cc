@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -118,7 +119,7 @@ class ScriptedShareGroup : public testing::Test {
     data.records = proto::Records::of(delivery.log);
     data.acquired_records = delivery.acquired;
     FetchReply::ShareFetchableTopicResponse topic{kTopicId, {&data, 1}};
-    exchange.respond(FetchReply{.acquisition_lock_timeout_ms = 600'000, .responses = {&topic, 1}});
+    exchange.respond(FetchReply{.acquisition_lock_timeout_ms = lock_ms_, .responses = {&topic, 1}});
   }
 
   void on_acknowledge(int32_t /*broker*/, FakeExchange& exchange) {
@@ -175,6 +176,7 @@ class ScriptedShareGroup : public testing::Test {
   std::map<int32_t, std::deque<Delivery>> deliveries_;
   std::deque<WireError> heartbeat_errors_, session_errors_, acknowledge_errors_;
   std::map<int32_t, int32_t> max_records_;
+  int32_t lock_ms_ = 600'000;
   Events events_, membership_;
   std::optional<std::promise<void>> left_;
   FakeBroker first_{0}, second_{1};
@@ -249,6 +251,57 @@ TEST_F(ScriptedShareGroup, DropsTheRecordsOfALostSession) {
   EXPECT_EQ(poll(), offset_range(0, 2));
   EXPECT_EQ(commit(), ErrorCode::kNone);
   EXPECT_EQ(take(events_), Events{"accept 0-1"});
+}
+
+TEST_F(ScriptedShareGroup, ReturnsRecordsOfALostSessionThatMayHaveNoAttemptLeft) {
+  deliveries_[0] = {{batches_of({{0, 4}}), {{0, 3, 2}}}};
+  session_errors_ = {WireError::kShareSessionNotFound};
+  open({{"max.poll.records", "2"}});
+  EXPECT_EQ(poll(), offset_range(0, 2));
+  EXPECT_EQ(commit(), ErrorCode::kShareSessionNotFound);
+  EXPECT_EQ(poll(), offset_range(2, 4));
+}
+
+TEST_F(ScriptedShareGroup, DrainsTheBufferWithoutFetching) {
+  deliveries_[0] = {{batches_of({{0, 5}}), {{0, 4, 1}}}, {batches_of({{5, 1}}), {{5, 5, 1}}}};
+  open({{"max.poll.records", "3"}});
+  EXPECT_EQ(poll(), offset_range(0, 3));
+  EXPECT_EQ(consumer_->drain(30s)->size(), 2U);
+  EXPECT_TRUE(consumer_->drain(30s)->empty());
+  EXPECT_FALSE(consumer_->close());
+  EXPECT_EQ(first_.requests(proto::ApiKey::kShareFetch), 1);
+}
+
+TEST_F(ScriptedShareGroup, RenewsOnlyBufferedRecordsAndKeepsARefusalOutOfTheCommit) {
+  deliveries_[0] = {{batches_of({{0, 5}}), {{0, 4, 1}}}};
+  acknowledge_errors_ = {WireError::kInvalidRecordState};
+  lock_ms_ = 2000;
+  open({{"max.poll.records", "3"}});
+  EXPECT_EQ(poll(), offset_range(0, 3));
+  for (int waits = 0; std::ranges::count(take(events_), "renew 3-4") == 0; ++waits) {
+    ASSERT_LT(waits, 3000);
+    std::this_thread::sleep_for(10ms);
+  }
+  EXPECT_EQ(commit(), ErrorCode::kNone);
+  EXPECT_EQ(poll(), offset_range(3, 5));
+}
+
+TEST_F(ScriptedShareGroup, UsesABrokerWithoutRecordLimitByDefault) {
+  first_.on(proto::ApiKey::kApiVersions, [](FakeExchange& exchange) {
+    std::vector<proto::ApiVersionsResponse::ApiVersion> apis;
+    for (const proto::ApiInfo& api : proto::all_apis()) {
+      const bool old = api.key == proto::ApiKey::kShareFetch || api.key == proto::ApiKey::kShareAcknowledge;
+      apis.push_back({static_cast<int16_t>(api.key), api.min_version, old ? int16_t{1} : api.max_version});
+    }
+    exchange.respond(proto::ApiVersionsResponse{.api_keys = apis});
+  });
+  deliveries_[0] = {{batches_of({{0, 4}}), {{0, 3, 2}}}};
+  lock_ms_ = 100;
+  open({{"max.poll.records", "2"}});
+  EXPECT_EQ(poll(), offset_range(0, 2));
+  std::this_thread::sleep_for(150ms);  // The buffered records outlast their lock.
+  EXPECT_EQ(poll(), offset_range(2, 4));
+  EXPECT_EQ(commit(), ErrorCode::kNone);
 }
 
 TEST_F(ScriptedShareGroup, FollowsALeaderHintAndJoinsAgainWhenFenced) {
