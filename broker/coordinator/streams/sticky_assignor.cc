@@ -95,7 +95,8 @@ class StickyAssignment {
     if (!input.offsets) return;
     for (const auto& [subtopology, partition, offset] : *input.offsets) {
       // A client reports a negative offset for a task that it is running, whose state is up to date.
-      add({subtopology, partition}, Candidate::kHasLocalState,
+      const Task task{subtopology, partition};
+      add(task, (*input.target)[kStandby].contains(task) ? Candidate::kWasStandby : Candidate::kHasLocalState,
           offset < 0 ? std::numeric_limits<int64_t>::max() : offset);
     }
   }

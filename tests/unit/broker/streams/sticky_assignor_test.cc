@@ -103,6 +103,17 @@ TEST(StickyAssignorTest, StandbyTakesOverFromALostMember) {
   EXPECT_TRUE(assign_sticky(input)[heir][kActive].contains(task));
 }
 
+TEST(StickyAssignorTest, MostRecentStandbyTakesOver) {
+  AssignorInput input{.subtopologies = {{"0", 1, true}}};
+  for (int64_t offset : {5, 90, 7}) {
+    add_member(input, std::to_string(offset));
+    AssignorInput::Member& member = input.members.back();
+    member.target = std::make_shared<const Tasks>(Tasks{TaskSet(), TaskSet(std::vector{Task{"0", 0}})});
+    member.offsets = std::make_shared<const std::vector<TaskOffset>>(std::vector<TaskOffset>{{"0", 0, offset}});
+  }
+  EXPECT_EQ(assign_sticky(input)[1][kActive].size(), 1U);
+}
+
 TEST(StickyAssignorTest, MostRecentLocalStateAttractsATask) {
   AssignorInput input{.subtopologies = {{"0", 1, true}}};
   for (int64_t offset : {5, 90, 7}) {
