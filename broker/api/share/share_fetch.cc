@@ -88,6 +88,7 @@ void use_session(BrokerShard& here, Request& request) {
     shard.sessions().end(session);
     return shard.release_locks(session);
   }
+  ++session.users;
   if (fetch.asked->max_records <= 0) return;
   fetch.first_slot = session.fetches++;
   fetch.slots = request.make_states<ShareSlot>(session.partitions.size());
@@ -188,11 +189,15 @@ void respond(BrokerShard& here, Request& request, const FetchState& fetch) {
 void finish_step(BrokerShard& here, Request& request) {
   FetchState& fetch = FetchState::of(request);
   if (--fetch.unfinished > 0) return;
-  share::finish_closing(here, request);
   if (here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at)
     authorize_again(here, request, fetch);
   if (!admit(here, request, fetch)) {
     for (ShareSlot& slot : fetch.slots) withhold(here, fetch, slot);
+  }
+  if (fetch.epoch == share::kCloseSessionEpoch) {
+    share::finish_closing(here, request);
+  } else if (--fetch.session->users == 0) {
+    here.services->shares.release_locks(*fetch.session);
   }
   respond(here, request, fetch);
 }
@@ -217,8 +222,8 @@ void start_fetch(BrokerShard& here, Request& request) {
                                           .behind_others = !Connection::of(request).is_next(request)};
   if (here.config.connections_max_idle_ms > 0)
     limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
-  // The client may have gone while the request was looking for its session.
-  if (Connection::of(request).ends()) limits.max_wait_ms = 0;
+  // The client may have gone, or closed the session, while the request was on other shards.
+  if (Connection::of(request).ends() || fetch.session->ended) limits.max_wait_ms = 0;
   if (request.quota != nullptr) limits.max_bytes = request.quota->limit_fetch(here, request, limits.max_bytes);
   limits.min_bytes = std::min(asked.min_bytes, limits.max_bytes);
   request.make_state<share::DelayedShareFetch>(here.services->shares, request, limits, &finish_step)

@@ -124,7 +124,11 @@ void acknowledge(BrokerShard& here, Request& request, Request::Continue done, Re
 
 void finish_closing(BrokerShard& here, Request& request) {
   const ShareRequest& state = ShareRequest::of(request);
-  if (state.epoch == kCloseSessionEpoch) here.services->shares.release_locks(*state.session);
+  if (state.epoch != kCloseSessionEpoch) return;
+  // An earlier fetch on this connection may have acquired records that it will not send. Releasing those would count an
+  // attempt, so that fetch releases the locks after it has undone its acquisition.
+  if (--state.session->users == 0 || Connection::of(request).is_next(request))
+    here.services->shares.release_locks(*state.session);
 }
 
 std::optional<std::string_view> acknowledge_error_message(ErrorCode error) {

@@ -42,11 +42,13 @@ struct ShareSession {
   // Returns false, and changes nothing, unless the request has the expected epoch.
   bool advance(int32_t request_epoch);
 
-  // Any shard may read these four.
+  // Any shard may use these five.
   const std::string group_id;
   const std::string member_id;
   const LockOwner owner;
   std::atomic<bool> ended = false;
+  // It counts the fetches in flight, plus 1 until a request closes the session. At 0, the locks are released.
+  std::atomic<int32_t> users = 1;
 
   int32_t epoch = 1;
   std::vector<Entry> partitions = {};  // They are sorted.

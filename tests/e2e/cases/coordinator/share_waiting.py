@@ -2,6 +2,7 @@
 
 import contextlib
 import select
+import socket
 
 from tests.e2e.case import await_equal, case, expect, expect_equal
 from tests.support import kafka_codec, metrics
@@ -117,6 +118,29 @@ def sessions_migrate(context):
             expect(metrics.value(broker, "pelton_connections_moved_total") >= moved + 2, "too few migrations")
         await_equal(lambda: metrics.value(broker, "kafka_share_sessions"), 0, "sessions")
         expect_equal(other.receive(topic_id, 1, 2), [(49, 2, b"x")], "the delivery after the disconnection")
+
+
+@case(brokers=_PELTON)
+def closing_costs_unsent_records_no_attempt(context):
+    """A session closes while its fetch has acquired a record and waits for the write of its acknowledgement."""
+    broker = context.own(_SETTINGS)
+    with Connection(broker.port) as connection:
+        topic_id, member = _prepare(connection)
+        for partition in range(_PARTITIONS):
+            _produce(connection, topic_id, partition, 3)
+            member.receive(topic_id, 2, partition, MaxRecords=2, ShareAcquireMode=1)
+            accepted = [{"FirstOffset": 0, "LastOffset": 0, "AcknowledgeTypes": [ACCEPT]}]
+            rows = [{"PartitionIndex": partition, "AcknowledgementBatches": accepted}]
+            # TCP_CORK makes both requests arrive together.
+            connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+            _send_fetch(member, topic_id, Topics=[{"TopicId": topic_id, "Partitions": rows}])
+            connection.send("ShareAcknowledge", 2, {"GroupId": _GROUP, "MemberId": member.id, "ShareSessionEpoch": -1})
+            connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+            sent = len(_receive(member))
+            expect_equal(connection.receive()["ErrorCode"], 0, "error of closing the session")
+            received = member.reconnect(connection).receive(topic_id, 2, partition)
+            expect_equal(received, [(1, 2, b"x"), (2, 1 + sent, b"x")], "the deliveries in the next session")
+            member.close_session()
 
 
 @case()
