@@ -113,6 +113,16 @@ class ShareMember:
         expect(response["ErrorCode"] == 0 and self.assignment, f"joining {self.group}: {response}")
         return self
 
+    def await_partition(self, partition, coordinator=None):
+        """Sends heartbeats until the member has this partition of its only topic."""
+
+        def assigned(_):
+            return any(partition in topic["Partitions"] for topic in self.assignment)
+
+        response = retry(lambda: self.heartbeat(coordinator), assigned)
+        expect(assigned(response), f"{self.group} has not assigned partition {partition}: {response}")
+        return self
+
     def reconnect(self, connection):
         """Continues on another connection, on which the next fetch opens a new session."""
         self.connection, self.session_epoch = connection, 0

@@ -151,6 +151,8 @@ class Group final : public group::Group {
     uint64_t await_state_until_ns = 0;  // Until then, the next target waits for an initialization that is in flight.
     uint64_t initialize_after_ns = 0;   // It delays the next attempt after an initialization has failed.
     int32_t initialize_backoff_ms = 0;
+    // It has the partition count of each topic whose first initialization is incomplete. A load does not rebuild it.
+    std::map<Uuid, size_t> first_partition_counts;
     std::optional<uint64_t> rebalance_began_ns;  // It is set until the completion of a rebalance is logged.
   };
   Transient transient;

@@ -49,6 +49,15 @@ void store_initialized(StatePartitions& state, std::span<const PartitionCall> ca
   }
 }
 
+// Returns how many of the topic's partitions start where share.auto.offset.reset specifies. The others were added after
+// the group began to read the topic, and start at offset 0 so that none of their records is skipped (KAFKA-20742).
+size_t note_first_partition_count(Group& group, const TopicInfo& topic) {
+  std::map<Uuid, size_t>& counts = group.transient.first_partition_counts;
+  if (!group.state_partitions().initialized.contains(topic.id)) counts[topic.id] = topic.partitions.size();
+  auto count = counts.find(topic.id);
+  return count != counts.end() ? count->second : 0;
+}
+
 void store_deleted(StatePartitions& state, std::span<const PartitionCall> calls) {
   std::set<Uuid> failed;
   for (const PartitionCall& call : calls) {
@@ -72,9 +81,11 @@ void ShareGroups::initialize_partitions(Group& group, const ShareSettings& setti
   for (const auto& [name, count] : group.subscribed_topics()) {
     const TopicInfo* topic = catalog().find(name);
     if (topic == nullptr) continue;
+    const size_t first_count = note_first_partition_count(group, *topic);
     for (int32_t index = 0; std::cmp_less(index, topic->partitions.size()); ++index) {
       if (has_partition(known.initialized, topic->id, index)) continue;
-      calls.push_back({.topic_id = topic->id, .partition = index});
+      const int64_t start_offset = std::cmp_less(index, first_count) ? -1 : 0;
+      calls.push_back({.topic_id = topic->id, .partition = index, .start_offset = start_offset});
       repeats = repeats || has_partition(known.initializing, topic->id, index);
     }
   }
@@ -92,6 +103,8 @@ void ShareGroups::initialize_partitions(Group& group, const ShareSettings& setti
 
 void ShareGroups::initialization_ended(Group& group, const Status& status, std::span<const PartitionCall> calls) {
   Group::Transient& state = group.transient;
+  std::erase_if(state.first_partition_counts,
+                [&](const auto& topic) { return !group.state_partitions().initializing.contains(topic.first); });
   if (std::ranges::any_of(calls, succeeded)) state.skip_interval = true;
   auto failed = std::ranges::find_if_not(calls, succeeded);
   const proto::ErrorCode error = failed != calls.end() ? failed->result.error : status.error;

@@ -29,7 +29,8 @@ def _await_state_topic(cluster):
 @case(long=True, brokers=("pelton",))
 def every_role_on_either_broker(context):
     """The group coordinator, the share coordinator and the partition leader take all 8 placements. In each, the group
-    finishes the record that it released under the previous one, and a new group starts and is deleted."""
+    finishes the record that it released under the previous one, and a new group starts and is deleted. That group
+    reads an added partition from its start."""
     cluster = own_cluster(context, ["pelton", "kafka"], _SETTINGS, session_ms=60_000)
     topic_id = cluster.create_topic(_TOPIC, [[_PELTON, _KAFKA]])
     queue_id = cluster.create_topic(_QUEUE, [[_KAFKA, _PELTON]], {"errors.deadletterqueue.group.enable": "true"})
@@ -54,7 +55,7 @@ def every_role_on_either_broker(context):
             released = {base + 2: 2}
             rejected.add(base + 1)
             _await_lag(groups, 1)
-            _start_and_delete_group(groups, f"new-{number}")
+            _start_and_delete_group(cluster, groups, leader, f"new-{number}")
     with cluster.leader(_QUEUE).connect() as connection:
         # A change of leader can repeat a dead letter.
         expect_equal(
@@ -71,8 +72,16 @@ def _await_lag(connection, wanted):
     await_equal(lambda: share_member.lag(connection, _GROUP, _TOPIC), wanted, "lag")
 
 
-def _start_and_delete_group(connection, group):
-    member = ShareMember(connection, group).join(_TOPIC)
-    expect_equal(member.heartbeat(MemberEpoch=-1)["ErrorCode"], 0, f"error of leaving {group}")
+def _start_and_delete_group(cluster, connection, leader, group):
+    topic = f"{group}-jobs"
+    topic_id = cluster.create_topic(topic, [[leader.id]])
+    member = ShareMember(connection, group).join(topic)
+    grown = {"Name": topic, "Count": 2, "Assignments": [{"BrokerIds": [leader.id]}]}
+    cluster.change("CreatePartitions", 3, {"Topics": [grown], "TimeoutMs": 60_000})
+    cluster.produce(topic, [b"early"], 1)
+    with leader.connect() as records:
+        received = member.await_partition(1).reconnect(records).receive(topic_id, 1, 1)
+        expect_equal(received, [(0, 1, b"early")], f"deliveries of the added partition in {group}")
+    expect_equal(member.heartbeat(connection, MemberEpoch=-1)["ErrorCode"], 0, f"error of leaving {group}")
     deleted = call_when_ready(connection, "DeleteGroups", 2, {"GroupsNames": [group]})
     expect_equal(deleted["Results"][0]["ErrorCode"], 0, f"error of deleting {group}")

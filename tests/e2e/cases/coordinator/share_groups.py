@@ -78,6 +78,37 @@ def acknowledgements_survive_a_kill(context):
         expect_equal(lag(connection, _GROUP, _TOPIC), 0, "lag at the end")
 
 
+def _add_partition(connection, topic_id, partition):
+    """Adds the partition and writes 5 records to it."""
+    topics = [{"Name": _TOPIC, "Count": partition + 1, "Assignments": None}]
+    transactional.checked_calls(connection)("CreatePartitions", 3, {"Topics": topics, "TimeoutMs": 30_000})
+    batch = kafka_codec.batch([(None, b"job")] * 5)
+    await_equal(lambda: connection.produce(topic_id, partition, batch)["ErrorCode"], 0, "error of Produce")
+
+
+@case()
+def added_partitions_deliver_from_their_start(context):
+    """The default share.auto.offset.reset=latest applies only to the partitions that the topic had at first."""
+    broker = context.own(_SETTINGS)
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic(_TOPIC)
+        _produce(connection, topic_id, [b"before the group"])
+        member = _join(connection)
+        expect_equal(deliveries(member.fetch(topic_id, MaxWaitMs=50)), [], "deliveries of the first partition")
+        _add_partition(connection, topic_id, 1)
+        member.await_partition(1)
+        expect_equal(lag(connection, _GROUP, _TOPIC, 1), 5, "lag before the first fetch")
+        expect_equal(_counts(member.receive(topic_id, 5, 1)), dict.fromkeys(range(5), 1), "delivery counts")
+        member.heartbeat(MemberEpoch=-1)
+        _add_partition(connection, topic_id, 2)
+        broker.kill9()
+    with Connection(broker.start().port) as connection:
+        member = _join(connection).await_partition(2)
+        topics = [{"Name": _TOPIC, "Partitions": [{"PartitionIndex": 2, "Offset": 2}]}]
+        transactional.checked_calls(connection)("DeleteRecords", 2, {"Topics": topics, "TimeoutMs": 30_000})
+        expect_equal(_counts(member.receive(topic_id, 3, 2)), {2: 1, 3: 1, 4: 1}, "counts above the log start offset")
+
+
 @case()
 def locks_expire(context):
     """An expired record goes to another member, and to the dead-letter queue at the delivery limit."""

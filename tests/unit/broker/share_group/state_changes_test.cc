@@ -5,6 +5,15 @@ namespace pelton::broker::share_group::state_changes_test {
 namespace {
 
 using ShareStateChanges = ShareGroupTest;
+using Starts = std::vector<std::pair<int32_t, int64_t>>;
+
+// Returns the partition and the start offset of each call.
+Starts starts_of(const std::vector<share::StateCall>& calls) {
+  Starts starts;
+  starts.reserve(calls.size());
+  for (const share::StateCall& call : calls) starts.emplace_back(call.key.partition, call.state.start_offset);
+  return starts;
+}
 
 ErrorCode fail_partition_one(const share::StateCall& call) {
   return call.key.partition == 1 ? ErrorCode::kCoordinatorNotAvailable : ErrorCode::kNone;
@@ -60,6 +69,7 @@ TEST_F(ShareStateChanges, NewCoordinatorRepeatsAnInitializationAndFencesTheOldOn
   beat("a");
   const auto new_calls = complete();
   ASSERT_EQ(new_calls.size(), 1U);
+  EXPECT_EQ(new_calls[0].state.start_offset, -1);
   EXPECT_GT(new_calls[0].state.state_epoch, old_calls.at(0).state.state_epoch);
 }
 
@@ -88,6 +98,40 @@ TEST_F(ShareStateChanges, OnlyNewPartitionsAreInitializedAndTheyCostOneEpoch) {
   EXPECT_EQ(group().epoch(), 4);
 }
 
+TEST_F(ShareStateChanges, AddedPartitionStartsAtZeroInEveryAttempt) {
+  consume(1);
+  grow_topic("t", 3);
+  beat("a");
+  EXPECT_EQ(starts_of(share_states.complete(fail_partition_one)), (Starts{{1, 0}, {2, 0}}));
+  wait_ms(1'000);
+  beat("a");
+  EXPECT_EQ(starts_of(complete(ErrorCode::kCoordinatorNotAvailable)), (Starts{{1, 0}}));
+  start();
+  beat("a");
+  EXPECT_EQ(starts_of(complete()), (Starts{{1, 0}}));
+}
+
+TEST_F(ShareStateChanges, PartitionAddedDuringTheFirstInitializationStartsAtZeroUnlikeARetriedOne) {
+  grow_topic("t", 2);
+  join("a");
+  grow_topic("t", 3);
+  share_states.complete(fail_partition_one);
+  wait_ms(1'000);
+  beat("a");
+  EXPECT_EQ(starts_of(complete()), (Starts{{1, -1}, {2, 0}}));
+  EXPECT_TRUE(group().transient.first_partition_counts.empty());
+}
+
+TEST_F(ShareStateChanges, PartitionAddedWithoutASubscriberStartsAtZeroUnlikeANewTopic) {
+  consume(1);
+  leave("a");
+  grow_topic("t", 2);
+  grow_topic("u", 1);
+  start();
+  join("b", {"t", "u"});
+  EXPECT_EQ(starts_of(complete()), (Starts{{1, 0}, {0, -1}}));
+}
+
 TEST_F(ShareStateChanges, SlowInitializationDelaysATargetOnlyForOneHeartbeatInterval) {
   consume(2);
   grow_topic("t", 3);
@@ -109,7 +153,7 @@ TEST_F(ShareStateChanges, DeletedTopicIsForgottenAndItsSuccessorIsInitialized) {
   ASSERT_NE(first, second);
   beat("a");
   EXPECT_TRUE(assigned("a").empty());
-  complete();
+  EXPECT_EQ(starts_of(complete()), (Starts{{0, -1}}));
   beat("a");
   EXPECT_EQ(assigned("a"), (Partitions{{second, 0}}));
 }
@@ -123,9 +167,7 @@ TEST_F(ShareStateChanges, AlterationCreatesTheGroupAndMembersKeepItsOffsets) {
   EXPECT_EQ(complete().at(0).state.start_offset, 7);
   EXPECT_EQ(altered.error, ErrorCode::kNone);
   join("a");
-  const auto calls = complete();
-  ASSERT_EQ(calls.size(), 1U);
-  EXPECT_EQ(calls[0].key.partition, 0);
+  EXPECT_EQ(starts_of(complete()), (Starts{{0, 0}}));
 }
 
 TEST_F(ShareStateChanges, AlterationsNeedAnEmptyIdleGroupAndRaiseTheStateEpoch) {
@@ -193,7 +235,7 @@ TEST_F(ShareStateChanges, TopicWhoseDeletionFailedIsInitializedAgain) {
   commit();
   share_states.complete(fail_partition_one);
   EXPECT_EQ(join("a").assignment, assignor::Assignment{});
-  EXPECT_EQ(complete().size(), 2U);
+  EXPECT_EQ(starts_of(complete()), (Starts{{0, -1}, {1, -1}}));
   EXPECT_TRUE(stored().deleting.empty());
 }
 
