@@ -4,10 +4,15 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
+#include <condition_variable>
 #include <cstdint>
+#include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include "reactor/base/printable.h"
 #include "tools/cli/clients.h"
@@ -77,6 +82,62 @@ Error check_topic_and_group(Clients& clients, const std::string& topic, const st
   return error.code() == ErrorCode::kUnknownTopicOrPartition ? no_such_topic(topic) : error;
 }
 
+// Holds the records that have not been written yet. A thread renews their locks, because a write can block for any
+// time.
+class UnwrittenRecords {
+ public:
+  explicit UnwrittenRecords(client::ShareConsumer& consumer)
+      : consumer_(consumer), thread_([this] { keep_renewing(); }) {}
+  UnwrittenRecords(const UnwrittenRecords&) = delete;
+  UnwrittenRecords& operator=(const UnwrittenRecords&) = delete;
+  ~UnwrittenRecords() {
+    std::unique_lock lock(mutex_);
+    stopped_ = true;
+    stop_.notify_one();
+    lock.unlock();
+    thread_.join();
+  }
+
+  void hold(const client::ShareRecords& records) {
+    std::lock_guard lock(mutex_);
+    records_ = records;
+    accepted_ = 0;
+    renewed_ = std::chrono::steady_clock::now();
+  }
+
+  // Accepts the held records before the index `end`.
+  Error accept_up_to(size_t end) {
+    std::lock_guard lock(mutex_);
+    for (; accepted_ < end; ++accepted_) {
+      if (Error error = consumer_.acknowledge(records_[accepted_])) return error;
+    }
+    return {};
+  }
+
+ private:
+  void keep_renewing() {
+    std::unique_lock lock(mutex_);
+    while (!stop_.wait_for(lock, kWaitSlice, [this] { return stopped_; })) {
+      const auto now = std::chrono::steady_clock::now();
+      if (now - renewed_ < consumer_.acquisition_lock_timeout() / 4) continue;
+      renewed_ = now;
+      for (const client::ShareRecord& record : std::span(records_).subspan(accepted_)) {
+        // Accepting the record reports the same error.
+        if (consumer_.acknowledge(record, client::AcknowledgeType::kRenew)) break;
+      }
+    }
+  }
+
+  client::ShareConsumer& consumer_;
+  std::mutex mutex_;  // It guards the members below.
+  std::condition_variable stop_;
+  bool stopped_ = false;
+  client::ShareRecords records_;
+  size_t accepted_ = 0;
+  std::chrono::steady_clock::time_point renewed_;
+  std::thread thread_;
+};
+
 class ShareRun {
  public:
   explicit ShareRun(Arguments& arguments)
@@ -95,27 +156,52 @@ class ShareRun {
 
  private:
   Error print_records(client::ShareConsumer& consumer) {
+    UnwrittenRecords unwritten(consumer);
+    Error poll_error;
     auto last_record = std::chrono::steady_clock::now();
     while (remaining_ > 0 && !interrupted() && !output_closed()) {
       auto records = consumer.poll(kWaitSlice, static_cast<size_t>(remaining_));
-      if (!records) return records.error();
+      if (!records) {
+        poll_error = records.error();
+        break;
+      }
       if (!records->empty()) {
-        if (Error error = print_and_accept(consumer, *records)) return error;
+        if (Error error = print_and_accept(unwritten, *records)) return error;
         last_record = std::chrono::steady_clock::now();
       } else if (timeout_ms_ &&
                  std::chrono::steady_clock::now() - last_record >= std::chrono::milliseconds(*timeout_ms_)) {
         break;
       }
     }
+    Error error = print_locked_records(consumer, unwritten);
+    return poll_error ? poll_error : error;
+  }
+
+  // Records that are buffered or on their way would lose a delivery attempt if the consumer closed now.
+  Error print_locked_records(client::ShareConsumer& consumer, UnwrittenRecords& unwritten) {
+    while (remaining_ > 0 && !output_closed()) {
+      auto records = consumer.drain(kInterruptGrace, static_cast<size_t>(remaining_));
+      if (!records) return records.error();
+      if (records->empty()) break;
+      if (Error error = print_and_accept(unwritten, *records)) return error;
+    }
     return {};
   }
 
-  Error print_and_accept(client::ShareConsumer& consumer, const client::ShareRecords& records) {
+  // A pipe takes up to PIPE_BUF bytes either whole or not at all. Each write therefore holds the whole records that fit
+  // into that size, or one larger record, so that exactly the written records are accepted if the output stalls.
+  Error print_and_accept(UnwrittenRecords& unwritten, const client::ShareRecords& records) {
+    unwritten.hold(records);
     text_.clear();
-    for (const client::ShareRecord& record : records) printer_.append(record, text_, record.delivery_count);
-    if (Error error = print(text_); error || output_closed()) return error;
-    for (const client::ShareRecord& record : records) {
-      if (Error error = consumer.acknowledge(record)) return error;
+    for (size_t i = 0; i <= records.size(); ++i) {
+      const size_t earlier_bytes = text_.size();
+      if (i < records.size()) {
+        printer_.append(records[i], text_, records[i].delivery_count);
+        if (text_.size() <= PIPE_BUF) continue;
+      }
+      if (Error error = print(std::string_view(text_).substr(0, earlier_bytes)); error || output_closed()) return error;
+      if (Error error = unwritten.accept_up_to(i)) return error;
+      text_.erase(0, earlier_bytes);
     }
     remaining_ -= static_cast<int64_t>(records.size());
     return {};
