@@ -21,7 +21,7 @@ class LogicalLines {
     line.clear();
     std::string_view natural;
     while (take_natural(natural)) {
-      if (natural.empty() || natural.front() == '#' || natural.front() == '!') continue;
+      if (natural.empty() || natural == "\\" || natural.front() == '#' || natural.front() == '!') continue;
       first_ = number_;
       bool more = take_continuation_mark(natural);
       line.append(natural);

@@ -3,6 +3,7 @@ sources = files(
   'check.cc',
   'event_log.cc',
   'java_properties.cc',
+  'java_values.cc',
   'json_string.cc',
   'log.cc',
   'log_format.cc',

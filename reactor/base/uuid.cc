@@ -9,6 +9,7 @@ std::string Uuid::to_string() const { return encode_base64(as_text(bytes), Base6
 
 std::optional<Uuid> Uuid::parse(std::string_view text) {
   constexpr size_t kTextLength = 22;
+  if (text.ends_with("==")) text.remove_suffix(2);  // Apache Kafka accepts the padding.
   if (text.size() != kTextLength) return std::nullopt;
   std::optional<std::string> decoded = decode_base64_digits(text, Base64Alphabet::kUrl);
   if (!decoded) return std::nullopt;

@@ -4,48 +4,41 @@
 
 #include <fmt/format.h>
 
+#include "reactor/base/java_properties.h"
+#include "reactor/base/java_values.h"
 #include "reactor/base/trim.h"
-#include "storage/format/checkpoint.h"
 
 namespace pelton::storage {
 namespace {
 
-constexpr std::string_view kPropertyBlanks = " \t\r\f";
-
-// Java writes '\' before ':', '=', '#', '!' and itself.
-std::string unescaped(std::string_view text) {
-  std::string plain;
+// Pelton writes the cluster id without escapes. In its files, a backslash neither continues the line nor starts an
+// escape such as \t, so this function rewrites them in Java's syntax.
+std::string in_java_syntax(std::string_view text) {
+  if (!text.starts_with("#\ncluster.id=")) return std::string(text);
+  std::string java;
   for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\' && i + 1 < text.size()) ++i;
-    plain.push_back(text[i]);
+    if (text[i] == '\\' && i + 1 < text.size() && text[i + 1] != '\n') ++i;
+    java.append(text[i] == '\\' ? 2 : 1, text[i]);
   }
-  return plain;
+  return java;
 }
 
 struct RawProperties {
   std::optional<std::string> version, node_id, broker_id, cluster_id, directory_id;
 };
 
-void take_line(std::string_view line, RawProperties& raw) {
-  line = trim(line, kPropertyBlanks);
-  if (line.empty() || line[0] == '#' || line[0] == '!') return;
-  size_t equals = line.find('=');
-  if (equals == std::string_view::npos) return;
-  std::string_view key = trim(line.substr(0, equals), kPropertyBlanks);
-  std::string value = unescaped(trim(line.substr(equals + 1), kPropertyBlanks));
-  if (key == "version") raw.version = value;
-  if (key == "node.id") raw.node_id = value;
-  if (key == "broker.id") raw.broker_id = value;
-  if (key == "cluster.id") raw.cluster_id = value;
-  if (key == "directory.id") raw.directory_id = value;
-}
-
-RawProperties take_lines(std::string_view text) {
+Result<RawProperties, std::string> read_raw_properties(std::string_view text) {
+  auto properties = parse_java_properties(in_java_syntax(text));
+  if (!properties)
+    return std::unexpected(fmt::format("line {}: {}", properties.error().line, properties.error().reason));
   RawProperties raw;
-  while (!text.empty()) {
-    size_t end = text.find('\n');
-    take_line(text.substr(0, end), raw);
-    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+  for (const JavaProperty& property : *properties) {
+    std::string_view value = trim(property.value);
+    if (property.key == "version") raw.version = value;
+    if (property.key == "node.id") raw.node_id = value;
+    if (property.key == "broker.id") raw.broker_id = value;
+    if (property.key == "cluster.id") raw.cluster_id = value;
+    if (property.key == "directory.id") raw.directory_id = value;
   }
   return raw;
 }
@@ -58,21 +51,22 @@ std::string format_meta_properties(const MetaProperties& properties) {
 }
 
 bool is_zookeeper_mode(std::string_view text) {
-  RawProperties raw = take_lines(text);
+  RawProperties raw = read_raw_properties(text).value_or(RawProperties());
   return raw.version ? *raw.version == "0" : raw.broker_id.has_value();
 }
 
 Result<MetaProperties, std::string> parse_meta_properties(std::string_view text) {
-  RawProperties raw = take_lines(text);
+  auto read = read_raw_properties(text);
+  if (!read) return std::unexpected(read.error());
+  const RawProperties& raw = *read;
   if (!raw.version) return std::unexpected("version is missing");
-  if (*raw.version != "1") {
+  if (parse_java_long(*raw.version).value_or(0) != 1) {
     return std::unexpected(fmt::format("version {} is not supported, only version 1", *raw.version));
   }
   MetaProperties properties;
-  std::optional<int32_t> node_id;
-  if (raw.node_id) node_id = parse_number<int32_t>(*raw.node_id);
-  if (!node_id || *node_id < 0) return std::unexpected("node.id is missing or invalid");
-  properties.node_id = *node_id;
+  int64_t node_id = parse_java_long(raw.node_id.value_or("")).value_or(-1);
+  if (node_id < 0 || node_id > INT32_MAX) return std::unexpected("node.id is missing or invalid");
+  properties.node_id = static_cast<int32_t>(node_id);
   if (!raw.cluster_id || raw.cluster_id->empty()) return std::unexpected("cluster.id is missing");
   properties.cluster_id = *raw.cluster_id;
   if (raw.directory_id) {

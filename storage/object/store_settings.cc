@@ -7,6 +7,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "reactor/base/java_values.h"
 #include "reactor/base/trim.h"
 #include "storage/object/s3_signer.h"
 #include "storage/object/store_operation.h"
@@ -52,7 +53,8 @@ class StoreSettingsParser {
       read_credentials();
     }
     std::string timeout = text_in(properties_, "pelton.remote.stall.timeout.ms");
-    std::from_chars(timeout.data(), timeout.data() + timeout.size(), settings_.stall_timeout_ms);
+    if (auto ms = parse_java_long(timeout))
+      settings_.stall_timeout_ms = static_cast<decltype(settings_.stall_timeout_ms)>(*ms);
     if (!error_.empty()) return std::unexpected(error_);
     return std::move(settings_);
   }

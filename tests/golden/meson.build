@@ -3,4 +3,5 @@ if not sanitized
   subdir('codec')
   subdir('config')
   subdir('principals')
+  subdir('syntax')
 endif

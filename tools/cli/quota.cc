@@ -3,11 +3,11 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <string>
 #include <vector>
 
+#include "reactor/base/java_values.h"
 #include "tools/cli/clients.h"
 #include "tools/cli/confirm.h"
 #include "tools/cli/results.h"
@@ -69,9 +69,8 @@ Error run_quota_set(Arguments& arguments) {
   client::Quotas quotas;
   auto& values = quotas[entity];
   for (const auto& [name, text] : arguments.pairs("--quota")) {
-    double& value = values[name];
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value) || value <= 0) {
+    values[name] = parse_java_double(text).value_or(0);
+    if (values[name] <= 0) {
       arguments.fail(fmt::format("{} must be a positive number, not '{}'", name, text));
     }
   }

@@ -1,11 +1,11 @@
 #include "tools/cli/times.h"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <ctime>
 #include <utility>
 
+#include "reactor/base/java_values.h"
 #include "tools/cli/command.h"
 
 namespace pelton::cli {
@@ -60,38 +60,9 @@ std::optional<int64_t> parse_time(const std::string& text) {
 }
 
 std::optional<int64_t> parse_duration(std::string_view text) {
-  auto take = [&](char letter) {
-    bool found = !text.empty() && std::toupper(static_cast<unsigned char>(text[0])) == letter;
-    if (found) text.remove_prefix(1);
-    return found;
-  };
-  auto take_digits = [&] {
-    std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
-    text.remove_prefix(digits.size());
-    return digits;
-  };
-  int64_t total = 0;
-  // Adds a number with this unit if the text starts with one. The bound keeps the sum from overflowing.
-  auto take_part = [&](char unit, int64_t unit_ms) {
-    std::string_view start = text;
-    std::optional<int64_t> count = parse_integer(take_digits());
-    std::string fraction(unit == 'S' && take('.') ? take_digits() : "");
-    if (!count || *count > INT64_MAX / 8 / unit_ms || !take(unit)) {
-      text = start;
-      return false;
-    }
-    fraction.resize(3, '0');
-    total += *count * unit_ms + *parse_integer(fraction);
-    return true;
-  };
-  if (!take('P')) return parse_short_duration(text);
-  bool valid = take_part('D', 86'400'000);
-  if (take('T')) {
-    bool hours = take_part('H', 3'600'000);
-    bool minutes = take_part('M', 60'000);
-    valid = take_part('S', 1000) || hours || minutes;
-  }
-  return valid && text.empty() ? std::optional(total) : std::nullopt;
+  const std::optional<int64_t> duration = parse_java_duration_ms(text);
+  // The bound keeps the callers' arithmetic from overflowing.
+  return duration && *duration <= INT64_MAX / 2 ? duration : parse_short_duration(text);
 }
 
 std::string format_time(int64_t milliseconds) {

@@ -18,6 +18,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker::list_groups_api {
 namespace {
@@ -29,20 +30,13 @@ using ListEntry = group::GroupCoordinator::ListEntry;
 
 constexpr size_t kGroupsPerTurn = 2'000;
 
-// Removes control characters and spaces from both ends, like String.trim() in Java.
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
-  while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
-  return text;
-}
-
 // An empty filter lets everything through.
 bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
   auto is_type = [&](std::string_view name) { return equals_ignoring_case(name, to_string(status.type)); };
   auto is_state = [&](std::string_view name) {
     // Apache Kafka lists this state of a streams group as "NotReady", but filters it as "not_ready".
-    if (equals_ignoring_case(trimmed(name), "not_ready")) return status.state == "NotReady";
-    return equals_ignoring_case(trimmed(name), status.state);
+    if (equals_ignoring_case(java_trim(name), "not_ready")) return status.state == "NotReady";
+    return equals_ignoring_case(java_trim(name), status.state);
   };
   return (asked.types_filter.empty() || std::ranges::any_of(asked.types_filter, is_type)) &&
          (asked.states_filter.empty() || std::ranges::any_of(asked.states_filter, is_state));

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/core/config/key_advice.h"
+
 namespace pelton::broker {
 namespace {
 
@@ -93,7 +95,8 @@ ConfigFault check_client_metrics(const ConfigTexts& config) {
   for (const auto& [name, text] : config) {
     const ConfigKey* key = find_client_metrics_key(name);
     if (key == nullptr) {
-      return {ErrorCode::kInvalidRequest, fmt::format("unknown client metrics configuration: {}", name)};
+      return {ErrorCode::kInvalidRequest, fmt::format("unknown client metrics configuration: {}{}", name,
+                                                      key_advice(name, text, {}, find_client_metrics_key))};
     }
     auto value = parse_value(key->rule, text);
     if (!value) {

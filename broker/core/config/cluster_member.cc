@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <string>
 #include <vector>
 
@@ -11,6 +10,7 @@
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
 #include "broker/core/config/listeners.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -53,13 +53,15 @@ class ClusterMember {
   std::vector<ControllerAddress> addresses_of(std::string_view key) {
     std::vector<ControllerAddress> addresses;
     for (const std::string& entry : split_list(valid_text(key))) {
-      auto parsed = parse_endpoints("CONTROLLER://" + entry.substr(entry.find('@') + 1));
+      const std::string address = entry.substr(entry.find('@') + 1);
+      auto parsed = parse_endpoints(address.contains("://") ? address : "CONTROLLER://" + address);
       if (!parsed || parsed->front().host.empty() || parsed->front().port == 0) {
         reject(key, fmt::format("{} needs a host and a nonzero port; an IPv6 address must be in brackets", entry));
         continue;
       }
       addresses.push_back({.host = parsed->front().host, .port = parsed->front().port});
-      if (key == kVoters) std::from_chars(entry.data(), entry.data() + entry.size(), addresses.back().id);
+      if (key == kVoters)
+        addresses.back().id = static_cast<int32_t>(*parse_java_long(entry.substr(0, entry.find('@'))));
     }
     return addresses;
   }

@@ -1,48 +1,19 @@
 #include "broker/core/config/config_key.h"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
+
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
 
-bool is_number(std::string_view text, int64_t most) {
-  int64_t number = -1;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() && number >= 0 && number <= most;
+bool is_number(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 bool is_host_and_port(std::string_view text) {
-  size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos || colon == 0) return false;
-  bool host = std::ranges::all_of(text.substr(0, colon), [](unsigned char c) {
-    return std::isalnum(c) != 0 || std::string_view(".-_[]:%").find(static_cast<char>(c)) != std::string_view::npos;
-  });
-  return host && is_number(text.substr(colon + 1), 65'535);
-}
-
-// Takes a run of digits with the unit behind it off the front, when it is there.
-bool take_unit(std::string_view& text, char unit, bool fraction) {
-  size_t digits = text.find_first_not_of(fraction ? "0123456789." : "0123456789");
-  if (digits == std::string_view::npos || digits == 0 || text[digits] != unit) return false;
-  if (text.front() == '.' || std::ranges::count(text.substr(0, digits), '.') > 1) return false;
-  text.remove_prefix(digits + 1);
-  return true;
-}
-
-// PnDTnHnMn.nS with at least one part; nothing negative.
-bool is_duration(std::string_view text) {
-  if (!text.starts_with('P')) return false;
-  text.remove_prefix(1);
-  bool days = take_unit(text, 'D', false);
-  if (text.empty()) return days;
-  if (!text.starts_with('T')) return false;
-  text.remove_prefix(1);
-  bool hours = take_unit(text, 'H', false);
-  bool minutes = take_unit(text, 'M', false);
-  bool seconds = take_unit(text, 'S', true);
-  return text.empty() && (hours || minutes || seconds);
+  auto parts = split_host_and_port(text);
+  return parts && parts->port && !parts->host.empty() && has_host_characters(parts->host);
 }
 
 }  // namespace
@@ -93,20 +64,21 @@ bool check_gzip_level(const ConfigValue& value) {
 }
 
 bool check_throttled(const ConfigValue& value) {
-  if (value.list.size() == 1 && value.list.front() == "*") return true;
+  auto count = [&](std::string_view element) { return std::ranges::count(value.list, element); };
+  if (count("*") == 1 && count("") + 1 == std::ssize(value.list)) return true;
   return std::ranges::all_of(value.list, [](std::string_view element) {
     size_t colon = element.find(':');
     if (element.empty()) return true;
-    return colon != std::string_view::npos && is_number(element.substr(0, colon), INT64_MAX) &&
-           is_number(element.substr(colon + 1), INT64_MAX);
+    return colon != std::string_view::npos && is_number(element.substr(0, colon)) &&
+           is_number(element.substr(colon + 1));
   });
 }
 
 bool check_voters(const ConfigValue& value) {
   return std::ranges::all_of(value.list, [](std::string_view element) {
     size_t at = element.find('@');
-    return at != std::string_view::npos && is_number(element.substr(0, at), INT32_MAX) &&
-           is_host_and_port(element.substr(at + 1));
+    int64_t id = parse_java_long(element.substr(0, at)).value_or(-1);
+    return at != std::string_view::npos && id >= 0 && id <= INT32_MAX && is_host_and_port(element.substr(at + 1));
   });
 }
 
@@ -118,7 +90,7 @@ bool check_offset_reset(const ConfigValue& value) {
   constexpr std::string_view kByDuration = "by_duration:";
   std::string_view text = value.text;
   if (text == "earliest" || text == "latest") return true;
-  return text.starts_with(kByDuration) && is_duration(text.substr(kByDuration.size()));
+  return text.starts_with(kByDuration) && parse_java_duration_ms(text.substr(kByDuration.size())).has_value();
 }
 
 }  // namespace key_words

@@ -12,7 +12,7 @@
 
 #include "broker/core/common/ascii.h"
 #include "broker/core/config/config_fault.h"
-#include "reactor/base/trim.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -30,13 +30,10 @@ Outcome check_range(const ValueRule& rule, double number) {
 }
 
 Outcome read_whole(const ValueRule& rule, ConfigValue& value) {
-  std::string_view text = value.text;
-  if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value.number);
-  bool out_of_range = error == std::errc::result_out_of_range;
-  if ((error != std::errc() && !out_of_range) || end != text.data() + text.size()) {
-    return fail("not a whole number");
-  }
+  auto number = parse_java_long(value.text);
+  if (!number && number.error() != std::errc::result_out_of_range) return fail("not a whole number");
+  value.number = number.value_or(0);
+  bool out_of_range = !number;
   int bits = rule.type == ConfigType::kLong ? 64 : rule.type == ConfigType::kInt ? 32 : 16;
   if (bits < 64) {
     int64_t limit = int64_t{1} << (bits - 1);
@@ -47,17 +44,16 @@ Outcome read_whole(const ValueRule& rule, ConfigValue& value) {
 }
 
 Outcome read_real(const ValueRule& rule, ConfigValue& value) {
-  std::string_view text = value.text;
-  if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
-  const char* last = text.data() + text.size();
-  auto [end, error] = std::from_chars(text.data(), last, value.real);
-  if (error != std::errc() || end != last || !std::isfinite(value.real)) return fail("not a number");
+  auto number = parse_java_double(value.text);
+  if (!number) return fail("not a number");
+  value.real = *number;
   return check_range(rule, value.real);
 }
 
 Outcome read_flag(ConfigValue& value) {
-  value.flag = equals_ignoring_case(value.text, "true");
-  if (!value.flag && !equals_ignoring_case(value.text, "false")) return fail("must be true or false");
+  auto flag = parse_java_boolean(value.text);
+  if (!flag) return fail("must be true or false");
+  value.flag = *flag;
   return {};
 }
 
@@ -124,7 +120,7 @@ std::string real_text(double number) {
 
 }  // namespace
 
-std::string_view trimmed(std::string_view text) { return trim(text); }
+std::string_view trimmed(std::string_view text) { return java_trim(text); }
 
 Result<ConfigValue, std::string> parse_value(const ValueRule& rule, std::string_view text) {
   ConfigValue value;
@@ -153,14 +149,8 @@ std::string normal_text(ConfigType type, const ConfigValue& value) {
 }
 
 std::vector<std::string> split_list(std::string_view text) {
-  std::vector<std::string> elements;
-  if (trimmed(text).empty()) return elements;
-  while (true) {
-    size_t comma = text.find(',');
-    elements.emplace_back(trimmed(text.substr(0, comma)));
-    if (comma == std::string_view::npos) return elements;
-    text.remove_prefix(comma + 1);
-  }
+  std::vector<std::string_view> elements = split_java_list(text);
+  return {elements.begin(), elements.end()};
 }
 
 }  // namespace pelton::broker

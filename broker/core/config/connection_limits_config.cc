@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
@@ -11,6 +10,7 @@
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -59,13 +59,11 @@ Result<AddressLimits, std::string> parse_address_limits(std::string_view text) {
     std::string_view host = trimmed(element.substr(0, std::min(colon, element.size())));
     if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
     std::string_view digits = colon == std::string_view::npos ? "" : trimmed(element.substr(colon + 1));
-    int32_t count = -1;
-    auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), count);
-    if (!is_host(host) || digits.empty() || error != std::errc() || end != digits.data() + digits.size() ||
-        count < 0) {
+    int64_t count = parse_java_long(digits).value_or(-1);
+    if (!is_host(host) || count < 0 || count > INT32_MAX) {
       return fail(fmt::format("\"{}\" is not address:count", element));
     }
-    limits[normal_address(host)] = count;
+    limits[normal_address(host)] = static_cast<int32_t>(count);
   }
   return limits;
 }

@@ -7,8 +7,10 @@
 #include "broker/core/config/broker_values.h"
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/dynamic_listeners.h"
+#include "broker/core/config/key_advice.h"
 #include "broker/core/config/keys.h"
 #include "broker/core/config/revocation_settings.h"
+#include "broker/core/config/stored_values.h"
 #include "broker/core/config/url_text.h"
 
 namespace pelton::broker {
@@ -33,17 +35,23 @@ Outcome check_addresses(std::string_view text) {
   return {};
 }
 
+bool is_dynamic_key(std::string_view name) {
+  const BrokerKey* key = find_broker_key(name);
+  return key != nullptr && key->mode != UpdateMode::kReadOnly;
+}
+
 // One key by itself.
 Outcome check_one(const ConfigTexts& files, std::string_view name, std::string_view text, bool per_broker) {
   std::string_view base = without_listener(name);
   const BrokerKey* key = find_broker_key(base);
   if (key == nullptr) {
     std::string_view near = suggest_key(base);
-    if (!near.empty()) return fail(fmt::format("unknown key {}; did you mean {}?", name, near));
+    if (!near.empty()) return fail(fmt::format("unknown key {}{}", name, key_advice(base, text, near, is_dynamic_key)));
     return {};  // for a plugin, as far as Apache Kafka is concerned
   }
   if (key->mode == UpdateMode::kReadOnly && (base == name || base == kCrlLocationKey)) {
-    return fail(fmt::format("{} cannot be changed while the broker is running", name));
+    return fail(fmt::format("{} cannot be changed while the broker is running{}", name,
+                            key_advice(name, text, {}, is_dynamic_key)));
   }
   // A client must not choose the files, URLs or classes that verify logins, or extend the lifetime of sessions.
   bool is_oauth = base.starts_with("sasl.oauthbearer.") || name.ends_with(".oauthbearer.sasl.jaas.config");
@@ -100,11 +108,19 @@ ConfigTexts sound_part(const ConfigTexts& files, const ConfigTexts& texts, bool 
                        std::vector<std::string>* left_out) {
   ConfigTexts sound;
   for (const auto& [name, text] : texts) {
+    std::string problem;
     if (auto done = check_one(files, name, text, per_broker)) {
       sound[name] = text;
-    } else if (left_out != nullptr) {
-      left_out->push_back("dynamic configuration: " + done.error());
+      // Apache Kafka accepts any unknown key, so a wrong unit is only reported.
+      std::string advice = find_broker_key(name) == nullptr ? key_advice(name, text, {}, is_dynamic_key) : "";
+      if (!advice.empty()) problem = fmt::format("unknown key {} is ignored{}", name, advice);
+    } else if (auto safe = safe_value_of(name); safe && is_dynamic_key(name)) {
+      sound[name] = *safe;
+      problem = fmt::format("{}; the safe value \"{}\" applies", done.error(), *safe);
+    } else {
+      problem = done.error();
     }
+    if (left_out != nullptr && !problem.empty()) left_out->push_back("dynamic configuration: " + problem);
   }
   return sound;
 }

@@ -11,7 +11,7 @@ namespace pelton::broker {
 
 // `from_files` with the persisted dynamic values over it: of all brokers (`defaults`), then of this one.
 // Values that are unsound, alone or beside others, or cannot be changed at run time (a directory may hold anything) are
-// left out; a sentence for each goes to `left_out`.
+// left out, or replaced with safe_value_of() their key; a sentence for each goes to `left_out`.
 BrokerConfig with_dynamic(const BrokerConfig& from_files, const ConfigTexts& defaults,
                           const ConfigTexts& of_this_broker, std::vector<std::string>* left_out = nullptr);
 

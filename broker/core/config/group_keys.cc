@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/core/config/config_fault.h"
+#include "broker/core/config/key_advice.h"
 #include "broker/core/config/keys.h"
 
 namespace pelton::broker {
@@ -143,7 +144,8 @@ class GroupChecker {
   Outcome check() {
     for (const auto& [name, text] : config_) {
       const GroupKey* known = find_group_key(name);
-      if (known == nullptr) return fail(fmt::format("unknown group configuration: {}", name));
+      if (known == nullptr)
+        return fail(fmt::format("unknown group configuration: {}{}", name, key_advice(name, text, {}, find_group_key)));
       auto value = parse_value(known->rule, text);
       if (!value) return fail(fmt::format("{}={}: {}", name, text, value.error()));
       values_.emplace(known->name, std::move(*value));

@@ -1,10 +1,10 @@
 #include "broker/core/config/initial_scram_users.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "reactor/base/base64.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -34,8 +34,9 @@ bool set_scram_field(InitialScramUser& user, std::string_view field, std::string
     (field == "salt" ? user.salt : user.salted_password) = bytes.value_or("");
     return bytes.has_value();
   }
-  auto [end, error] = std::from_chars(value.begin(), value.end(), user.iterations);
-  return field == "iterations" && error == std::errc() && end == value.end();
+  const auto iterations = parse_java_long(value);
+  user.iterations = static_cast<decltype(user.iterations)>(iterations.value_or(0));
+  return field == "iterations" && iterations && *iterations == user.iterations;
 }
 
 bool is_complete(const InitialScramUser& user) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <utility>
 
 #include <arpa/inet.h>
@@ -14,6 +13,7 @@
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/keys.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -23,36 +23,21 @@ bool is_address(const std::string& host) {
   return inet_pton(AF_INET, host.c_str(), address) == 1 || inet_pton(AF_INET6, host.c_str(), address) == 1;
 }
 
-bool has_host_letters(std::string_view host) {
-  return std::ranges::all_of(host, [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_' || c == ':' || c == '%';
-  });
-}
-
 Result<Endpoint, std::string> parse_endpoint(const std::string& text) {
-  size_t scheme = text.find("://");
-  size_t colon = text.rfind(':');
-  if (scheme == std::string::npos || scheme == 0 || colon <= scheme) {
-    return fail(fmt::format("\"{}\" is not NAME://host:port", text));
-  }
+  auto parts = split_host_and_port(text);
+  if (!parts || parts->scheme.empty()) return fail(fmt::format("\"{}\" is not NAME://host:port", text));
   Endpoint endpoint;
-  endpoint.name = ascii_uppercase(std::string_view(text).substr(0, scheme));
-  std::string_view host = std::string_view(text).substr(scheme + 3, colon - scheme - 3);
-  std::string_view port = std::string_view(text).substr(colon + 1);
-  bool bracketed = host.starts_with('[') && host.ends_with(']');
-  if (bracketed) host = host.substr(1, host.size() - 2);
-  if (!has_host_letters(host)) {
+  endpoint.name = ascii_uppercase(parts->scheme);
+  if (!has_host_characters(parts->host)) {
     return fail(fmt::format("\"{}\": the host must be an address, a name or empty", text));
   }
-  if (!bracketed && host.find(':') != std::string_view::npos) {
+  if (!parts->port) return fail(fmt::format("\"{}\": the port must be a number from 0 to 65535", text));
+  if (!parts->bracketed && parts->host.contains(':')) {
     return fail(fmt::format("\"{}\": an IPv6 address must be in brackets: {}://[{}]:{}", text,
-                            endpoint.name, host, port));
+                            endpoint.name, parts->host, *parts->port));
   }
-  auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
-  if (error != std::errc() || end != port.data() + port.size()) {
-    return fail(fmt::format("\"{}\": the port must be a number from 0 to 65535", text));
-  }
-  endpoint.host = host;
+  endpoint.host = parts->host;
+  endpoint.port = *parts->port;
   return endpoint;
 }
 

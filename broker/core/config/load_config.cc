@@ -16,6 +16,7 @@
 #include "broker/core/config/direct_listeners.h"
 #include "broker/core/config/group_keys.h"
 #include "broker/core/config/java_option_rules.h"
+#include "broker/core/config/key_advice.h"
 #include "broker/core/config/keys.h"
 #include "broker/core/config/listeners.h"
 #include "broker/core/config/log_dir_paths.h"
@@ -82,6 +83,7 @@ class Loader {
 
  private:
   void build() {
+    adopt_cluster_id_variable(sources_.environment, merged_.settings, findings_);
     config_.cluster.enabled = is_broker_only(text_of(kRolesKey));
     config_.log_defaults.replicated = config_.cluster.enabled;
     config_.advertised_bind = derive_listeners(merged_.settings, findings_);
@@ -190,6 +192,8 @@ class Loader {
       return;
     }
     std::string_view near = suggest_key(without_listener(spelling));
+    std::string advice = key_advice(without_listener(spelling), setting.value, near, find_broker_key);
+    if (advice.empty()) advice = key_advice("log." + spelling, setting.value, {}, find_broker_key);
     bool misplaced = may_be_misplaced_secret(setting.key);
     std::string_view name = misplaced ? kHidden : setting.key;
     bool is_variable = setting.source == SettingSource::kEnvironment || setting.key.starts_with("KAFKA_");
@@ -202,7 +206,7 @@ class Loader {
     if (!near.empty()) {
       bool secret = misplaced || find_broker_key(near)->sensitive() || resembles_secret(spelling);
       std::string shown = secret ? std::string(kHidden) : value_without_url_secrets(near, setting.value);
-      errors_.push_back(fmt::format("{}: unknown key {}={}; did you mean {}?", setting.place, name, shown, near));
+      errors_.push_back(fmt::format("{}: unknown key {}={}{}", setting.place, name, shown, advice));
       return;
     }
     // The key is not kept, because DescribeConfigs would report its name.
@@ -215,7 +219,7 @@ class Loader {
     config_.layers.from_files[setting.key] = setting.value;
     config_.places[setting.key] = setting.place;
     if (is_provider_key(setting.key)) return;
-    notices_.push_back(fmt::format("{}: unknown key {} is ignored", setting.place, setting.key));
+    notices_.push_back(fmt::format("{}: unknown key {} is ignored{}", setting.place, setting.key, advice));
   }
 
   // --- settings made of several keys ---

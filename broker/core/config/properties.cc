@@ -21,7 +21,8 @@ constexpr std::array<std::string_view, 5> kForeignPrefixes = {"LOG4J_", "SERVICE
                                                                "DEBUG_"};
 
 bool foreign(std::string_view name) {
-  return name.empty() || name == "PORT" || std::ranges::count(kForeignVariables, name) > 0 ||
+  return name.empty() || name == "PORT" || name == "KRAFT_CLUSTER_ID" ||
+         std::ranges::count(kForeignVariables, name) > 0 ||
          std::ranges::any_of(kForeignPrefixes, [&](auto p) { return name.starts_with(p); });
 }
 

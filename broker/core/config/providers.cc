@@ -22,6 +22,7 @@
 #include "broker/core/config/config_fault.h"
 #include "broker/core/config/config_value.h"
 #include "broker/core/config/file_text.h"
+#include "broker/core/config/java_pattern.h"
 #include "broker/core/config/keys.h"
 #include "reactor/base/java_properties.h"
 
@@ -149,9 +150,10 @@ ProvidedText value_from_path(const ConfigProvider& provider, const ProviderRefer
 
 Result<void, std::string> restrict_provider(ConfigProvider& provider, const std::string& restriction) {
   if (provider.kind == ProviderKind::kEnvironment) {
-    provider.allowed_variables = std::make_unique<re2::RE2>(restriction, re2::RE2::Quiet);
-    if (provider.allowed_variables->ok()) return {};
-    return fail("not a regular expression in RE2 syntax: " + provider.allowed_variables->error());
+    auto pattern = compile_java_pattern(restriction);
+    if (!pattern) return fail("not a regular expression that Pelton supports: " + pattern.error());
+    provider.allowed_variables = std::move(*pattern);
+    return {};
   }
   for (const std::string& path : split_list(restriction)) {
     if (!path.starts_with('/')) return fail(fmt::format("\"{}\" is not an absolute path", path));

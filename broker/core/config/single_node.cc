@@ -110,7 +110,7 @@ class SingleNodeCheck {
     std::set<std::string> nodes;
     std::optional<Endpoint> last;
     for (const std::string& server : value_of(kBootstrap).list) {
-      auto parsed = parse_endpoints("CONTROLLER://" + server);
+      auto parsed = parse_endpoints(server.contains("://") ? server : "CONTROLLER://" + server);
       if (!parsed) continue;
       last = parsed->front();
       nodes.insert(is_local_host(last->host) ? fmt::format(":{}", last->port) : server);

@@ -170,7 +170,36 @@ void check_ids(const DataLocation& now, const DataLocation& literal, const std::
   }
 }
 
+// The second variable is that of Bitnami's image.
+std::optional<Setting> find_cluster_id_variable(const std::vector<std::string>& environment) {
+  for (const std::string name : {"KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"}) {
+    for (std::string_view variable : environment) {
+      if (!variable.starts_with(name + "=")) continue;
+      const std::string_view id = trimmed(variable.substr(name.size() + 1));
+      if (!id.empty()) return Setting{std::string(kClusterIdKey), std::string(id), name, SettingSource::kEnvironment};
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+void adopt_cluster_id_variable(const std::vector<std::string>& environment, Settings& settings,
+                               ConfigFindings& findings) {
+  const std::optional<Setting> variable = find_cluster_id_variable(environment);
+  if (!variable) return;
+  auto ignore_for = [&](std::string_view origin, std::string_view id) {
+    if (id == variable->value) return;
+    findings.notices.push_back(fmt::format("{}={} is ignored, because {} has the cluster id {}", variable->place,
+                                           variable->value, origin, id));
+  };
+  const DataLocation now(settings);
+  if (!now.cluster_id.value.empty()) return ignore_for(now.cluster_id.place, now.cluster_id.value);
+  for (const std::string& directory : now.directories) {
+    if (auto stored = read_identity(directory)) return ignore_for(directory, stored->cluster_id);
+  }
+  if (std::ranges::none_of(now.directories, holds_data)) settings.insert_or_assign(variable->key, *variable);
+}
 
 void check_stored_data(const ConfigSources& sources, const MergedSettings& merged, ConfigFindings& findings) {
   DataLocation now(merged.settings);

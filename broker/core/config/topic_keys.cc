@@ -8,7 +8,9 @@
 
 #include <fmt/format.h>
 
+#include "broker/core/config/key_advice.h"
 #include "broker/core/config/keys.h"
+#include "broker/core/config/stored_values.h"
 
 namespace pelton::broker {
 namespace {
@@ -240,12 +242,12 @@ void resolve_tiering(LogConfig& config, bool has_own_policy) {
   if (config.remote_copy_lag_bytes == -1) config.remote_copy_lag_bytes = config.local_retention_bytes;
 }
 
-std::string unknown_key(std::string_view name) {
+std::string unknown_key(std::string_view name, std::string_view text) {
   std::vector<std::string_view> known;
   for (const TopicKey& key : kTopicKeys) known.push_back(key.name);
-  std::string_view near = suggest_key(name, known);
-  if (near.empty()) return fmt::format("unknown topic configuration: {}", name);
-  return fmt::format("unknown topic configuration: {}; did you mean {}?", name, near);
+  std::string advice = key_advice(name, text, suggest_key(name, known), find_topic_key);
+  if (advice.empty() && name.starts_with("log.")) advice = key_advice(name.substr(4), text, {}, find_topic_key);
+  return fmt::format("unknown topic configuration: {}{}", name, advice);
 }
 
 }  // namespace
@@ -267,7 +269,7 @@ Result<void, std::string> check_topic_overrides(const TopicOverrides& overrides)
   std::map<std::string_view, ConfigValue> values;
   for (const auto& [name, text] : overrides) {
     const TopicKey* key = find_topic_key(name);
-    if (key == nullptr) return std::unexpected(unknown_key(name));
+    if (key == nullptr) return std::unexpected(unknown_key(name, text));
     auto value = parse_value(key->rule, text);
     if (!value) return std::unexpected(fmt::format("{}={}: {}", name, text, value.error()));
     values.emplace(key->name, std::move(*value));
@@ -280,7 +282,7 @@ LogConfig topic_log_config(const LogConfig& defaults, const TopicOverrides& over
   for (const auto& [name, text] : overrides) {
     const TopicKey* key = find_topic_key(name);
     if (key == nullptr || key->set == nullptr) continue;
-    if (auto value = parse_value(key->rule, text)) key->set(config, *value);
+    if (auto value = read_stored_value(*key, text)) key->set(config, *value);
   }
   resolve_tiering(config, overrides.contains("cleanup.policy"));
   return config;

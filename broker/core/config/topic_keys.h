@@ -32,7 +32,7 @@ using TopicOverrides = ConfigTexts;
 Result<void, std::string> check_topic_overrides(const TopicOverrides& overrides);
 
 // The broker's defaults with the overrides on top. Overrides that do not parse (a directory may hold
-// anything) are passed over.
+// anything) follow read_stored_value().
 storage::LogConfig topic_log_config(const storage::LogConfig& defaults,
                                     const TopicOverrides& overrides);
 

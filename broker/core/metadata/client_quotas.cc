@@ -4,6 +4,8 @@
 #include <boost/container_hash/hash.hpp>
 
 #include "proto/messages/metadata_records.h"
+#include "reactor/base/log.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::broker {
 namespace {
@@ -56,10 +58,17 @@ size_t name_bytes(const QuotaEntity& entity) {
 
 void ClientQuotas::apply(const proto::ClientQuotaRecord& record) {
   QuotaEntity entity;
-  for (const auto& part : record.entity)
-    if (!set_part(entity, part.entity_type, part.entity_name)) return;
+  const bool is_known_entity = !record.entity.empty() && std::ranges::all_of(record.entity, [&](const auto& part) {
+    return set_part(entity, part.entity_type, part.entity_name);
+  });
   auto type = find_quota_type(record.key);
-  if (!type || record.entity.empty()) return;
+  if (!type || !is_known_entity) {
+    if (!record.remove) {
+      log_warn("The stored quota {}={} is not enforced, because its {} is unknown", printable(record.key), record.value,
+               type ? "entity type" : "name");
+    }
+    return;
+  }
 
   bool is_client = entity.ip.scope == QuotaScope::kAbsent;
   advance_quota_version(is_client ? version_ : address_version_, record);

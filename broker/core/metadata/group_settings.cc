@@ -5,6 +5,7 @@
 
 #include "broker/core/common/ascii.h"
 #include "broker/core/config/group_keys.h"
+#include "broker/core/config/stored_values.h"
 #include "broker/core/metadata/well_known.h"
 
 namespace pelton::broker {
@@ -30,9 +31,7 @@ void read_group_setting(const ConfigTexts& texts, std::string_view name, Setting
 std::optional<ConfigValue> group_value(const ConfigTexts& texts, std::string_view name) {
   auto text = texts.find(name);
   if (text == texts.end()) return std::nullopt;
-  auto value = parse_value(find_group_key(name)->rule, text->second);
-  if (!value) return std::nullopt;
-  return std::move(*value);
+  return read_stored_value(*find_group_key(name), text->second);
 }
 
 bool share_groups_enabled(const CatalogSnapshot& catalog) { return catalog.feature_level(kShareVersionFeature) >= 1; }

@@ -7,6 +7,7 @@
 
 #include "broker/core/acl/acl_store.h"
 #include "broker/core/config/dynamic_config.h"
+#include "broker/core/config/stored_values.h"
 #include "broker/core/config/topic_keys.h"
 #include "broker/core/config/topic_replication.h"
 #include "broker/core/metadata/client_quotas.h"
@@ -65,6 +66,10 @@ storage::LogConfig log_config_of(const TopicInfo& topic, const BrokerConfig& bro
   config.compact_policy = false;
   config.remote_storage = false;
   return config;
+}
+
+void warn_if_unreadable(const ConfigResource& resource, std::string_view key, std::string_view text) {
+  if (auto warning = stored_value_warning(resource, key, text)) log_warn("{}", *warning);
 }
 
 }  // namespace
@@ -275,6 +280,7 @@ void CatalogReplay::set_config(const ConfigResource& resource, std::string_view 
     texts.erase(old);
   }
   if (text != nullptr) {
+    if (last_snapshot_ != nullptr) warn_if_unreadable(resource, key, *text);
     texts.emplace(key, *text);
     totals.bytes += key.size() + text->size();
   }
@@ -353,6 +359,12 @@ void CatalogReplay::note_changes(CatalogSnapshot& snapshot) {
 
 std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
   use_broker_config();
+  // At startup, a value that a later record has corrected gets no warning.
+  if (last_snapshot_ == nullptr) {
+    for (const auto& [resource, texts] : configs_) {
+      for (const auto& [key, text] : *texts) warn_if_unreadable(resource, key, text);
+    }
+  }
   auto snapshot = std::make_shared<CatalogSnapshot>();
   note_changes(*snapshot);
   has_changes_ = false;

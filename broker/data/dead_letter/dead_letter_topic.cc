@@ -1,8 +1,7 @@
 #include "broker/data/dead_letter/dead_letter_topic.h"
 
-#include "broker/core/common/ascii.h"
 #include "broker/core/metadata/topic_name.h"
-#include "reactor/base/trim.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::broker::share {
 
@@ -15,7 +14,7 @@ std::string_view check_dead_letter_topic(const CatalogSnapshot& catalog, std::st
   const TopicInfo* topic = catalog.find(name);
   if (topic == nullptr) return config.create_dead_letter_topics ? "" : "it does not exist";
   auto enabled = topic->config.find(kDeadLetterTopicConfig);
-  if (enabled != topic->config.end() && equals_ignoring_case(trim(enabled->second), "true")) return {};
+  if (enabled != topic->config.end() && parse_java_boolean(enabled->second).value_or(false)) return {};
   return "it does not have errors.deadletterqueue.group.enable=true";
 }
 

@@ -1,6 +1,7 @@
 // Java's replaceFirst and replaceAll on RE2 patterns, for the rules that map certificates and Kerberos principals.
 //
-// In a replacement, $n is a group, with as many digits as still name one, and a backslash escapes the next character.
+// In a replacement, $n is a group, with as many digits as still name one, ${name} is a named group, and a backslash
+// escapes the next character.
 #pragma once
 
 #include <re2/re2.h>

@@ -5,13 +5,6 @@ unit_programs += {
   'files' : [
     'assignor/assignor_test.cc',
     'common/notices_test.cc',
-    'config/config_describe_test.cc',
-    'config/config_dynamic_test.cc',
-    'config/config_load_test.cc',
-    'config/config_properties_test.cc',
-    'config/config_reading_test.cc',
-    'config/config_topic_test.cc',
-    'config/resources_test.cc',
     'controller/catalog_config_changes_test.cc',
     'controller/catalog_snapshot_test.cc',
     'controller/catalog_topic_changes_test.cc',
@@ -93,6 +86,22 @@ unit_programs += {
     'fetch/session_watches_test.cc',
     'handlers/write_txn_markers_test.cc',
     'produce/refused_batches_test.cc',
+  ],
+}
+
+unit_programs += {
+  'name' : 'config',
+  'folder' : 'broker',
+  'uses' : [broker_dep],
+  'files' : [
+    'config/config_describe_test.cc',
+    'config/config_dynamic_test.cc',
+    'config/config_load_test.cc',
+    'config/config_properties_test.cc',
+    'config/config_reading_test.cc',
+    'config/config_topic_test.cc',
+    'config/java_syntax_test.cc',
+    'config/resources_test.cc',
   ],
 }
 

@@ -396,3 +396,34 @@ def missing_metadata_segment(context):
     ended = processes.run(broker.command(), timeout=20, check=False)
     output = ended.stdout + ended.stderr
     expect(ended.returncode == 1 and f"to {gap - 1} are missing" in output, f"{ended.returncode}, {output}")
+
+
+@case(brokers=("pelton",))
+def unreadable_stored_settings(context):
+    """Each setting that is still unreadable at the end of the log gets a warning."""
+    directory = _kafka_directory(context)
+    settings = [
+        (_TOPIC_RESOURCE, "orders", "segment.ms", "corrected-later"),
+        (_TOPIC_RESOURCE, "orders", "segment.ms", "60000"),
+        (_TOPIC_RESOURCE, "orders", "retention.ms", "-2"),
+        (4, "", "log.retention.bytes", "1T"),
+        (16, "all", "interval.ms", "often"),
+        (32, "jobs", "share.auto.offset.reset", "oldest"),
+        (32, "readable", "share.auto.offset.reset", "by_duration:pt1h"),
+    ]
+    for kind, resource, key, value in settings:
+        directory.log.append(record("ConfigRecord", ResourceType=kind, ResourceName=resource, Name=key, Value=value))
+    user = [{"EntityType": "user", "EntityName": "ann"}]
+    directory.log.append(record("ClientQuotaRecord", Entity=user, Key="future_rate", Value=5.0))
+    broker = _start(context, directory.path)
+    await_log(
+        broker,
+        'Topic orders: cannot read the stored value retention.ms=-2: must be at least -1; the safe value "-1"',
+        'log.retention.bytes=1T: not a whole number; the safe value "-1"',
+        "interval.ms=often: not a whole number; the default",
+        'the safe value "earliest"',
+        "future_rate=5 is not enforced",
+    )
+    broker.stop()
+    log = broker.log_file.read_text()
+    expect("corrected-later" not in log and "pt1h" not in log, log)

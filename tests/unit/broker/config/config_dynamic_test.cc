@@ -48,11 +48,13 @@ TEST(DynamicConfig, WhatIsUnsoundIsLeftOutAndTold) {
   EXPECT_EQ(config.log_defaults.segment_ms, 5);
   EXPECT_EQ(config.log_defaults.flush_messages, 4);
   EXPECT_EQ(config.layers.dynamic_default.size(), 1u);
-  EXPECT_EQ(config.layers.dynamic_broker.size(), 1u);
+  EXPECT_EQ(config.layers.dynamic_broker,
+            (ConfigTexts{{"log.flush.interval.messages", "4"}, {"log.retention.ms", "-1"}}));
   EXPECT_EQ(left_out, (std::vector<std::string>{
                           "dynamic configuration: principal.builder.class can only be changed per broker, not as a "
                           "cluster-wide default",
-                          "dynamic configuration: log.retention.ms=soon: not a whole number",
+                          "dynamic configuration: log.retention.ms=soon: not a whole number; the safe value \"-1\" "
+                          "applies",
                           "dynamic configuration: num.partitions cannot be changed while the broker is running"}));
 }
 

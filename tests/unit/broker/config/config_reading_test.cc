@@ -12,7 +12,10 @@
 #include <vector>
 
 #include "broker/core/config/dynamic_config.h"
+#include "broker/core/config/group_keys.h"
 #include "broker/core/config/load_config.h"
+#include "broker/core/config/stored_values.h"
+#include "broker/core/config/topic_keys.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::broker::config_reading_test {
@@ -260,6 +263,45 @@ TEST(ConfigKeys, DependentKeysFollowApacheKafka) {
   EXPECT_EQ(load("security.inter.broker.protocol=SSL\ninter.broker.listener.name=in").config.inter_broker_listener,
             "IN");
   EXPECT_EQ(load("log.retention.ms=5\nlog.retention.hours=0").config.log_defaults.retention_ms, 5);
+}
+
+TEST(ClusterIdVariable, AppliesOnlyToNewDirectories) {
+  pelton::test::TempDir temp;
+  const std::string file = "log.dirs=" + temp.path() + "/a," + temp.path() + "/b";
+  EXPECT_EQ(load(file, {"KAFKA_CLUSTER_ID=new", "CLUSTER_ID="}).config.cluster_id, "new");
+  EXPECT_EQ(load(file, {"KAFKA_CLUSTER_ID=", "KAFKA_KRAFT_CLUSTER_ID=new"}).config.cluster_id, "new");
+  EXPECT_EQ(load(file, {"KAFKA_CLUSTER_ID=new", "CLUSTER_ID=other"}).config.cluster_id, "other");
+  EXPECT_TRUE(has(load(file, {"KAFKA_CLUSTER_ID=${ID}"}).errors, "would be used literally"));
+  format_directory(temp.path() + "/b");
+  Outcome outcome = load(file + "\nmetadata.log.dir=" + temp.path() + "/b", {"KAFKA_CLUSTER_ID=new"});
+  EXPECT_EQ(outcome.errors + outcome.config.cluster_id, "");
+  EXPECT_TRUE(has(outcome.notices, "KAFKA_CLUSTER_ID=new is ignored, because " + temp.path() + "/b has"));
+}
+
+TEST(WrongUnit, TheMessageNamesTheKeyAndConvertsTheValue) {
+  EXPECT_EQ(load("log.retention.days=30").errors, "");
+  EXPECT_TRUE(has(load("log.retention.days=30").notices, "is ignored; use log.retention.hours=720"));
+  EXPECT_TRUE(has(load("", {"KAFKA_LOG_RETENTION_DAYS=-1"}).notices, "use log.retention.hours=-1"));
+  EXPECT_TRUE(has(load("", {}, {"log.segment.mb=2"}).notices, "use log.segment.bytes=2097152"));
+  EXPECT_TRUE(has(load("offsets.retention.ms=5").notices, "use offsets.retention.minutes and convert the value"));
+  EXPECT_TRUE(has(load("log.retention.mins=5").errors, "use log.retention.minutes=5"));
+  EXPECT_TRUE(has(check_topic_overrides({{"retention.days", "1"}}).error(), "use retention.ms=86400000"));
+  EXPECT_TRUE(has(check_topic_overrides({{"log.retention.hours", "1"}}).error(), "use retention.ms=3600000"));
+  const BrokerConfig broker = load("").config;
+  EXPECT_TRUE(has(check_group_config(broker, {{"share.session.timeout.seconds", "50"}}).error(), "timeout.ms=50000"));
+  EXPECT_TRUE(has(check_dynamic(broker, {{"log.retention.hours", "1"}}, true).error(), "log.retention.ms=3600000"));
+  Lines warnings;
+  with_dynamic(broker, {{"log.retention.days", "1"}}, {}, &warnings);
+  EXPECT_TRUE(has(warnings.at(0), "use log.retention.ms=86400000"));
+}
+
+TEST(StoredValue, AnUnreadableValueNeitherDeletesNorSkipsRecords) {
+  const storage::LogConfig defaults = load("log.retention.bytes=5").config.log_defaults;
+  EXPECT_EQ(topic_log_config(defaults, {{"retention.ms", "-2"}}).retention_ms, -1);
+  EXPECT_EQ(topic_log_config(defaults, {{"retention.bytes", "1T"}}).retention_bytes, -1);
+  EXPECT_FALSE(topic_log_config(defaults, {{"cleanup.policy", "archive"}}).delete_policy);
+  EXPECT_FALSE(with_dynamic(load("").config, {{"log.cleanup.policy", "archive"}}, {}).log_defaults.delete_policy);
+  EXPECT_EQ(read_stored_value(*find_group_key("share.auto.offset.reset"), "oldest").value().text, "earliest");
 }
 
 }  // namespace
