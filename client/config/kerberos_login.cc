@@ -94,7 +94,10 @@ struct KerberosLogin::Shared {
     lock.unlock();
     Outcome outcome = step(initiator, challenge);
     lock.lock();
-    if (lane == Lane::kKdc) forget_dropped_tickets();
+    if (lane == Lane::kKdc) {
+      forget_dropped_tickets();
+      warning += tickets->take_warning();
+    }
     if (!outcome) {
       service_tickets.erase(host);
     } else if (gets_ticket && has_cached_lane) {
@@ -125,6 +128,7 @@ struct KerberosLogin::Shared {
   std::condition_variable changed;
   std::map<ExchangeId, Exchange> exchanges;  // A connection has at most one entry, and only while it logs in.
   ExchangeId last_id = 0;
+  std::string warning;
   bool distrusted = false;
   bool closed = false;
 };
@@ -201,6 +205,11 @@ void KerberosLogin::end(ExchangeId id) {
   std::lock_guard lock(shared_->mutex);
   shared_->exchanges.erase(id);
   shared_->changed.notify_all();
+}
+
+std::string KerberosLogin::take_warning() {
+  std::lock_guard lock(shared_->mutex);
+  return std::exchange(shared_->warning, {});
 }
 
 void KerberosLogin::distrust_tickets() {

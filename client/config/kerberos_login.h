@@ -51,6 +51,8 @@ class KerberosLogin {
   // Returns the requested message once it is ready. An error may contain unprintable text.
   std::optional<Outcome> poll(ExchangeId id);
   void end(ExchangeId id);
+  // Returns a text once if the client logs in as another principal than configured. It may be unprintable.
+  std::string take_warning();
   // Reports that a broker has rejected a ticket, for example because its key has changed.
   void distrust_tickets();
 

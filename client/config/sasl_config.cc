@@ -171,6 +171,12 @@ class SaslConfigLoader {
     settings.login.use_keytab = !settings.login.keytab.empty();
     settings.login.use_ticket_cache = !settings.login.use_keytab;
     if (settings.login.use_keytab) settings.login.principal = reader_.text("sasl.kerberos.principal", "kafkaclient");
+    settings.login.use_client_keytab = !settings.login.use_keytab;
+    if (!settings.login.use_keytab && reader_.text("sasl.kerberos.kinit.cmd").contains("kinit ")) {
+      reader_.warn(
+          "sasl.kerberos.kinit.cmd is not run, so the client logs in as the owner of the ticket cache; set "
+          "sasl.kerberos.keytab and sasl.kerberos.principal");
+    }
     return settings;
   }
 
@@ -184,6 +190,10 @@ class SaslConfigLoader {
     auto settings =
         jaas_ ? KerberosSettings::from_jaas(*jaas_, reader_.text(kServiceName)) : librdkafka_kerberos_settings();
     if (!settings) return reader_.fail("Invalid value for sasl.jaas.config: " + settings.error());
+    settings->login.expected_principal = reader_.text("sasl.kerberos.principal");
+    if (!reader_.text("sasl.username").empty()) {
+      reader_.warn("sasl.username has no effect with GSSAPI, because the Kerberos ticket names the user");
+    }
     config_.username = settings->login.principal;
     config_.kerberos = std::make_shared<KerberosLogin>(std::move(*settings), std::chrono::seconds(1));
   }

@@ -6,11 +6,13 @@
 #include <utility>
 
 #include "reactor/base/duration.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::client::detail {
 
 KerberosExchange::KerberosExchange(Loop& loop, const ClientConfig& config, std::string host, KerberosWaiter& waiter)
     : loop_(loop),
+      config_(config),
       login_(*config.sasl->kerberos),
       waiter_(waiter),
       id_(login_.begin(std::move(host))),
@@ -38,6 +40,7 @@ void KerberosExchange::wait() {
 
 void KerberosExchange::check() {
   if (std::optional<KerberosLogin::Outcome> outcome = login_.poll(id_)) {
+    if (std::string warning = login_.take_warning(); !warning.empty()) config_.log(LogLevel::kWarn, printable(warning));
     if (*outcome) return waiter_.on_kerberos_message(std::move(**outcome));
     return waiter_.on_kerberos_message(Error(ErrorCode::kAuthentication, outcome->error()));
   }

@@ -34,6 +34,7 @@ class KerberosExchange {
   void check();
 
   Loop& loop_;
+  const ClientConfig& config_;
   KerberosLogin& login_;
   KerberosWaiter& waiter_;
   const KerberosLogin::ExchangeId id_;

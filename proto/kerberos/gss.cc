@@ -49,6 +49,30 @@ Failure krb5_failure(krb5_context context, krb5_error_code code) {
   return failure;
 }
 
+std::string default_realm(krb5_context context) {
+  char* text = nullptr;
+  if (library().krb5_get_default_realm(context, &text) != 0) return {};
+  std::string realm = text;
+  library().krb5_free_default_realm(context, text);
+  return realm;
+}
+
+std::string principal_text(krb5_context context, krb5_const_principal principal) {
+  char* text = nullptr;
+  if (library().krb5_unparse_name(context, principal, &text) != 0) return {};
+  std::string name = text;
+  library().krb5_free_unparsed_name(context, text);
+  return name;
+}
+
+std::string full_principal(krb5_context context, const std::string& name) {
+  krb5_principal principal = nullptr;
+  if (name.empty() || library().krb5_parse_name(context, name.c_str(), &principal) != 0) return {};
+  std::string text = principal_text(context, principal);
+  library().krb5_free_principal(context, principal);
+  return text;
+}
+
 Result<Name, Failure> import_name(std::string_view text, gss_OID type) {
   OM_uint32 minor = 0;
   gss_buffer_desc input = input_buffer(text);

@@ -70,6 +70,11 @@ struct Failure {
 Failure gss_failure(OM_uint32 major, OM_uint32 minor);
 Failure krb5_failure(krb5_context context, krb5_error_code code);
 
+// These three return an empty text if they fail. full_principal() adds the default realm to a name without a realm.
+std::string default_realm(krb5_context context);
+std::string principal_text(krb5_context context, krb5_const_principal principal);
+std::string full_principal(krb5_context context, const std::string& name);
+
 Result<Name, Failure> import_name(std::string_view text, gss_OID type);
 Result<std::string, Failure> display_name(const Name& name);
 // Protects the integrity of a message, without encrypting it.

@@ -31,9 +31,17 @@ Result<std::string, std::string> Initiator::start() {
   if (!token) token = start_with(fmt::format("{}@{}", service_, host_), library().service_name_type);
   if (token) return std::move(*token);
   const Failure& failure = token.error();
+  std::string message =
+      fmt::format("no ticket for the service {}/{}: {}", service_, host_, explain_client_failure(failure));
+  // Without an entry in [domain_realm], MIT Kerberos has tried the client's realm and one named after the host's
+  // domain. Java uses the default realm.
+  for (const std::string& name : tickets_.names_in_default_realm(host_)) {
+    auto other = start_with(fmt::format("{}/{}", service_, name), library().principal_name_type);
+    if (other) return std::move(*other);
+    message += fmt::format("; in the default realm: {}", other.error().text);
+  }
   if (failure.code != KRB5_KDC_UNREACH && failure.code != KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN) tickets_.distrust();
-  return std::unexpected(
-      fmt::format("no ticket for the service {}/{}: {}", service_, host_, explain_client_failure(failure)));
+  return std::unexpected(std::move(message));
 }
 
 Result<std::string, Failure> Initiator::start_with(std::string_view target, gss_OID type) {

@@ -37,24 +37,36 @@
   X(krb5_cc_resolve) \
   X(krb5_cc_retrieve_cred) \
   X(krb5_cc_store_cred) \
+  X(krb5_decode_ticket) \
+  X(krb5_expand_hostname) \
   X(krb5_free_context) \
   X(krb5_free_cred_contents) \
   X(krb5_free_default_realm) \
   X(krb5_free_error_message) \
   X(krb5_free_host_realm) \
+  X(krb5_free_keytab_entry_contents) \
   X(krb5_free_principal) \
+  X(krb5_free_string) \
+  X(krb5_free_ticket) \
+  X(krb5_free_unparsed_name) \
   X(krb5_get_default_realm) \
   X(krb5_get_error_message) \
   X(krb5_get_host_realm) \
   X(krb5_get_init_creds_keytab) \
   X(krb5_get_renewed_creds) \
   X(krb5_init_context) \
+  X(krb5_kt_add_entry) \
+  X(krb5_kt_client_default) \
   X(krb5_kt_close) \
   X(krb5_kt_default) \
+  X(krb5_kt_end_seq_get) \
+  X(krb5_kt_next_entry) \
   X(krb5_kt_resolve) \
+  X(krb5_kt_start_seq_get) \
   X(krb5_parse_name) \
   X(krb5_principal_compare) \
-  X(krb5_timeofday)
+  X(krb5_timeofday) \
+  X(krb5_unparse_name)
 // clang-format on
 
 namespace pelton::proto::kerberos {

@@ -40,6 +40,7 @@ Result<LoginOptions, std::string> read_login_options(const sasl::JaasEntry& entr
     options.ticket_cache = without_file_prefix(text("ticketCache"));
     options.is_initiator = text("isInitiator").empty() || flag("isInitiator");
   }
+  options.use_client_keytab = options.use_keytab && options.keytab.empty();
   if (!options.use_keytab && !options.use_ticket_cache) {
     return std::unexpected("Krb5LoginModule needs useKeyTab=true or useTicketCache=true");
   }

@@ -16,6 +16,9 @@ struct LoginOptions {
   bool use_ticket_cache = false;
   std::string ticket_cache;
   bool is_initiator = true;
+  bool use_client_keytab = false;  // A client then falls back to the keytab of KRB5_CLIENT_KTNAME.
+  // The value of sasl.kerberos.principal. Unlike `principal`, it does not exclude the tickets of other principals.
+  std::string expected_principal;
 
   bool operator==(const LoginOptions&) const = default;
 };

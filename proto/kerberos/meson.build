@@ -1,1 +1,1 @@
-sources = files('gss.cc', 'initiator.cc', 'library.cc', 'login_options.cc', 'tickets.cc')
+sources = files('gss.cc', 'initiator.cc', 'keytab.cc', 'library.cc', 'login_options.cc', 'tickets.cc')

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdlib>
 
 namespace pelton::proto::kerberos {
 namespace {
@@ -35,6 +37,10 @@ std::string explain_client_failure(const Failure& failure) {
     case KRB5KDC_ERR_PREAUTH_FAILED:
     case KRB5KRB_AP_ERR_BAD_INTEGRITY:
       return because("the key is wrong or has an old key version");
+    case KRB5KDC_ERR_ETYPE_NOSUPP:
+      return because("the account, the keytab and krb5.conf have no encryption type in common");
+    case KRB5_KDCREP_MODIFIED:
+      return because("the KDC may spell the principal differently; write the realm in upper case");
     case KRB5KRB_AP_ERR_SKEW:
     case KRB5_KDCREP_SKEW:
     case KRB5KRB_AP_ERR_TKT_NYV:
@@ -81,14 +87,33 @@ std::string Tickets::realm_of(const std::string& host) const {
   return realm;
 }
 
+std::vector<std::string> Tickets::names_in_default_realm(const std::string& host) const {
+  const std::string realm = default_realm(context_.get());
+  const std::string_view own_realm(client_->realm.data, client_->realm.length);
+  if (realm.empty() || realm == own_realm || !realm_of(host).empty()) return {};
+  std::vector<std::string> names{fmt::format("{}@{}", host, realm)};
+  char* canonical = nullptr;
+  if (library().krb5_expand_hostname(context_.get(), host.c_str(), &canonical) != 0) return names;
+  if (host != canonical && realm_of(canonical).empty()) names.push_back(fmt::format("{}@{}", canonical, realm));
+  library().krb5_free_string(context_.get(), canonical);
+  return names;
+}
+
 void Tickets::refresh() {
   failures_.clear();
   if (options_.use_ticket_cache) {
-    note_failure(describe_source("ticket cache", options_.ticket_cache), copy_from_cache());
+    note_result(describe_source("ticket cache", options_.ticket_cache), copy_from_cache());
   }
   if (options_.use_keytab && wants_tgt())
-    note_failure(describe_source("keytab", options_.keytab), request_with_keytab());
-  if (renewable_ && wants_tgt() && now_s() < expires_at_s_) note_failure("a renewal", renew());
+    note_result(describe_source("keytab", options_.keytab), request_with_keytab());
+  if (options_.use_client_keytab && wants_tgt()) {
+    const krb5_error_code code = request_with_client_keytab();
+    const char* name = std::getenv("KRB5_CLIENT_KTNAME");
+    // Most hosts have no default client keytab, so its absence explains nothing.
+    if (code != ENOENT || name != nullptr)
+      note_result(describe_source("client keytab", name != nullptr ? name : ""), code);
+  }
+  if (renewable_ && wants_tgt() && now_s() < expires_at_s_) note_result("a renewal", renew());
   distrusted_ = false;
   earliest_refresh_ = Clock::now() + kMinRefreshInterval;
   const int64_t now = now_s();
@@ -116,6 +141,7 @@ krb5_error_code Tickets::copy_from_cache() {
   if (code != 0) return code;
   krb5_principal owner = nullptr;
   code = library().krb5_cc_get_principal(context, source, &owner);
+  if (code == 0) cache_owner_ = principal_text(context, owner);
   if (code == 0) code = copy_tgt(source, owner);
   if (code == 0 && client_ == nullptr) std::swap(client_, owner);
   library().krb5_free_principal(context, owner);
@@ -139,14 +165,37 @@ krb5_error_code Tickets::copy_tgt(krb5_ccache source, krb5_principal owner) {
 
 krb5_error_code Tickets::request_with_keytab() {
   if (client_ == nullptr) return KRB5_PRINC_NOMATCH;
+  Keytab keytab(context_.get());
+  const krb5_error_code code = keytab.open(options_.keytab);
+  return code != 0 ? code : request_tgt(keytab, client_);
+}
+
+// Unless the keytab has the expected principal, this chooses as MIT Kerberos does: the owner of the ticket cache, or
+// without a cache the keytab's first principal.
+krb5_error_code Tickets::request_with_client_keytab() {
   krb5_context context = context_.get();
-  krb5_keytab keytab = nullptr;
-  krb5_error_code code = options_.keytab.empty() ? library().krb5_kt_default(context, &keytab)
-                                                 : library().krb5_kt_resolve(context, options_.keytab.c_str(), &keytab);
+  Keytab keytab(context);
+  if (krb5_error_code code = keytab.open_client_default()) return code;
+  const std::string expected = full_principal(context, options_.expected_principal);
+  std::string chosen = cache_owner_;
+  krb5_error_code code = keytab.for_each([&](const krb5_keytab_entry& entry) {
+    std::string name = principal_text(context, entry.principal);
+    if (chosen.empty() || name == expected) chosen = std::move(name);
+  });
   if (code != 0) return code;
+  if (client_ != nullptr) return request_tgt(keytab, client_);
+  krb5_principal client = nullptr;
+  code = chosen.empty() ? KRB5_KT_NOTFOUND : library().krb5_parse_name(context, chosen.c_str(), &client);
+  if (code == 0) code = request_tgt(keytab, client);
+  if (code == 0) std::swap(client_, client);
+  library().krb5_free_principal(context, client);
+  return code;
+}
+
+krb5_error_code Tickets::request_tgt(const Keytab& keytab, krb5_principal client) {
   krb5_creds tgt{};
-  code = library().krb5_get_init_creds_keytab(context, &tgt, client_, keytab, 0, nullptr, nullptr);
-  library().krb5_kt_close(context, keytab);
+  krb5_error_code code =
+      library().krb5_get_init_creds_keytab(context_.get(), &tgt, client, keytab.get(), 0, nullptr, nullptr);
   return code != 0 ? code : store(tgt);
 }
 
@@ -175,10 +224,21 @@ krb5_error_code Tickets::store(krb5_creds& tgt) {
   return code;
 }
 
-void Tickets::note_failure(const std::string& source, krb5_error_code code) {
-  if (code == 0) return;
+void Tickets::note_result(const std::string& source, krb5_error_code code) {
+  if (code == 0) return check_identity(source);
   failures_ += fmt::format("{}no ticket from {}: {}", failures_.empty() ? "" : "; ", source,
                            explain_client_failure(krb5_failure(context_.get(), code)));
+}
+
+// The principal never changes after the first TGT, so one check is enough.
+void Tickets::check_identity(const std::string& source) {
+  if (std::exchange(identity_checked_, true) || options_.expected_principal.empty()) return;
+  const std::string actual = principal_text(context_.get(), client_);
+  if (actual == full_principal(context_.get(), options_.expected_principal)) return;
+  warning_ = fmt::format("sasl.kerberos.principal is {}, but the client logs in as {} from {}; {}",
+                         options_.expected_principal, actual, source,
+                         options_.principal.empty() ? "set sasl.kerberos.keytab, or run kinit for that principal"
+                                                    : "the principal of the JAAS entry takes precedence");
 }
 
 // The library corrects the time by its offset from the KDC's clock.

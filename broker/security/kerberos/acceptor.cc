@@ -2,10 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <atomic>
+#include <optional>
 #include <vector>
 
 #include "broker/security/kerberos/replay_cache.h"
+#include "broker/security/kerberos/ticket_service.h"
 #include "broker/security/sasl/temporary_failure.h"
+#include "proto/kerberos/keytab.h"
 
 namespace pelton::broker::kerberos {
 namespace {
@@ -21,9 +25,9 @@ std::string_view cause_of(krb5_error_code code) {
     case KRB5KRB_AP_WRONG_PRINC:
       return "wrong principal: the ticket is for another service name or host";
     case KRB5KRB_AP_ERR_BADKEYVER:
-      return "key version mismatch: the keytab or the ticket is out of date";
+      return "key version mismatch: the keytab or the ticket is out of date, or the key has a wrong password or salt";
     case KRB5KRB_AP_ERR_NOKEY:
-      return "the keytab has no key for the ticket";
+      return "the keytab has no key for the ticket's encryption type";
     case KRB5KRB_AP_ERR_BAD_INTEGRITY:
       return "the keytab's key differs from the KDC's, or the token is damaged";
     case KRB5KRB_AP_ERR_SKEW:
@@ -43,11 +47,38 @@ Result<std::string, gss::Failure> read_default_realm() {
   gss::Krb5Context context;
   if (krb5_error_code code = gss::library().krb5_init_context(context.out()); code != 0)
     return std::unexpected(gss::krb5_failure(nullptr, code));
-  char* text = nullptr;
-  if (gss::library().krb5_get_default_realm(context.get(), &text) != 0) return "";
-  std::string realm = text;
-  gss::library().krb5_free_default_realm(context.get(), text);
-  return realm;
+  return gss::default_realm(context.get());
+}
+
+bool is_key_mismatch(krb5_error_code code) {
+  return code == KRB5KRB_AP_ERR_BADKEYVER || code == KRB5KRB_AP_ERR_BAD_INTEGRITY || code == KRB5KRB_AP_ERR_NOT_US;
+}
+
+// For a named principal, MIT Kerberos tries only the key with the ticket's version number. Java also tries another, and
+// keytabs for Active Directory often rely on that. For "*", MIT Kerberos tries every key, so this returns such a
+// credential for a copy of the principal's keys. It returns nothing if the ticket is for another principal of the
+// keytab, which may have the same key.
+std::optional<gss::Credential> credential_for_any_version(const AcceptorSettings& settings, std::string_view token) {
+  static std::atomic<uint64_t> copies{0};
+  gss::Krb5Context context;
+  if (settings.principal == "*" || gss::library().krb5_init_context(context.out()) != 0) return std::nullopt;
+  const std::string own = gss::full_principal(context.get(), settings.principal);
+  const std::string service = ticket_service(context.get(), token);
+  // The library frees a keytab in memory with its last user, which is the credential.
+  const AcceptorSettings copied{"*", fmt::format("MEMORY:pelton-{}", ++copies), {}};
+  gss::Keytab file(context.get());
+  gss::Keytab copy(context.get());
+  if (own.empty() || service.empty() || file.open(settings.keytab) != 0 || copy.open(copied.keytab) != 0)
+    return std::nullopt;
+  bool usable = true;
+  const krb5_error_code code = file.for_each([&](krb5_keytab_entry& entry) {
+    const std::string name = gss::principal_text(context.get(), entry.principal);
+    usable &= name == own ? gss::library().krb5_kt_add_entry(context.get(), copy.get(), &entry) == 0 : name != service;
+  });
+  if (code != 0 || !usable) return std::nullopt;
+  auto credential = acquire_credential(copied);
+  if (!credential) return std::nullopt;
+  return std::move(*credential);
 }
 
 }  // namespace
@@ -84,32 +115,44 @@ sasl::Step Acceptor::step(std::string_view token) {
   return token.empty() ? offer_layers() : failure("the client did not acknowledge the context with an empty token");
 }
 
-// Kerberos establishes a context with one token, so a request to continue is a failure too.
 sasl::Step Acceptor::accept_ticket(std::string_view token) {
   auto credential = acquire_credential(*settings_);
   // The keytab is missing or empty for a moment while a tool such as cp replaces it.
   if (!credential) return sasl::temporary_failure(std::move(credential.error()));
-  gss_buffer_desc input = gss::input_buffer(token);
-  gss::Name client;
-  gss::Buffer output;
-  OM_uint32 minor = 0;
-  OM_uint32 major = gss::library().gss_accept_sec_context(&minor, context_.out(), credential->get(), &input,
-                                                          GSS_C_NO_CHANNEL_BINDINGS, client.out(), nullptr,
-                                                          output.out(), nullptr, nullptr, nullptr);
-  if (major != GSS_S_COMPLETE) {
-    gss::Failure refused = gss::gss_failure(major, minor);
+  auto reply = establish(*credential, token);
+  if (!reply && is_key_mismatch(reply.error().code)) {
+    if (auto other = credential_for_any_version(*settings_, token)) {
+      auto second = establish(*other, token);
+      if (second || !is_key_mismatch(second.error().code)) reply = std::move(second);
+    }
+  }
+  if (!reply) {
+    const gss::Failure& refused = reply.error();
     std::string reason = fmt::format("{} ({})", cause_of(refused.code), refused.text);
     // Apache Kafka also lets the client retry after these two.
     const bool temporary = refused.code == KRB5KRB_AP_ERR_REPEAT || refused.code == KRB5KRB_AP_ERR_TKT_NYV;
     return temporary ? sasl::temporary_failure(std::move(reason)) : failure(std::move(reason));
   }
-  auto name = gss::display_name(client);
-  if (!name) return failure(std::move(name.error().text));
-  client_ = std::move(*name);
   if (client_.starts_with("WELLKNOWN/ANONYMOUS@")) return failure("the ticket is anonymous");
   // There is a reply only if the client has requested mutual authentication.
-  std::string reply = output.str();
-  return reply.empty() ? offer_layers() : challenge(std::move(reply), Awaited::kAcknowledgement);
+  return reply->empty() ? offer_layers() : challenge(std::move(*reply), Awaited::kAcknowledgement);
+}
+
+// Kerberos establishes a context with one token, so a request to continue is a failure too.
+Result<std::string, gss::Failure> Acceptor::establish(const gss::Credential& credential, std::string_view token) {
+  context_ = {};
+  gss_buffer_desc input = gss::input_buffer(token);
+  gss::Name client;
+  gss::Buffer output;
+  OM_uint32 minor = 0;
+  OM_uint32 major =
+      gss::library().gss_accept_sec_context(&minor, context_.out(), credential.get(), &input, GSS_C_NO_CHANNEL_BINDINGS,
+                                            client.out(), nullptr, output.out(), nullptr, nullptr, nullptr);
+  if (major != GSS_S_COMPLETE) return std::unexpected(gss::gss_failure(major, minor));
+  auto name = gss::display_name(client);
+  if (!name) return std::unexpected(name.error());
+  client_ = std::move(*name);
+  return output.str();
 }
 
 sasl::Step Acceptor::offer_layers() {

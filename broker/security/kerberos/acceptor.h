@@ -36,6 +36,9 @@ class Acceptor {
   enum class Awaited : uint8_t { kTicket, kAcknowledgement, kLayerChoice };
 
   sasl::Step accept_ticket(std::string_view token);
+  // Sets context_ and client_, and returns the token for the client.
+  Result<std::string, proto::kerberos::Failure> establish(const proto::kerberos::Credential& credential,
+                                                          std::string_view token);
   sasl::Step offer_layers();
   sasl::Step finish(std::string_view token);
   sasl::Step challenge(std::string token, Awaited next);

@@ -1,1 +1,8 @@
-sources = files('acceptor.cc', 'gssapi_mechanism.cc', 'name_rules.cc', 'provider.cc', 'replay_cache.cc')
+sources = files(
+  'acceptor.cc',
+  'gssapi_mechanism.cc',
+  'name_rules.cc',
+  'provider.cc',
+  'replay_cache.cc',
+  'ticket_service.cc',
+)

@@ -22,16 +22,16 @@ _GSSAPI = {"sasl.mechanism": "GSSAPI"}
 class _Site:
     """A broker with the topic "orders", which only alice can see."""
 
-    def __init__(self, context, kdc, overrides=None):
+    def __init__(self, context, kdc, overrides=None, host="localhost"):
         self.kdc = kdc
         self.environment = os.environ | kdc.environment
-        for name in (_SERVICE, "alice", "bob"):
+        for name in (f"kafka/{host}", "alice", "bob"):
             kdc.add(name, "+requires_preauth", "-maxrenewlife", "1h")
         server = Secured(context.own_unstarted(), mechanisms=["GSSAPI"], authorizer=True)
         self.address = f"localhost:{server.port}"
         settings = server.settings | {
             "advertised.listeners": f"PLAINTEXT://127.0.0.1:{server.broker.port},SASL_PLAINTEXT://{self.address}",
-            "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.jaas(_SERVICE),
+            "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.jaas(f"kafka/{host}"),
             "sasl.kerberos.service.name": "kafka",
             "super.users": "User:ANONYMOUS;User:alice",
         }
@@ -122,6 +122,59 @@ def logins_and_their_failures(context):
         site.fails(site.alice | {"sasl.kerberos.service.name": "other"}, "other/localhost: wrong principal")
         kdc.rotate("alice", kdc.directory / "new.keytab")
         site.fails(site.alice, "old key version")
+
+
+@case(brokers=("pelton",))
+def the_identity_is_the_configured_one_or_reported(context):
+    with Kdc(context.folder("kdc")) as kdc:
+        site = _Site(context, kdc)
+
+        def check(properties, user, warning="", **variables):
+            done = processes.run(site.words(_GSSAPI | properties, "topic list"), 60, env=site.environment | variables)
+            expect_equal("alice" if "orders" in done.stdout else "bob", user, f"the user with {properties}")
+            lines = [line for line in done.stderr.splitlines() if "logs in as" in line or "no effect" in line]
+            expect_equal([warning in line for line in lines], [True] if warning else [], f"warnings in {done.stderr!r}")
+
+        alice, bob = {"sasl.kerberos.principal": "alice"}, {"sasl.kerberos.principal": kdc.principal("bob")}
+        as_bob = f"sasl.kerberos.principal is alice, but the client logs in as {kdc.principal('bob')} from the "
+        both = str(kdc.directory / "both.keytab")
+        kdc.run("kadmin.local", "ktadd", "-norandkey", "-k", both, "bob", "alice")
+        check({}, "alice", KRB5_CLIENT_KTNAME=f"FILE:{kdc.keytab('alice')}")
+        check({}, "bob", KRB5_CLIENT_KTNAME=both)
+        check(alice, "alice", KRB5_CLIENT_KTNAME=both)
+        check(alice, "bob", as_bob + "client keytab", KRB5_CLIENT_KTNAME=str(kdc.keytab("bob")))
+        check({_JAAS: f"{_MODULE} useKeyTab=true principal=alice;"}, "alice", KRB5_CLIENT_KTNAME=both)
+        site.fails(_GSSAPI, "no ticket from the client keytab", KRB5_CLIENT_KTNAME=f"{both}.absent")
+
+        kdc.kinit("bob")
+        check(bob, "bob")
+        check({}, "bob", KRB5_CLIENT_KTNAME=str(kdc.keytab("alice")))
+        for more in ({}, {"sasl.kerberos.keytab": ""}, {_JAAS: f"{_MODULE} useTicketCache=true;"}):
+            check(alice | more, "bob", as_bob + "default ticket cache")
+        check(bob | site.alice, "alice", "the JAAS entry takes precedence")
+        check({"sasl.kerberos.kinit.cmd": f"kinit -kt {both} alice"}, "bob", "is not run")
+        check({"sasl.username": "alice"}, "bob", "sasl.username has no effect")
+
+
+@case(brokers=("pelton",))
+def a_user_of_another_realm(context):
+    """Without [domain_realm], the broker's principal is found in the default realm, as in Java."""
+    with (
+        Kdc(context.folder("kdc"), libdefaults={"qualify_shortname": "lab.test"}) as kdc,
+        Kdc(context.folder("users"), "USERS.TEST") as users,
+    ):
+        # Only Kerberos appends the domain to localhost, so the case needs no DNS.
+        site = _Site(context, kdc, {"sasl.kerberos.principal.to.local.rules": "RULE:[1:$1]"}, "localhost.lab.test")
+        users.add("alice", "+requires_preauth")
+        for each in (kdc, users):
+            each.run("kadmin.local", "addprinc", "-pw", "trust", f"krbtgt/{kdc.realm}@{users.realm}")
+        with kdc.config.open("a") as config:
+            config.write(f"{users.realm} = {{\n  kdc = {processes.LOOPBACK}:{users.port}\n}}\n")
+        foreign = {_JAAS: users.jaas("alice")}
+        site.succeeds(foreign, "produce orders", "one\n")
+        records = site.succeeds(_GSSAPI, "consume orders --exit-at-end", KRB5CCNAME=str(users.kinit("alice")))
+        expect_equal(records, "one\n", "records")
+        site.fails(foreign | {"sasl.kerberos.service.name": "other"}, "in the default realm")
 
 
 @case(long=True)

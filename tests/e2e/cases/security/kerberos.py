@@ -178,6 +178,44 @@ def keytab_replacement(context):
         _expect_refused_token(site, old_token, "key version mismatch")
 
 
+def _write_keytab(kdc, entries):
+    """Replaces the broker's keytab with (name, version, password) entries, whose salt is that of one account."""
+    commands = "".join(
+        f"addent -password -p {name} -k {version} -e aes256-cts -s {kdc.realm}\n{password}\n"
+        for name, version, password in entries
+    )
+    kdc.keytab(_SERVICE).unlink()
+    processes.run(["ktutil"], 60, input=f"{commands}wkt {kdc.keytab(_SERVICE)}\n", env=os.environ | kdc.environment)
+
+
+@case(brokers=_PELTON)
+def key_under_another_version(context):
+    """As in Active Directory, several names share one key, and the keytab's version numbers are not the KDC's."""
+    with _kerberized(context) as (kdc, site):
+        alias, sibling, stranger = "kafka/LOCALHOST", "http/localhost", "host/localhost"
+        for name in (alias, sibling, stranger):
+            kdc.add(name)
+        for name, password in [(_SERVICE, "right"), (alias, "right"), (sibling, "right"), (stranger, "other")]:
+            kdc.run("kadmin.local", "cpw", "-pw", password, "-e", "aes256-cts:onlyrealm", name)
+            kdc.run("kadmin.local", "modprinc", "-kvno", "7", name)
+        for versions in ({0: "right"}, {300: "right"}, {7: "stale", 1: "right"}, {1: "right", 2: "stale"}):
+            _write_keytab(kdc, [(_SERVICE, *entry) for entry in versions.items()])
+            expect(_admits(site, kdc), f"the keytab {versions} is refused")
+
+        _write_keytab(kdc, [(sibling, 1, "right"), (_SERVICE, 1, "right"), (stranger, 7, "other")])
+        with Connection(site.port) as connection:
+            token = _login(connection, kdc)
+            expect(_is_super_user(connection), "alice is not ALICE")
+        _expect_closed(site, token, "replayed token")
+        expect(_admits(site, kdc, service=alias), "another spelling of the broker's name is refused")
+        for name in (sibling, stranger):
+            expect(not _admits(site, kdc, service=name), f"a ticket for {name} is accepted")
+
+        _write_keytab(kdc, [(_SERVICE, 1, "stale"), (sibling, 7, "right")])
+        expect(not _admits(site, kdc), "the key of another principal is used")
+        await_log(site.broker, "wrong principal", "key version mismatch")
+
+
 def _abandon_logins(site, count):
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(Connection(site.port)) for _ in range(count)]
