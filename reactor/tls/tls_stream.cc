@@ -91,7 +91,12 @@ void TlsStream::on_handshake_received(int32_t result) {
   if (result <= 0) return end_handshake(result == 0 ? -ECONNRESET : result);
   const uint8_t* first = has_lease_ ? cipher_.lease.data : own_buffer_.get();
   bool is_tls = *first == kHandshakeRecord || (session_->is_client() && *first == SSL3_RT_ALERT);
-  if (!std::exchange(has_begun_, true) && !is_tls) return end_handshake(-ENOPROTOOPT);
+  if (!std::exchange(has_begun_, true) && !is_tls) {
+    // A hello in the format of SSLv2 has a length with the top bit set, its type, and the highest version.
+    const bool is_v2_hello = !session_->is_client() && result >= 4 && first[0] >= 0x80 &&
+                             first[2] == SSL2_MT_CLIENT_HELLO && first[3] == SSL3_VERSION_MAJOR;
+    return end_handshake(is_v2_hello ? -EPROTONOSUPPORT : -ENOPROTOOPT);
+  }
   wait_for_step();
 }
 

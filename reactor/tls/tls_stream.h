@@ -29,7 +29,8 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   ~TlsStream() override;
 
   // `done`: 0, or the reason why there is no connection: -EPROTO (see session().failure()), -ENOPROTOOPT (the client
-  // does not speak TLS), -ECONNRESET (it went away) or another errno. Computing waits in `line`.
+  // does not speak TLS), -EPROTONOSUPPORT (it sent an SSLv2 hello), -ECONNRESET (it went away) or another errno.
+  // Computing waits in `line`.
   void handshake(HandshakeLine& line, Completion& done);
   // The same for a session with a client context. It computes on the loop's thread. -EPROTO means that retrying will
   // not help, and other TLS failures are -ECONNABORTED.

@@ -7,6 +7,7 @@
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/core/request/request.h"
+#include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/produce/batch_check.h"
 #include "broker/data/produce/output_watch.h"
@@ -27,6 +28,17 @@ namespace {
 using proto::BatchView;
 using proto::ErrorCode;
 using proto::ProduceRequest;
+
+constinit EventKind outdated_batch_event{"outdated_batch", "Rejected the records of an outdated client"};
+
+// Responses before version 8 have no error message, so only the log can explain these two results of check_frame().
+void log_if_outdated(const Request& request, const ProduceSlot& slot) {
+  const auto size = proto::peek_batch_size(slot.batch);
+  const bool old_format = !size && size.error() == proto::BatchError::kOldMagic;
+  if ((!old_format && slot.error != ErrorCode::kUnsupportedCompressionType) || !outdated_batch_event.admit()) return;
+  log_event_of(&request, outdated_batch_event,
+               {{"topic", slot.topic->name}, {"api_version", request.version()}, {"reason", slot.message}});
+}
 
 constexpr int16_t kFirstVersionWithTopicIds = 13;
 // May write to internal topics: Apache Kafka's own tools use it.
@@ -78,6 +90,7 @@ void locate_all(ProduceState& state, bool transaction_allowed) {
       size_t at = records.empty() ? 0 : static_cast<size_t>(records.data() - body.data());
       slot.batch = state.request.body().subspan(at, records.size());
       check_frame(slot, state.request.version());
+      if (slot.shard == kNoShard) log_if_outdated(state.request, slot);
     }
   }
 }

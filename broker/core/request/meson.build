@@ -1,5 +1,6 @@
 sources = files(
   'reply.cc',
+  'rejection_reason.cc',
   'request.cc',
   'request_events.cc',
   'request_log.cc',

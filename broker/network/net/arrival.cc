@@ -1,5 +1,7 @@
 #include "broker/network/net/arrival.h"
 
+#include <openssl/ssl.h>
+
 #include <cerrno>
 #include <string>
 #include <utility>
@@ -18,6 +20,18 @@ namespace {
 constexpr uint64_t kBusyHandshakePatienceNs = 10'000'000'000;
 // A rejected client has this long to read the alert and close its side.
 constexpr int64_t kRejectedLingerMs = 10'000;
+
+// Returns what to append to OpenSSL's message.
+std::string handshake_advice(TlsFailure failure, const SSL* ssl) {
+  const int offered = SSL_client_version(ssl);
+  if (offered >= SSL3_VERSION && offered < TLS1_2_VERSION) {
+    return fmt::format("; the client offers at most {}, which is too old; upgrade it, or enable TLSv1.2 in it",
+                       offered == SSL3_VERSION ? "SSLv3" : fmt::format("TLSv1.{}", offered - TLS1_VERSION));
+  }
+  if (failure == TlsFailure::kProtocol) return "; the client offers no TLS version of ssl.enabled.protocols";
+  if (failure != TlsFailure::kCipher) return {};
+  return "; the client offers no algorithms that fit ssl.cipher.suites and the broker's key, and may be too old";
+}
 
 }  // namespace
 
@@ -76,9 +90,13 @@ void Arrival::on_handshake(int32_t result) {
   if (result == 0) return become_connection();
   if (result == -ENOPROTOOPT)
     return end(CloseReason::kNoTls, "client sent non-TLS data to a TLS listener; check its security.protocol");
+  if (result == -EPROTONOSUPPORT)
+    return end(CloseReason::kNoTls, "the client sent an SSLv2 hello, which is too old; disable SSLv2Hello in it");
   if (result != -EPROTO) return end(CloseReason::kClient);
   const TlsSession& session = stream_->session();
-  fail(tls_failure(session.failure_reason()), fmt::format("the TLS handshake failed: {}", session.failure()));
+  const TlsFailure failure = tls_failure(session.failure_reason());
+  const std::string advice = handshake_advice(failure, stream_->session().ssl());
+  fail(failure, fmt::format("the TLS handshake failed: {}{}", session.failure(), advice));
 }
 
 void Arrival::fail(TlsFailure failure, const std::string& why) {

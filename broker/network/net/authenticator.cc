@@ -67,7 +67,10 @@ Authenticator::Verdict Authenticator::admit(proto::ApiKey api) {
       if (api == kSaslHandshake || (api == kApiVersions && state_ == State::kVersionsOrHandshake)) {
         return Verdict::kLogin;
       }
-      refuse("the client sent a request before the SASL handshake; check its security.protocol");
+      refuse(api == kApiVersions ? "the client repeated ApiVersions before the SASL handshake; upgrade the client"
+             : api == kSaslAuthenticate
+                 ? "the client sent SaslAuthenticate before the SASL handshake; enable its handshake"
+                 : "the client sent a request before the SASL handshake; check its security.protocol");
       break;
     case State::kToken:
     case State::kRawToken:
@@ -98,7 +101,8 @@ Authenticator::Verdict Authenticator::admit_in_session(proto::ApiKey api) {
   state_ = State::kFailed;
   connection_.end_soon(CloseReason::kSessionExpired,
                        "its SASL session has expired, and the client did not re-authenticate; see "
-                       "connections.max.reauth.ms and the lifetime of its token");
+                       "connections.max.reauth.ms and the lifetime of its token, and upgrade a client from before "
+                       "Kafka 2.2 or librdkafka 2.2, which cannot re-authenticate");
   return Verdict::kRefused;
 }
 

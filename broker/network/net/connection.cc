@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/core/request/rejection_reason.h"
 #include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection_set.h"
@@ -71,7 +72,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   }
   auto head = proto::read_request_head(frame);
   if (!head && head.error() == proto::DecodeError::kUnknownApi) log_unsupported_request(info_, frame);
-  if (!head) return end_at_bad_request("invalid request header: not a Kafka client?");
+  if (!head) return end_at_bad_request(explain_invalid_header(frame, awaits_login()).c_str());
   if (authenticator_) {
     const Authenticator::Verdict verdict = authenticator_->admit(proto::ApiKey{head->api_key});
     if (verdict == Authenticator::Verdict::kLogin) return start_login_request(hold, frame, *head);
@@ -117,17 +118,14 @@ void Connection::count_frame(size_t frame_bytes) {
 // Ends the connection and returns null if the listener does not serve the request.
 const ApiHandler* Connection::find_handler(const proto::RequestHead& head) {
   const ApiHandler* handler = set_.handler_lookup()(here_.config, head.api_key, info_.controller);
-  if (handler == nullptr) {
-    end_at_bad_request("request for an API that this listener does not support");
-    return nullptr;
-  }
   // An unknown version of ApiVersions gets a response in version 0, from which the client learns the known versions.
-  if (handler->key != proto::ApiKey::kApiVersions &&
-      (head.api_version < handler->min_version || head.api_version > handler->highest_version(here_.config))) {
-    end_at_bad_request("unsupported request version");
-    return nullptr;
+  if (handler != nullptr &&
+      (handler->key == proto::ApiKey::kApiVersions ||
+       (head.api_version >= handler->min_version && head.api_version <= handler->highest_version(here_.config)))) {
+    return handler;
   }
-  return handler;
+  end_at_bad_request(explain_unsupported_request(head.api_key, head.api_version, info_.controller).c_str());
+  return nullptr;
 }
 
 Request& Connection::begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head) {
