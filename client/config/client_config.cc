@@ -77,7 +77,18 @@ void read_security(PropertyReader& reader, ClientConfig& config, TokenCallback t
     read_tls_config(reader, false);
   }
   if (config.tls) warn_of_obsolete_tls(reader, config);
-  config.verify_host_name = reader.choice("ssl.endpoint.identification.algorithm", {"https", "", "none"}, 0) == 0;
+  constexpr std::string_view kHostCheck = "ssl.endpoint.identification.algorithm";
+  const size_t host_check = reader.choice(kHostCheck, {"https", "", "none"}, 0);
+  config.verify_host_name = host_check == 0;
+  // The empty value is Java's way to turn the check off. librdkafka rejects it, so there a template has left it.
+  if (config.tls && host_check == 1 && is_written_for_librdkafka(reader.entries())) {
+    reader.warn(fmt::format("An empty {} turns off the host name check; set it to https or none", kHostCheck));
+  }
+  std::string_view servers = reader.peek("bootstrap.servers");
+  if (!reader.is_set("security.protocol") && (servers.contains("SSL://") || servers.contains("ssl://"))) {
+    reader.warn(
+        "The connection is not encrypted, because a prefix in bootstrap.servers does not set security.protocol");
+  }
 }
 
 void read_connection_settings(PropertyReader& reader, std::string_view kind, ClientConfig& config) {
@@ -87,7 +98,7 @@ void read_connection_settings(PropertyReader& reader, std::string_view kind, Cli
   auto bytes = [&](std::string_view name, int32_t& field, int64_t min) {
     field = static_cast<int32_t>(reader.number(name, field, min));
   };
-  bytes("pelton.max.response.bytes", config.max_response_bytes, 1024);
+  bytes("pelton.max.response.bytes", config.max_response_bytes, 1000);
   bytes("send.buffer.bytes", config.send_buffer_bytes, -1);
   bytes("receive.buffer.bytes", config.receive_buffer_bytes, -1);
   config.request_timeout_ms = reader.number("request.timeout.ms", config.request_timeout_ms);
@@ -125,6 +136,7 @@ ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, L
   static std::atomic<uint64_t> unnamed_clients{0};
   ClientConfig config;
   config.log_sink = std::move(log);
+  reader = PropertyReader(resolve_librdkafka_meanings(reader.entries()));
   reader.log_to(config.log_sink);
   translate_librdkafka_properties(reader, kind == "producer");
   config.bootstrap_servers = read_bootstrap_servers(reader);

@@ -47,9 +47,10 @@ int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t 
   std::optional<std::string_view> value = find(name);
   if (!value) return fallback;
   int64_t result = 0;
-  // Java accepts a plus sign.
-  auto [end, error] =
-      std::from_chars(value->data() + (value->starts_with('+') ? 1 : 0), value->data() + value->size(), result);
+  // Java accepts a plus sign, and librdkafka accepts hexadecimal numbers.
+  const bool is_hex = value->starts_with("0x") || value->starts_with("0X");
+  const size_t prefix = is_hex ? 2 : value->starts_with('+') ? 1 : 0;
+  auto [end, error] = std::from_chars(value->data() + prefix, value->data() + value->size(), result, is_hex ? 16 : 10);
   if (error == std::errc() && end == value->data() + value->size() && result >= min && result <= max) return result;
   reject(name, *value, fmt::format("an integer from {} to {}", min, max));
   return fallback;
@@ -58,8 +59,8 @@ int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t 
 bool PropertyReader::flag(std::string_view name, bool fallback) {
   // librdkafka accepts these short forms.
   std::string_view value = find(name).value_or("");
-  if (value == "1" || value == "t") return true;
-  if (value == "0" || value == "f") return false;
+  if (value == "1" || value == "t" || value == "T") return true;
+  if (value == "0" || value == "f" || value == "F") return false;
   return choice(name, {"false", "true"}, fallback ? 1 : 0) == 1;
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/config/librdkafka_properties.h"
 #include "client/config/property_reader.h"
 
 namespace pelton::client::detail {
@@ -70,6 +71,8 @@ void read_common_consumer_config(PropertyReader& reader, ConsumerConfig& config,
   read_consumer_number(reader, "fetch.max.bytes", config.fetch_max_bytes);
   read_consumer_number(reader, "fetch.max.wait.ms", config.fetch_max_wait_ms);
   read_consumer_number(reader, "max.poll.records", config.max_poll_records, 1);
+  const int64_t largest_record = read_largest_record_bytes(reader);
+  config.max_decompressed_bytes = std::max(config.max_decompressed_bytes, static_cast<size_t>(largest_record));
   read_consumer_number(reader, "pelton.max.decompressed.batch.bytes", config.max_decompressed_bytes, 1);
   config.check_crcs = reader.flag("check.crcs", true);
   reader.refuse("key.deserializer", "keys are returned as bytes");
@@ -77,7 +80,8 @@ void read_common_consumer_config(PropertyReader& reader, ConsumerConfig& config,
 
   // A response also contains a header for each partition.
   constexpr int64_t kHeaderRoom = 16 * 1024 * 1024;
-  int64_t needed = std::min<int64_t>(config.fetch_max_bytes + kHeaderRoom, INT32_MAX);
+  int64_t needed =
+      std::min<int64_t>(std::max<int64_t>(config.fetch_max_bytes, largest_record) + kHeaderRoom, INT32_MAX);
   config.client.max_response_bytes = std::max(config.client.max_response_bytes, static_cast<int32_t>(needed));
 }
 
@@ -97,6 +101,7 @@ Expected<ConsumerConfig> read_consumer_config(const Properties& properties, LogS
 
   config.group = read_group_config(reader);
   if (Error error = reader.finish()) return error;
+  warn_of_librdkafka_defaults(reader, false);
   return config;
 }
 

@@ -26,6 +26,19 @@ std::string bearer_message(const OAuthToken& token, std::map<std::string, std::s
   return message + '\001';
 }
 
+// Names a common mistake in a rejected password, without quoting any of it.
+std::string_view password_hint(std::string_view password) {
+  constexpr std::string_view kBlanks = " \t\r\n";
+  if (password.empty()) return "";
+  if (kBlanks.contains(password.back())) return "; the password has trailing whitespace, which counts as part of it";
+  if (kBlanks.contains(password.front())) return "; the password has leading whitespace, which counts as part of it";
+  if (password.find_first_of("\t\n\r\f") != std::string_view::npos) {
+    return "; the password has a control character, possibly from a backslash in a properties file";
+  }
+  const bool is_quoted = password.front() == password.back() && (password.back() == '"' || password.back() == '\'');
+  return is_quoted ? "; the password is in quotes, which count as part of it" : "";
+}
+
 }  // namespace
 
 void SaslAuthenticator::authenticate(Connection& connection) {
@@ -117,6 +130,7 @@ void SaslAuthenticator::on_response(Response& response) {
   std::string_view detail = reply->error_message.value_or("");
   std::string why = detail.empty() ? broker_error(reply->error_code, "").message() : quote(detail);
   if (config_.is_delegation_token) why += "; the delegation token may have expired";
+  why += password_hint(config_.password);
   fail(why);
 }
 

@@ -17,7 +17,8 @@ BatchPool::BatchPool(size_t total_bytes, size_t batch_bytes, std::function<void(
 
 Expected<Batch*> BatchPool::acquire(size_t bytes, WaitBudget& budget) {
   std::unique_lock lock(mutex_);
-  if (Error error = wait_for(bytes, budget, lock)) return error;
+  // A batch that is larger than the pool waits until the pool is unused, and then overdraws it.
+  if (Error error = wait_for(std::min(bytes, total_bytes_), budget, lock)) return error;
   Batch* batch = take(bytes);
   wake_first_waiter();
   return batch;

@@ -102,7 +102,7 @@ Error Intake::check(const SizedRecord& sized) const {
   if (sized.record.partition.value_or(0) < 0 || sized.record.timestamp.value_or(0) < 0) {
     return {ErrorCode::kInvalidArgument, "The partition and the timestamp of a record must not be negative"};
   }
-  size_t limit = std::min(config.max_request_bytes, config.buffer_bytes);
+  size_t limit = std::min(config.max_request_bytes, config.record_may_exceed_buffer ? SIZE_MAX : config.buffer_bytes);
   if (sized.batch_bytes() <= limit) return {};
   return {ErrorCode::kRecordTooLarge,
           "The record takes " + std::to_string(sized.batch_bytes()) + " bytes, which is more than " +

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/config/librdkafka_properties.h"
 #include "client/config/property_reader.h"
 
 namespace pelton::client::detail::produce {
@@ -58,7 +59,11 @@ void read_idempotence(PropertyReader& reader, ProducerConfig& config) {
     config.client.log(LogLevel::kInfo, "Idempotence is disabled because it requires " + need);
     config.idempotent = false;
   } else if (config.client.max_in_flight > kMaxUnacknowledgedBatches) {
-    reader.fail("max.in.flight.requests.per.connection must be at most 5 unless enable.idempotence is false");
+    if (reader.is_set("enable.idempotence")) {
+      reader.fail("max.in.flight.requests.per.connection must be at most 5 with enable.idempotence=true");
+    }
+    // The value is only an upper limit, and librdkafka's default is 1000000.
+    config.client.max_in_flight = kMaxUnacknowledgedBatches;
   }
 }
 
@@ -108,6 +113,7 @@ Expected<ProducerConfig> read_producer_config(const Properties& properties, LogS
   config.max_block_ms = duration("max.block.ms", config.max_block_ms);
   config.metadata_max_idle_ms = duration("metadata.max.idle.ms", config.metadata_max_idle_ms, 5000);
   config.buffer_bytes = size("buffer.memory", config.buffer_bytes, INT64_MAX);
+  config.record_may_exceed_buffer = !reader.is_set("buffer.memory");
   // The margin keeps the length of a request within 32 bits.
   config.max_request_bytes = std::min<size_t>(size("max.request.size", config.max_request_bytes), 2'000'000'000);
   config.batch_bytes =
@@ -127,6 +133,7 @@ Expected<ProducerConfig> read_producer_config(const Properties& properties, LogS
     if (reader.flag(name, false)) reader.refuse(name, "only the value false is supported");
   }
   if (Error error = reader.finish()) return error;
+  warn_of_librdkafka_defaults(reader, true);
   return config;
 }
 

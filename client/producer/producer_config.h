@@ -34,6 +34,7 @@ struct ProducerConfig {
 
   size_t batch_bytes = 16'384;  // It is at most buffer_bytes and max_request_bytes.
   size_t buffer_bytes = 33'554'432;
+  bool record_may_exceed_buffer = false;  // Only an explicit buffer.memory limits the size of a record.
   size_t max_request_bytes = 1'048'576;
   proto::Codec codec = proto::Codec::kNone;
   proto::CompressionLevels levels;

@@ -14,6 +14,7 @@
 #include "broker/core/config/providers.h"
 #include "client/config/client_config.h"
 #include "client/config/librdkafka_properties.h"
+#include "client/config/properties_file.h"
 #include "reactor/base/nearest_name.h"
 #include "tools/cli/terminal.h"
 
@@ -81,6 +82,7 @@ bool applies_to(ClientKind kind, std::string_view name) {
   auto is_in = [&](std::span<const std::string_view> names) { return std::ranges::count(names, name) > 0; };
   // The commands detect the end of a partition themselves, and commit what they have printed.
   if (name == "enable.partition.eof" || name == "enable.auto.offset.store") return false;
+  if (name == "max.request.size") return kind != ClientKind::kAdmin;
   if (kind == ClientKind::kShareMember && is_in(kShareProperties)) return true;
   if (is_in(kProducerProperties)) return kind == ClientKind::kProducer;
   if (is_in(kConsumerProperties)) return kind == ClientKind::kConsumer || kind == ClientKind::kGroupMember;
@@ -96,7 +98,8 @@ PropertyNames known_properties(const client::Properties& file) {
   client::Properties without_values;
   for (const auto& entry : file.entries()) {
     std::string name(canonical_name(entry.first));
-    if (!is_librdkafka_property(name)) without_values.set(name, "");
+    // The blank keeps the entry, because the library removes some empty ones.
+    if (!is_librdkafka_property(name)) without_values.set(name, " ");
   }
   client::detail::PropertyReader reader(without_values);
   client::detail::read_client_config(reader, "", {});
@@ -141,6 +144,12 @@ void check_ignored_property(Arguments& arguments, const std::string& name, const
   if (name == "ssl.crl.location" && uses_tls(used) && !value.empty()) {
     return arguments.fail(
         fmt::format("{}: {} is not supported: this tool cannot check certificate revocation lists", file, name));
+  }
+  // These are librdkafka's defaults, which ask for nothing that the tool lacks.
+  if (is_librdkafka_property(name) && value.empty()) return;
+  for (const char* line :
+       {"enable.ssl.certificate.verification=true", "ssl.ca.certificate.stores=Root", "ssl.engine.id=dynamic"}) {
+    if (fmt::format("{}={}", name, broker::trimmed(value)) == line) return;
   }
   NearestName nearest(plain);
   for (const std::string& candidate : known) nearest.consider(candidate);
@@ -200,12 +209,14 @@ void drop_conflicts(Arguments::Pairs& values) {
 
 // A file may serve both Java and librdkafka. Java's properties then take precedence.
 bool is_overridden(const std::string& name, const client::Properties& file, const Arguments::Pairs& given) {
-  auto has = [&](const std::string& other) {
-    return given.contains(other) || (file.entries().contains(other) && !file.entries().at(other).empty());
+  auto in_file = [&](const std::string& other) {
+    return file.entries().contains(other) && !file.entries().at(other).empty();
   };
+  auto has = [&](const std::string& other) { return given.contains(other) || in_file(other); };
+  if (name == "sasl.mechanism") return !trimmed_value(given, "sasl.mechanisms").empty();
   if (name.starts_with("ssl.ca.")) return has("ssl.truststore.location") || has("ssl.truststore.certificates");
   if (name.starts_with("ssl.certificate.") || name == "ssl.key.location" || name == "ssl.key.pem") {
-    return has("ssl.keystore.location") || file.entries().contains("ssl.keystore.key");
+    return has("ssl.keystore.location") || in_file("ssl.keystore.key");
   }
   const std::string canonical(canonical_name(name));
   return canonical != name && has(canonical);
@@ -230,29 +241,33 @@ client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all) 
   return properties;
 }
 
-std::set<std::string> add_command_config(Arguments& arguments, Arguments::Pairs& properties) {
-  Expected<client::Properties> file = client::Properties::load(arguments.text("--command-config"));
-  if (!file) {
-    arguments.fail(file.error().message());
+FileNotes add_command_config(Arguments& arguments, Arguments::Pairs& properties) {
+  auto loaded = client::detail::load_properties_file(arguments.text("--command-config"));
+  if (!loaded) {
+    arguments.fail(loaded.error().message());
     return {};
   }
-  const PropertyNames known = known_properties(*file);
+  const client::Properties& file = loaded->properties;
+  const PropertyNames known = known_properties(file);
   Arguments::Pairs values;
-  for (const auto& [name, value] : file->entries()) {
-    if (properties.contains(name) || is_overridden(name, *file, properties)) continue;
+  for (const auto& [name, value] : file.entries()) {
+    if (properties.contains(name) || is_overridden(name, file, properties)) continue;
     if (known.contains(canonical_name(name))) values.emplace(name, value);
   }
-  resolve_references(arguments, *file, values);
+  resolve_references(arguments, file, values);
   drop_conflicts(values);
   properties.merge(with_canonical_names(arguments, values));
+  if (client::detail::is_written_for_librdkafka(file.entries())) {
+    properties.emplace(client::detail::kOriginProperty, client::detail::kLibrdkafkaOrigin);
+  }
 
   std::set<std::string> classes;
-  for (const auto& [name, value] : file->entries()) {
+  for (const auto& [name, value] : file.entries()) {
     if (known.contains(canonical_name(name))) continue;
     if ((name == "interceptor.classes" || name == "partitioner.class") && !value.empty()) classes.insert(name);
     check_ignored_property(arguments, name, value, known, properties);
   }
-  return classes;
+  return {std::move(classes), std::move(loaded->backslash_hint)};
 }
 
 }  // namespace pelton::cli

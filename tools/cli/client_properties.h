@@ -17,9 +17,14 @@ client::Properties properties_for(ClientKind kind, const Arguments::Pairs& all);
 // Replaces librdkafka's names. Each source of properties needs this before it is merged with another.
 Arguments::Pairs with_canonical_names(Arguments& arguments, const Arguments::Pairs& properties);
 
+struct FileNotes {
+  std::set<std::string> ignored_classes;  // These properties name Java plug-ins.
+  std::string backslash_hint;             // It may explain a failed login.
+};
+
 // Adds the properties of the file that `properties` lacks. As in Apache Kafka's tools, the file may contain anything
 // else too. Such an entry is ignored: silently, with a warning if it looks intended for this tool, or with a usage
-// error if the connection would be less secure without it. Returns the ignored properties that name Java plug-ins.
-std::set<std::string> add_command_config(Arguments& arguments, Arguments::Pairs& properties);
+// error if the connection would be less secure without it.
+FileNotes add_command_config(Arguments& arguments, Arguments::Pairs& properties);
 
 }  // namespace pelton::cli

@@ -8,6 +8,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <set>
 
 #include "tools/cli/client_properties.h"
 #include "tools/cli/first_contact.h"
@@ -54,7 +55,7 @@ client::LogSink warning_printer() {
 Clients::Clients(Arguments& arguments)
     : arguments_(arguments), properties_(with_canonical_names(arguments, arguments.pairs("--command-property"))) {
   set_from_option("bootstrap.servers", "--bootstrap-server");
-  ignored_classes_ = add_stored_properties(arguments, properties_);
+  notes_ = add_stored_properties(arguments, properties_);
   add_java_kerberos(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
@@ -87,7 +88,7 @@ Expected<Client> Clients::create(ClientKind kind) {
     return result;
   };
   Expected<Client> created = build();
-  if (!created) return created;
+  if (!created) return with_backslash_hint(created.error());
   const std::string servers = get("bootstrap.servers");
   if (Error error = check_reachable()) return error;
   if (servers != get("bootstrap.servers")) return build();
@@ -96,13 +97,13 @@ Expected<Client> Clients::create(ClientKind kind) {
 
 void Clients::warn_of_classes(std::initializer_list<const char*> names) {
   for (const char* name : names) {
-    if (ignored_classes_.erase(name) > 0)
+    if (notes_.ignored_classes.erase(name) > 0)
       report(fmt::format("warning: {} is ignored, because Java classes cannot be loaded", name));
   }
 }
 
 Expected<client::Producer> Clients::producer() {
-  if (properties_.contains("transactional.id")) {
+  if (!get("transactional.id").empty()) {
     arguments_.fail("this command does not write transactions; remove the property transactional.id");
   }
   warn_of_classes({"interceptor.classes", "partitioner.class"});
@@ -134,12 +135,20 @@ Expected<client::Admin> Clients::admin_with_timeout(int timeout_ms) const {
   return copy.admin();
 }
 
+Error Clients::with_backslash_hint(const Error& error) const {
+  const std::string& message = error.message();
+  const bool is_related =
+      error.code() == ErrorCode::kAuthentication || message.contains("password") || message.contains("sasl.");
+  if (notes_.backslash_hint.empty() || !is_related) return error;
+  return {error.code(), fmt::format("{}; {}", message, notes_.backslash_hint)};
+}
+
 Error Clients::check_reachable() {
   if (reachable_) return {};
   auto contact = make_first_contact(properties_);
   if (!contact) {
     const Error& error = contact.error();
-    if (error.code() == ErrorCode::kAuthentication) return error;
+    if (error.code() == ErrorCode::kAuthentication) return with_backslash_hint(error);
     return {error.code(), fmt::format("cannot reach a broker at {}: {}", get("bootstrap.servers"), error.message())};
   }
   reachable_ = true;

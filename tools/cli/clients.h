@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <initializer_list>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,12 +44,13 @@ class Clients {
   template <class Client, class Options>
   Expected<Client> create(ClientKind kind);
   void warn_of_classes(std::initializer_list<const char*> names);
+  [[nodiscard]] Error with_backslash_hint(const Error& error) const;
   Error check_reachable();
   void warn_of_down_brokers(client::Admin& admin);
 
   Arguments& arguments_;
   Arguments::Pairs properties_;
-  std::set<std::string> ignored_classes_;
+  FileNotes notes_;
   std::vector<int32_t> down_brokers_;
   bool reachable_ = false;
 };

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -151,10 +152,10 @@ class ProduceRun {
     return check_partition();
   }
 
-  Error send_input(client::Producer& producer, Deliveries& deliveries) {
-    if (files_.empty()) return send_lines(producer, deliveries);
+  Error send_input(client::Producer& producer, Deliveries& deliveries, size_t max_record_bytes) {
+    if (files_.empty()) return send_lines(producer, deliveries, max_record_bytes);
     for (size_t number = 1; number <= files_.size() && deliveries.failures() == 0; ++number) {
-      auto content = read_whole_file(files_[number - 1]);
+      auto content = read_whole_file(files_[number - 1], max_record_bytes);
       if (!content) return at_place(number, content.error());
       record_.value = *content;
       send(producer, deliveries, number);
@@ -165,10 +166,11 @@ class ProduceRun {
   [[nodiscard]] int64_t sent() const { return sent_; }
 
  private:
-  static Expected<std::string> read_whole_file(const std::string& path) {
+  static Expected<std::string> read_whole_file(const std::string& path, size_t max_record_bytes) {
     const int file = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (file < 0) return stream_error("open the file", errno);
     LineReader reader("", file);
+    reader.allow_bytes(max_record_bytes);
     auto content = reader.next();
     while (content && !reader.at_end()) content = reader.next();
     ::close(file);
@@ -178,8 +180,9 @@ class ProduceRun {
     return std::string(content->value_or(""));
   }
 
-  Error send_lines(client::Producer& producer, Deliveries& deliveries) {
+  Error send_lines(client::Producer& producer, Deliveries& deliveries, size_t max_record_bytes) {
     LineReader reader(delimiter_);
+    reader.allow_bytes(max_record_bytes);
     for (size_t number = 0; !reader.at_end() && deliveries.failures() == 0;) {
       auto line = reader.next();
       if (!line) return line.error();
@@ -235,7 +238,9 @@ Error run_produce(Arguments& arguments) {
   if (Error error = run.await_partitions(*producer)) return error;
 
   Deliveries deliveries(*producer);
-  Error input_error = run.send_input(*producer, deliveries);
+  // The producer has checked this number.
+  const size_t max_record_bytes = std::strtoull(clients.get("max.request.size").c_str(), nullptr, 10);
+  Error input_error = run.send_input(*producer, deliveries, max_record_bytes);
   Error delivery_error = deliveries.finish(run.sent());
   if (input_error && delivery_error) report(input_error.message());
   JsonObject counts;

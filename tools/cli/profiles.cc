@@ -10,10 +10,12 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
+#include <set>
 #include <string_view>
 #include <system_error>
 #include <utility>
 
+#include "client/config/properties_file.h"
 #include "tools/cli/client_properties.h"
 #include "tools/cli/help.h"
 #include "tools/cli/password.h"
@@ -68,7 +70,7 @@ bool has_login(const std::string& path) {
          });
 }
 
-std::set<std::string> add_profile(Arguments& arguments, const std::string& name, Arguments::Pairs& properties) {
+FileNotes add_profile(Arguments& arguments, const std::string& name, Arguments::Pairs& properties) {
   const std::string path = profile_path(arguments, name);
   if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) arguments.fail(no_such_profile(name));
   if (arguments.error()) return {};
@@ -77,11 +79,11 @@ std::set<std::string> add_profile(Arguments& arguments, const std::string& name,
   }
   const std::string_view words[] = {"--command-config", path};
   Arguments with_file(Command{}, words);
-  std::set<std::string> classes = add_command_config(with_file, properties);
+  FileNotes notes = add_command_config(with_file, properties);
   if (with_file.error()) arguments.fail(with_file.error().message());
   // Otherwise, a command that was meant for this cluster would go to the default address.
   if (!properties.contains("bootstrap.servers")) arguments.fail(path + " does not set bootstrap.servers");
-  return classes;
+  return notes;
 }
 
 std::string escape_property(std::string_view text, bool is_name) {
@@ -104,8 +106,10 @@ std::string new_profile_text(Arguments& arguments) {
     properties["sasl.password"] = read_password_file(arguments, "--sasl-password-file");
   }
   if (arguments.has("--command-config")) {
-    auto file = client::Properties::load(arguments.text("--command-config"));
-    if (file) properties.insert(file->entries().begin(), file->entries().end());
+    auto file = client::detail::load_properties_file(arguments.text("--command-config"));
+    if (file) properties.insert(file->properties.entries().begin(), file->properties.entries().end());
+    // The profile will not show that an escape has been replaced.
+    if (file && !file->backslash_hint.empty()) report("warning: if the login fails, " + file->backslash_hint);
     if (!file) arguments.fail(file.error().message());
   } else if (!properties.contains("bootstrap.servers")) {
     arguments.fail("--bootstrap-server is required");
@@ -193,7 +197,7 @@ std::vector<std::string> profile_names() {
   return {names.begin(), names.end()};
 }
 
-std::set<std::string> add_stored_properties(Arguments& arguments, Arguments::Pairs& properties) {
+FileNotes add_stored_properties(Arguments& arguments, Arguments::Pairs& properties) {
   arguments.exclusive({"--profile", "--command-config"});
   // The environment may describe another cluster, whose login must not be sent to this one.
   if (arguments.has("--command-config")) return add_command_config(arguments, properties);
@@ -209,11 +213,13 @@ std::set<std::string> add_stored_properties(Arguments& arguments, Arguments::Pai
                     "send the login there, or unset the variable",
                     profile));
   }
-  auto classes = profile.empty() ? std::set<std::string>() : add_profile(arguments, profile, properties);
+  FileNotes notes = profile.empty() ? FileNotes() : add_profile(arguments, profile, properties);
   if (!environment_value("PELTON_SASL_USERNAME").empty() && !properties.contains("security.protocol")) {
     arguments.fail("PELTON_SASL_USERNAME needs PELTON_SECURITY_PROTOCOL=SASL_SSL or SASL_PLAINTEXT");
+  } else if (std::getenv("PELTON_SECURITY_PROTOCOL") != nullptr && !properties.contains("security.protocol")) {
+    report("warning: PELTON_SECURITY_PROTOCOL is empty, so the connection uses PLAINTEXT");
   }
-  return classes;
+  return notes;
 }
 
 Command profile_list_command() {

@@ -2,10 +2,10 @@
 // user's configuration directory, and is read like the file of --command-config.
 #pragma once
 
-#include <set>
 #include <string>
 #include <vector>
 
+#include "tools/cli/client_properties.h"
 #include "tools/cli/command.h"
 
 namespace pelton::cli {
@@ -15,7 +15,7 @@ std::vector<std::string> profile_names();
 
 // Adds the properties that `properties` lacks, from --command-config, a profile or the environment. Returns the result
 // of add_command_config().
-std::set<std::string> add_stored_properties(Arguments& arguments, Arguments::Pairs& properties);
+FileNotes add_stored_properties(Arguments& arguments, Arguments::Pairs& properties);
 
 Command profile_list_command();
 Command profile_create_command();

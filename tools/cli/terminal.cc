@@ -17,7 +17,6 @@ namespace pelton::cli {
 namespace {
 
 constexpr size_t kReadBytes = 64 * 1024;
-constexpr size_t kMaxLineMib = 128;
 
 std::atomic<bool> interrupt_received = false;
 bool write_hit_closed_pipe = false;
@@ -86,6 +85,8 @@ void print_to_stderr(std::string_view text) { write_all(STDERR_FILENO, text); }
 
 void report(std::string_view message) { print_to_stderr(fmt::format("pelton-cli: {}\n", printable(message))); }
 
+void LineReader::allow_bytes(size_t bytes) { max_line_mib_ = std::max(max_line_mib_, (bytes >> 20) + 1); }
+
 client::Expected<std::optional<std::string_view>> LineReader::next() {
   if (auto line = take_line()) return line;
   stopped_ = interrupted();
@@ -112,9 +113,9 @@ client::Error LineReader::read_more() {
   scanned_ -= start_;
   start_ = 0;
   size_t kept = buffer_.size();
-  if (kept > kMaxLineMib << 20) {
+  if (kept > max_line_mib_ << 20) {
     return {client::ErrorCode::kRecordTooLarge,
-            fmt::format("{}the input is longer than {} MiB", delimiter_.empty() ? "" : "a line of ", kMaxLineMib)};
+            fmt::format("{}the input is longer than {} MiB", delimiter_.empty() ? "" : "a line of ", max_line_mib_)};
   }
   if (end_of_file_ || wait_for_events(descriptor_, POLLIN, kWaitSlice) == 0) return {};
   buffer_.resize(kept + kReadBytes);

@@ -46,6 +46,9 @@ class LineReader {
   explicit LineReader(std::string delimiter = "\n", int descriptor = STDIN_FILENO)
       : delimiter_(std::move(delimiter)), descriptor_(descriptor) {}
 
+  // Raises the limit of a line, which is 128 MiB.
+  void allow_bytes(size_t bytes);
+
   // Returns the next line without its delimiter. The view is valid until the next call. It returns nothing at the end
   // of the input, and if no whole line is available after one wait of at most kWaitSlice.
   client::Expected<std::optional<std::string_view>> next();
@@ -58,6 +61,7 @@ class LineReader {
 
   std::string delimiter_;
   int descriptor_;
+  size_t max_line_mib_ = 128;
   std::string buffer_;
   size_t start_ = 0;    // The next line starts here.
   size_t scanned_ = 0;  // No delimiter starts between start_ and this position.

@@ -27,6 +27,7 @@ class LibrdkafkaProperties : public testing::Test {
 
 TEST_F(LibrdkafkaProperties, ConfigureAProducer) {
   auto config = producer({{"metadata.broker.list", "a"},
+                          {"partitioner", "consistent_random"},
                           {"queue.buffering.max.ms", "0.5"},
                           {"queue.buffering.max.kbytes", "4194304"},
                           {"message.timeout.ms", "5000"},
@@ -52,6 +53,8 @@ TEST_F(LibrdkafkaProperties, ConfigureAProducer) {
 TEST_F(LibrdkafkaProperties, ConfigureAConsumerAndWarnOfTheRest) {
   auto config = consumer({{"auto.offset.reset", "smallest"},
                           {"fetch.wait.max.ms", "7"},
+                          {"isolation.level", "read_committed"},
+                          {"allow.auto.create.topics", "false"},
                           {"topic.metadata.refresh.interval.ms", "-1"},
                           {"metadata.max.age.ms", "900000"},
                           {"message.timeout.ms", "10"},
@@ -83,8 +86,77 @@ TEST_F(LibrdkafkaProperties, AnAmbiguousZeroIsReported) {
   for (const char* name : {"connections.max.idle.ms", "auto.commit.interval.ms"}) {
     EXPECT_TRUE(consumer({{name, "0"}}));
     EXPECT_THAT(std::exchange(logged_, ""), HasSubstr("\"never\" in librdkafka"));
-    EXPECT_THAT(consumer({{name, "0"}, {"fetch.wait.max.ms", "1"}}).error().message(), HasSubstr(name));
   }
+}
+
+TEST_F(LibrdkafkaProperties, ZeroMeansNeverAmongLibrdkafkasNames) {
+  auto config = consumer({{"connections.max.idle.ms", "0"}, {"auto.commit.interval.ms", "0"}, {"debug", ""}});
+  ASSERT_TRUE(config) << config.error().message();
+  EXPECT_EQ(config->client.connections_max_idle_ms, -1);
+  EXPECT_EQ(config->auto_commit_interval_ms, INT32_MAX);
+}
+
+TEST_F(LibrdkafkaProperties, ChangedDefaultsStayAndAreNamed) {
+  for (const Properties& sign : {Properties{{"sasl.mechanisms", "PLAIN"}}, Properties{{"message.max.bytes", "1000"}},
+                                 Properties{{"auto.offset.reset", "SMALLEST"}}}) {
+    EXPECT_EQ(producer(sign)->key_rule, produce::KeyRule::kMurmur2Random);
+    EXPECT_THAT(std::exchange(logged_, ""), HasSubstr("Add partitioner=consistent_random"));
+    EXPECT_FALSE(consumer(sign)->read_committed);
+    EXPECT_THAT(logged_, HasSubstr("Add allow.auto.create.topics=false"));
+    EXPECT_THAT(std::exchange(logged_, ""), HasSubstr("Add isolation.level=read_committed"));
+  }
+  EXPECT_TRUE(producer({{"acks", "all"}}));
+  EXPECT_TRUE(producer({{"message.max.bytes", "1000"}, {"partitioner", "murmur2_random"}}));
+  EXPECT_EQ(logged_, "");
+}
+
+TEST_F(LibrdkafkaProperties, AnEmptyStringIsNotSet) {
+  Properties properties{{"group.id", "g"}};
+  for (const char* name :
+       {"group.instance.id", "group.remote.assignor", "partition.assignment.strategy", "sasl.username", "sasl.password",
+        "transactional.id", "metadata.broker.list", "group.protocol.type"}) {
+    properties.set(name, "");
+  }
+  auto config = consumer(properties);
+  ASSERT_TRUE(config) << config.error().message();
+  EXPECT_FALSE(config->group.error || config->group.classic.error || config->group.instance_id);
+  EXPECT_TRUE(producer(properties));
+  EXPECT_TRUE(consumer(properties.set("group.id", "").set("enable.auto.commit", "true")));
+}
+
+TEST_F(LibrdkafkaProperties, AnEmptyValueNeverWeakensAGuaranteeSilently) {
+  for (const char* name : {"security.protocol", "enable.ssl.certificate.verification", "acks", "enable.idempotence"}) {
+    EXPECT_THAT(producer({{name, ""}}).error().message(), HasSubstr(name));
+  }
+  Properties tls{{"security.protocol", "ssl"}, {"ssl.endpoint.identification.algorithm", ""}};
+  EXPECT_FALSE(producer(tls)->client.verify_host_name);
+  EXPECT_EQ(logged_, "");
+  EXPECT_FALSE(producer(tls.set("ssl.ca.location", ""))->client.verify_host_name);
+  EXPECT_THAT(logged_, HasSubstr("turns off the host name check"));
+}
+
+TEST_F(LibrdkafkaProperties, RareValuesKeepTheirMeaning) {
+  auto config = producer({{"max.in.flight.requests.per.connection", "1000000"},
+                          {"receive.message.max.bytes", "1000"},
+                          {"message.timeout.ms", "1"},
+                          {"acks", "all"},
+                          {"request.required.acks", "-1"},
+                          {"compression.codec", "lz4"},
+                          {"topic.compression.codec", "inherit"},
+                          {"topic.queuing.strategy", "FIFO"},
+                          {"retries", "0x10"},
+                          {"enable.gapless.guarantee", "F"}});
+  ASSERT_TRUE(config) << config.error().message();
+  EXPECT_TRUE(config->idempotent);
+  EXPECT_EQ(config->client.max_in_flight, 5);
+  EXPECT_EQ(config->codec, proto::Codec::kLz4);
+  EXPECT_EQ(config->retries, 16);
+}
+
+TEST_F(LibrdkafkaProperties, TheLargestMessageRaisesTheConsumersLimits) {
+  auto config = consumer({{"message.max.bytes", "200000000"}});
+  EXPECT_GT(config->client.max_response_bytes, 200'000'000);
+  EXPECT_EQ(config->max_decompressed_bytes, 200'000'000U);
 }
 
 TEST_F(LibrdkafkaProperties, AZeroIntervalIsHarmlessWithoutAutomaticCommits) {

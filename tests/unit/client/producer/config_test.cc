@@ -39,7 +39,7 @@ TEST(ProducerConfig, AConflictDisablesDefaultIdempotenceAndContradictsExplicitId
   EXPECT_FALSE(read({{"retries", "0"}})->idempotent);
   expect_refused({{"acks", "1"}, {"enable.idempotence", "true"}}, "acks=all");
   expect_refused({{"retries", "0"}, {"enable.idempotence", "true"}}, "retries");
-  expect_refused({{"max.in.flight.requests.per.connection", "6"}}, "at most 5");
+  expect_refused({{"max.in.flight.requests.per.connection", "6"}, {"enable.idempotence", "true"}}, "at most 5");
   EXPECT_TRUE(read({{"max.in.flight.requests.per.connection", "6"}, {"enable.idempotence", "false"}}));
 }
 
@@ -73,7 +73,7 @@ TEST(ProducerConfig, ExplainsWhatItCannotDo) {
   expect_refused({{"value.serializer", "com.example.Avro"}}, "TypedProducer");
   expect_refused({{"partitioner.class", "com.example.P"}}, "ProducerOptions::partitioner");
   expect_refused({{"interceptor.classes", "com.example.I"}}, "ProducerOptions::interceptors");
-  expect_refused({{"transactional.id", ""}}, "transactional.id");
+  expect_refused({{"transactional.id", std::string(32768, 'a')}}, "transactional.id");
   expect_refused({{"transactional.id", "a"}, {"acks", "1"}}, "idempotence");
   expect_refused({{"lingr.ms", "1"}}, "linger.ms");
 }
