@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <charconv>
 #include <optional>
 #include <utility>
 
@@ -13,6 +12,7 @@
 #include "client/config/tls_config.h"
 #include "client/config/tls_renewal.h"
 #include "reactor/base/duration.h"
+#include "reactor/base/java_values.h"
 #include "reactor/base/printable.h"
 #include "reactor/tls/cipher_names.h"
 
@@ -23,17 +23,13 @@ namespace {
 // the port defaults to 9092. A number alone is a port without a host, and so a mistake.
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
   if (size_t scheme = text.find("://"); scheme != std::string_view::npos) text.remove_prefix(scheme + 3);
-  size_t colon = text.rfind(':');
   if (text.find_first_not_of("0123456789") == std::string_view::npos) return std::nullopt;
-  if (colon == std::string_view::npos || text.ends_with(']')) return parse_endpoint(fmt::format("{}:9092", text));
-  std::string_view host = text.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const std::optional<HostAndPort> parts = split_host_and_port(text);
+  if (!parts) return parse_endpoint(fmt::format("{}:9092", text));
   auto is_invalid = [](char c) { return c <= ' ' || c > '~' || c == '[' || c == ']' || c == '@' || c == '/'; };
-  if (host.empty() || std::ranges::any_of(host, is_invalid)) return std::nullopt;
-  uint16_t port = 0;
-  auto [end, error] = std::from_chars(text.data() + colon + 1, text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size() || port == 0) return std::nullopt;
-  return Endpoint{std::string(host), port};
+  if (parts->host.empty() || std::ranges::any_of(parts->host, is_invalid) || parts->port.value_or(0) == 0)
+    return std::nullopt;
+  return Endpoint{std::string(parts->host), *parts->port};
 }
 
 std::vector<Endpoint> read_bootstrap_servers(PropertyReader& reader) {

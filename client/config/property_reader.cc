@@ -7,14 +7,21 @@
 #include <charconv>
 #include <utility>
 
+#include "reactor/base/java_values.h"
 #include "reactor/base/nearest_name.h"
 #include "reactor/base/printable.h"
-#include "reactor/base/trim.h"
 
 namespace pelton::client::detail {
 namespace {
 
-constexpr std::string_view kPropertyBlanks = " \t\r\n\f";
+// librdkafka also accepts hexadecimal numbers.
+Result<int64_t, std::errc> parse_property_number(std::string_view text) {
+  if (!text.starts_with("0x") && !text.starts_with("0X")) return parse_java_long(text);
+  int64_t number = 0;
+  auto [end, error] = std::from_chars(text.begin() + 2, text.end(), number, 16);
+  if (error != std::errc() || end != text.end()) return std::unexpected(std::errc::invalid_argument);
+  return number;
+}
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) {
   auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
@@ -34,7 +41,7 @@ std::optional<std::string_view> PropertyReader::find(std::string_view name) {
   known_.emplace(name);
   auto found = entries_.find(name);
   if (found == entries_.end()) return std::nullopt;
-  return trim(found->second, kPropertyBlanks);
+  return java_trim(found->second);
 }
 
 // Secrets are read with text(), which accepts every value, so this never prints one.
@@ -46,12 +53,7 @@ void PropertyReader::reject(std::string_view name, std::string_view value, std::
 int64_t PropertyReader::number(std::string_view name, int64_t fallback, int64_t min, int64_t max) {
   std::optional<std::string_view> value = find(name);
   if (!value) return fallback;
-  int64_t result = 0;
-  // Java accepts a plus sign, and librdkafka accepts hexadecimal numbers.
-  const bool is_hex = value->starts_with("0x") || value->starts_with("0X");
-  const size_t prefix = is_hex ? 2 : value->starts_with('+') ? 1 : 0;
-  auto [end, error] = std::from_chars(value->data() + prefix, value->data() + value->size(), result, is_hex ? 16 : 10);
-  if (error == std::errc() && end == value->data() + value->size() && result >= min && result <= max) return result;
+  if (auto result = parse_property_number(*value); result && *result >= min && *result <= max) return *result;
   reject(name, *value, fmt::format("an integer from {} to {}", min, max));
   return fallback;
 }
@@ -74,11 +76,8 @@ std::string PropertyReader::untrimmed_text(std::string_view name) {
 
 std::vector<std::string> PropertyReader::list(std::string_view name, std::string_view fallback) {
   std::vector<std::string> items;
-  for (std::string_view rest = find(name).value_or(fallback); !rest.empty();) {
-    size_t comma = std::min(rest.find(','), rest.size());
-    std::string_view item = trim(rest.substr(0, comma), kPropertyBlanks);
+  for (std::string_view item : split_java_list(find(name).value_or(fallback))) {
     if (!item.empty()) items.emplace_back(item);
-    rest.remove_prefix(std::min(comma + 1, rest.size()));
   }
   return items;
 }
@@ -119,7 +118,7 @@ void PropertyReader::warn(std::string_view message) const {
 
 std::string_view PropertyReader::peek(std::string_view name) const {
   auto found = entries_.find(name);
-  return found == entries_.end() ? "" : trim(found->second, kPropertyBlanks);
+  return found == entries_.end() ? "" : java_trim(found->second);
 }
 
 void PropertyReader::set(std::string_view name, std::string value) { entries_[std::string(name)] = std::move(value); }

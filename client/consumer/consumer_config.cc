@@ -1,39 +1,16 @@
 #include "client/consumer/consumer_config.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "client/config/librdkafka_properties.h"
 #include "client/config/property_reader.h"
+#include "reactor/base/java_values.h"
 
 namespace pelton::client::detail {
 namespace {
-
-// Parses an ISO 8601 duration of the form PnDTnHnMnS with whole numbers.
-std::optional<int64_t> parse_duration_ms(std::string_view text) {
-  if (!text.starts_with('P') || text.size() < 3 || text.ends_with('T')) return std::nullopt;
-  text.remove_prefix(1);
-  std::string_view units = "D";
-  bool in_time = false;
-  int64_t seconds = 0;
-  while (!text.empty()) {
-    if (!in_time && text.starts_with('T')) {
-      in_time = true;
-      units = "HMS";
-      text.remove_prefix(1);
-    }
-    uint32_t count = 0;
-    auto [unit, error] = std::from_chars(text.begin(), text.end(), count);
-    if (error != std::errc{} || unit == text.end() || !units.contains(*unit)) return std::nullopt;
-    seconds += int64_t{count} * (*unit == 'D' ? 86'400 : *unit == 'H' ? 3600 : *unit == 'M' ? 60 : 1);
-    units.remove_prefix(units.find(*unit) + 1);
-    text = {unit + 1, text.end()};
-  }
-  return seconds * 1000;
-}
 
 void read_offset_reset(PropertyReader& reader, ConsumerConfig& config) {
   constexpr std::string_view kName = "auto.offset.reset", kByDuration = "by_duration:";
@@ -42,12 +19,12 @@ void read_offset_reset(PropertyReader& reader, ConsumerConfig& config) {
     config.offset_reset =
         static_cast<OffsetReset>(reader.choice(kName, {"earliest", "latest", "by_duration:PnDTnHnMnS", "none"}, 1));
     if (config.offset_reset != OffsetReset::kByDuration) return;
-  } else if (auto duration = parse_duration_ms(std::string_view(value).substr(kByDuration.size()))) {
+  } else if (auto duration = parse_java_duration_ms(std::string_view(value).substr(kByDuration.size()))) {
     config.offset_reset = OffsetReset::kByDuration;
     config.reset_duration_ms = *duration;
     return;
   }
-  reader.fail("auto.offset.reset needs a duration in whole days, hours, minutes and seconds, as in by_duration:PT90M");
+  reader.fail("auto.offset.reset needs a duration in days, hours, minutes and seconds, as in by_duration:PT90M");
 }
 
 template <class T>
