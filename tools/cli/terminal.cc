@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <system_error>
 
@@ -34,16 +35,19 @@ client::Error stream_error(std::string_view action, int code) {
 }
 
 int write_all(int descriptor, std::string_view text) {
-  while (!text.empty()) {
-    ssize_t written = ::write(descriptor, text.data(), text.size());
+  for (bool first = true; !text.empty(); first = false) {
+    // A blocking write to a full pipe would not notice an interrupt that has already arrived.
+    if (!first || interrupted()) {
+      for (auto waited = kWaitSlice; wait_for_events(descriptor, POLLOUT, kWaitSlice) == 0;) {
+        if (interrupted()) waited += kWaitSlice;
+        if (waited > kInterruptGrace) return ECANCELED;
+      }
+    }
+    // POLLOUT promises room for only PIPE_BUF bytes.
+    const size_t size = interrupted() ? std::min<size_t>(text.size(), PIPE_BUF) : text.size();
+    ssize_t written = ::write(descriptor, text.data(), size);
     if (written < 0 && errno != EINTR && errno != EAGAIN) return errno;
     if (written > 0) text.remove_prefix(static_cast<size_t>(written));
-    if (text.empty()) break;
-    // A blocking write to a full pipe would not notice an interrupt that has already arrived.
-    for (auto waited = kWaitSlice; wait_for_events(descriptor, POLLOUT, kWaitSlice) == 0;) {
-      if (interrupted()) waited += kWaitSlice;
-      if (waited > kInterruptGrace) return ECANCELED;
-    }
   }
   return 0;
 }
