@@ -1,6 +1,7 @@
 #include "client/call/queries.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <set>
 #include <span>
@@ -33,9 +34,18 @@ auto indexes_by_topic(const std::vector<TopicPartition>* partitions) {
   return array;
 }
 
+// Returns whether the error code of a partition describes the coordinator or the member, and so all partitions.
+bool concerns_whole_group(int16_t code) {
+  using enum proto::ErrorCode;
+  constexpr std::array kCodes{kNotCoordinator,      kCoordinatorNotAvailable, kCoordinatorLoadInProgress,
+                              kRequestTimedOut,     kIllegalGeneration,       kUnknownMemberId,
+                              kRebalanceInProgress, kStaleMemberEpoch,        kFencedInstanceId};
+  return std::ranges::any_of(kCodes, [code](proto::ErrorCode one) { return proto::wire(one) == code; });
+}
+
 template <class Topics>
 void read_committed_offsets(Call& call, const std::string& group, int16_t error_code, const Topics& topics,
-                            CommitMap& result) {
+                            CommitMap& result, PartitionErrors* failures) {
   // Some brokers report a group that does not exist, while others report that it has no offsets.
   if (error_code == proto::wire(proto::ErrorCode::kGroupIdNotFound)) return;
   if (error_code != 0) return call.fail(broker_error(error_code, "fetching the offsets of group " + group));
@@ -43,7 +53,10 @@ void read_committed_offsets(Call& call, const std::string& group, int16_t error_
     for (const auto& entry : topic.partitions) {
       TopicPartition partition{std::string(topic.name), entry.partition_index};
       if (entry.error_code != 0) {
-        return call.fail(broker_error(entry.error_code, "fetching the offset of " + partition_name(partition)));
+        Error error = broker_error(entry.error_code, "fetching the offset of " + partition_name(partition));
+        if (failures == nullptr || concerns_whole_group(entry.error_code)) return call.fail(error);
+        (*failures)[partition] = std::move(error);
+        continue;
       }
       if (entry.committed_offset < 0) continue;
       result[partition] = {entry.committed_offset, std::string(entry.metadata.value_or("")),
@@ -298,7 +311,8 @@ void with_transaction_coordinator(Call& call, const std::string& id, std::move_o
 }
 
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,
-                     CommitMap& result, const GroupMetadata& member) {
+                     CommitMap& result, const GroupMetadata& member, PartitionErrors* failures) {
+  if (failures != nullptr) failures->clear();
   using Request = proto::OffsetFetchRequest;
   auto write = [&group, partitions, member](int16_t version, auto send) {
     Request request;
@@ -320,10 +334,10 @@ void query_committed(Call& call, const std::string& group, const std::vector<Top
     request.groups = {&entry, 1};
     send(request);
   };
-  auto read = [&call, &group, &result](const proto::OffsetFetchResponse& reply, int16_t version) {
-    if (version < 8) return read_committed_offsets(call, group, reply.error_code, reply.topics, result);
+  auto read = [&call, &group, &result, failures](const proto::OffsetFetchResponse& reply, int16_t version) {
+    if (version < 8) return read_committed_offsets(call, group, reply.error_code, reply.topics, result, failures);
     if (reply.groups.size() != 1) return call.fail(incomplete_response("OffsetFetch"));
-    read_committed_offsets(call, group, reply.groups[0].error_code, reply.groups[0].topics, result);
+    read_committed_offsets(call, group, reply.groups[0].error_code, reply.groups[0].topics, result, failures);
   };
   with_coordinator(call, group, [&call, write, read](int32_t broker) {
     call.request<Request, proto::OffsetFetchResponse>(broker, kLastOffsetVersionWithNames, write, read);
@@ -346,15 +360,20 @@ void commit_offsets(Call& call, const std::string& group, const CommitMap& offse
   };
   auto read = [&call, &offsets](const proto::OffsetCommitResponse& reply, int16_t) {
     size_t committed = 0;
+    // A denied or deleted topic must not hide an error after which the other offsets have to be sent again.
+    Error failure;
     for (const auto& topic : reply.topics) {
       for (const auto& entry : topic.partitions) {
         TopicPartition partition{std::string(topic.name), entry.partition_index};
         if (entry.error_code != 0) {
-          return call.fail(broker_error(entry.error_code, "committing the offset of " + partition_name(partition)));
+          Error error = broker_error(entry.error_code, "committing the offset of " + partition_name(partition));
+          if (concerns_whole_group(entry.error_code)) return call.fail(error);
+          if (!failure) failure = std::move(error);
         }
         committed += offsets.count(partition);
       }
     }
+    if (failure) return call.fail(failure);
     if (committed != offsets.size()) call.fail(incomplete_response("OffsetCommit"));
   };
   with_coordinator(call, group, [&call, write, read](int32_t broker) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "client/call/caller.h"
+#include "pelton/cluster.h"
 #include "pelton/consumer.h"
 #include "pelton/error.h"
 #include "pelton/types.h"
@@ -66,9 +67,10 @@ Expected<OffsetMap> list_offsets(Caller& caller, int64_t timeout_ms, const std::
 void with_coordinator(Call& call, const std::string& group, std::move_only_function<void(int32_t broker)> then);
 void with_transaction_coordinator(Call& call, const std::string& id, std::move_only_function<void(int32_t)> then);
 // Adds the group's offsets for the partitions, or for all partitions if the pointer is null, to `result`.
+// With `failures`, the error of a single partition goes there instead of failing the attempt.
 // In both functions, a `member` without a member id stands for a client outside the group.
 void query_committed(Call& call, const std::string& group, const std::vector<TopicPartition>* partitions,
-                     CommitMap& result, const GroupMetadata& member = {});
+                     CommitMap& result, const GroupMetadata& member = {}, PartitionErrors* failures = nullptr);
 void commit_offsets(Call& call, const std::string& group, const CommitMap& offsets, const GroupMetadata& member);
 
 }  // namespace pelton::client::detail

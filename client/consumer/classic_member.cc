@@ -41,11 +41,9 @@ struct TopicLookup {
 
   void read(const proto::MetadataResponse& reply) {
     update_counts(counts, reply);
+    if (!pattern) denied = find_denied(reply, topics);
     for (const TopicReply& topic : reply.topics) {
       std::string name(topic.name.value_or(""));
-      if (topic.error_code == proto::wire(proto::ErrorCode::kTopicAuthorizationFailed) && topics.contains(name)) {
-        denial = broker_error(topic.error_code, "subscribed topic " + printable(name));
-      }
       if (!pattern || name.size() > kMaxAssignedNameBytes || (topic.is_internal && exclude_internal)) continue;
       if (pattern->matches(name)) topics.insert(std::move(name));
     }
@@ -55,10 +53,20 @@ struct TopicLookup {
   bool exclude_internal = true;
   std::set<std::string> topics;
   PartitionCounts counts;
-  Error denial;
+  DeniedTopics denied;
 };
 
 }  // namespace
+
+DeniedTopics find_denied(const proto::MetadataResponse& reply, const std::set<std::string>& names) {
+  DeniedTopics result;
+  for (const TopicReply& topic : reply.topics) {
+    if (topic.error_code != proto::wire(proto::ErrorCode::kTopicAuthorizationFailed)) continue;
+    std::string name(topic.name.value_or(""));
+    if (names.contains(name)) result[name] = broker_error(topic.error_code, "subscribed topic " + printable(name));
+  }
+  return result;
+}
 
 uint64_t ClassicMember::start_requests() {
   if (std::exchange(term_, group_.term) != group_.term) {
@@ -388,7 +396,13 @@ void ClassicMember::start_lookup() {
   looking_up_ = true;
   requested_version_ = group_.subscription_version;
   next_lookup_ns_ = UINT64_MAX;
-  auto attempt = [lookup](Call& call) {
+  auto attempt = [lookup, named = group_.wanted.topics](Call& call) {
+    // The list of all topics, which a pattern needs, omits the denied ones.
+    if (lookup->pattern && !named.empty()) {
+      query_metadata(call, named, false, [lookup, &named](const proto::MetadataResponse& reply) {
+        lookup->denied = find_denied(reply, {named.begin(), named.end()});
+      });
+    }
     query_metadata(call, lookup->names(), false,
                    [lookup](const proto::MetadataResponse& reply) { lookup->read(reply); });
   };
@@ -401,7 +415,10 @@ void ClassicMember::start_lookup() {
         return;
       }
       if (requested_version_ != group_.subscription_version) return;
-      if (lookup->denial) return on_failure(lookup->denial);
+      // Without the denied topics in its subscription, the member leaves them to members that may read them.
+      for (const auto& entry : lookup->denied) lookup->topics.erase(entry.first);
+      group_.set_denied(std::move(lookup->denied));
+      if (group_.all_denied()) return on_failure(group_.denied.begin()->second);
       if (lookup->topics != topics_ || (led == led_ && lookup->counts != led_)) must_join_ = true;
       topics_ = std::move(lookup->topics);
       resolved_version_ = requested_version_;
@@ -411,11 +428,12 @@ void ClassicMember::start_lookup() {
   caller_.start({.timeout_ms = config_.client.request_timeout_ms}, attempt, std::move(done));
 }
 
-// The leader looks for a missing topic early, because it is often just being created.
+// The leader looks for a missing topic early, because it is often just being created. Every member does the same
+// for a denied topic.
 void ClassicMember::schedule_lookup() {
   constexpr int64_t kMinWaitMs = 100, kMaxEarlyWaitMs = 5000;
   uint64_t wait_ns = ns_of_ms(std::max(config_.client.metadata_max_age_ms, kMinWaitMs));
-  if (std::ranges::any_of(led_, [](const auto& entry) { return entry.second == 0; })) {
+  if (!group_.denied.empty() || std::ranges::any_of(led_, [](const auto& entry) { return entry.second == 0; })) {
     wait_ns = std::min(wait_ns, backoff_ns(kMinWaitMs, kMaxEarlyWaitMs, early_lookups_, loop().io().random()));
     early_lookups_ = std::min(early_lookups_ + 1, 64);
   }

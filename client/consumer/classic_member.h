@@ -14,9 +14,13 @@
 #include "client/consumer/group_state.h"
 #include "client/group/assignors.h"
 #include "proto/messages/join_group.h"
+#include "proto/messages/metadata.h"
 #include "proto/messages/sync_group.h"
 
 namespace pelton::client::detail {
+
+// Returns the topics among `names` that the response denies.
+DeniedTopics find_denied(const proto::MetadataResponse& reply, const std::set<std::string>& names);
 
 class ClassicMember {
  public:

@@ -49,7 +49,9 @@ void ConsumerCore::commit_in_background(CommitMap offsets) {
   ++background_commits_;
   caller_.post(
       {.timeout_ms = config_.client.request_timeout_ms, .ordered = true},
-      [this, term = group_.term, offsets = std::move(offsets)](Call& call) { membership_.commit(call, term, offsets); },
+      [this, stamp = group_.stamp(), offsets = std::move(offsets)](Call& call) {
+        membership_.commit(call, stamp, offsets);
+      },
       [this](const Error& error) {
         --background_commits_;
         if (error) config_.client.log(LogLevel::kWarn, "an automatic commit failed: " + error.message());
@@ -69,27 +71,27 @@ Error ConsumerCore::commit(const CommitMap& offsets) {
 }
 
 // Waits for the earlier commits, and with enable.auto.commit also commits the offsets.
-Error ConsumerCore::commit_before_release(uint64_t term, const CommitMap& offsets) {
+Error ConsumerCore::commit_before_release(CommitStamp stamp, const CommitMap& offsets) {
   bool commits = config_.auto_commit && !offsets.empty();
   if (!commits && background_commits_ == 0 && awaited_commits_ == 0) return {};
   std::unique_lock lock(assignment_.mutex);
   commits_.seal();
   lock.unlock();
   return caller_.run(release_options(config_), [&](Call& call) {
-    if (commits) membership_.commit(call, term, offsets);
+    if (commits) membership_.commit(call, stamp, offsets);
   });
 }
 
 Error ConsumerCore::commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets) {
   if (Error error = check_commit(config_, offsets)) return error;
   commits_.seal();
-  uint64_t term = group_.term;
-  // A retry after a revocation would carry the new generation, and overwrite the offset of the next owner.
+  CommitStamp stamp = group_.stamp();
+  // A revocation waits for this commit, so that the next owner starts at its offsets.
   bool awaited = !group_.held.empty();
   if (awaited) ++awaited_commits_;
   lock.unlock();
   Error error = caller_.run({.timeout_ms = config_.api_timeout_ms, .ordered = true}, [&](Call& call) {
-    if (!offsets.empty()) membership_.commit(call, term, offsets);
+    if (!offsets.empty()) membership_.commit(call, stamp, offsets);
   });
   if (awaited) --awaited_commits_;
   return error;
@@ -112,11 +114,11 @@ Error ConsumerCore::commit_async(const CommitMap* offsets, Consumer::CommitCallb
 }
 
 void ConsumerCore::send_commits(CommitQueue::Batch& batch) {
-  auto attempt = [this, &batch](Call& call) {
+  auto attempt = [this, &batch, stamp = group_.stamp()](Call& call) {
     std::unique_lock lock(assignment_.mutex);
     batch.sealed = true;
     lock.unlock();
-    if (!batch.offsets.empty()) membership_.commit(call, batch.term, batch.offsets);
+    if (!batch.offsets.empty()) membership_.commit(call, stamp, batch.offsets);
   };
   auto done = [this, &batch](const Error& error) {
     if (error) config_.client.log(LogLevel::kWarn, "an asynchronous commit failed: " + error.message());

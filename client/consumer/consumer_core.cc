@@ -301,7 +301,7 @@ Error ConsumerCore::close(std::chrono::milliseconds timeout) {
   std::lock_guard closing(closing_);
   Error error;
   CommitMap offsets;
-  uint64_t term = 0;
+  CommitStamp stamp;
   {
     Access access(*this);
     if (closed_) return {};
@@ -310,12 +310,12 @@ Error ConsumerCore::close(std::chrono::milliseconds timeout) {
     if (group_.subscribed()) error = end_subscription(access);
     closed_ = true;
     offsets = positions();
-    term = group_.term;
+    stamp = group_.stamp();
     assignment_.assign({});
     assignment_.progress.notify_all();
     await_leave(access);
   }
-  if (!error) error = commit_before_release(term, offsets);
+  if (!error) error = commit_before_release(stamp, offsets);
   caller_.run({.timeout_ms = kCloseSessionsMs, .retries = false},
               [this](Call& call) { fetcher_.close_sessions(call); });
   caller_.close([this] {

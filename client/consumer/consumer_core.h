@@ -91,7 +91,7 @@ class ConsumerCore {
   void replace_assignment(const Partitions& partitions);
   CommitMap positions();
   Error commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets);
-  Error commit_before_release(uint64_t term, const CommitMap& offsets);
+  Error commit_before_release(CommitStamp stamp, const CommitMap& offsets);
   void commit_in_background(CommitMap offsets);
   void send_commits(CommitQueue::Batch& batch);
   void run_commit_callbacks(Access& access);

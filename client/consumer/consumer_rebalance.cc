@@ -59,6 +59,7 @@ Error ConsumerCore::subscribe(Subscription subscription, RebalanceListener liste
   std::swap(listener_, listener);
   group_.subscription = std::move(subscription);
   group_.wanted = std::move(wanted);
+  group_.denied.clear();
   ++group_.subscription_version;
   group_.subscription_changed = true;
   group_.report_due = true;
@@ -141,11 +142,11 @@ CommitMap ConsumerCore::offsets_at_revocation() {
 Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
   CommitMap offsets = offsets_at_revocation();
   uint64_t stored_before = offsets_stored_;
-  uint64_t term = group_.term;
+  CommitStamp stamp = group_.stamp();
   Error error;
   bool lost = false;
   run_exclusively(access, [&] {
-    error = commit_before_release(term, offsets);
+    error = commit_before_release(stamp, offsets);
     std::unique_lock lock(assignment_.mutex);
     lost = group_.lost;
     lock.unlock();
@@ -155,7 +156,7 @@ Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
     lock.lock();
     offsets = offsets_stored_ != stored_before ? offsets_at_revocation() : CommitMap();
     lock.unlock();
-    if (Error later = commit_before_release(term, offsets)) error = later;
+    if (Error later = commit_before_release(stamp, offsets)) error = later;
   });
   if (lost) {
     drop_lost(access);
@@ -166,7 +167,14 @@ Error ConsumerCore::revoke(Access& access, const Partitions& partitions) {
 }
 
 void ConsumerCore::release(const Partitions& partitions) {
-  for (const TopicPartition& partition : partitions) group_.held.erase(partition);
+  // A revocation waits only a limited time for commits, and another thread may have made one since.
+  ++group_.revocations;
+  commits_.seal();
+  for (const TopicPartition& partition : partitions) {
+    group_.held.erase(partition);
+    group_.revoked_in[partition] = group_.revocations;
+  }
+  if (background_commits_ == 0 && awaited_commits_ == 0) group_.revoked_in.clear();
   assign_held();
   group_.report_due = true;
   group_signal_.raise();

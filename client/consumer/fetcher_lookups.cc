@@ -20,12 +20,15 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
   struct Query {
     std::vector<TopicPartition> partitions;
     CommitMap offsets;
+    PartitionErrors failures;
   };
   auto query = std::make_shared<Query>();
   for (const Asked& one : asked) query->partitions.push_back(*one.partition->id);
   std::ranges::sort(query->partitions, std::less{});
 
-  auto attempt = [this, query](Call& call) { membership_.fetch_committed(call, query->partitions, query->offsets); };
+  auto attempt = [this, query](Call& call) {
+    membership_.fetch_committed(call, query->partitions, query->offsets, &query->failures);
+  };
   auto done = [this, query, asked = std::move(asked)](const Error& error) {
     step([&] {
       for (const Asked& one : asked) {
@@ -33,6 +36,8 @@ void Fetcher::look_up_committed(std::vector<Asked> asked) {
         one.partition->lookup_generation = 0;
         if (error) {
           retry_or_fail(*one.partition, error);
+        } else if (auto failure = query->failures.find(*one.partition->id); failure != query->failures.end()) {
+          retry_or_fail(*one.partition, failure->second);
         } else if (auto found = query->offsets.find(*one.partition->id); found != query->offsets.end()) {
           found_position(*one.partition, Lookup::kNone,
                          {found->second.offset, std::max(found->second.leader_epoch, -1)});

@@ -76,8 +76,13 @@ GroupConfig read_group_config(PropertyReader& all) {
       reader.choice("group.protocol", {"consumer", "classic"}, static_cast<size_t>(GroupProtocol::kAutomatic)));
   config.classic = read_classic_config(all);
   if (config.protocol == GroupProtocol::kClassic && config.classic.error) reader.fail(config.classic.error.message());
+  // Only the classic protocol lets a static member replace a predecessor that has crashed.
+  bool may_prefer_classic = config.protocol == GroupProtocol::kAutomatic && config.instance_id &&
+                            !config.remote_assignor && !config.classic.error;
   for (std::string name : {"partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms"}) {
     if (config.protocol == GroupProtocol::kClassic || !all.is_set(name)) continue;
+    config.prefers_classic = may_prefer_classic;
+    if (config.prefers_classic) break;
     all.warn(name + " has no effect on brokers with the protocol of KIP-848, unless you set group.protocol=classic");
   }
   config.error = reader.finish();

@@ -25,6 +25,7 @@ struct ClassicGroupConfig {
 
 struct GroupConfig {
   GroupProtocol protocol = GroupProtocol::kAutomatic;
+  bool prefers_classic = false;  // The automatic choice starts with the classic protocol.
   ClassicGroupConfig classic;
   int32_t max_poll_interval_ms = 300'000;
   std::optional<std::string> instance_id;

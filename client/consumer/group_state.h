@@ -8,6 +8,8 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
+#include <utility>
 
 #include "pelton/consumer.h"
 #include "pelton/error.h"
@@ -20,7 +22,20 @@ namespace pelton::client::detail {
 // zero with the classic protocol.
 using GroupPartitions = std::map<TopicPartition, Uuid>;
 
+// Maps the name of each topic that the consumer may not describe to the broker's error.
+using DeniedTopics = std::map<std::string, Error>;
+
+// The counters of the GroupState at the time when the application made a commit.
+struct CommitStamp {
+  uint64_t term = 0;
+  uint64_t revocations = 0;
+};
+
 struct GroupState {
+  [[nodiscard]] CommitStamp stamp() const { return {term, revocations}; }
+  [[nodiscard]] bool all_denied() const {
+    return wanted.pattern.empty() && !denied.empty() && denied.size() == wanted.topics.size();
+  }
   [[nodiscard]] bool subscribed() const { return !subscription.topics.empty() || !subscription.pattern.empty(); }
 
   // Ends the current membership. The partitions that the application still holds are lost.
@@ -39,8 +54,20 @@ struct GroupState {
     must_leave = true;
   }
 
+  // An error precedes the records in poll(), so a denial is reported only when it is new.
+  void set_denied(DeniedTopics topics) {
+    DeniedTopics previous = std::exchange(denied, std::move(topics));
+    report_due = report_due || denied.size() != previous.size();
+    for (const auto& [name, denial] : denied) {
+      if (previous.contains(name)) continue;
+      report_due = true;
+      if (active && !error) error = denial;
+    }
+  }
+
   Subscription subscription;
   Subscription wanted;  // It is the subscription with its `^` names turned into a pattern.
+  DeniedTopics denied;  // It is a subset of `wanted.topics`.
   uint64_t subscription_version = 0;
   bool subscription_changed = false;
   bool active = false;      // The application polls, so the consumer should be a member.
@@ -57,6 +84,10 @@ struct GroupState {
   bool rebalance_due = false;
   bool lost = false;  // The consumer does not join again until poll() has dropped `held`.
   Error error;        // The next poll() returns it.
+
+  uint64_t revocations = 0;
+  // It holds the number of the latest revocation of each partition that was released while commits were pending.
+  std::map<TopicPartition, uint64_t> revoked_in;
 
   uint64_t last_poll_ns = 0;
   int32_t waiting_polls = 0;  // Time that poll() spends waiting does not count against max.poll.interval.ms.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <memory>
 #include <mutex>
 #include <utility>
 
@@ -29,6 +30,7 @@ void Membership::step(const Work& work) {
   std::unique_lock lock(assignment_.mutex);
   work();
   start_requests();
+  if (prefers_classic_ && group_.error) abandon_rejected_classic_protocol();
   lock.unlock();
   assignment_.progress.notify_all();
 }
@@ -57,11 +59,12 @@ void Membership::start_requests() {
 
   if (group_.subscription_changed && !checking_topics_) start_topic_check();
   bool may_send = !in_flight_ && !group_.lost;
-  if (!classic_ && config_.group.protocol == GroupProtocol::kClassic) use_classic_protocol();
+  if (!classic_ && (prefers_classic_ || config_.group.protocol == GroupProtocol::kClassic)) use_classic_protocol();
   if (classic_) {
     return loop().timers().start(timer_,
                                  std::min(may_send ? classic_->start_requests() : UINT64_MAX, poll_deadline_ns));
   }
+  if (!checking_access_ && now >= next_access_check_ns_) start_access_check();
   if (names_due_ && !looking_up_names_ && names_.size() < assigned_.size()) start_name_lookup();
   if (group_.report_due) hasten_heartbeat();
   if (may_send && now >= next_heartbeat_ns_) start_heartbeat();
@@ -76,7 +79,22 @@ void Membership::hasten_heartbeat() {
 }
 
 void Membership::use_classic_protocol() {
-  classic_.emplace(config_, group_, caller_, [this](const std::function<void()>& work) { step(work); });
+  if (!classic_storage_) {
+    classic_storage_.emplace(config_, group_, caller_, [this](const std::function<void()>& work) { step(work); });
+  }
+  classic_ = &*classic_storage_;
+}
+
+// The protocol of KIP-848 needs neither the session timeout nor the assignors, and it accepts more patterns.
+void Membership::abandon_rejected_classic_protocol() {
+  using enum proto::ErrorCode;
+  auto is = [this](proto::ErrorCode code) { return group_.error.code() == static_cast<ErrorCode>(code); };
+  if (!is(kInvalidSessionTimeout) && !is(kInconsistentGroupProtocol) && !is(kInvalidRegularExpression)) return;
+  config_.client.log(LogLevel::kWarn,
+                     std::exchange(group_.error, {}).message() + "; the consumer tries the protocol of KIP-848");
+  prefers_classic_ = false;
+  classic_ = nullptr;
+  group_.denied.clear();
 }
 
 Membership::Request Membership::base_request(int32_t epoch) const {
@@ -140,6 +158,10 @@ Expected<Membership::Request> Membership::build_heartbeat(int16_t version, Reque
   request.rebalance_timeout_ms = config_.group.max_poll_interval_ms;
   request.server_assignor = config_.group.remote_assignor;
   arrays.topics.assign(subscription.topics.begin(), subscription.topics.end());
+  // The coordinator rejects the whole heartbeat if it names a denied topic.
+  if (!group_.all_denied()) {
+    std::erase_if(arrays.topics, [this](std::string_view name) { return group_.denied.contains(std::string(name)); });
+  }
   request.subscribed_topic_names = arrays.topics;
   // An empty pattern removes an earlier one.
   if (version >= 1) request.subscribed_topic_regex = subscription.pattern;
@@ -204,6 +226,12 @@ void Membership::on_heartbeat_failure(const Error& error) {
                       error.message() + "; the consumer keeps trying");
   }
 
+  if (error.code() == ErrorCode::kTopicAuthorizationFailed && !group_.all_denied()) {
+    next_access_check_ns_ = 0;
+    // The check reports the error with the name of the topic, unless the brokers disagree.
+    if (failures_ == kHeartbeatFailuresBeforeWarning) group_.error = error;
+    return;
+  }
   if (is_fenced(error) && group_.joined) {
     client.log(LogLevel::kWarn, error.message() + "; the consumer drops its partitions and joins again");
     // The coordinator may still have the static member, and would then refuse its instance id.
@@ -222,6 +250,10 @@ void Membership::on_heartbeat_failure(const Error& error) {
                     "group.protocol=consumer needs a broker with the protocol of KIP-848 (feature "
                     "group.version=1, and consumer in group.coordinator.rebalance.protocols): " +
                         error.message()};
+  } else if (error.code() == ErrorCode::kUnreleasedInstanceId) {
+    group_.error = {error.code(), error.message() +
+                                      " (a consumer that has crashed keeps its group.instance.id until its session "
+                                      "ends, unless you set group.protocol=classic)"};
   }
   group_.withdraw();
 }
@@ -282,6 +314,29 @@ void Membership::start_topic_check() {
                 [this](const Error&) { step([this] { checking_topics_ = false; }); });
 }
 
+// Finds the denied topics. While there are any, it is repeated with the heartbeats. It must not create topics, because
+// a denied creation has the same error code.
+void Membership::start_access_check() {
+  checking_access_ = true;
+  next_access_check_ns_ = UINT64_MAX;
+  auto denied = std::make_shared<DeniedTopics>();
+  auto attempt = [denied, topics = group_.wanted.topics](Call& call) {
+    query_metadata(call, topics, false, [denied, &topics](const proto::MetadataResponse& reply) {
+      *denied = find_denied(reply, {topics.begin(), topics.end()});
+    });
+  };
+  auto done = [this, denied, version = group_.subscription_version](const Error& error) {
+    step([&] {
+      checking_access_ = false;
+      if (!error && version == group_.subscription_version) group_.set_denied(std::move(*denied));
+      if (group_.denied.empty()) return;
+      next_access_check_ns_ =
+          loop().now_ns() + ns_of_ms(std::max<int64_t>(config_.client.retry_backoff_max_ms, kMinHeartbeatIntervalMs));
+    });
+  };
+  caller_.start({.timeout_ms = config_.client.request_timeout_ms}, std::move(attempt), std::move(done));
+}
+
 void Membership::start_name_lookup() {
   names_due_ = false;
   looking_up_names_ = true;
@@ -333,14 +388,23 @@ void Membership::publish_target() {
 
 // Offsets
 
-void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
+void Membership::commit(Call& call, CommitStamp stamp, const CommitMap& offsets) {
   std::unique_lock lock(assignment_.mutex);
   GroupMetadata identity = group_.identity;
-  bool outdated = term != group_.term || (!group_.joined && !identity.member_id.empty());
+  bool outdated = stamp.term != group_.term || (!group_.joined && !identity.member_id.empty());
+  auto revoked = std::ranges::find_if(offsets, [&](const auto& entry) {
+    auto found = group_.revoked_in.find(entry.first);
+    return found != group_.revoked_in.end() && found->second > stamp.revocations;
+  });
   lock.unlock();
   if (outdated) {
     return call.fail(broker_error(proto::wire(proto::ErrorCode::kUnknownMemberId), "committing offsets",
                                   "the consumer has lost its place in the group; poll() joins it again"));
+  }
+  // This attempt would carry the new epoch, and overwrite the offset of the partition's next owner.
+  if (revoked != offsets.end()) {
+    return call.finish({kRebalanceInProgress, "committing offsets: " + partition_name(revoked->first) +
+                                                  " was revoked before the commit finished"});
   }
   call.retry_if([this, &offsets](const Error& error) {
     bool stale = error.code() == ErrorCode::kStaleMemberEpoch ||
@@ -357,7 +421,8 @@ void Membership::commit(Call& call, uint64_t term, const CommitMap& offsets) {
   commit_offsets(call, config_.group_id, offsets, identity);
 }
 
-void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result) {
+void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result,
+                                 PartitionErrors* failures) {
   std::unique_lock lock(assignment_.mutex);
   GroupMetadata identity = group_.joined && !classic_ ? group_.identity : GroupMetadata{};
   lock.unlock();
@@ -367,7 +432,7 @@ void Membership::fetch_committed(Call& call, const std::vector<TopicPartition>& 
     if (is_member && outdated) step([this] { hasten_heartbeat(); });
     return is_member && outdated;
   });
-  query_committed(call, config_.group_id, &partitions, result, identity);
+  query_committed(call, config_.group_id, &partitions, result, identity, failures);
 }
 
 }  // namespace pelton::client::detail

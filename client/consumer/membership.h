@@ -51,10 +51,10 @@ class Membership {
   void advance();
   void stop();
 
-  // These are attempts of a Call. They identify the member if the consumer has joined its group. `term` is that of the
-  // group state when the application made the commit.
-  void commit(Call& call, uint64_t term, const CommitMap& offsets);
-  void fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result);
+  // These are attempts of a Call. They identify the member if the consumer has joined its group.
+  void commit(Call& call, CommitStamp stamp, const CommitMap& offsets);
+  void fetch_committed(Call& call, const std::vector<TopicPartition>& partitions, CommitMap& result,
+                       PartitionErrors* failures = nullptr);
 
  private:
   using Request = proto::ConsumerGroupHeartbeatRequest;
@@ -80,11 +80,13 @@ class Membership {
   void start_heartbeat();
   void start_leave();
   void start_topic_check();
+  void start_access_check();
   void start_name_lookup();
   Expected<Request> build_heartbeat(int16_t version, RequestArrays& arrays);
   Error accept(const Reply& reply);
   void on_heartbeat_failure(const Error& error);
   void use_classic_protocol();
+  void abandon_rejected_classic_protocol();
   void publish_target();
   void hasten_heartbeat();
 
@@ -95,7 +97,9 @@ class Membership {
   Assignment& assignment_;
   GroupState& group_;
   Caller& caller_;
-  std::optional<ClassicMember> classic_;  // Once it is set, it stays for the life of the consumer.
+  std::optional<ClassicMember> classic_storage_;  // Callbacks refer to it, so it stays for the life of the consumer.
+  ClassicMember* classic_ = nullptr;              // It is set while the classic protocol is in use.
+  bool prefers_classic_ = config_.group.prefers_classic;
 
   std::string member_id_;    // It stays the same for the life of the consumer.
   bool registered_ = false;  // The coordinator may know the member.
@@ -108,6 +112,8 @@ class Membership {
   bool names_due_ = false;
   bool looking_up_names_ = false;
   bool checking_topics_ = false;
+  bool checking_access_ = false;
+  uint64_t next_access_check_ns_ = UINT64_MAX;
 
   Timer timer_ = Timer::bind<&Membership::advance>(this);
   bool stopped_ = false;

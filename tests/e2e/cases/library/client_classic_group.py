@@ -164,7 +164,7 @@ def slow_rebalance(context):
 def bad_settings_and_members(context):
     with _drivers(context) as (broker, one, two), Connection(broker.port) as connection:
         topic, group = _filled(context, broker, 2), context.topic("group")
-        for bad in ({_STRATEGY: "absent"}, {_STRATEGY: ""}, {"session.timeout.ms": 50}):
+        for bad in ({_STRATEGY: "absent"}, {_STRATEGY: ","}, {"session.timeout.ms": 50}):
             _Member(one, group, _CLASSIC | bad)
             expect_equal(one.error_of("subscribe", topic.name), "INVALID_PROPERTY", str(bad))
         _subscribed(one, group, topic, {"session.timeout.ms": 2_000_000_000})

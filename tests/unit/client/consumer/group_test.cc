@@ -48,6 +48,7 @@ struct Coordinator {
   std::deque<WireError> heartbeat_errors;
   std::deque<WireError> commit_errors;
   std::deque<WireError> fetch_errors;
+  WireError partition_0_error = WireError::kNone;  // It applies to OffsetCommit and OffsetFetch.
 
   int heartbeats = 0;
   int short_heartbeats = 0;  // These omit the fields that have not changed.
@@ -164,6 +165,7 @@ class ScriptedGroup : public testing::Test {
       partitions.push_back({partition.partition_index, code});
       event += " " + std::to_string(partition.committed_offset);
     }
+    if (group_.partition_0_error != WireError::kNone) partitions[0].error_code = proto::wire(group_.partition_0_error);
     if (code == 0) group_.events.push_back(event);
     proto::OffsetCommitResponse::OffsetCommitResponseTopic topic{.name = "t", .partitions = partitions};
     exchange.respond(proto::OffsetCommitResponse{.topics = {&topic, 1}});
@@ -176,6 +178,7 @@ class ScriptedGroup : public testing::Test {
     if (asked.member_epoch > 0 && asked.member_id == group_.member_id) ++identified_fetches_;
     std::vector<Reply::OffsetFetchResponsePartitions> partitions;
     for (int32_t index : asked.topics->front().partition_indexes) partitions.push_back({.partition_index = index});
+    if (partitions[0].partition_index == 0) partitions[0].error_code = proto::wire(group_.partition_0_error);
     Reply::OffsetFetchResponseTopics topic{.name = "t", .partitions = partitions};
     Reply::OffsetFetchResponseGroup group{"g", {&topic, 1}, next_error(group_.fetch_errors)};
     exchange.respond(Reply{.groups = {&group, 1}});
@@ -507,8 +510,9 @@ TEST_F(ScriptedGroup, SwitchesBetweenSubscribeAndAssign) {
 }
 
 TEST_F(ScriptedGroup, OnlySubscribeRejectsBadGroupProperties) {
-  for (const Properties& properties : {Properties{{"group.protocol", "other"}}, Properties{{"group.instance.id", ""}},
-                                       Properties{{"max.poll.interval.ms", "0"}}}) {
+  for (const Properties& properties :
+       {Properties{{"group.protocol", "other"}}, Properties{{"group.instance.id", std::string(40'000, 'i')}},
+        Properties{{"max.poll.interval.ms", "0"}}}) {
     open(properties);
     EXPECT_EQ(consumer_->subscribe({"t"}).code(), ErrorCode::kInvalidProperty);
     EXPECT_FALSE(consumer_->assign({{"t", 0}}));
@@ -529,6 +533,46 @@ TEST_F(ScriptedGroup, ARevocationWaitsForTheCommitOfAnotherThread) {
   group()->assigned = {0};
   poll_until([this] { return consumer_->assignment().size() == 1; });
   EXPECT_EQ(take_events(), (Events{"commit in 1: 3 3", "revoked 1"}));
+}
+
+TEST_F(ScriptedGroup, ACommitThatOutlastsARevocationIsNotSentAgain) {
+  join({{"enable.auto.commit", "false"}, {"request.timeout.ms", "500"}, {"retry.backoff.max.ms", "20"}});
+  group()->commit_errors.assign(100'000, WireError::kCoordinatorLoadInProgress);
+  std::jthread other([this] { EXPECT_EQ(consumer_->commit().code(), ErrorCode::kRebalanceInProgress); });
+  await([this] { return second_.requests(proto::ApiKey::kOffsetCommit) > 0; });
+  group()->assigned = {0};
+  poll_until([this] { return owned() == Indexes{0}; });
+  group()->epoch = 2;
+  group()->assigned = {0, 1};
+  poll_until([this] { return consumer_->assignment().size() == 2; });
+  group()->commit_errors.clear();
+  other.join();
+  EXPECT_FALSE(consumer_->commit({{{"t", 1}, {1}}}));
+  EXPECT_EQ(take_events(), (Events{"revoked 1", "assigned 1", "commit in 2: 1"}));
+}
+
+TEST_F(ScriptedGroup, AnUnavailableOffsetDelaysOnlyItsPartition) {
+  group()->partition_0_error = WireError::kUnstableOffsetCommit;
+  open();
+  ASSERT_FALSE(consumer_->subscribe({"t"}));
+  poll_until([this] { return records_ == 3; });
+  group()->partition_0_error = WireError::kTopicAuthorizationFailed;
+  std::optional<TopicPartition> failed;
+  EXPECT_EQ(consumer_->poll(30s, failed).error().code(), ErrorCode::kTopicAuthorizationFailed);
+  EXPECT_TRUE((failed == TopicPartition{"t", 0}));
+  group()->partition_0_error = WireError::kNone;
+  await([this] {
+    auto records = consumer_->poll(1ms);
+    return records && records->size() == 3;
+  });
+}
+
+TEST_F(ScriptedGroup, ADeniedPartitionDoesNotEndTheRetriesOfACommit) {
+  join({{"enable.auto.commit", "false"}});
+  group()->partition_0_error = WireError::kTopicAuthorizationFailed;
+  group()->commit_errors = {WireError::kNotCoordinator, WireError::kStaleMemberEpoch};
+  EXPECT_EQ(consumer_->commit().code(), ErrorCode::kTopicAuthorizationFailed);
+  EXPECT_EQ(take_events(), Events{"commit in 1: 3 3"});
 }
 
 // Another member is the leader. A new epoch starts a rebalance.

@@ -79,6 +79,19 @@ TEST(Send, AForbiddenTopicFailsAtOnceAndRecoversWhenItIsAllowed) {
   EXPECT_EQ(stored->timestamp, 42);
 }
 
+TEST(Send, ATopicThatBecomesForbiddenDoesNotStopAnother) {
+  LogBroker broker;
+  broker.metadata.topics["u"].partitions = {{0, -1, 0}};
+  broker.fake.set_metadata(broker.metadata);
+  Producer producer = broker.producer();
+  DeliveryFuture without_leader = producer.send({.topic = "u", .partition = 0});
+  EXPECT_TRUE(producer.send({.topic = "t"}).get());
+  broker.metadata.topics["u"].error_code = 29;
+  broker.fake.set_metadata(broker.metadata);
+  EXPECT_EQ(without_leader.get().error().code(), ErrorCode::kTopicAuthorizationFailed);
+  EXPECT_TRUE(producer.send({.topic = "t"}).get());
+}
+
 TEST(Send, WaitingForMemoryEndsTheLingering) {
   LogBroker broker(3);
   Producer producer = broker.producer({{"linger.ms", "600000"}, {"buffer.memory", "32768"}});
