@@ -2,17 +2,21 @@
 // consume_share.cc implements --share-group.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <future>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "tools/cli/clients.h"
 #include "tools/cli/consume_share.h"
 #include "tools/cli/last_records.h"
 #include "tools/cli/record_printer.h"
+#include "tools/cli/stall_guard.h"
 #include "tools/cli/terminal.h"
 #include "tools/cli/times.h"
 
@@ -49,7 +53,7 @@ StartPoint read_start_point(Arguments& arguments) {
   return {StartPoint::kOffset, number};
 }
 
-// Returns the offset at which each partition of `ends` starts.
+// Returns the offset at which each partition of `ends` starts. For --last, that is the lower bound of the search.
 Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, const Consumer::Partitions& partitions,
                                           const Consumer::Offsets& ends) {
   if (start.kind == StartPoint::kEnd) return ends;
@@ -64,10 +68,7 @@ Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, 
     return starts;
   }
   auto offsets = consumer.beginning_offsets(partitions);
-  if (!offsets || start.kind == StartPoint::kBeginning) return offsets;
-  if (start.kind == StartPoint::kLast) {
-    return find_last_records(consumer, static_cast<size_t>(start.value), *offsets, ends);
-  }
+  if (!offsets || start.kind != StartPoint::kOffset) return offsets;
   for (const auto& [partition, end] : ends) {
     int64_t& offset = (*offsets)[partition];
     if (start.value < offset || start.value > end) {
@@ -78,6 +79,22 @@ Expected<Consumer::Offsets> resolve_start(Consumer& consumer, StartPoint start, 
     offset = start.value;
   }
   return offsets;
+}
+
+struct ReadRanges {
+  Consumer::Offsets starts;
+  Consumer::Offsets ends;
+};
+
+// The lookup runs in the background, because the library retries silently while a partition is offline.
+std::future<Expected<ReadRanges>> look_up_ranges(Consumer& consumer, StartPoint start, Consumer::Partitions wanted) {
+  return std::async(std::launch::async, [&consumer, start, partitions = std::move(wanted)]() -> Expected<ReadRanges> {
+    auto ends = consumer.end_offsets(partitions);
+    if (!ends) return ends.error();
+    auto starts = resolve_start(consumer, start, partitions, *ends);
+    if (!starts) return starts.error();
+    return ReadRanges{std::move(*starts), std::move(*ends)};
+  });
 }
 
 class ConsumeRun {
@@ -92,52 +109,106 @@ class ConsumeRun {
         in_group_(arguments.has("--group")),
         printer_(arguments) {}
 
-  Error subscribe(Consumer& consumer) {
-    auto partitions = partitions_of(consumer, topic_);
-    return partitions ? consumer.subscribe({topic_}) : partitions.error();
+  Error run(Consumer& consumer) {
+    constexpr std::chrono::milliseconds kCloseLimit{30'000};
+    StallGuard guard(consumer, timeout_ms_);
+    if (Error error = start_reading(consumer, guard)) return error;
+    catch_interrupts();
+    Error error = print_records(consumer, guard);
+    // Closing commits the offsets of a group, and ends the lookups that are in progress.
+    Error commit_error = consumer.close_within(std::min(guard.limit().value_or(kCloseLimit), kCloseLimit));
+    if (lookup_.valid()) lookup_.wait();
+    if (offline_ranges_.valid()) offline_ranges_.wait();
+    if (error || !commit_error) return error;
+    return {commit_error.code(), "the offsets were not committed: " + commit_error.message()};
   }
 
-  Error assign(Consumer& consumer) {
-    auto partitions = partitions_of(consumer, topic_);
-    if (!partitions) return partitions.error();
-    if (partition_) std::erase_if(*partitions, [&](const auto& other) { return other.partition != *partition_; });
-    if (partitions->empty()) {
+ private:
+  Error start_reading(Consumer& consumer, StallGuard& guard) {
+    auto infos = guard.run("the topic's metadata", [&] { return consumer.partitions_for(topic_); });
+    if (!infos && infos.error().code() != ErrorCode::kUnknownTopicOrPartition) return infos.error();
+    if (!infos || infos->empty()) return no_such_topic(topic_);
+    if (in_group_) return consumer.subscribe({topic_});
+    if (partition_ && std::ranges::count(*infos, *partition_, &client::PartitionInfo::partition) == 0) {
       return {ErrorCode::kUnknownTopicOrPartition, fmt::format("topic '{}' has no partition {}", topic_, *partition_)};
     }
-    // The library retries silently while a partition is offline.
-    auto query = std::async(std::launch::async, [&] { return consumer.end_offsets(*partitions); });
+    Consumer::Partitions partitions;
+    for (const client::PartitionInfo& info : *infos) {
+      if (partition_ && info.partition != *partition_) continue;
+      // The last records of a topic cannot be chosen without all of its partitions.
+      (info.leader < 0 && start_.kind != StartPoint::kLast ? offline_ : partitions).push_back({topic_, info.partition});
+    }
+    if (partitions.empty()) partitions.swap(offline_);
+    if (!offline_.empty()) {
+      report(fmt::format("warning: partition {} is offline; reading the others meanwhile", offline_[0].partition));
+    }
+    auto ranges = guard.run("the topic's offsets", [&] { return await_ranges(consumer, partitions); });
+    if (!ranges) return ranges.error();
+    if (start_.kind == StartPoint::kLast) {
+      auto starts = find_last_records(consumer, guard, static_cast<size_t>(start_.value), ranges->starts, ranges->ends);
+      if (!starts) return starts.error();
+      ranges->starts = std::move(*starts);
+    }
+    return add_partitions(consumer, *ranges);
+  }
+
+  Expected<ReadRanges> await_ranges(Consumer& consumer, const Consumer::Partitions& partitions) const {
+    auto query = look_up_ranges(consumer, start_, partitions);
     if (query.wait_for(std::chrono::seconds(5)) != std::future_status::ready) {
       report(
           fmt::format("warning: waiting for the offsets of topic '{}'; if a partition is offline, the broker's log "
                       "has the reason",
                       topic_));
     }
-    auto ends = query.get();
-    if (!ends) return ends.error();
-    auto starts = resolve_start(consumer, start_, *partitions, *ends);
-    if (!starts) return starts.error();
-    if (Error error = consumer.assign(*partitions)) return error;
-    for (const auto& [partition, offset] : *starts) {
-      if (Error error = consumer.seek(partition, offset)) return error;
-      if (exit_at_end_ && offset < (*ends)[partition]) unfinished_[partition.partition] = (*ends)[partition];
+    return query.get();
+  }
+
+  Error add_partitions(Consumer& consumer, const ReadRanges& ranges) {
+    Consumer::Partitions partitions = consumer.assignment();
+    for (const auto& entry : ranges.ends) partitions.push_back(entry.first);
+    if (Error error = consumer.assign(partitions)) return error;
+    for (const auto& [partition, end] : ranges.ends) {
+      int64_t start = ranges.starts.at(partition);
+      if (Error error = consumer.seek(partition, start)) return error;
+      if (exit_at_end_ && start < end) unfinished_[partition.partition] = end;
     }
     return {};
   }
 
-  Error run(Consumer& consumer) {
-    Error error = print_records(consumer);
-    // Closing commits the offsets of a group, and ends a lookup that is in progress.
-    Error commit_error = consumer.close();
-    if (lookup_.valid()) lookup_.wait();
-    if (error || !commit_error) return error;
-    return {commit_error.code(), "the offsets were not committed: " + commit_error.message()};
+  // Adds the partitions that were offline at the start once their offsets are known.
+  Error check_offline_partitions(Consumer& consumer) {
+    if (offline_.empty()) return {};
+    if (!offline_ranges_.valid()) offline_ranges_ = look_up_ranges(consumer, start_, offline_);
+    if (offline_ranges_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return {};
+    auto ranges = offline_ranges_.get();
+    if (!ranges) return ranges.error().code() == ErrorCode::kTimedOut && !at_end() ? Error() : ranges.error();
+    offline_.clear();
+    return add_partitions(consumer, *ranges);
   }
 
- private:
-  Error print_records(Consumer& consumer) {
+  [[nodiscard]] bool at_end() const { return exit_at_end_ && unfinished_.empty(); }
+
+  // Waits for the session of a crashed predecessor with the same group.instance.id, which by default has at most 60 s.
+  Expected<client::ConsumerRecords> poll(Consumer& consumer, StallGuard& guard) {
+    constexpr std::chrono::seconds kSessionLimit{65};
+    auto records = guard.run("the group's coordinator", [&] { return consumer.poll(kWaitSlice); });
+    if (records.error().code() != ErrorCode::kUnreleasedInstanceId) {
+      if (unreleased_ && consumer.group_metadata().member_epoch > 0) unreleased_ = {};
+      return records;
+    }
+    // A consumer that has been a member has lost its instance id to a successor.
+    if (consumer.group_metadata().member_epoch > 0 || std::chrono::steady_clock::now() - started_ > kSessionLimit)
+      return records;
+    if (!unreleased_) report("warning: waiting for the instance id: " + records.error().message());
+    unreleased_ = records.error();
+    return client::ConsumerRecords();
+  }
+
+  Error print_records(Consumer& consumer, StallGuard& guard) {
     auto last_record = std::chrono::steady_clock::now();
-    while (remaining_ > 0 && !(exit_at_end_ && unfinished_.empty()) && !interrupted() && !output_closed()) {
-      auto records = consumer.poll(kWaitSlice);
+    while (remaining_ > 0 && !(at_end() && offline_.empty()) && !interrupted() && !output_closed()) {
+      if (Error error = check_offline_partitions(consumer)) return error;
+      auto records = poll(consumer, guard);
       if (records.error().code() == ErrorCode::kCorruptMessage) {
         return {ErrorCode::kCorruptMessage,
                 records.error().message() + "; 'pelton-cli log verify' checks the files of a stopped broker"};
@@ -148,12 +219,21 @@ class ConsumeRun {
         last_record = std::chrono::steady_clock::now();
         continue;
       }
-      if (Error error = check_positions(consumer)) return error;
+      if (Error error = check_positions(consumer, guard)) return error;
       if (Error error = check_topic_exists(consumer)) return error;
       auto idle = std::chrono::steady_clock::now() - last_record;
       if (timeout_ms_ && idle >= std::chrono::milliseconds(*timeout_ms_)) break;
     }
-    if (unfinished_.empty() || remaining_ == 0 || output_closed()) return {};
+    return unreleased_ ? unreleased_ : check_complete();
+  }
+
+  [[nodiscard]] Error check_complete() const {
+    if (remaining_ == 0 || output_closed()) return {};
+    if (!offline_.empty() && (exit_at_end_ || !interrupted())) {
+      return {ErrorCode::kTimedOut,
+              fmt::format("the output is incomplete: partition {} is offline", offline_[0].partition)};
+    }
+    if (unfinished_.empty()) return {};
     return {ErrorCode::kTimedOut, fmt::format("the output is incomplete: partition {} was not read up to offset {}",
                                               unfinished_.begin()->first, unfinished_.begin()->second)};
   }
@@ -196,9 +276,9 @@ class ConsumeRun {
   }
 
   // The last offsets of a partition hold no record if they were compacted away or belong to a transaction marker.
-  Error check_positions(Consumer& consumer) {
+  Error check_positions(Consumer& consumer, StallGuard& guard) {
     for (auto entry = unfinished_.begin(); entry != unfinished_.end();) {
-      auto position = consumer.position({topic_, entry->first});
+      auto position = guard.run("the topic's offsets", [&] { return consumer.position({topic_, entry->first}); });
       if (!position) return position.error();
       entry = *position >= entry->second ? unfinished_.erase(entry) : std::next(entry);
     }
@@ -229,6 +309,10 @@ class ConsumeRun {
   std::string text_;
   int64_t empty_polls_ = 0;
   std::future<Error> lookup_;
+  Consumer::Partitions offline_;  // These had no leader at the start, and are not assigned yet.
+  std::future<Expected<ReadRanges>> offline_ranges_;
+  Error unreleased_;  // It is set while another member has the instance id.
+  std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
 };
 
 Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) {
@@ -240,8 +324,6 @@ Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) 
   if (arguments.has("--from-beginning")) clients.set("auto.offset.reset", "earliest");
   auto consumer = clients.group_member();
   if (!consumer) return consumer.error();
-  if (Error error = run.subscribe(*consumer)) return error;
-  catch_interrupts();
   return run.run(*consumer);
 }
 
@@ -257,8 +339,6 @@ Error run_consume(Arguments& arguments) {
   if (arguments.has("--last")) clients.set_default("fetch.max.wait.ms", "50");
   auto consumer = clients.consumer();
   if (!consumer) return consumer.error();
-  if (Error error = run.assign(*consumer)) return error;
-  catch_interrupts();
   return run.run(*consumer);
 }
 

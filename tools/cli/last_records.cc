@@ -31,10 +31,12 @@ struct PartitionTail {
   int64_t end;
   std::deque<Entry> records{};  // The last record comes first.
   size_t chosen = 0;
+  int64_t position = -1;
 };
 
 // Keeps at most `count` records of each partition.
-Error read_tails(client::Consumer& consumer, std::map<int32_t, PartitionTail*> unread, size_t count) {
+Error read_tails(client::Consumer& consumer, StallGuard& guard, std::map<int32_t, PartitionTail*> unread,
+                 size_t count) {
   client::Consumer::Partitions partitions;
   for (const auto& [index, tail] : unread) partitions.push_back(tail->partition);
   if (Error error = consumer.assign(partitions)) return error;
@@ -52,16 +54,16 @@ Error read_tails(client::Consumer& consumer, std::map<int32_t, PartitionTail*> u
       if (found->second->records.size() > count) found->second->records.pop_back();
     }
     for (auto entry = unread.begin(); entry != unread.end();) {
-      const PartitionTail& tail = *(entry++)->second;
-      auto position = consumer.position(tail.partition);
+      PartitionTail& tail = *(entry++)->second;
+      auto position = guard.run("the last records", [&] { return consumer.position(tail.partition); });
       if (!position) return position.error();
+      // Aborted records move the position too.
+      if (std::exchange(tail.position, *position) != *position) progress = std::chrono::steady_clock::now();
       if (*position < tail.end) continue;
       if (Error error = consumer.pause({tail.partition})) return error;
       unread.erase(tail.partition.partition);
     }
-    const auto now = std::chrono::steady_clock::now();
-    if (!records->empty()) progress = now;
-    if (!unread.empty() && now - progress > kTailStallLimit) {
+    if (!unread.empty() && std::chrono::steady_clock::now() - progress > guard.limit().value_or(kTailStallLimit)) {
       return {ErrorCode::kTimedOut, "cannot read the end of partition " + std::to_string(unread.begin()->first)};
     }
   }
@@ -83,7 +85,7 @@ void choose_newest(std::vector<PartitionTail>& tails, size_t count) {
 
 }  // namespace
 
-Expected<client::Consumer::Offsets> find_last_records(client::Consumer& consumer, size_t count,
+Expected<client::Consumer::Offsets> find_last_records(client::Consumer& consumer, StallGuard& guard, size_t count,
                                                       const client::Consumer::Offsets& beginnings,
                                                       const client::Consumer::Offsets& ends) {
   std::vector<PartitionTail> tails;
@@ -99,7 +101,7 @@ Expected<client::Consumer::Offsets> find_last_records(client::Consumer& consumer
       too_short[tail.partition.partition] = &tail;
     }
     if (too_short.empty()) break;
-    if (Error error = read_tails(consumer, std::move(too_short), count)) return error;
+    if (Error error = read_tails(consumer, guard, std::move(too_short), count)) return error;
     choose_newest(tails, count);
   }
   client::Consumer::Offsets starts;

@@ -5,13 +5,14 @@
 #include <cstddef>
 
 #include "pelton/consumer.h"
+#include "tools/cli/stall_guard.h"
 
 namespace pelton::cli {
 
 // Returns start offsets from which `count` records remain in all, or fewer if the partitions have no more. Timestamps
 // decide between partitions. It reads records with the consumer, and leaves it without an assignment.
-client::Expected<client::Consumer::Offsets> find_last_records(client::Consumer& consumer, size_t count,
-                                                              const client::Consumer::Offsets& beginnings,
+client::Expected<client::Consumer::Offsets> find_last_records(client::Consumer& consumer, StallGuard& guard,
+                                                              size_t count, const client::Consumer::Offsets& beginnings,
                                                               const client::Consumer::Offsets& ends);
 
 }  // namespace pelton::cli

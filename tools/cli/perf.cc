@@ -13,6 +13,7 @@
 #include "tools/cli/clients.h"
 #include "tools/cli/deliveries.h"
 #include "tools/cli/perf_report.h"
+#include "tools/cli/stall_guard.h"
 #include "tools/cli/terminal.h"
 
 namespace pelton::cli {
@@ -81,10 +82,14 @@ Error no_record_within(std::chrono::milliseconds timeout, int64_t received, int6
 }
 
 // Assigns all partitions, and resolves their positions so that this is not part of the measurement.
-Error assign_whole_topic(client::Consumer& consumer, const std::string& topic, bool from_end) {
-  auto partitions = partitions_of(consumer, topic);
+Error assign_whole_topic(client::Consumer& consumer, const std::string& topic, bool from_end,
+                         std::chrono::milliseconds timeout) {
+  StallGuard guard(consumer, timeout.count());
+  auto partitions = guard.run("the topic's metadata", [&] { return partitions_of(consumer, topic); });
   if (!partitions) return partitions.error();
-  auto offsets = from_end ? consumer.end_offsets(*partitions) : consumer.beginning_offsets(*partitions);
+  auto offsets = guard.run("the topic's offsets", [&] {
+    return from_end ? consumer.end_offsets(*partitions) : consumer.beginning_offsets(*partitions);
+  });
   if (!offsets) return offsets.error();
   if (Error error = consumer.assign(*partitions)) return error;
   for (const auto& [partition, offset] : *offsets) {
@@ -137,7 +142,7 @@ Error run_perf_consume(Arguments& arguments) {
   clients.set_default("auto.offset.reset", "earliest");
   auto consumer = clients.consumer();
   if (!consumer) return consumer.error();
-  if (Error error = assign_whole_topic(*consumer, topic, arguments.has("--from-latest"))) return error;
+  if (Error error = assign_whole_topic(*consumer, topic, arguments.has("--from-latest"), timeout)) return error;
 
   catch_interrupts();
   result.start();
@@ -176,7 +181,7 @@ class LatencyRun {
 
   Error run(client::Producer& producer, client::Consumer& consumer) {
     if (auto partitions = await_topic(producer, topic_); !partitions) return partitions.error();
-    if (Error error = assign_whole_topic(consumer, topic_, true)) return error;
+    if (Error error = assign_whole_topic(consumer, topic_, true, timeout_)) return error;
     Payloads payloads(size_);
     Deliveries deliveries(producer);
     Error failure;
