@@ -18,6 +18,11 @@ if [ ! -e /var/lib/kafka/data/logs/meta.properties ]; then
   # A file of arguments keeps the password out of the process list.
   {
     printf '%s\n' format "--config=$config" "--cluster-id=$CLUSTER_ID"
+    # An image newer than 4.4 would select feature levels that Pelton lacks. An older image does not know this version.
+    case $(echo /opt/kafka/libs/kafka-clients-*.jar) in
+      */kafka-clients-4.[4-9].* | */kafka-clients-4.[1-9][0-9].* | */kafka-clients-[5-9].?.?.jar)
+        echo --release-version=4.4 ;;
+    esac
     [ ! -v ADMIN_PASSWORD ] || printf '%s\n' --add-scram "SCRAM-SHA-512=[name=admin,password=$ADMIN_PASSWORD]"
   } >/tmp/format
   # The standard output would show the SCRAM credential.
