@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <vector>
 
@@ -39,6 +40,22 @@ Result<std::string> read_properties_file(const std::string& path) {
 
 constexpr std::string_view kBackslashAdvice =
     "a backslash starts an escape as in Java, unlike in kcat, so write a literal backslash twice";
+
+// Holds the login_hash() of the latest file with an escape in a credential. Properties cannot carry this fact, because
+// its layout and its entries are part of the released interface.
+std::atomic<size_t>& escaped_login_hash() {
+  static std::atomic<size_t> hash{0};
+  return hash;
+}
+
+// Returns 0 if there is no password.
+size_t login_hash(const Properties::Map& entries) {
+  for (const char* name : {"sasl.jaas.config", "sasl.password"}) {
+    auto found = entries.find(name);
+    if (found != entries.end() && !found->second.empty()) return std::hash<std::string>{}(found->second);
+  }
+  return 0;
+}
 
 std::vector<std::string_view> physical_lines(std::string_view text) {
   std::vector<std::string_view> lines;
@@ -97,9 +114,16 @@ Expected<detail::PropertiesFile> detail::load_properties_file(const std::string&
   return file;
 }
 
+std::string detail::loaded_backslash_hint(const Properties::Map& entries) {
+  const size_t hash = login_hash(entries);
+  if (hash == 0 || hash != escaped_login_hash()) return "";
+  return fmt::format("; check the credentials in the properties file: {}", kBackslashAdvice);
+}
+
 Expected<Properties> Properties::load(const std::string& path) {
   auto file = detail::load_properties_file(path);
   if (!file) return file.error();
+  if (!file->backslash_hint.empty()) escaped_login_hash() = login_hash(file->properties.entries());
   return std::move(file->properties);
 }
 

@@ -16,4 +16,7 @@ struct PropertiesFile {
 
 Expected<PropertiesFile> load_properties_file(const std::string& path);
 
+// Returns a suffix for the message of a failed login, if Properties::load has read this login with an escape.
+std::string loaded_backslash_hint(const Properties::Map& entries);
+
 }  // namespace pelton::client::detail

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/config/kerberos_login.h"
+#include "client/config/properties_file.h"
 #include "client/config/token_endpoint.h"
 #include "proto/sasl/jaas.h"
 #include "reactor/base/printable.h"
@@ -61,6 +62,7 @@ class SaslConfigLoader {
 
   SaslConfig load(TokenCallback token_callback) {
     const size_t earlier_errors = reader_.error_count();
+    config_.backslash_hint = loaded_backslash_hint(reader_.entries());
     take_mechanism();
     if (reader_.error_count() == earlier_errors) take_jaas_entry();
     accept_classes("sasl.login.class", {});

@@ -25,6 +25,7 @@ struct SaslConfig {
   TokenCallback token_callback;                   // This is the application's callback, or it reads the token file.
   std::map<std::string, std::string> extensions;  // These are the options extension_* of sasl.jaas.config.
   bool is_delegation_token = false;               // The user name and the password are a token's id and HMAC.
+  std::string backslash_hint;                     // It may explain a rejected login.
   std::shared_ptr<KerberosLogin> kerberos{};      // It is null unless the mechanism is GSSAPI.
 };
 

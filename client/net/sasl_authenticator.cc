@@ -131,6 +131,7 @@ void SaslAuthenticator::on_response(Response& response) {
   std::string why = detail.empty() ? broker_error(reply->error_code, "").message() : quote(detail);
   if (config_.is_delegation_token) why += "; the delegation token may have expired";
   why += password_hint(config_.password);
+  why += config_.backslash_hint;
   fail(why);
 }
 

@@ -1,9 +1,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
+#include <cstdio>
+#include <fstream>
 #include <string>
 #include <utility>
 
+#include "client/config/sasl_config.h"
 #include "client/consumer/consumer_config.h"
 #include "client/producer/producer_config.h"
 
@@ -94,6 +98,27 @@ TEST_F(LibrdkafkaProperties, ZeroMeansNeverAmongLibrdkafkasNames) {
   ASSERT_TRUE(config) << config.error().message();
   EXPECT_EQ(config->client.connections_max_idle_ms, -1);
   EXPECT_EQ(config->auto_commit_interval_ms, INT32_MAX);
+}
+
+TEST_F(LibrdkafkaProperties, AZeroThatAReleaseAcceptedKeepsItsMeaning) {
+  auto config =
+      consumer({{"connections.max.idle.ms", "0"}, {"auto.commit.interval.ms", "0"}, {"sasl.mechanisms", "PLAIN"}});
+  ASSERT_TRUE(config) << config.error().message();
+  EXPECT_EQ(config->client.connections_max_idle_ms, 0);
+  EXPECT_EQ(config->auto_commit_interval_ms, 0);
+  EXPECT_THAT(logged_, HasSubstr("\"never\" in librdkafka"));
+}
+
+TEST_F(LibrdkafkaProperties, ALoadedBackslashLeavesAHintForTheLogin) {
+  const std::string path = testing::TempDir() + "backslash-" + std::to_string(getpid());
+  std::ofstream(path) << R"(sasl.password=hunter\x2)";
+  auto properties = Properties::load(path);
+  EXPECT_EQ(std::remove(path.c_str()), 0);
+  ASSERT_TRUE(properties);
+  EXPECT_EQ(properties->entries(), (Properties::Map{{"sasl.password", "hunterx2"}}));
+  properties->set("security.protocol", "SASL_PLAINTEXT").set("sasl.mechanism", "PLAIN").set("sasl.username", "ann");
+  EXPECT_THAT(producer(*properties)->client.sasl->backslash_hint, HasSubstr("backslash twice"));
+  EXPECT_EQ(producer(properties->set("sasl.password", "other"))->client.sasl->backslash_hint, "");
 }
 
 TEST_F(LibrdkafkaProperties, ChangedDefaultsStayAndAreNamed) {
