@@ -1,9 +1,9 @@
 #include "broker/core/config/client_metrics_keys.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+
+#include <algorithm>
 
 #include "broker/core/config/key_advice.h"
 
@@ -19,9 +19,12 @@ constexpr ConfigKey kClientMetricsKeys[] = {
     {"metrics", any(kList), "", kMedium, kMetrics, false, {}},
 };
 
-constexpr std::string_view kMatchNames[] = {
-    "client_id",           "client_instance_id",    "client_software_name",
-    "client_software_version", "client_source_address", "client_source_port"};
+constexpr std::string_view kMatchNames[] = {"client_id",
+                                            "client_instance_id",
+                                            "client_software_name",
+                                            "client_software_version",
+                                            "client_source_address",
+                                            "client_source_port"};
 
 constexpr int64_t kShortestInterval = 100, kLongestInterval = 3'600'000;
 
@@ -34,14 +37,20 @@ bool is_pattern(std::string_view text) {
     switch (text[i]) {
       case '\\':
         if (++i == text.size()) return false;
+        if (text[i] == 'Q') i = std::min(text.find("\\E", i), text.size()) + 1;
         repeatable = true;
         break;
       case '[':
-        i = text.find(']', i + (text.substr(i).starts_with("[^") ? 3 : 2));
-        if (i == std::string_view::npos) return false;
+        i += text.substr(i).starts_with("[^") ? 2U : 1U;
+        for (const size_t first = i; i < text.size() && (i == first || text[i] != ']'); ++i) {
+          if (text[i] == '\\') ++i;
+        }
+        if (i >= text.size()) return false;
         repeatable = true;
         break;
-      case '(': ++groups, repeatable = false; break;
+      case '(':
+        ++groups, repeatable = false;
+        break;
       case ')':
         if (--groups < 0) return false;
         repeatable = true;
@@ -51,8 +60,11 @@ bool is_pattern(std::string_view text) {
       case '?':
         if (!repeatable && !(i > 0 && text[i - 1] == '(')) return false;
         break;
-      case '|': repeatable = false; break;
-      default: repeatable = true;
+      case '|':
+        repeatable = false;
+        break;
+      default:
+        repeatable = true;
     }
   }
   return groups == 0;
@@ -61,22 +73,19 @@ bool is_pattern(std::string_view text) {
 bool is_match(std::string_view element) {
   size_t equals = element.find('=');
   if (equals == std::string_view::npos) return false;
-  return std::ranges::count(kMatchNames, element.substr(0, equals)) > 0 &&
-         is_pattern(element.substr(equals + 1));
+  return std::ranges::count(kMatchNames, element.substr(0, equals)) > 0 && is_pattern(element.substr(equals + 1));
 }
 
 ConfigFault check_one(const ConfigKey& key, const ConfigValue& value) {
-  if (key.name == "interval.ms" &&
-      (value.number < kShortestInterval || value.number > kLongestInterval)) {
-    return {ErrorCode::kInvalidRequest, fmt::format("interval.ms={}: must be {} to {}", value.number,
-                                                    kShortestInterval, kLongestInterval)};
+  if (key.name == "interval.ms" && (value.number < kShortestInterval || value.number > kLongestInterval)) {
+    return {ErrorCode::kInvalidRequest,
+            fmt::format("interval.ms={}: must be {} to {}", value.number, kShortestInterval, kLongestInterval)};
   }
   if (key.name == "match") {
     auto wrong = std::ranges::find_if_not(value.list, is_match);
     if (wrong != value.list.end()) {
       return {ErrorCode::kInvalidConfig,
-              fmt::format("match={}: must be a list of name=pattern; names: {}", *wrong,
-                          fmt::join(kMatchNames, ", "))};
+              fmt::format("match={}: must be a list of name=pattern; names: {}", *wrong, fmt::join(kMatchNames, ", "))};
     }
   }
   return {};

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/config/client_metrics_keys.h"
 #include "broker/core/config/load_config.h"
 #include "broker/security/tls/java_regex.h"
 #include "reactor/base/java_values.h"
@@ -51,6 +52,15 @@ TEST(JavaSyntax, UnlikeJavaPatternsKeepTheSyntaxOfRe2AndRejectWhatItCannotMatch)
   EXPECT_EQ(replaced("a[", "[[]", "_"), "a_");
   for (const char* pattern : {"(?<=a)b", "a++", R"((a)\1)", R"([\p{L}&&[^a]])"})
     EXPECT_EQ(replaced("", pattern, ""), "rejected") << pattern;
+}
+
+TEST(JavaSyntax, PatternsOfClientMetrics) {
+  auto is_valid = [](const std::string& pattern) {
+    return check_client_metrics({{"match", "client_id=" + pattern}}).error == proto::ErrorCode::kNone;
+  };
+  for (const char* pattern : {"\\Q(\\E+", "\\Q[", "[\\](]", "[]]", "(?!a).*"})
+    EXPECT_TRUE(is_valid(pattern)) << pattern;
+  for (const char* pattern : {"\\Qa\\E(", "[\\]", "[^"}) EXPECT_FALSE(is_valid(pattern)) << pattern;
 }
 
 TEST(JavaSyntax, AControllerAddressCanHaveAListenerName) {
