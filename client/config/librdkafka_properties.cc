@@ -80,6 +80,7 @@ constexpr const char* kUnsetWhenEmpty[] = {
     "group.protocol.type",
     "group.remote.assignor",
     "partition.assignment.strategy",
+    "sasl.kerberos.principal",
     "sasl.kerberos.service.name",
     "sasl.mechanism",
     "sasl.password",

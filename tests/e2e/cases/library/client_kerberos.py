@@ -154,6 +154,8 @@ def the_identity_is_the_configured_one_or_reported(context):
         check(bob | site.alice, "alice", "the JAAS entry takes precedence")
         check({"sasl.kerberos.kinit.cmd": f"kinit -kt {both} alice"}, "bob", "is not run")
         check({"sasl.username": "alice"}, "bob", "sasl.username has no effect")
+        keytab = kdc.add("kafkaclient", "+requires_preauth")
+        site.succeeds(_GSSAPI | {"sasl.kerberos.keytab": keytab, "sasl.kerberos.principal": ""})
 
 
 @case(brokers=("pelton",))
