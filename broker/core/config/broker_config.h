@@ -137,6 +137,7 @@ struct BrokerConfig {
 
   // background
   bool log_cleaner_enable = true;
+  int32_t log_cleaner_threads = 1;
   int64_t log_cleaner_backoff_ms = 15'000;
   int64_t log_cleaner_dedupe_bytes = 134'217'728;        // log.cleaner.dedupe.buffer.size, of all shards together
   double log_cleaner_bytes_per_second = std::numeric_limits<double>::max();  // log.cleaner.io.max.bytes.per.second
