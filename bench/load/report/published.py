@@ -7,6 +7,7 @@ from bench.load.report import (
     client_tables,
     cluster_tables,
     coordinator_tables,
+    core_tables,
     failover_tables,
     manual,
     overview,
@@ -18,6 +19,7 @@ from bench.load.suite import (
     client_rows,
     cluster_rows,
     coordinator_rows,
+    core_rows,
     failover_rows,
     goals,
     results,
@@ -53,7 +55,8 @@ FAILOVER = Comparison(
     "failover", failover_rows.CASES, cluster_rows.take_sample, goals.FAILOVER_GOALS, failover_tables.markdown
 )
 TIERED = Comparison("tiered", tiered_rows.CASES, cluster_rows.take_sample, goals.TIERED_GOALS, tiered_tables.markdown)
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED)
+CORES = Comparison("cores", core_rows.CASES, cluster_rows.take_sample, goals.CORE_GOALS, core_tables.markdown)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES)
 
 
 def marker_of(comparison: Comparison) -> str:

@@ -161,14 +161,14 @@ def _json_file(context: Context, copies: int) -> pathlib.Path:
     path: pathlib.Path = context.work_dir / f"events-{copies}.json"
     if not path.exists():
         chance = random.Random(1)
-        lines = "".join(json.dumps(_event(chance), separators=(",", ":")) + "\n" for _ in range(_JSON_LINES))
+        lines = "".join(json.dumps(event(chance), separators=(",", ":")) + "\n" for _ in range(_JSON_LINES))
         with path.open("w") as file:
             file.writelines([lines] * copies)
         os.sync()
     return path
 
 
-def _event(chance: random.Random) -> dict[str, object]:
+def event(chance: random.Random) -> dict[str, object]:
     return {
         "event_id": f"{chance.getrandbits(64):016x}",
         "timestamp": 1_700_000_000_000 + chance.randrange(10**7),

@@ -192,6 +192,15 @@ TIERED_GOALS = [
     Growth("replica-10x", "replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data"),
 ]
 
+_USABLE_CORES = {"produce": 14, **{f"large-{codec}": 12 for codec in ("gzip", "snappy", "lz4", "zstd")},
+                 "topic-zstd": 12, "tls-consumers": 10, "compaction": 8}
+# These are the targets of bench/load/compare_cores.
+CORE_GOALS = [
+    *(Limit(row, "usable_cores", cores, "cores", ">=", f"at least {cores} usable cores")
+      for row, cores in _USABLE_CORES.items()),
+    Target("two-shards-gzip", "mb_per_s", 1.2, "kafka", "rate at least 1.2 times Apache Kafka's", ">="),
+]
+
 WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
 QUOTA_MB_PER_S = 10
 # These are the targets of bench/load/compare_security.

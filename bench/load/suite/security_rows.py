@@ -48,7 +48,7 @@ class Brokers:
             site.start()
             # Only Apache Kafka has a JIT compiler to warm up.
             for mechanism in tuple(sasl.SCRAM_TYPES) * 2:
-                _log_in(site, mechanism, 100 if self._quick else 5000)
+                log_in(site, mechanism, 100 if self._quick else 5000)
         elif kind == "pelton":
             site.start(metrics.listener() | {"pelton.shards": _QUOTA_SHARDS})
         else:
@@ -175,7 +175,7 @@ def _quota(context: Context, kind: str) -> Sample:
     }
 
 
-def _log_in(site: Any, mechanism: str, count: int) -> None:
+def log_in(site: Any, mechanism: str, count: int) -> None:
     for _ in range(count):
         with Connection(site.port) as connection:
             connection.call("ApiVersions", 4, {"ClientSoftwareName": "bench", "ClientSoftwareVersion": "1"})
@@ -185,7 +185,7 @@ def _log_in(site: Any, mechanism: str, count: int) -> None:
 def _logins(mechanism: str, context: Context, kind: str) -> Sample:
     site, count = context.pair.site(kind), context.size(1500, 100)  # type: ignore[attr-defined]
     before = site.broker.cpu_seconds()
-    _log_in(site, mechanism, count)
+    log_in(site, mechanism, count)
     return {"cpu_us_per_login": (site.broker.cpu_seconds() - before) * 1e6 / count}
 
 
