@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <cstdlib>
 #include <string_view>
 
 #include "broker/core/common/answer_limit.h"
@@ -29,7 +30,7 @@ constexpr size_t kMemoryForTwoWorkers = 512 * kMebibyte;
 constexpr int kCoresForTwoWorkers = 4;
 
 // cgroup v2 charges socket buffers, and autotuning lets each of them grow to several MiB. Below kMemoryForAutotuning
-// they therefore have a fixed size, which the kernel doubles, and the number of connections is bounded.
+// they therefore start with a fixed size, which the kernel doubles, and the number of connections is bounded.
 constexpr size_t kMemoryForAutotuning = 1024 * kMebibyte;
 constexpr int32_t kFixedSocketBuffer = 64 * 1024;
 constexpr size_t kMemoryPerConnection = size_t{256} * 1024;
@@ -125,6 +126,24 @@ void fit_sockets(BrokerConfig& config, size_t memory) {
   set_listener_limits(config);
 }
 
+// Apache Kafka's sample server.properties sets two of these keys to 100 KiB.
+void warn_about_small_sockets(const BrokerConfig& config, std::vector<std::string>& warnings) {
+  constexpr double kRoundTripsPerSecond = 50;
+  const auto check = [&](std::string_view key, int64_t bytes) {
+    if (bytes <= 0 || static_cast<size_t>(bytes) >= kMebibyte) return;
+    warnings.push_back(
+        fmt::format("{}={} limits each connection to about {:.1f} MiB/s over a round trip of 20 ms; remove the key to "
+                    "let the buffers of busy connections grow",
+                    key, bytes, static_cast<double>(bytes) * kRoundTripsPerSecond / kMebibyte));
+  };
+  check("socket.receive.buffer.bytes", config.socket_receive_buffer_bytes);
+  check("socket.send.buffer.bytes", config.socket_send_buffer_bytes);
+  constexpr std::string_view kReplicaKey = "replica.socket.receive.buffer.bytes";
+  if (const std::string* text = text_of(config.layers, kReplicaKey); text && config.cluster.has_other_brokers()) {
+    check(kReplicaKey, std::strtoll(text->c_str(), nullptr, 10));
+  }
+}
+
 // Recovery reads all commit journals into memory. Together, they may take 1/8 of it.
 void fit_journals(BrokerConfig& config, size_t memory) {
   const size_t journals = static_cast<size_t>(config.shards) * std::max<size_t>(config.log_dirs.size(), 1);
@@ -214,6 +233,7 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
                     config.memory_bytes, mebibytes(*host.cgroup_memory)));
   }
   fit_shards(config, host, warnings);
+  warn_about_small_sockets(config, warnings);
   if (!is_tight(config, static_cast<size_t>(config.shards))) return warnings;
   const size_t memory = budgeted_memory(config, host);
   if (memory < kMemoryPerShard) {
@@ -225,6 +245,11 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
   fit_sockets(config, memory);
   fit_journals(config, memory);
   return warnings;
+}
+
+bool is_derived(const BrokerConfig& config, const std::string& key) {
+  const auto place = config.places.find(key);
+  return place != config.places.end() && place->second == kDerived;
 }
 
 std::vector<std::string> describe_resources(const BrokerConfig& config, const HostLimits& host) {
@@ -242,8 +267,7 @@ std::vector<std::string> describe_resources(const BrokerConfig& config, const Ho
                   mebibytes(budgets.receive_buffers), mebibytes(budgets.read_buffers),
                   mebibytes(budgets.request_memory), mebibytes(budgets.groups), mebibytes(budgets.transactions),
                   mebibytes(budgets.compaction_keys))};
-  if (auto place = config.places.find("socket.request.max.bytes");
-      place != config.places.end() && place->second == kDerived) {
+  if (is_derived(config, "socket.request.max.bytes")) {
     lines.push_back(fmt::format(
         "The memory limit lowers socket.request.max.bytes to {}; set that key if a topic's max.message.bytes is larger",
         config.socket_request_max_bytes));

@@ -58,6 +58,9 @@ int worker_thread_count(const BrokerConfig& config, const HostLimits& host = hos
 // about explicit settings that do not fit the limits. Call it once, before the configuration is used.
 std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& host = host_limits());
 
+// Returns whether fit_to_limits() has replaced the default of the key.
+bool is_derived(const BrokerConfig& config, const std::string& key);
+
 // Returns one line about the limits and one about the budgets, for a configuration that fit_to_limits() has adjusted.
 std::vector<std::string> describe_resources(const BrokerConfig& config, const HostLimits& host = host_limits());
 
