@@ -25,8 +25,8 @@ constexpr size_t kMemoryPerShard = 64 * kMebibyte;
 // A limit that reaches both of these sizes gives the budgets of a machine with that much memory.
 constexpr size_t kAmpleMemory = 2048 * kMebibyte;
 constexpr size_t kAmpleMemoryPerShard = 256 * kMebibyte;
-// A worker thread may need 20 MiB to decompress one batch.
-constexpr size_t kMemoryForTwoWorkers = 512 * kMebibyte;
+// A worker thread may need the decompressed size of a batch, which is up to 100 MiB by default.
+constexpr size_t kMemoryPerWorker = 256 * kMebibyte;
 constexpr int kCoresForTwoWorkers = 4;
 
 // cgroup v2 charges socket buffers, and autotuning lets each of them grow to several MiB. Below kMemoryForAutotuning
@@ -210,7 +210,7 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   if (!is_explicit(config, "log.cleaner.dedupe.buffer.size")) {
     budgets.compaction_keys = fixed(budgets.compaction_keys, 16);
   }
-  budgets.worker_output = fixed(64 * kMebibyte, 32);
+  budgets.worker_output = std::max(fixed(64 * kMebibyte, 32), std::min(shards * 16 * kMebibyte, memory / 32));
   budgets.dirty_pages = budgets.limited ? memory / 8 : 0;
   budgets.recompressed_batches = fixed(64 * kMebibyte, 8);
   budgets.large_response = fixed(kMaxAnswerBytes + kMaxEncodedBytes, 4 * shards);
@@ -218,8 +218,9 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
 }
 
 int worker_thread_count(const BrokerConfig& config, const HostLimits& host) {
-  const bool has_memory = !is_limited(config) || budgeted_memory(config, host) >= kMemoryForTwoWorkers;
-  return has_memory && cores_within_quota(host) >= kCoresForTwoWorkers ? 2 : 1;
+  const int wanted = std::max(config.shards, cores_within_quota(host) >= kCoresForTwoWorkers ? 2 : 1);
+  const size_t affordable = budgeted_memory(config, host) / kMemoryPerWorker;
+  return static_cast<int>(std::clamp<size_t>(affordable, 1, static_cast<size_t>(wanted)));
 }
 
 std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& host) {

@@ -28,7 +28,7 @@ TEST(ResourcesTest, WithoutLimitsTheDefaultsStay) {
   EXPECT_EQ(config.shards, 64);
   EXPECT_TRUE(config.pin_shards);
   EXPECT_TRUE(config.layers.from_files.empty());
-  EXPECT_EQ(worker_thread_count(config, host), 2);
+  EXPECT_EQ(worker_thread_count(config, host), 64);
   const MemoryBudgets budgets = memory_budgets(config, 64, host);
   EXPECT_EQ(budgets.receive_buffers, mib(512));
   EXPECT_EQ(budgets.read_buffers, mib(256));
@@ -38,6 +38,19 @@ TEST(ResourcesTest, WithoutLimitsTheDefaultsStay) {
   EXPECT_EQ(budgets.transactions, mib(16'384));
   EXPECT_EQ(budgets.compaction_keys, mib(128));
   EXPECT_EQ(budgets.large_response, mib(144));
+}
+
+TEST(ResourcesTest, WorkersFollowTheShardsWithinTheMemory) {
+  const HostLimits host = large_host({}, {});
+  BrokerConfig config;
+  config.shards = 192;
+  EXPECT_EQ(worker_thread_count(config, host), 192);
+  EXPECT_EQ(memory_budgets(config, 192, host).worker_output, 192 * mib(16));
+  config.memory_bytes = mib(4096);
+  EXPECT_EQ(worker_thread_count(config, host), 16);
+  EXPECT_EQ(memory_budgets(config, 192, host).worker_output, mib(128));
+  config.memory_bytes = mib(128);
+  EXPECT_EQ(worker_thread_count(config, host), 1);
 }
 
 TEST(ResourcesTest, AmpleLimitActsLikeAMachineOfThatSize) {
@@ -57,7 +70,7 @@ TEST(ResourcesTest, QuotaBoundsShardsAndWorkers) {
   const BrokerConfig config = fitted_to(host);
   EXPECT_EQ(config.shards, 3);
   EXPECT_FALSE(config.pin_shards);
-  EXPECT_EQ(worker_thread_count(config, host), 1);
+  EXPECT_EQ(worker_thread_count(config, host), 3);
 }
 
 TEST(ResourcesTest, MemoryBoundsShardsAndRequests) {
