@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <sys/socket.h>
@@ -119,9 +120,17 @@ struct FileTask {
             [](void* self, FileSystem& files) -> int32_t { return (static_cast<Owner*>(self)->*Work)(files); }};
   }
 
+  // Names the log directory that `work` may wait for. The tasks of all shards with the same `work` and `disk` share a
+  // queue, so a task that names no disk may wait behind one whose disk hangs.
+  FileTask& on_disk(std::string_view log_directory) {
+    disk = std::hash<std::string_view>{}(log_directory);
+    return *this;
+  }
+
   Completion done;
   void* owner;
   int32_t (*work)(void* owner, FileSystem& files);
+  uint64_t disk = 0;
 };
 
 // Bytes of a file.
@@ -252,7 +261,7 @@ class Io {
   // tens of microseconds and never waits for a disk.
   virtual bool writeback_pressure() { return false; }
   virtual void write(FileFd file, uint64_t position, WriteOp& op) = 0;
-  // Tasks run in any order, and several at a time. Their threads are not those of reads, writes and syncs.
+  // Tasks run in any order, and several at a time. Reads, writes and syncs do not wait behind them.
   virtual void run_task(FileTask& task) = 0;
   // fdatasync: covers the writes that had returned before it was started.
   virtual void sync(FileFd file, Op& op) = 0;

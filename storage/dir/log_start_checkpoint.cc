@@ -49,7 +49,7 @@ void LogStartCheckpoint::begin() {
   if (version_ == durable_) return end({});
   text_ = std::move(starts.text);
   step_ = Step::kWrite;
-  io_.run_task(task_);
+  io_.run_task(task_.on_disk(directory_.path()));
 }
 
 int32_t LogStartCheckpoint::work(FileSystem& files) {
@@ -91,7 +91,7 @@ void LogStartCheckpoint::on_step_done(int32_t result) {
       return io_.sync(file_, sync_);
     case Step::kFile:
       step_ = Step::kPlace;
-      return io_.run_task(task_);
+      return io_.run_task(task_.on_disk(directory_.path()));
     case Step::kPlace:
       if (!placed_) return begin();
       step_ = Step::kName;

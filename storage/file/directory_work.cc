@@ -112,7 +112,8 @@ void DirectoryWork::start_jobs(Lane& lane) {
       runner.parent = this;
       runner.lane = &lane;
       runner.job = std::move(job);
-      io_.run_task(runner.task);
+      const std::string_view directory = runner.job->directory;
+      io_.run_task(runner.task.on_disk(directory.substr(0, directory.rfind('/'))));
     }
   }
 }

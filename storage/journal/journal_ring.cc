@@ -71,7 +71,7 @@ void JournalRing::create() {
   control_ = {.id = Uuid::from_random(io.random(), io.random()), .kafka_epoch = options_.kafka_epoch};
   control_block_ = std::make_unique<JournalBlock>();
   encode_journal_control(control_, control_block_->bytes);
-  io.run_task(creation_);
+  io.run_task(creation_.on_disk(directory_));
 }
 
 int32_t JournalRing::create_file(FileSystem& files) {
@@ -232,7 +232,7 @@ void JournalRing::remove() {
   CHECK(!busy());
   state_ = State::kBroken;
   removing_ = true;
-  loop_.io().run_task(removal_);
+  loop_.io().run_task(removal_.on_disk(directory_));
 }
 
 int32_t JournalRing::remove_file(FileSystem& files) {

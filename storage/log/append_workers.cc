@@ -148,6 +148,9 @@ void AppendWorkers::fill(Worker& worker, Lane& lane) {
   worker.parent = this;
   worker.disk = lane.disk;
   lane.disk->track(worker.operation, loop_.io().now_ns());
+  const std::string_view directory = *worker.writes.front()->log->directory;
+  worker.task.on_disk(directory.substr(0, directory.rfind('/')));
+  if (lane.large) ++worker.task.disk;  // Small writes must not wait behind the bulk data of other shards.
   loop_.io().run_task(worker.task);
 }
 

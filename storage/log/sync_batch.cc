@@ -66,7 +66,7 @@ void SyncBatch::start() {
   if (plans_.empty()) return;
   queued_ = within_.wanted.size();
   within_.congestion.track(operation_, queue_.io_.now_ns());
-  queue_.io_.run_task(task_);
+  queue_.io_.run_task(task_.on_disk(within_.path));
 }
 
 void SyncBatch::add(Log::Parts& log) {

@@ -13,7 +13,7 @@
 namespace pelton::storage {
 namespace {
 
-// These limits apply to one log directory. A ring has several times as many kernel workers for files.
+// These limits apply to one log directory.
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
 constexpr uint64_t kPostponeNs = 100'000'000;
@@ -301,7 +301,7 @@ bool SyncQueue::load_if_cold(FileSync& sync, const SyncPath& path) {
   if (file >= 0) io_.files().close(static_cast<FileFd>(file));
   if (file != -EAGAIN) return false;
   sync.cold = path;
-  io_.run_task(sync.task);
+  io_.run_task(sync.task.on_disk(sync.within->path));
   return true;
 }
 

@@ -205,6 +205,9 @@ void LogOpener::start_batch(Disk& disk, Queue& queue) {
   batch.in_background = &queue == &disk.background;
   ++disk.running;
   if (batch.in_background) ++disk.running_in_background;
+  const std::string& directory = batch.jobs.front().partition->log().directory();
+  batch.task.on_disk(directory.substr(0, directory.rfind('/')));
+  if (batch.in_background) ++batch.task.disk;  // Requested logs must not wait behind background loads.
   batch.io.run_task(batch.task);
 }
 

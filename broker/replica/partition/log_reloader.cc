@@ -121,7 +121,7 @@ void LogReloader::on_due() {
     return;
   }
   directory_ = partition_->log().directory();
-  here_.shard.io().run_task(inspect_);
+  here_.shard.io().run_task(inspect_.on_disk(directory_.substr(0, directory_.rfind('/'))));
 }
 
 int32_t LogReloader::inspect(FileSystem& files) {
@@ -159,7 +159,7 @@ void LogReloader::on_inspected(int32_t /*result*/) {
   }
   workspace_ = std::make_unique<storage::LogLoad::Workspace>(here_.shard.io());
   load_ = std::make_unique<storage::LogLoad>(old, partition_->id(), partition_->config());
-  here_.shard.io().run_task(load_task_);
+  here_.shard.io().run_task(load_task_.on_disk(directory_.substr(0, directory_.rfind('/'))));
 }
 
 // Returns 0, or the negative errno of creating the directory.
