@@ -35,7 +35,8 @@ EpollIo::EpollIo(const EpollOptions& options)
       options_(options),
       buffers_(options.receive_buffers, options.receive_buffer_size),
       acceptors_(set_, ended_),
-      workers_(options.max_file_workers, options.max_cold_reads, wake_.fd),
+      workers_(options.file_threads ? options.file_threads : std::make_shared<TaskThreads>(options.max_file_workers),
+               options.max_cold_reads, wake_.fd, ended_),
       resolver_(*this) {}
 
 EpollIo::Descriptor::~Descriptor() {
@@ -61,9 +62,8 @@ std::string EpollIo::features() const {
   utsname names{};
   (void)::uname(&names);
   return fmt::format(
-      "Linux {}, edge-triggered, {} receive buffers of {} KiB, at most {} file workers per shard; page cache probe: {}",
-      names.release, options_.receive_buffers, options_.receive_buffer_size / 1024, options_.max_file_workers,
-      cache_probe());
+      "Linux {}, edge-triggered, {} receive buffers of {} KiB, a pool of {} file threads; page cache probe: {}",
+      names.release, options_.receive_buffers, options_.receive_buffer_size / 1024, workers_.capacity(), cache_probe());
 }
 
 // ---------------------------------------------------------------- waiting
@@ -114,10 +114,7 @@ bool EpollIo::handle_events(bool wait) {
     else
       on_event(*static_cast<EpollSocket*>(event.data.ptr), event.events);
   }
-  if (woken) {
-    workers_.collect(ended_);
-    tasks_.collect(ended_);
-  }
+  if (woken) workers_.collect();
   return woken;
 }
 
@@ -271,59 +268,6 @@ void EpollIo::close(SocketFd socket) {
   }
   EpollSet::forget(socket);
   LinuxIo::close(socket);
-}
-
-// ---------------------------------------------------------------- files
-
-void EpollIo::read(FileFd file, uint64_t position, ReadOp& op) { start_read({.file = file}, position, op); }
-void EpollIo::read_with(FileRange around, uint64_t position, ReadOp& op) { start_read(around, position, op); }
-
-void EpollIo::start_read(FileRange around, uint64_t position, ReadOp& op) {
-  // A cached range does not queue behind reads that wait for the disk.
-  int64_t got = workers_.reads_are_full() ? PageCache::read(around.file, op.into, position) : -EAGAIN;
-  if (got >= 0) {
-    op.done.mark_started();
-    return end(op.done, got);
-  }
-  workers_.submit(
-      {.kind = FileJob::Kind::kRead, .range = around, .position = position, .into = op.into, .done = &op.done});
-}
-
-void EpollIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kFill, .range = {file, position, length}, .pipe = pipe, .done = &op.done});
-}
-
-void EpollIo::look_up(const char* path, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kLookUp, .path = path, .done = &op.done});
-}
-
-void EpollIo::read_ahead(FileFd file, uint64_t position, uint64_t length) {
-  workers_.submit({.kind = FileJob::Kind::kReadAhead, .range = {file, position, length}});
-}
-
-bool EpollIo::write_back(FileRange range) {
-  return workers_.submit({.kind = FileJob::Kind::kWriteBack, .range = range});
-}
-
-void EpollIo::write(FileFd file, uint64_t position, WriteOp& op) {
-  workers_.submit(
-      {.kind = FileJob::Kind::kWrite, .range = {.file = file}, .position = position, .write = &op, .done = &op.done});
-}
-
-void EpollIo::sync(FileFd file, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kSync, .range = {.file = file}, .done = &op.done});
-}
-
-void EpollIo::sync_directory(FileFd directory, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kSyncDirectory, .range = {.file = directory}, .done = &op.done});
-}
-
-void EpollIo::unlink(const char* path, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kUnlink, .path = path, .done = &op.done});
-}
-
-void EpollIo::remove_directory(const char* path, Op& op) {
-  workers_.submit({.kind = FileJob::Kind::kRemoveDirectory, .path = path, .done = &op.done});
 }
 
 }  // namespace pelton

@@ -14,7 +14,7 @@
 #include "reactor/epoll/epoll_acceptors.h"
 #include "reactor/epoll/epoll_buffers.h"
 #include "reactor/epoll/epoll_set.h"
-#include "reactor/epoll/file_workers.h"
+#include "reactor/linux/file_workers.h"
 #include "reactor/linux/held_receives.h"
 #include "reactor/linux/linux_io.h"
 #include "reactor/linux/resolver.h"
@@ -26,12 +26,14 @@ struct EpollOptions {
   uint32_t receive_buffers = 128;
   // A request with one batch of 128 KiB fits, however its records are laid out.
   uint32_t receive_buffer_size = 136 * 1024;
-  // The most threads for blocking file operations. With 0 they block the caller, and complete in the next poll().
-  uint32_t max_file_workers = 64;
+  // The capacity of the Io's own pool. With 0, file operations block the caller and complete in the next poll().
+  uint32_t max_file_workers = FileWorkers::kDefaultThreads;
   // How many of those threads the reads of one disk may occupy.
   uint32_t max_cold_reads = 8;
   // Probes the page cache with mincore even where cachestat exists.
   bool force_cache_probe = false;
+  // The shards of a broker share this pool. If it is null, the Io creates its own.
+  std::shared_ptr<TaskThreads> file_threads;
 };
 
 class EpollIo : public LinuxIo {
@@ -63,22 +65,8 @@ class EpollIo : public LinuxIo {
   bool leases_are_scarce() const override { return buffers_.scarce(); }
   void release(const Lease& lease) override { buffers_.release(lease); }
   void send(SocketFd socket, SendOp& op) override;
-  void fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) override;
   void poll_writable(SocketFd socket, Op& op) override;
   void close(SocketFd socket) override;
-
-  void look_up(const char* path, Op& op) override;
-  void read(FileFd file, uint64_t position, ReadOp& op) override;
-  void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
-  StalledReads stalled_reads(uint32_t calls) override { return workers_.stalled_reads(calls); }
-  void read_with(FileRange around, uint64_t position, ReadOp& op) override;
-  bool write_back(FileRange range) override;
-  void write(FileFd file, uint64_t position, WriteOp& op) override;
-  void run_task(FileTask& task) override { tasks_.submit(task); }
-  void sync(FileFd file, Op& op) override;
-  void sync_directory(FileFd directory, Op& op) override;
-  void unlink(const char* path, Op& op) override;
-  void remove_directory(const char* path, Op& op) override;
 
  protected:
   // A subclass calls set_up() before anything else.
@@ -102,7 +90,7 @@ class EpollIo : public LinuxIo {
   void hold_receive(EpollSocket& socket);
   void end_receive(EpollSocket& socket, int64_t result);
   void end_awaiting_room(EpollSocket& socket, int32_t result);
-  void start_read(FileRange around, uint64_t position, ReadOp& op);
+  FileWorkers& workers() override { return workers_; }
   void end(Completion& completion, int64_t result);
 
   EpollOptions options_;
@@ -117,7 +105,6 @@ class EpollIo : public LinuxIo {
   HeldReceives held_;
   // These come last, because their threads use `wake_` until they are destroyed.
   FileWorkers workers_;
-  TaskThreads tasks_{*this, options_.max_file_workers > 0};
   Resolver resolver_;
 };
 

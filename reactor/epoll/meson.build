@@ -3,5 +3,4 @@ sources = files(
   'epoll_buffers.cc',
   'epoll_io.cc',
   'epoll_set.cc',
-  'file_workers.cc',
 )

@@ -15,6 +15,7 @@
 #include <cstring>
 #include <deque>
 #include <fstream>
+#include <semaphore>
 #include <set>
 #include <system_error>
 #include <thread>
@@ -28,6 +29,8 @@ namespace {
 
 // Concurrent syncs share journal commits and cache flushes. Each thread holds one descriptor.
 constexpr size_t kMaxThreads = 16;
+// All shards may sync at once, for example at shutdown. Together they start at most this many threads.
+constexpr ptrdiff_t kMaxSyncThreadsOfProcess = 32;
 constexpr size_t kPathsPerThread = 4;
 // syncfs also writes the data of other programs, so a shorter list is faster without it.
 constexpr size_t kMinPathsForSyncfs = 256;
@@ -186,14 +189,18 @@ Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {
       if (Status synced = sync_path(files, paths[at]); !synced) error = synced.error().code;
     }
   };
+  static std::counting_semaphore<> permits(kMaxSyncThreadsOfProcess);
   std::vector<std::jthread> threads;
   for (size_t count = 1; count < std::min(paths.size() / kPathsPerThread, kMaxThreads); ++count) {
+    if (!permits.try_acquire()) break;
     try {
       threads.emplace_back([&] {
         run_on_any_core();
         work();
+        permits.release();
       });
     } catch (const std::system_error&) {
+      permits.release();
       break;  // The threads that exist do all the work.
     }
   }

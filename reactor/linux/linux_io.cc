@@ -49,4 +49,52 @@ bool LinuxIo::cached(FileFd file, uint64_t position, size_t length) {
   return page_cache_.cached(file, position, length);
 }
 
+void LinuxIo::read(FileFd file, uint64_t position, ReadOp& op) { LinuxIo::read_with({.file = file}, position, op); }
+
+void LinuxIo::read_with(FileRange around, uint64_t position, ReadOp& op) {
+  workers().submit(
+      {.kind = FileJob::Kind::kRead, .range = around, .position = position, .into = op.into, .done = &op.done});
+}
+
+void LinuxIo::run_task(FileTask& task) {
+  workers().submit({.kind = FileJob::Kind::kTask, .task = &task, .files = &files(), .done = &task.done});
+}
+
+void LinuxIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kFill, .range = {file, position, length}, .pipe = pipe, .done = &op.done});
+}
+
+void LinuxIo::look_up(const char* path, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kLookUp, .path = path, .done = &op.done});
+}
+
+void LinuxIo::read_ahead(FileFd file, uint64_t position, uint64_t length) {
+  workers().submit({.kind = FileJob::Kind::kReadAhead, .range = {file, position, length}});
+}
+
+bool LinuxIo::write_back(FileRange range) {
+  return workers().submit({.kind = FileJob::Kind::kWriteBack, .range = range});
+}
+
+void LinuxIo::write(FileFd file, uint64_t position, WriteOp& op) {
+  workers().submit(
+      {.kind = FileJob::Kind::kWrite, .range = {.file = file}, .position = position, .write = &op, .done = &op.done});
+}
+
+void LinuxIo::sync(FileFd file, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kSync, .range = {.file = file}, .done = &op.done});
+}
+
+void LinuxIo::sync_directory(FileFd directory, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kSyncDirectory, .range = {.file = directory}, .done = &op.done});
+}
+
+void LinuxIo::unlink(const char* path, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kUnlink, .path = path, .done = &op.done});
+}
+
+void LinuxIo::remove_directory(const char* path, Op& op) {
+  workers().submit({.kind = FileJob::Kind::kRemoveDirectory, .path = path, .done = &op.done});
+}
+
 }  // namespace pelton

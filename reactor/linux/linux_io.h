@@ -1,5 +1,5 @@
-// LinuxIo implements the calls of Io that return at once, which are the same for every backend on a real kernel.
-// UringIo and EpollIo add the operations that wait.
+// LinuxIo implements the calls of Io that are the same for every backend on a real kernel: those that return at once,
+// and those that run on file threads. UringIo and EpollIo add the operations that wait for sockets.
 //
 // now_ns() and wall_ms() are safe on any thread.
 #pragma once
@@ -9,6 +9,7 @@
 #include <string>
 
 #include "reactor/core/io.h"
+#include "reactor/linux/file_workers.h"
 #include "reactor/linux/page_cache.h"
 #include "reactor/linux/pipe_pool.h"
 #include "reactor/linux/posix_files.h"
@@ -48,6 +49,20 @@ class LinuxIo : public Io {
   bool cached(FileFd file, uint64_t position, size_t length) override;
   bool writeback_pressure() override { return has_writeback_pressure(); }
 
+  void fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) override;
+  void look_up(const char* path, Op& op) override;
+  void read(FileFd file, uint64_t position, ReadOp& op) override;
+  void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
+  StalledReads stalled_reads(uint32_t calls) override { return workers().stalled_reads(calls); }
+  void read_with(FileRange around, uint64_t position, ReadOp& op) override;
+  bool write_back(FileRange range) override;
+  void write(FileFd file, uint64_t position, WriteOp& op) override;
+  void run_task(FileTask& task) override;
+  void sync(FileFd file, Op& op) override;
+  void sync_directory(FileFd directory, Op& op) override;
+  void unlink(const char* path, Op& op) override;
+  void remove_directory(const char* path, Op& op) override;
+
  protected:
   // With `force_cache_probe`, cached() uses mincore even where cachestat exists.
   explicit LinuxIo(bool force_cache_probe);
@@ -56,6 +71,8 @@ class LinuxIo : public Io {
   const char* cache_probe() const { return page_cache_.uses_cachestat() ? "cachestat" : "mincore"; }
 
  private:
+  virtual FileWorkers& workers() = 0;
+
   PosixFiles files_;
   PageCache page_cache_;
   PipePool pipes_;

@@ -1,12 +1,28 @@
 #include "reactor/linux/task_threads.h"
 
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
+#include <utility>
+
+#include "reactor/base/log.h"
 
 namespace pelton {
+namespace {
+
+constexpr auto kThreadStartPause = std::chrono::milliseconds(100);
+
+void run_and_return(TaskThreads::Job& job) {
+  TaskThreads::Client& client = *job.client;
+  job.run();
+  if (client.finished.push(job)) (void)::eventfd_write(client.wake_fd, 1);
+}
+
+}  // namespace
 
 // The new thread inherits the signal mask, so there is no moment at which it could take a signal.
 bool start_thread_without_signals(pthread_t& thread, void* (*body)(void*), void* argument) {
@@ -19,88 +35,153 @@ bool start_thread_without_signals(pthread_t& thread, void* (*body)(void*), void*
   return started;
 }
 
-TaskThreads::TaskThreads(Io& io, bool use_threads) : io_(io), use_threads_(use_threads) {
+bool TaskThreads::JobStack::push(Job& job) {
+  Job* top = top_.load();
+  do job.below = top;
+  while (!top_.compare_exchange_weak(top, &job));
+  return top == nullptr;
+}
+
+IntrusiveList<TaskThreads::Job> TaskThreads::JobStack::take_all() {
+  IntrusiveList<Job> jobs;
+  if (top_.load() == nullptr) return jobs;
+  for (Job* job = top_.exchange(nullptr); job != nullptr; job = job->below) jobs.push_front(*job);
+  return jobs;
+}
+
+TaskThreads::TaskThreads(size_t capacity, std::chrono::milliseconds idle_time)
+    : capacity_(capacity), idle_time_(idle_time) {
   (void)::sched_getaffinity(0, sizeof cores_, &cores_);
 }
 
 TaskThreads::~TaskThreads() {
-  if (queued_fd_ < 0) return;
-  stopping_ = true;
-  (void)::eventfd_write(queued_fd_, threads_.size());
-  for (pthread_t thread : threads_) ::pthread_join(thread, nullptr);
-  ::close(queued_fd_);
-}
-
-void TaskThreads::submit(FileTask& task) {
-  task.done.mark_started();
-  waiting_.push_back(&task);
-  start_waiting();
-}
-
-void TaskThreads::collect(ReadyList& ended) {
-  if (used_slots_ == 0) return;
-  for (Slot& slot : slots_) {
-    if (slot.state != State::kFinished) continue;
-    slot.task->done.set_result(slot.result);
-    ended.push_back(slot.task->done);
-    slot.state = State::kFree;
-    --used_slots_;
+  if (started_) {
+    Lock lock(mutex_);
+    stopping_ = true;
+    (void)::eventfd_write(submitted_fd_, 1);
+    changed_.wait(lock, [this] { return threads_ == 0; });
+    ::pthread_join(*last_ended_, nullptr);
   }
-  start_waiting();
+  if (submitted_fd_ >= 0) ::close(submitted_fd_);
+  if (epoll_fd_ >= 0) ::close(epoll_fd_);
 }
 
-void TaskThreads::start_waiting() {
-  while (!waiting_.empty() && used_slots_ < slots_.size()) {
-    if (use_threads_ && threads_.size() <= used_slots_) start_thread();
-    // A task gets a slot only with an idle thread, so tasks start in order.
-    if (!threads_.empty() && threads_.size() <= used_slots_) return;
-    Slot& slot = *std::ranges::find_if(slots_, [](const Slot& each) { return each.state == State::kFree; });
-    slot.task = waiting_.front();
-    slot.files = &io_.files();
-    slot.state = State::kQueued;
-    waiting_.pop_front();
-    ++used_slots_;
-    if (threads_.empty()) {
-      run_queued();
-    } else {
-      (void)::eventfd_write(queued_fd_, 1);
-    }
-  }
+void TaskThreads::submit(Client& client, Job& job) {
+  job.client = &client;
+  if (!started_ && !start_first_thread()) return run_and_return(job);
+  if (submitted_.push(job)) (void)::eventfd_write(submitted_fd_, 1);
 }
 
-void TaskThreads::start_thread() {
-  if (queued_fd_ < 0) queued_fd_ = ::eventfd(0, EFD_CLOEXEC | EFD_SEMAPHORE);
-  auto body = [](void* self) -> void* {
+void TaskThreads::remove(Client& client) {
+  Lock lock(mutex_);
+  sort_submitted();
+  for (Lane& lane : lanes_) lane.waiting.remove_if([&](const Job& job) { return job.client == &client; });
+  changed_.wait(lock, [&] { return client.running == 0; });
+}
+
+// An edge-triggered event wakes only the thread that called epoll_wait last, so that surplus threads time out.
+bool TaskThreads::start_first_thread() {
+  if (capacity_ == 0) return false;
+  const Lock lock(mutex_);
+  if (started_) return true;
+  if (submitted_fd_ < 0) submitted_fd_ = ::eventfd(0, EFD_CLOEXEC);
+  if (epoll_fd_ < 0) epoll_fd_ = ::epoll_create1(EPOLL_CLOEXEC);
+  epoll_event event{.events = EPOLLIN | EPOLLET, .data = {}};
+  if (::epoll_ctl(epoll_fd_, EPOLL_CTL_ADD, submitted_fd_, &event) != 0 && errno != EEXIST) return false;
+  started_ = keep_idle(1);
+  return started_;
+}
+
+// Starts threads until `count` of them have no job, and returns whether that succeeded.
+bool TaskThreads::keep_idle(size_t count) {
+  const auto body = [](void* self) -> void* {
     static_cast<TaskThreads*>(self)->work();
     return nullptr;
   };
-  pthread_t thread{};
-  if (queued_fd_ >= 0 && start_thread_without_signals(thread, body, this)) threads_.push_back(thread);
+  for (; threads_ < running_ + count; ++threads_) {
+    const auto now = std::chrono::steady_clock::now();
+    if (start_failed_at_ && now < *start_failed_at_ + kThreadStartPause) return false;
+    if (pthread_t thread{}; start_thread_without_signals(thread, body, this)) continue;
+    if (!std::exchange(start_failed_at_, now)) {
+      log_warn(
+          "Cannot start more than {} file threads, so disk operations wait longer. Raise the limit on threads (ulimit "
+          "-u, systemd TasksMax=, the container's pids limit)",
+          threads_);
+    }
+    return false;
+  }
+  return true;
+}
+
+void TaskThreads::sort_submitted() {
+  submitted_.take_all().clear_and_dispose([this](Job* job) { lane_of(job->lane).waiting.push_back(*job); });
+}
+
+TaskThreads::Lane& TaskThreads::lane_of(LaneId id) {
+  Lane* unused = nullptr;
+  for (Lane& lane : lanes_) {
+    if (lane.id == id) return lane;
+    if (lane.running == 0 && lane.waiting.empty()) unused = &lane;
+  }
+  if (unused == nullptr) unused = &lanes_.emplace_back();
+  unused->id = id;
+  return *unused;
+}
+
+// Returns the first lane that may start a job.
+std::list<TaskThreads::Lane>::iterator TaskThreads::next_lane() {
+  const size_t guaranteed = std::max<size_t>(capacity_ / 16, 2);
+  const size_t limit = std::max(guaranteed, capacity_ - std::min(running_, capacity_));
+  return std::ranges::find_if(lanes_, [&](const Lane& lane) {
+    return !lane.waiting.empty() && lane.running < limit && (lane.running == 0 || keep_idle(kSpareThreads + 1));
+  });
+}
+
+// Returns whether there was a job to run.
+bool TaskThreads::run_next(Lock& lock) {
+  sort_submitted();
+  const auto lane = next_lane();
+  if (lane == lanes_.end()) return false;
+  lanes_.splice(lanes_.end(), lanes_, lane);
+  Job& job = lane->waiting.front();
+  lane->waiting.pop_front();
+  Client& client = *job.client;
+  ++client.running;
+  ++lane->running;
+  ++running_;
+  keep_idle(1);  // This job may hang, and shards start no further threads.
+  const bool has_more = next_lane() != lanes_.end();
+  lock.unlock();
+  if (has_more) (void)::eventfd_write(submitted_fd_, 1);
+  run_and_return(job);
+  lock.lock();
+  --running_;
+  --lane->running;
+  if (--client.running == 0) changed_.notify_all();
+  return true;
+}
+
+// Returns false if the calling thread is no longer needed.
+bool TaskThreads::await_job(Lock& lock) {
+  const bool at_rest = threads_ <= kSpareThreads && running_ == 0;
+  lock.unlock();
+  epoll_event event{};
+  const int events = ::epoll_wait(epoll_fd_, &event, 1, at_rest ? -1 : static_cast<int>(idle_time_.count()));
+  lock.lock();
+  return events != 0 || threads_ <= running_ + kSpareThreads;
 }
 
 void TaskThreads::work() {
   ::pthread_setname_np(::pthread_self(), "file-worker");
   (void)::sched_setaffinity(0, sizeof cores_, &cores_);
-  while (!stopping_) {
-    eventfd_t count = 0;
-    if (::eventfd_read(queued_fd_, &count) != 0) continue;
-    // Another worker may take the slot ahead of this scan, while its own is filled behind it.
-    while (!stopping_ && !run_queued()) {
-    }
+  Lock lock(mutex_);
+  while (!stopping_ && (run_next(lock) || await_job(lock))) {
   }
-}
-
-// Runs the task of one queued slot, and returns whether there was one.
-bool TaskThreads::run_queued() {
-  for (Slot& slot : slots_) {
-    State expected = State::kQueued;
-    if (!slot.state.compare_exchange_strong(expected, State::kRunning)) continue;
-    slot.result = slot.task->work(slot.task->owner, *slot.files);
-    slot.state = State::kFinished;
-    io_.wake();
-    return true;
-  }
-  return false;
+  if (stopping_) (void)::eventfd_write(submitted_fd_, 1);
+  const std::optional<pthread_t> previous = std::exchange(last_ended_, ::pthread_self());
+  if (--threads_ == 0) changed_.notify_all();
+  lock.unlock();
+  if (previous) ::pthread_join(*previous, nullptr);
 }
 
 }  // namespace pelton

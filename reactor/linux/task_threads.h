@@ -1,63 +1,115 @@
-// TaskThreads runs the tasks of Io::run_task for one Io. The Io's thread takes no lock and makes no futex call: it puts
-// a task into a free slot and signals an eventfd, and a worker marks the slot when it has finished.
+// TaskThreads is the pool of file threads, which run the blocking calls of all shards.
 //
-// A thread is started only when a task finds no idle one, and it blocks all signals. If no thread can be started, tasks
-// run on the owner's thread. Only the Io's thread calls this class.
+// Jobs wait in lanes, one for each disk and kind of work. A lane may occupy as many threads as it leaves free, and a
+// few threads in any case, so a disk that hangs does not block the others. Threads start on demand, block all signals
+// and end when they are idle. At a thread limit, jobs wait for the threads that exist. If there is none, a job runs on
+// the thread that submits it.
+//
+// Once the first thread exists, a shard takes no lock and makes no futex call: jobs travel in both directions through
+// lock-free stacks, and an eventfd wakes the receiver.
 #pragma once
 
 #include <pthread.h>
 #include <sched.h>
 
-#include <array>
 #include <atomic>
+#include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <vector>
+#include <list>
+#include <mutex>
+#include <optional>
 
-#include "reactor/core/io.h"
+#include "reactor/base/intrusive_list.h"
 
 namespace pelton {
 
 class TaskThreads {
  public:
-  // The tasks of one disk take about 20 threads at most, so a disk that hangs leaves enough for the others.
-  static constexpr size_t kMaxThreads = 48;
+  // A lane gets a second thread only if this many stay idle, so that other lanes find one even at a thread limit. These
+  // idle threads do not end.
+  static constexpr size_t kSpareThreads = 4;
 
-  // A worker calls io.wake() when collect() has something to do. Without `use_threads`, submit() runs each task itself.
-  TaskThreads(Io& io, bool use_threads);
-  TaskThreads(const TaskThreads&) = delete;
-  TaskThreads& operator=(const TaskThreads&) = delete;
-  // Waits for the running tasks and drops the others.
-  ~TaskThreads();
-
-  void submit(FileTask& task);
-  void collect(ReadyList& ended);
-
- private:
-  enum class State : uint8_t { kFree, kQueued, kRunning, kFinished };
-  struct Slot {
-    std::atomic<State> state{State::kFree};
-    FileTask* task = nullptr;
-    FileSystem* files = nullptr;
-    int32_t result = 0;
+  struct LaneId {
+    uint64_t disk = 0;
+    uintptr_t kind = 0;
+    bool operator==(const LaneId&) const = default;
   };
 
-  void start_waiting();
-  void start_thread();
+  struct Client;
+  struct Job : ListHook<> {
+    virtual ~Job() = default;
+    virtual void run() = 0;
+
+    LaneId lane;
+    Client* client = nullptr;
+    Job* below = nullptr;  // It links the jobs of a JobStack.
+  };
+
+  // Any thread may call both methods.
+  class JobStack {
+   public:
+    // Returns whether the stack was empty.
+    bool push(Job& job);
+    // Returns the jobs in the order in which they were pushed.
+    IntrusiveList<Job> take_all();
+
+   private:
+    std::atomic<Job*> top_{nullptr};
+  };
+
+  struct Client {
+    const int& wake_fd;  // The pool writes to this eventfd when `finished` stops being empty.
+    JobStack finished;
+    size_t running = 0;  // The pool's mutex guards it.
+  };
+
+  // The lanes divide `capacity` threads. With 0, submit() runs each job itself.
+  explicit TaskThreads(size_t capacity, std::chrono::milliseconds idle_time = std::chrono::seconds(5));
+  TaskThreads(const TaskThreads&) = delete;
+  TaskThreads& operator=(const TaskThreads&) = delete;
+  ~TaskThreads();
+
+  [[nodiscard]] size_t capacity() const { return capacity_; }
+  void submit(Client& client, Job& job);
+  // Drops the client's waiting jobs and waits for its running ones. Call it before the client is destroyed.
+  void remove(Client& client);
+
+ private:
+  struct Lane {
+    LaneId id;
+    IntrusiveList<Job> waiting;
+    size_t running = 0;
+  };
+  using Lock = std::unique_lock<std::mutex>;
+
+  bool start_first_thread();
   void work();
-  bool run_queued();
+  // The caller of these methods holds the mutex.
+  bool keep_idle(size_t count);
+  void sort_submitted();
+  Lane& lane_of(LaneId id);
+  std::list<Lane>::iterator next_lane();
+  bool run_next(Lock& lock);
+  bool await_job(Lock& lock);
 
-  Io& io_;
-  const bool use_threads_;
+  const size_t capacity_;
+  const std::chrono::milliseconds idle_time_;
   cpu_set_t cores_{};  // These are the creator's cores. A worker must not inherit the single core of a pinned shard.
-  std::deque<FileTask*> waiting_;
-  std::vector<pthread_t> threads_;
-  size_t used_slots_ = 0;
+  JobStack submitted_;
+  std::atomic<bool> started_{false};  // Once it is set, a thread exists and the descriptors do not change.
+  int submitted_fd_ = -1;
+  int epoll_fd_ = -1;
 
-  int queued_fd_ = -1;  // This eventfd is a semaphore that counts the queued slots. The first thread creates it.
-  std::array<Slot, kMaxThreads> slots_;
-  std::atomic<bool> stopping_{false};
+  std::mutex mutex_;  // It guards the members below.
+  std::condition_variable changed_;
+  std::list<Lane> lanes_;
+  size_t threads_ = 0;
+  size_t running_ = 0;
+  std::optional<pthread_t> last_ended_;  // The next thread that ends joins it, or else the destructor does.
+  std::optional<std::chrono::steady_clock::time_point> start_failed_at_;
+  bool stopping_ = false;
 };
 
 // Starts a thread that blocks all signals, and returns whether that succeeded.

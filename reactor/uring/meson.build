@@ -2,7 +2,6 @@ sources = files(
   'uring_acceptors.cc',
   'uring_buffers.cc',
   'uring_io.cc',
-  'uring_reads.cc',
   'uring_ring.cc',
   'uring_setup.cc',
 )

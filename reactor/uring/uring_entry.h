@@ -18,8 +18,7 @@ enum class UringKind : uint64_t {
   kAccept = 3,     // UringAcceptors::Acceptor
   kWake = 4,       // no pointer
   kIgnored = 5,    // no pointer: the answer to a cancel
-  kRead = 6,       // UringReads::Running
-  kWriteBack = 7,  // no pointer
+  kWrite = 6,      // FileWorkers::Entry
 };
 
 inline constexpr uint64_t kUringKindMask = 7;

@@ -31,7 +31,10 @@ UringIo::UringIo(const UringOptions& options)
       ring_(this,
             [](void* self, const io_uring_cqe& entry) { static_cast<UringIo*>(self)->on_entry(entry); }),
       acceptors_(ring_, ended_),
-      reads_(ring_, options.max_cold_reads) {}
+      workers_(std::in_place,
+               options.file_threads ? options.file_threads
+                                    : std::make_shared<TaskThreads>(FileWorkers::kDefaultThreads),
+               options.max_cold_reads, wake_fd_, ended_) {}
 
 Result<void, std::string> UringIo::set_up() {
   HostFacts facts = read_host_facts();
@@ -47,27 +50,25 @@ Result<void, std::string> UringIo::set_up() {
 }
 
 UringIo::~UringIo() {
-  tasks_.reset();  // Its threads write to wake_fd_.
+  workers_.reset();  // Its threads write to wake_fd_.
   if (wake_fd_ >= 0) ::close(wake_fd_);
 }
 
 std::string UringIo::features() const {
   return fmt::format(
       "Linux {}, io_uring: {}multishot accept, {} receive buffers of {} KiB, queues "
-      "{}/{}, at most {}+{} kernel workers; page cache probe: {}",
+      "{}/{}, a pool of {} file threads; page cache probe: {}",
       kernel_release_, options_.embedded ? "" : "single issuer, deferred task run, ",
       options_.receive_buffers, options_.receive_buffer_size / 1024,
-      options_.sq_entries, options_.cq_entries, options_.max_file_workers, options_.max_other_workers,
-      cache_probe());
+      options_.sq_entries, options_.cq_entries, workers_->capacity(), cache_probe());
 }
 
 // ---------------------------------------------------------------- one poll
 
 void UringIo::poll(ReadyList& ready, std::optional<uint64_t> deadline_ns) {
-  if (!ring_.enabled()) ring_.enable(options_.max_file_workers, options_.max_other_workers);
+  if (!ring_.enabled()) ring_.enable(1, 2);  // No operation of this ring is meant to need a kernel worker.
   if (!wake_armed_) arm_wake();
   acceptors_.arm_all();
-  reads_.start_waiting();
   buffers_.refill();
   held_.let_go_overdue();
   ring_.poll(earliest(deadline_ns));
@@ -94,15 +95,11 @@ void UringIo::on_entry(const io_uring_cqe& entry) {
       return acceptors_.on_ended(entry);
     case UringKind::kWake:
       wake_armed_ = false;
-      return tasks_->collect(ended_);
+      return workers_->collect();
     case UringKind::kIgnored:
       return;
-    case UringKind::kWriteBack:
-      writes_back_ = false;
-      return;
-    case UringKind::kRead:
-      if (Completion* done = reads_.ended(entry.user_data)) end(*done, entry.res);
-      return;
+    case UringKind::kWrite:
+      return on_written(uring_target<FileWorkers::Entry>(entry.user_data), entry.res);
   }
   CHECK(false, "an entry of unknown kind");
 }
@@ -192,15 +189,6 @@ void UringIo::send(SocketFd socket, SendOp& op) {
   io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
 }
 
-// The pipe is what the kernel's workers are counted by, so at most max_other_workers fill at a time.
-void UringIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) {
-  op.done.mark_started();
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_splice(&sqe, file, static_cast<int64_t>(position), pipe.in, -1, static_cast<unsigned>(length),
-                       SPLICE_F_MOVE);
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
-}
-
 void UringIo::poll_writable(SocketFd socket, Op& op) {
   op.done.mark_started();
   io_uring_sqe& sqe = ring_.next();
@@ -210,73 +198,25 @@ void UringIo::poll_writable(SocketFd socket, Op& op) {
 
 // ---------------------------------------------------------------- files
 
-void UringIo::read(FileFd file, uint64_t position, ReadOp& op) { read_with({.file = file}, position, op); }
-void UringIo::read_with(FileRange around, uint64_t position, ReadOp& op) {
-  // What is in the page cache does not stand in line behind what is not.
-  int64_t got = reads_.full() ? PageCache::read(around.file, op.into, position) : -EAGAIN;
-  if (got < 0) return reads_.read(around, position, op);
-  op.done.mark_started();
-  end(op.done, static_cast<int32_t>(got));
-}
-void UringIo::read_ahead(FileFd file, uint64_t position, uint64_t length) {
-  reads_.read_ahead(file, position, length);
-}
-
-// One at a time: it keeps a worker for as long as the disk's queue is full, and syncs need the same workers. Its errors
-// come back from the sync that follows.
-bool UringIo::write_back(FileRange range) {
-  if (std::exchange(writes_back_, true)) return false;
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_sync_file_range(&sqe, range.file, static_cast<unsigned>(range.length), range.position,
-                                SYNC_FILE_RANGE_WRITE);
-  io_uring_sqe_set_data64(&sqe, static_cast<uint64_t>(UringKind::kWriteBack));
-  return true;
-}
-
-// io_uring issues a write on the submitting thread if the file supports RWF_NOWAIT or can be polled. A FUSE file can be
-// polled but blocks anyway, for a whole fsync if it has O_DSYNC. A read beyond the end finds that out without I/O.
-static bool blocks_when_issued_inline(FileFd file) {
-  constexpr off_t kBeyondTheEnd = off_t{1} << 62;
-  char byte = 0;
-  iovec piece{&byte, 1};
-  return ::preadv2(file, &piece, 1, kBeyondTheEnd, RWF_NOWAIT) < 0 && errno == EOPNOTSUPP;
-}
-
+// A direct write to allocated blocks needs no thread. RWF_NOWAIT makes the kernel refuse any write that would block,
+// instead of passing it to a kernel worker.
 void UringIo::write(FileFd file, uint64_t position, WriteOp& op) {
-  op.done.mark_started();
+  FileWorkers::Entry& entry = workers_->prepare(
+      {.kind = FileJob::Kind::kWrite, .range = {.file = file}, .position = position, .write = &op, .done = &op.done});
   io_uring_sqe& sqe = ring_.next();
   io_uring_prep_writev(&sqe, file, op.pieces, static_cast<unsigned>(op.count), position);
-  if (blocks_when_issued_inline(file)) sqe.flags |= IOSQE_ASYNC;
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
+  sqe.rw_flags = RWF_NOWAIT;
+  io_uring_sqe_set_data64(&sqe, uring_data(&entry, UringKind::kWrite));
 }
 
-void UringIo::sync(FileFd file, Op& op) {
-  op.done.mark_started();
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_fsync(&sqe, file, IORING_FSYNC_DATASYNC);
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
-}
-
-// fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
-void UringIo::sync_directory(FileFd directory, Op& op) {
-  op.done.mark_started();
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_fsync(&sqe, directory, 0);
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
-}
-
-void UringIo::unlink(const char* path, Op& op) {
-  op.done.mark_started();
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_unlinkat(&sqe, AT_FDCWD, path, 0);
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
-}
-
-void UringIo::remove_directory(const char* path, Op& op) {
-  op.done.mark_started();
-  io_uring_sqe& sqe = ring_.next();
-  io_uring_prep_unlinkat(&sqe, AT_FDCWD, path, AT_REMOVEDIR);
-  io_uring_sqe_set_data64(&sqe, uring_data(&op.done, UringKind::kResult));
+// The file thread writes all bytes again, so their durability does not depend on the first attempt.
+void UringIo::on_written(FileWorkers::Entry& write, int32_t result) {
+  const WriteOp& op = *write.job.write;
+  size_t length = 0;
+  for (int i = 0; i < op.count; ++i) length += op.pieces[i].iov_len;
+  const bool is_short = result >= 0 && std::cmp_less(result, length);
+  if (is_short || result == -EAGAIN || result == -EOPNOTSUPP) return workers_->start(write);
+  workers_->finish(write, result);
 }
 
 }  // namespace pelton

@@ -22,7 +22,6 @@
 #include "reactor/linux/task_threads.h"
 #include "reactor/uring/uring_acceptors.h"
 #include "reactor/uring/uring_buffers.h"
-#include "reactor/uring/uring_reads.h"
 #include "reactor/uring/uring_ring.h"
 
 namespace pelton {
@@ -33,17 +32,15 @@ struct UringOptions {
   uint32_t receive_buffers = 128;  // a power of two
   // A request with one batch of 128 KiB fits, however its records are laid out.
   uint32_t receive_buffer_size = 136 * 1024;
-  // Kernel worker threads: for files (sync, cold reads, unlink), and for everything else.
-  // One disk takes about half of the file workers at most, so a disk that hangs leaves enough for the others.
-  uint32_t max_file_workers = 64;
-  // Of those, what the cold reads of one disk may take (uring_reads.h).
+  // The reads of one disk may occupy this many file threads.
   uint32_t max_cold_reads = 8;
-  uint32_t max_other_workers = 2;
   // Ask the page cache by mincore even where cachestat exists.
   bool force_cache_probe = false;
   // Lets another thread poll after the first one has ended, as the client library does when it closes. Operations that
   // the first thread left pending may then end with an error.
   bool embedded = false;
+  // The shards of a broker share this pool. If it is null, the Io creates its own.
+  std::shared_ptr<TaskThreads> file_threads;
 };
 
 class UringIo final : public LinuxIo {
@@ -70,21 +67,9 @@ class UringIo final : public LinuxIo {
   bool leases_are_scarce() const override { return buffers_.scarce(); }
   void release(const Lease& lease) override;
   void send(SocketFd socket, SendOp& op) override;
-  void fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length, Op& op) override;
   void poll_writable(SocketFd socket, Op& op) override;
 
-  void look_up(const char* path, Op& op) override { reads_.look_up(path, op); }
-  void read(FileFd file, uint64_t position, ReadOp& op) override;
-  void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
-  StalledReads stalled_reads(uint32_t calls) override { return reads_.stalled(calls); }
-  void read_with(FileRange around, uint64_t position, ReadOp& op) override;
-  bool write_back(FileRange range) override;
   void write(FileFd file, uint64_t position, WriteOp& op) override;
-  void run_task(FileTask& task) override { tasks_->submit(task); }
-  void sync(FileFd file, Op& op) override;
-  void sync_directory(FileFd directory, Op& op) override;
-  void unlink(const char* path, Op& op) override;
-  void remove_directory(const char* path, Op& op) override;
 
  private:
   explicit UringIo(const UringOptions& options);
@@ -93,6 +78,8 @@ class UringIo final : public LinuxIo {
   std::optional<uint64_t> earliest(std::optional<uint64_t> deadline_ns) const;
   void on_entry(const io_uring_cqe& entry);
   void on_received(RecvOp& op, const io_uring_cqe& entry);
+  void on_written(FileWorkers::Entry& write, int32_t result);
+  FileWorkers& workers() override { return *workers_; }
   void end(Completion& completion, int32_t result);
 
   UringOptions options_;
@@ -101,15 +88,13 @@ class UringIo final : public LinuxIo {
   ReadyList ended_;
   UringRing ring_;
   UringAcceptors acceptors_;
-  UringReads reads_;
   HeldReceives held_;
   Resolver resolver_{*this};
 
   int wake_fd_ = -1;
   uint64_t wake_count_ = 0;
   bool wake_armed_ = false;
-  bool writes_back_ = false;
-  std::optional<TaskThreads> tasks_{std::in_place, *this, true};
+  std::optional<FileWorkers> workers_;
 };
 
 }  // namespace pelton

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
+#include <unistd.h>
 
 namespace pelton {
 namespace {
@@ -30,11 +31,7 @@ constexpr NeededOperation kNeededOperations[] = {
     {IORING_OP_ACCEPT, "accept"},     {IORING_OP_RECV, "recv"},
     {IORING_OP_SEND, "send"},         {IORING_OP_SENDMSG, "sendmsg"},
     {IORING_OP_POLL_ADD, "poll"},     {IORING_OP_ASYNC_CANCEL, "cancel"},
-    {IORING_OP_READ, "read"},         {IORING_OP_FSYNC, "fsync"},
-    {IORING_OP_UNLINKAT, "unlinkat"}, {IORING_OP_SPLICE, "splice"},
-    {IORING_OP_FADVISE, "fadvise"},   {IORING_OP_STATX, "statx"},
-    {IORING_OP_SYNC_FILE_RANGE, "sync_file_range"},
-    {IORING_OP_WRITEV, "writev"},
+    {IORING_OP_READ, "read"},         {IORING_OP_WRITEV, "writev"},
 };
 
 std::optional<int> read_number(const char* path) {
@@ -111,6 +108,18 @@ std::string explain_ring_error(int error, const HostFacts& facts) {
       return fmt::format("io_uring cannot be set up on Linux {}: {}", facts.kernel_release,
                          to_string(SysError{error}));
   }
+}
+
+unsigned fit_completion_queue(unsigned sq_entries, unsigned cq_entries, size_t rings, const HostFacts& facts) {
+  constexpr unsigned kMinEntries = 512;
+  // The header of the queues and the ring of receive buffers each take one more page.
+  const size_t fixed = sq_entries * sizeof(io_uring_sqe) + 2 * static_cast<size_t>(::sysconf(_SC_PAGESIZE));
+  const auto bytes = [&](unsigned entries) { return rings * (fixed + entries * sizeof(io_uring_cqe)); };
+  // Such a limit works only where the kernel does not apply it.
+  if (bytes(kMinEntries) > facts.memlock_bytes) return cq_entries;
+  // The limit covers all processes of the user, including a predecessor whose rings are still being freed.
+  while (cq_entries > kMinEntries && bytes(cq_entries) > facts.memlock_bytes / 2) cq_entries /= 2;
+  return cq_entries;
 }
 
 Result<void, std::string> set_up_ring(io_uring& ring, unsigned sq_entries, unsigned cq_entries,

@@ -25,6 +25,10 @@ std::optional<std::string> explain_old_kernel(const HostFacts& facts);
 // One line for a failed io_uring_setup or io_uring_register; `error` is a positive errno.
 std::string explain_ring_error(int error, const HostFacts& facts);
 
+// Returns the size of the completion queue, at most `cq_entries`, with which `rings` rings fit RLIMIT_MEMLOCK. A queue
+// that overflows is slower but loses nothing.
+unsigned fit_completion_queue(unsigned sq_entries, unsigned cq_entries, size_t rings, const HostFacts& facts);
+
 // Makes a disabled ring: the thread that will use it enables it (io_uring_enable_rings). For `embedded`,
 // see UringOptions.
 Result<void, std::string> set_up_ring(io_uring& ring, unsigned sq_entries, unsigned cq_entries,

@@ -1,6 +1,7 @@
 // pelton: starts the broker. See --help.
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <csignal>
 #include <cstdio>
@@ -8,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <vector>
 
@@ -58,11 +60,19 @@ LogLevel level_of(const std::string& name) {
   return LogLevel::kInfo;
 }
 
-// Starts the stop; the process ends if the stop gets stuck.
-void stop(Server& server, const SystemdNotify& manager) {
-  manager.stopping();
-  server.request_stop();
-  std::thread([manager] {
+std::string explain_thread_failure(const std::string& threads, int error) {
+  return fmt::format(
+      "cannot start {}: {}; raise the limit on threads (ulimit -u, systemd TasksMax=, the container's pids limit) or "
+      "lower pelton.shards",
+      threads, to_string(SysError{error}));
+}
+
+// Ends the process if the shutdown gets stuck, once the returned flag is set. The thread starts with the broker,
+// because the process may be at its thread limit later.
+std::shared_ptr<std::atomic<bool>> start_shutdown_watchdog(const SystemdNotify& manager) {
+  auto stopping = std::make_shared<std::atomic<bool>>(false);
+  std::thread([manager, stopping] {
+    stopping->wait(false);
     // The margin lets the broker report a stuck shutdown before the service manager kills it.
     auto extend = [&manager] { manager.extend_timeout(kStopPatience + kStopPatience / 2); };
     ShutdownProgress::of_process().wait_until_stuck(kStopPatience, extend);
@@ -76,6 +86,7 @@ void stop(Server& server, const SystemdNotify& manager) {
     }
     _exit(kExitUnclean);
   }).detach();
+  return stopping;
 }
 
 // As if somebody had: the thread that waits for signals gets it.
@@ -121,6 +132,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   sigset_t signals = block_signals();
   std::optional<StartSignals> start_signals(std::in_place, signals);
   SystemdNotify manager = SystemdNotify::from_environment();
+  const auto stopping = start_shutdown_watchdog(manager);
   log_set_format(config.log_format == "json" ? LogFormat::kJson : LogFormat::kText);
   log_start(level_of(config.log_level));
   for (const std::string& notice : notices) log_warn("{}", notice);
@@ -179,7 +191,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   start_signals.reset();  // who has had an answer may ask for an orderly stop
   std::unique_ptr<ShardThreads> threads;
   if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)
-    give_up("cannot start the shard threads: " + to_string(running.error()));
+    give_up(explain_thread_failure(fmt::format("the threads of {} shards", config.shards), running.error().code));
   // Until the process ends: a shard may answer as long as its thread runs.
   Liveness liveness((*server)->shards());
   bool ready = await_ready(**server, signals, manager);
@@ -190,7 +202,10 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     manager.ready(fmt::format("Ready; cluster {}, {} shards", (*server)->log_dirs().cluster_id(), config.shards));
     supervise(signals, manager, liveness);
   }
-  stop(**server, manager);
+  manager.stopping();
+  (*server)->request_stop();
+  *stopping = true;
+  stopping->notify_one();
   threads->join();
   bool clean = (*server)->stopped_clean();
   log_info("Stopped{}", clean ? "" : "; the next startup will run recovery");
@@ -212,7 +227,14 @@ int run(int argc, char** argv) {
     return kExitConfig;
   }
   kerberos::select_krb5_conf(config->layers);
-  return serve(std::move(*config), notices);
+  try {
+    return serve(std::move(*config), notices);
+  } catch (const std::system_error& error) {
+    // This is how std::thread reports a thread limit, also inside the logging library.
+    if (error.code() != std::errc::resource_unavailable_try_again) throw;
+    log_fatal("pelton: " + explain_thread_failure("a thread", error.code().value()));
+    _exit(kExitStart);
+  }
 }
 
 }  // namespace

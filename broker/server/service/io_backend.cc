@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <type_traits>
 #include <utility>
 
 #include "broker/core/config/resources.h"
@@ -14,6 +15,8 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint32_t kMinIoBuffers = 8;
+// The pool of file threads has this capacity, plus 1 for each shard.
+constexpr size_t kBaseFileThreads = 48;
 
 template <class Backend, class Options>
 Result<ShardIos, std::string> make_ios_of(const char* name, const BrokerConfig& config) {
@@ -22,6 +25,11 @@ Result<ShardIos, std::string> make_ios_of(const char* name, const BrokerConfig& 
   Options options{.force_cache_probe = config.cache_probe == "mincore"};
   const auto buffers = static_cast<uint32_t>(budgets.io_buffers / options.receive_buffer_size);
   options.receive_buffers = std::bit_floor(std::max(buffers, kMinIoBuffers));
+  const auto shards = static_cast<size_t>(config.shards);
+  options.file_threads = std::make_shared<TaskThreads>(kBaseFileThreads + shards);
+  if constexpr (std::is_same_v<Options, UringOptions>) {
+    options.cq_entries = fit_completion_queue(options.sq_entries, options.cq_entries, shards, read_host_facts());
+  }
   for (int shard = 0; shard < config.shards; ++shard) {
     auto io = Backend::create(options);
     if (!io) return std::unexpected(io.error());

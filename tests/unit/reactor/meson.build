@@ -19,6 +19,7 @@ unit_programs += {
     'linux/posix_files_test.cc',
     'linux/posix_sockets_test.cc',
     'linux/resolver_test.cc',
+    'linux/task_threads_test.cc',
     'net/cached_range_test.cc',
     'net/read_ahead_test.cc',
     'net/lazy_sender_test.cc',

@@ -247,7 +247,7 @@ TEST(EpollProcessTest, BlockedReadsLeaveAWorkerForSyncs) {
 
   auto workers = file_workers();
   EXPECT_FALSE(workers.empty());
-  EXPECT_LE(workers.size(), 3u);
+  EXPECT_LE(workers.size(), 3 + TaskThreads::kSpareThreads);
   for (const auto& worker : workers) {
     std::ifstream status(worker / "status");
     std::string word;

@@ -1,15 +1,12 @@
-// Cold reads have a bound of their own. An empty pipe is the disk that takes its time.
-#include "reactor/uring/uring_reads.h"
-
-#include <array>
+// Cold reads have a bound of their own. A fill of a full pipe blocks as a read from a slow disk does.
 #include <deque>
 #include <fstream>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "tests/unit/reactor/backends.h"
@@ -26,10 +23,12 @@ class UringReadsTest : public testing::Test {
     CHECK(::pipe2(disk_, O_CLOEXEC) == 0);
     std::ofstream(dir_ / "f") << std::string(100'000, 'x');
     file_ = ::open((dir_ / "f").c_str(), O_RDWR | O_CLOEXEC);
-    for (uint8_t& byte : bytes_) slow_.emplace_back(waited_.completion()).into = {&byte, 1};
+    block_.resize(static_cast<size_t>(::fcntl(disk_[1], F_GETPIPE_SZ)));
+    CHECK(::write(disk_[1], block_.data(), block_.size()) == std::ssize(block_));
+    CHECK(::write(other_disk_, "o", 1) == 1);
   }
   ~UringReadsTest() override {
-    for (int fd : {disk_[0], disk_[1], file_}) ::close(fd);
+    for (int fd : {disk_[0], disk_[1], file_, other_disk_}) ::close(fd);
   }
 
   void turn(uint64_t ns) {
@@ -49,21 +48,23 @@ class UringReadsTest : public testing::Test {
       turn(kSecond / 20);
     }
   }
-  void disk_gives(std::string_view bytes) {
-    ASSERT_EQ(::write(disk_[1], bytes.data(), bytes.size()), static_cast<ssize_t>(bytes.size()));
+  void block_reads(int file, int count) {
+    while (count-- > 0) io_->fill({disk_[0], disk_[1]}, file, 0, 1, slow_.emplace_back(waited_.completion()));
   }
+  void release_reads() { ASSERT_EQ(::read(disk_[0], block_.data(), block_.size()), std::ssize(block_)); }
 
   pelton::test::TempDir dir_;
   std::unique_ptr<Io> io_ = test::make_uring({.max_cold_reads = 2});
   int disk_[2];
   int file_;
-  std::array<uint8_t, 3> bytes_{};
+  int other_disk_ = ::memfd_create("other", MFD_CLOEXEC);
+  std::string block_;
   test::Results waited_;
-  std::deque<ReadOp> slow_;
+  std::deque<Op> slow_;
 };
 
 TEST_F(UringReadsTest, WhatIsCachedAndWhatSyncsDoesNotStandInLine) {
-  for (ReadOp& op : slow_) io_->read(disk_[0], 0, op);
+  block_reads(file_, 3);
   test::Results got, synced;
   uint8_t byte = 0;
   ReadOp cached(got.completion());
@@ -77,9 +78,9 @@ TEST_F(UringReadsTest, WhatIsCachedAndWhatSyncsDoesNotStandInLine) {
   EXPECT_EQ(byte, 'x');
   EXPECT_EQ(synced.last(), 0);
   EXPECT_TRUE(waited_.empty());
-  disk_gives("abc");
+  release_reads();
   turn_until([&] { return waited_.list.size() == 3; });
-  EXPECT_EQ(bytes_[2], 'c') << "the one in line";
+  EXPECT_EQ(waited_.last(), 1) << "the one in line";
 }
 
 TEST_F(UringReadsTest, WriteBackTakesOneWorkerAtMost) {
@@ -94,8 +95,7 @@ TEST_F(UringReadsTest, AColdReadDoesNotWaitBehindAnotherDisk) {
   ASSERT_EQ(::fsync(file_), 0);
   ASSERT_EQ(::posix_fadvise(file_, 0, 0, POSIX_FADV_DONTNEED), 0);
   if (io_->cached(file_, 0, 100'000)) GTEST_SKIP() << "impossible here: this file system keeps files in memory";
-  io_->read(disk_[0], 0, slow_[0]);
-  io_->read(disk_[0], 0, slow_[1]);
+  block_reads(other_disk_, 2);
   test::Results got;
   uint8_t byte = 0;
   ReadOp cold(got.completion());
@@ -105,7 +105,7 @@ TEST_F(UringReadsTest, AColdReadDoesNotWaitBehindAnotherDisk) {
   turn_until([&] { return !got.empty(); });
   EXPECT_EQ(byte, 'x');
   EXPECT_TRUE(waited_.empty());
-  disk_gives("ab");
+  release_reads();
   turn_until([&] { return waited_.list.size() == 2; });
 }
 

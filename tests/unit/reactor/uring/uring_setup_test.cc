@@ -69,5 +69,14 @@ TEST(UringSetup, FeaturesNameKernelAndPageCacheWay) {
   EXPECT_THAT((*forced)->features(), HasSubstr("mincore"));
 }
 
+TEST(CompletionQueueTest, ShrinksOnlyWhereThatFitsTheLockedMemoryLimit) {
+  if (::sysconf(_SC_PAGESIZE) != 4096) GTEST_SKIP() << "impossible here: the sizes assume pages of 4 KiB";
+  EXPECT_EQ(fit_completion_queue(256, 4096, 32, {.memlock_bytes = 8 << 20}), 4096u);
+  EXPECT_EQ(fit_completion_queue(256, 4096, 96, {.memlock_bytes = 8 << 20}), 1024u);
+  EXPECT_EQ(fit_completion_queue(256, 4096, 192, {.memlock_bytes = 8 << 20}), 512u);
+  EXPECT_EQ(fit_completion_queue(256, 4096, 192, {.memlock_bytes = UINT64_MAX}), 4096u);
+  EXPECT_EQ(fit_completion_queue(256, 4096, 4, {.memlock_bytes = 64 << 10}), 4096u);
+}
+
 }  // namespace
 }  // namespace pelton::uring_setup_test
