@@ -38,10 +38,10 @@ void Buffer::reset() {
 }
 
 BufferPool::BufferPool(Loop& loop, size_t limit, size_t keep)
-    : loop_(loop), limit_(limit), keep_(keep) {}
+    : loop_(loop), account_(limit), keep_(keep) {}
 
 BufferPool::~BufferPool() {
-  CHECK(used_ == 0, "buffers outlive their pool");
+  CHECK(used_bytes() == 0, "buffers outlive their pool");
   for (size_t index = 0; index < kClasses; ++index)
     for (uint8_t* memory : free_[index]) ::munmap(memory, class_size(index));
 }
@@ -50,7 +50,10 @@ std::optional<Buffer> BufferPool::acquire(size_t size, size_t limit) {
   if (size > kLargest) return std::nullopt;
   size_t index = class_of(std::max(size, kSmallest));
   size_t bytes = class_size(index);
-  if (bytes > limit - std::min(used_, limit)) return std::nullopt;
+  if (bytes > limit - std::min(used_bytes(), limit)) {
+    lowest_refused_limit_ = std::min(lowest_refused_limit_, limit_bytes());
+    return std::nullopt;
+  }
   uint8_t* memory;
   if (!free_[index].empty()) {
     memory = free_[index].back();
@@ -60,12 +63,12 @@ std::optional<Buffer> BufferPool::acquire(size_t size, size_t limit) {
     memory = map(bytes);
     if (memory == nullptr) return std::nullopt;
   }
-  used_ += bytes;
+  account_.add(bytes);
   return Buffer(this, {memory, bytes});
 }
 
 void BufferPool::give_back(MutableBytes memory) {
-  used_ -= memory.size();
+  account_.subtract(memory.size());
   if (memory.size() <= keep_ - kept_) {
     free_[class_of(memory.size())].push_back(memory.data());
     kept_ += memory.size();
@@ -75,7 +78,12 @@ void BufferPool::give_back(MutableBytes memory) {
   wake_waiters();
 }
 
+void BufferPool::wake_if_limit_grew() {
+  if (limit_bytes() > lowest_refused_limit_) wake_waiters();
+}
+
 void BufferPool::wake_waiters() {
+  lowest_refused_limit_ = SIZE_MAX;
   // All of them: the first may want more than there is, or have no use for it any more, and those behind
   // it would wait for a release that never comes. Who gets nothing lines up again, in the same order.
   while (!waiters_.empty()) {

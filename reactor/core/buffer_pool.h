@@ -17,6 +17,7 @@
 #include "reactor/base/bytes.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
+#include "reactor/core/shared_budget.h"
 
 namespace pelton {
 
@@ -62,17 +63,20 @@ class BufferPool {
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
   ~BufferPool();
+  void draw_from(SharedBudget& budget) { account_.draw_from(budget); }
 
   // nullopt: the limit is reached (or size is beyond kLargest, or the kernel has no memory).
-  std::optional<Buffer> acquire(size_t size) { return acquire(size, limit_); }
+  std::optional<Buffer> acquire(size_t size) { return acquire(size, limit_bytes()); }
   // With another limit for this one.
   std::optional<Buffer> acquire(size_t size, size_t limit);
   void wait(BufferWaiter& waiter) { waiters_.push_back(waiter); }
   // Lets every waiter try again, for a caller that has raised the limit that it passes to acquire().
   void wake_waiters();
+  // Other shards wake no waiter when they return memory to a shared budget, so call this periodically in a shortage.
+  void wake_if_limit_grew();
 
-  size_t used_bytes() const { return used_; }
-  size_t limit_bytes() const { return limit_; }
+  size_t used_bytes() const { return account_.used(); }
+  size_t limit_bytes() const { return account_.limit(); }
   size_t kept_bytes() const { return kept_; }
 
  private:
@@ -82,9 +86,9 @@ class BufferPool {
   void give_back(MutableBytes memory);
 
   Loop& loop_;
-  size_t limit_;
+  BudgetAccount account_;
   size_t keep_;
-  size_t used_ = 0;
+  size_t lowest_refused_limit_ = SIZE_MAX;  // It is reset when the waiters are woken.
   size_t kept_ = 0;
   std::array<std::vector<uint8_t*>, kClasses> free_;
   IntrusiveList<BufferWaiter, BufferTag> waiters_;

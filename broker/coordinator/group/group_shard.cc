@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/core/config/resources.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "reactor/base/log.h"
@@ -13,12 +13,6 @@ namespace pelton::broker::group {
 using proto::ErrorCode;
 
 namespace {
-
-// Returns one shard's share.
-size_t memory_limit(const BrokerConfig& config, size_t shards) {
-  constexpr size_t kLeast = size_t{1} << 20;
-  return std::max(memory_budgets(config, shards).groups / shards, kLeast);
-}
 
 coordinator::CoordinatorShard::Options group_shard_options(const BrokerConfig& config) {
   return {.topic = kOffsetsTopic,
@@ -46,7 +40,7 @@ GroupShard::GroupShard(BrokerShard& here, share::ShareStateChannel& share_states
     : here_(here),
       share_states_(share_states),
       config_(GroupConfig::of(here.config)),
-      memory_(memory_limit(here.config, here.shard.count()), this),
+      memory_(here.budgets->groups, this),
       coordinators_(here, group_shard_options(here.config), *this) {}
 
 GroupShard::~GroupShard() = default;
@@ -94,6 +88,14 @@ void GroupShard::memory_is_short() {
   log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; delete "
            "unused groups, or raise pelton.groups.max.bytes and restart the broker ({} similar messages suppressed)",
            memory_.used(), here_.shard.id(), memory_.limit(), passed_over);
+  remove_unused_groups();
+}
+
+void GroupShard::return_borrowed_memory() {
+  if (memory_.poll_shortage()) remove_unused_groups();
+}
+
+void GroupShard::remove_unused_groups() {
   coordinators_.for_each_loaded([](auto& machine) { as_group_coordinator(&machine)->relieve(); });
 }
 

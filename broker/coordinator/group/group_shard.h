@@ -48,6 +48,8 @@ class GroupShard final : public MetadataListener,
   };
   Listed list_from(int32_t index);
   const MemoryGauge& memory() const { return memory_; }
+  // Removes unused groups if another shard lacks memory that this shard has borrowed.
+  void return_borrowed_memory();
 
   // Writes a transaction's marker to a partition of __consumer_offsets, which commits or discards the transaction's
   // offsets. `done` receives a coordinator's error (kNotCoordinator, kCoordinatorLoadInProgress and
@@ -55,6 +57,7 @@ class GroupShard final : public MetadataListener,
   void complete_transaction(int32_t partition, const coordinator::Marker& marker, coordinator::ErrorCallback done);
 
  private:
+  void remove_unused_groups();
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override;
   // --- MemoryGauge::Relief, TopicDirectory ---
   void memory_is_short() override;

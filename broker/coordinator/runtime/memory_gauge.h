@@ -4,10 +4,12 @@
 // Owner shard: that of its groups, which it outlives.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
 #include "reactor/base/check.h"
+#include "reactor/core/shared_budget.h"
 
 namespace pelton::broker {
 
@@ -25,32 +27,34 @@ class MemoryGauge {
     ~Relief() = default;
   };
 
-  explicit MemoryGauge(size_t limit, Relief* relief = nullptr) : limit_(limit), relief_(relief) {}
+  explicit MemoryGauge(size_t limit, Relief* relief = nullptr) : account_(limit), relief_(relief) {}
+  MemoryGauge(SharedBudget& budget, Relief* relief) : account_(budget), relief_(relief) {}
   MemoryGauge(const MemoryGauge&) = delete;
   MemoryGauge& operator=(const MemoryGauge&) = delete;
 
-  size_t used() const { return used_; }
-  size_t limit() const { return limit_; }
+  size_t used() const { return account_.used(); }
+  size_t limit() const { return account_.limit(); }
+  bool poll_shortage() { return account_.poll_shortage(); }
   // Requests that were, since the start.
   uint64_t turned_away() const { return turned_away_; }
   // Whether a request may add `bytes`.
   bool admits(size_t bytes) {
-    if (bytes == 0 || (used_ < limit_ && bytes <= limit_ - used_)) return true;
+    if (bytes == 0 || bytes <= std::max(limit(), used()) - used()) return true;
     ++turned_away_;
+    account_.report_shortage();
     if (relief_ != nullptr) relief_->memory_is_short();
     return false;
   }
 
-  void add(size_t bytes) { used_ += bytes; }
+  void add(size_t bytes) { account_.add(bytes); }
   void take_off(size_t bytes) {
-    CHECK(bytes <= used_, "memory is taken off once");
-    used_ -= bytes;
+    CHECK(bytes <= used(), "memory is taken off once");
+    account_.subtract(bytes);
   }
 
  private:
-  const size_t limit_;
+  BudgetAccount account_;
   Relief* const relief_;
-  size_t used_ = 0;
   uint64_t turned_away_ = 0;
 };
 
@@ -64,8 +68,9 @@ class MemoryCharge {
 
   size_t bytes() const { return bytes_; }
   void set(size_t bytes) {
-    gauge_.take_off(bytes_);
-    gauge_.add(bytes_ = bytes);
+    if (bytes < bytes_) gauge_.take_off(bytes_ - bytes);
+    if (bytes > bytes_) gauge_.add(bytes - bytes_);
+    bytes_ = bytes;
   }
 
  private:

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/core/config/resources.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/leader_check.h"
@@ -11,12 +11,6 @@
 
 namespace pelton::broker::share_state {
 namespace {
-
-// Returns one shard's share of a budget that is half as large as that of the groups.
-size_t share_state_memory_limit(const BrokerConfig& config, size_t shards) {
-  constexpr size_t kMinBytes = size_t{1} << 20;
-  return std::max(memory_budgets(config, shards).groups / 2 / shards, kMinBytes);
-}
 
 coordinator::CoordinatorShard::Options share_state_shard_options(const ShareStateConfig& config) {
   return {
@@ -32,7 +26,7 @@ coordinator::CoordinatorShard::Options share_state_shard_options(const ShareStat
 
 ShareStateShard::ShareStateShard(BrokerShard& here)
     : here_(here),
-      memory_(share_state_memory_limit(here.config, here.shard.count()), this),
+      memory_(here.budgets->share_state, this),
       coordinators_(here, share_state_shard_options(here.config.share_state), *this) {}
 
 void ShareStateShard::on_catalog_applied(BrokerShard& /*here*/) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/core/config/resources.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 
@@ -12,12 +12,6 @@ namespace pelton::broker::transaction {
 using proto::ErrorCode;
 
 namespace {
-
-// Returns one shard's share.
-size_t transaction_memory_limit(const BrokerConfig& config, size_t shards) {
-  constexpr size_t kMinBytes = size_t{1} << 20;
-  return std::max(memory_budgets(config, shards).transactions / shards, kMinBytes);
-}
 
 coordinator::CoordinatorShard::Options transaction_shard_options(const TransactionConfig& config) {
   return {.topic = kTransactionsTopic,
@@ -33,7 +27,7 @@ coordinator::CoordinatorShard::Options transaction_shard_options(const Transacti
 TransactionShard::TransactionShard(BrokerShard& here, coordinator::TransactionChannel& channel)
     : here_(here),
       channel_(channel),
-      memory_(transaction_memory_limit(here.config, here.shard.count()), this),
+      memory_(here.budgets->transactions, this),
       coordinators_(here, transaction_shard_options(here.config.transactions), *this) {}
 
 TransactionShard::~TransactionShard() = default;

@@ -49,6 +49,7 @@ sources = files(
   'remote_settings.cc',
   'resources.cc',
   'settings.cc',
+  'shared_budgets.cc',
   'single_node.cc',
   'ssl_texts.cc',
   'stored_data.cc',

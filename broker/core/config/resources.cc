@@ -22,8 +22,9 @@ constexpr size_t kMebibyte = size_t{1} << 20;
 // A lower limit gets the budgets of this one, because smaller budgets could not hold a batch of the default size.
 constexpr size_t kMinBudgetedMemory = 32 * kMebibyte;
 constexpr size_t kMemoryPerShard = 64 * kMebibyte;
-// A limit that reaches both of these sizes gives the budgets of a machine with that much memory.
+// A lower limit is tight, and reduces the budgets of the whole broker.
 constexpr size_t kAmpleMemory = 2048 * kMebibyte;
+// A lower limit reduces the amounts that each shard has to itself.
 constexpr size_t kAmpleMemoryPerShard = 256 * kMebibyte;
 // A worker thread may need the decompressed size of a batch, which is up to 100 MiB by default.
 constexpr size_t kMemoryPerWorker = 256 * kMebibyte;
@@ -44,7 +45,7 @@ size_t budgeted_memory(const BrokerConfig& config, const HostLimits& host) {
   return std::max(static_cast<size_t>(config.memory_bytes), kMinBudgetedMemory);
 }
 
-bool is_tight(const BrokerConfig& config, size_t shards) {
+bool is_tight_per_shard(const BrokerConfig& config, size_t shards) {
   return is_limited(config) &&
          static_cast<size_t>(config.memory_bytes) < std::max(kAmpleMemory, shards * kAmpleMemoryPerShard);
 }
@@ -157,7 +158,7 @@ void set_request_budgets(const BrokerConfig& config, size_t shards, MemoryBudget
   constexpr size_t kMinReadBuffers = kMebibyte / 2;
   const auto largest = static_cast<size_t>(config.socket_request_max_bytes);
   const size_t per_shard = budgets.memory / shards;
-  if (is_tight(config, shards) && config.queued_max_request_bytes <= 0) {
+  if (is_tight_per_shard(config, shards) && config.queued_max_request_bytes <= 0) {
     // A request that is larger than the budget is still received, one at a time (see ReceivePool).
     budgets.receive_buffers = std::max(per_shard / 8, 4 * kMebibyte);
     budgets.read_buffers = per_shard / 32;
@@ -194,15 +195,18 @@ const HostLimits& host_limits() {
 MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const HostLimits& host) {
   MemoryBudgets budgets{.memory = budgeted_memory(config, host), .limited = is_limited(config)};
   const size_t memory = budgets.memory;
-  const bool tight = is_tight(config, shards);
+  const bool tight = budgets.limited && memory < kAmpleMemory;
   // A tight limit lowers a fixed budget to a fraction of the memory.
   const auto fixed = [&](size_t bytes, size_t divisor) { return tight ? std::min(bytes, memory / divisor) : bytes; };
+  const auto fixed_per_shard = [&](size_t bytes, size_t divisor) {
+    return is_tight_per_shard(config, shards) ? std::min(bytes, memory / divisor / shards) : bytes;
+  };
   const auto configured = [](int64_t bytes, size_t otherwise) {
     return bytes >= 0 ? static_cast<size_t>(bytes) : otherwise;
   };
   set_request_budgets(config, shards, budgets);
-  budgets.kept_buffers = fixed(8 * kMebibyte, 32 * shards);
-  budgets.io_buffers = fixed(17 * kMebibyte, 24 * shards);
+  budgets.kept_buffers = fixed_per_shard(8 * kMebibyte, 32);
+  budgets.io_buffers = fixed_per_shard(17 * kMebibyte, 24);
   budgets.groups = configured(config.groups_max_bytes, memory / (tight ? 16 : 8));
   budgets.transactions = configured(config.transactions.max_bytes, memory / (tight ? 32 : 16));
   budgets.fetch_sessions = fixed(64 * kMebibyte, 32);  // 64 MiB hold about 300,000 partitions.
@@ -213,7 +217,7 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   budgets.worker_output = std::max(fixed(64 * kMebibyte, 32), std::min(shards * 16 * kMebibyte, memory / 32));
   budgets.dirty_pages = budgets.limited ? memory / 8 : 0;
   budgets.recompressed_batches = fixed(64 * kMebibyte, 8);
-  budgets.large_response = fixed(kMaxAnswerBytes + kMaxEncodedBytes, 4 * shards);
+  budgets.large_response = fixed_per_shard(kMaxAnswerBytes + kMaxEncodedBytes, 4);
   return budgets;
 }
 
@@ -235,7 +239,7 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
   }
   fit_shards(config, host, warnings);
   warn_about_small_sockets(config, warnings);
-  if (!is_tight(config, static_cast<size_t>(config.shards))) return warnings;
+  if (!is_tight_per_shard(config, static_cast<size_t>(config.shards))) return warnings;
   const size_t memory = budgeted_memory(config, host);
   if (memory < kMemoryPerShard) {
     warnings.push_back(fmt::format(

@@ -28,7 +28,7 @@ struct MemoryBudgets {
   uint64_t memory = 0;   // The budgets are derived from this size.
   bool limited = false;  // `memory` comes from a cgroup or from pelton.memory.bytes.
 
-  // These budgets apply to each shard.
+  // These are the equal shares of each shard. shared_budgets.h lets shards borrow beyond the first three.
   size_t receive_buffers = 0;
   size_t read_buffers = 0;
   size_t request_memory = 0;

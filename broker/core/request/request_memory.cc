@@ -3,8 +3,7 @@
 namespace pelton::broker {
 
 void RequestMemory::charge(size_t& charged, size_t bytes) {
-  used_ += bytes;
-  used_ -= charged;
+  account_.set_used(account_.used() + bytes - charged);
   charged = bytes;
   // All of them, as BufferPool does: who finds it short again lines up again.
   while (!waiters_.empty() && !is_short()) {

@@ -11,6 +11,7 @@
 
 #include "reactor/core/buffer_pool.h"
 #include "reactor/core/loop.h"
+#include "reactor/core/shared_budget.h"
 
 namespace pelton::broker {
 
@@ -19,24 +20,24 @@ class RequestMemory {
   // What decoding may take when nothing is left.
   static constexpr size_t kLeast = 64 * 1024;
 
-  RequestMemory(Loop& loop, size_t limit) : loop_(loop), limit_(limit) {}
+  RequestMemory(Loop& loop, size_t limit) : loop_(loop), account_(limit) {}
+  void draw_from(SharedBudget& budget) { account_.draw_from(budget); }
 
   // What was charged so far becomes `bytes`.
   void charge(size_t& charged, size_t bytes);
-  bool is_short() const { return used_ >= limit_; }
-  bool has_plenty() const { return used_ < limit_ / 2; }
+  bool is_short() const { return used_bytes() >= limit_bytes(); }
+  bool has_plenty() const { return used_bytes() < limit_bytes() / 2; }
   // What decoding one more request may take.
-  size_t left() const { return std::max(limit_ - std::min(used_, limit_), kLeast); }
+  size_t left() const { return std::max(limit_bytes(), used_bytes() + kLeast) - used_bytes(); }
   // In line for being told, once, that it is short no longer.
   void wait(BufferWaiter& waiter) { waiters_.push_back(waiter); }
 
-  size_t used_bytes() const { return used_; }
-  size_t limit_bytes() const { return limit_; }
+  size_t used_bytes() const { return account_.used(); }
+  size_t limit_bytes() const { return account_.limit(); }
 
  private:
   Loop& loop_;
-  size_t limit_;
-  size_t used_ = 0;
+  BudgetAccount account_;
   IntrusiveList<BufferWaiter, BufferTag> waiters_;
 };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/core/common/descriptors.h"
+#include "broker/core/config/shared_budgets.h"
 
 namespace pelton::broker {
 
@@ -13,6 +14,9 @@ BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
       config(config_),
       log_dirs(its_log_dirs),
       disk_failures(its_disk_failures),
+      budgets(peers.empty()
+                  ? std::shared_ptr<SharedBudgets>(new SharedBudgets(shared_budgets(its_config, its_shard.count())))
+                  : peers.front()->budgets),
       storage(its_shard, share_descriptors(its_shard.count()).segments),
       notices(its_shard.loop()),
       config_(its_config),

@@ -35,6 +35,8 @@ class AuditLog;          // security/auth/audit_log.h
 class Authorizer;        // security/auth/authorizer.h
 class PartitionSet;      // replica/partition/partition_set.h
 
+struct SharedBudgets;
+
 struct ShardCounters {
   uint64_t requests = 0;
   uint64_t requests_hopped = 0;       // requests, or parts of requests, sent to another shard
@@ -59,6 +61,7 @@ struct BrokerShard {
   const BrokerConfig& config;
   const storage::LogDirs& log_dirs;
   DiskFailureListener& disk_failures;
+  const std::shared_ptr<SharedBudgets> budgets;  // All shards of the broker have the same object.
   storage::ShardStorage storage;
   Notices notices;  // before those that tell
 

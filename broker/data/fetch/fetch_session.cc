@@ -1,5 +1,8 @@
 #include "broker/data/fetch/fetch_session.h"
 
+#include <algorithm>
+
+#include "broker/core/config/shared_budgets.h"
 #include "broker/data/fetch/session_watches.h"
 #include "reactor/base/check.h"
 #include "reactor/base/log.h"
@@ -106,8 +109,30 @@ std::list<SessionPartition> FetchSession::replace_with_copies() {
   return other;
 }
 
-FetchSessions::FetchSessions(Bounds share, Bounds total) : share_(share), total_(total) {}
+FetchSessions::FetchSessions(Bounds share, Bounds total)
+    : slots_(share.sessions), session_bytes_(share.bytes), all_bytes_(share.bytes), total_(total) {}
+
+FetchSessions::FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards)
+    : slots_(budgets.session_slots),
+      session_bytes_(budgets.session_bytes),
+      all_bytes_(budgets.session_and_watch_bytes),
+      total_{slots, 2 * session_bytes_.max_limit()},
+      replica_share_{slots == 0 ? 0 : std::max<size_t>(slots / shards, 1),
+                     session_bytes_.max_limit() * std::min(shards, kMaxEqualShares) / shards} {}
+
 FetchSessions::~FetchSessions() = default;
+
+FetchSessions::Bounds FetchSessions::bounds_for(bool privileged) const {
+  const Bounds least = privileged ? replica_share_ : Bounds{};
+  return {std::max(slots_.limit(), least.sessions), std::max(session_bytes_.limit(), least.bytes)};
+}
+
+void FetchSessions::return_borrowed(uint64_t now_ns) {
+  const bool lacks_slots = slots_.poll_shortage();
+  const bool lacks_memory = session_bytes_.poll_shortage();
+  if (!lacks_slots && !lacks_memory) return;
+  for (int evicted = 0; evicted < kMostEvictions && evict_stale(now_ns);) ++evicted;
+}
 
 std::shared_ptr<FetchSession> FetchSessions::resume(int32_t id, int32_t epoch, bool uses_topic_ids,
                                                     uint64_t now_ns, proto::ErrorCode& error) {
@@ -134,7 +159,7 @@ std::shared_ptr<FetchSession> FetchSessions::resume(int32_t id, int32_t epoch, b
 
 bool FetchSessions::make_room(uint64_t now_ns, Rank rank, size_t bytes, const Bounds& bounds) {
   for (int evicted = 0;; ++evicted) {
-    if (sessions_.size() < bounds.sessions && bytes_ + bytes <= bounds.bytes) return true;
+    if (sessions_.size() < bounds.sessions && session_bytes_.used() + bytes <= bounds.bytes) return true;
     // One that never fits, or that would take many others, moves nobody out for nothing.
     if (bounds.sessions == 0 || bytes > bounds.bytes || evicted == kMostEvictions) return false;
     if (!evict_stale(now_ns)) return evict_lower(rank, bytes, bounds);
@@ -165,7 +190,7 @@ bool FetchSessions::evict_lower(Rank rank, size_t bytes, const Bounds& bounds) {
   if (!lowest || lowest->first >= rank) return false;
   int32_t id = lowest->second;
   size_t freed = sessions_.find(id)->second.bytes;
-  if (sessions_.size() > bounds.sessions || bytes_ - freed + bytes > bounds.bytes) return false;
+  if (sessions_.size() > bounds.sessions || session_bytes_.used() - freed + bytes > bounds.bytes) return false;
   evict(id);
   return true;
 }
@@ -178,9 +203,11 @@ void FetchSessions::evict(int32_t id) {
 std::shared_ptr<FetchSession> FetchSessions::create(uint64_t random, uint64_t now_ns, size_t partitions,
                                                     size_t bytes, bool privileged) {
   size_t limit = max_partitions(privileged);
-  if (partitions > limit || !make_room(now_ns, {privileged, partitions}, kSessionBytes + bytes, share_)) {
+  const Bounds bounds = bounds_for(privileged);
+  if (partitions > limit || !make_room(now_ns, {privileged, partitions}, kSessionBytes + bytes, bounds)) {
+    if (partitions <= limit) (sessions_.size() < bounds.sessions ? session_bytes_ : slots_).report_shortage();
     // A cache without free slots is normal, as in Apache Kafka.
-    if (partitions > limit || sessions_.size() < share_.sessions) log_no_session(now_ns, partitions, limit);
+    if (partitions > limit || sessions_.size() < bounds.sessions) log_no_session(now_ns, partitions, limit);
     return nullptr;
   }
   int32_t id = static_cast<int32_t>(random & INT32_MAX);
@@ -217,7 +244,8 @@ void FetchSessions::count(Entry& entry) {
     by_rank_.emplace(Rank{session.privileged, session.size()}, session.id);
   }
   partitions_ += session.size() - entry.partitions;
-  bytes_ += session.bytes() - entry.bytes;
+  slots_.set_used(sessions_.size());
+  session_bytes_.set_used(session_bytes_.used() + session.bytes() - entry.bytes);
   entry.partitions = session.size();
   entry.bytes = session.bytes();
   count_watches(entry);
@@ -229,7 +257,8 @@ bool FetchSessions::resized(const FetchSession& session) {
   if (found == sessions_.end()) return false;
   size_t before = found->second.bytes;
   count(found->second);
-  bool has_room = found->second.bytes <= before || bytes_ <= share_.bytes;
+  bool has_room = found->second.bytes <= before || session_bytes_.used() <= bounds_for(session.privileged).bytes;
+  if (!has_room) session_bytes_.report_shortage();
   size_t limit = max_partitions(session.privileged);
   if (has_room && session.size() <= limit) return true;
   log_no_session(session.last_used_ns, session.size(), limit);
@@ -242,10 +271,12 @@ void FetchSessions::erase(Entries::iterator at) {
   if (const auto& watches = entry.session->watches_; watches != nullptr && watches->in_use()) detach_watches(entry);
   watch_bytes_ -= entry.watch_bytes;
   partitions_ -= entry.partitions;
-  bytes_ -= entry.bytes;
+  session_bytes_.subtract(entry.bytes);
   by_use_.erase(entry.used);
   if (entry.evictable) by_rank_.erase(entry.ranked());
   sessions_.erase(at);
+  slots_.set_used(sessions_.size());
+  all_bytes_.set_used(bytes());
 }
 
 bool FetchSessions::close(int32_t id) {
@@ -276,13 +307,14 @@ void FetchSessions::count_watches(Entry& entry) {
   watch_bytes_ -= entry.watch_bytes;
   entry.watch_bytes = watches != nullptr ? static_cast<uint32_t>(watches->bytes()) : 0;
   watch_bytes_ += entry.watch_bytes;
+  all_bytes_.set_used(bytes());
 }
 
 // The least recently used sessions lose their watches first. Detached watches cannot be dropped, so they only
 // prevent new ones.
 void FetchSessions::enforce_watch_memory() {
   for (int32_t id : by_use_) {
-    if (watch_bytes_ == 0 || bytes_ + watch_bytes_ <= share_.bytes) return;
+    if (watch_bytes_ == 0 || session_bytes_.used() + watch_bytes_ <= all_bytes_.limit()) return;
     drop_watches(sessions_.find(id)->second);
   }
 }
@@ -320,7 +352,7 @@ SessionWatches* FetchSessions::watches_of(const std::shared_ptr<FetchSession>& s
   }
   // The table and the caller hold one reference each. Any other belongs to a fetch that may still change the session.
   if (session.use_count() > 2) return nullptr;
-  if (bytes() + SessionWatches::bytes_for(session->size(), shards) > share_.bytes) return nullptr;
+  if (bytes() + SessionWatches::bytes_for(session->size(), shards) > all_bytes_.limit()) return nullptr;
   session->watches_ = std::make_unique<SessionWatches>(session->partitions_);
   count_watches(found->second);
   return session->watches_.get();
@@ -331,6 +363,7 @@ void FetchSessions::end_fetch(SessionWatches& watches) {
   if (found == detached_.end()) return watches.end_fetch();
   detached_bytes_ -= found->second.bytes;
   detached_.erase(found);
+  all_bytes_.set_used(bytes());
 }
 
 WatchRegistry& FetchSessions::registry() {

@@ -5,8 +5,7 @@
 // another connection which uses its id (api/data/fetch.cc asks the shards in turn): as in Apache Kafka an id counts
 // in the whole broker, but not while a fetch of the other connection is at work on it.
 // Bounded: the partitions of a session, and on each shard the number of sessions and the bytes that they take together.
-// Each shard has its part of max.incremental.fetch.session.cache.slots for new ones, and looks for one to evict among
-// its own.
+// A shard draws slots and memory for new sessions from the broker's budgets, and evicts only its own sessions.
 // Who makes room (KIP-227): a session that nobody used for 120 s; else, for a new one of more partitions, the smallest
 // of those that are older than that. A replica's session is privileged: it takes the place of the smallest consumer's,
 // however young, and no consumer takes its place while it is used.
@@ -27,11 +26,13 @@
 #include "broker/network/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/shared_budget.h"
 
 namespace pelton::broker {
 
 class SessionWatches;
 class WatchRegistry;
+struct SharedBudgets;
 
 inline constexpr int32_t kNoSession = 0;
 inline constexpr int32_t kInitialEpoch = 0;
@@ -130,7 +131,12 @@ class FetchSessions final : public MigratingSessions {
   // `share`: what may be begun here, and grow here. `total`: what may be here with the sessions whose connections
   // moved in, since those are in use and their clients would have to begin again.
   FetchSessions(Bounds share, Bounds total);
+  // The broker has `slots` sessions and `shards` shards.
+  FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards);
   ~FetchSessions();
+
+  // Evicts stale sessions if another shard lacks slots or memory that this shard has borrowed.
+  void return_borrowed(uint64_t now_ns);
 
   // nullptr and an error, or the session at the expected epoch, which it moves on.
   std::shared_ptr<FetchSession> resume(int32_t id, int32_t epoch, bool uses_topic_ids,
@@ -163,7 +169,7 @@ class FetchSessions final : public MigratingSessions {
 
   size_t size() const { return sessions_.size(); }
   size_t partitions() const { return partitions_; }
-  size_t bytes() const { return bytes_ + watch_bytes_ + detached_bytes_; }
+  size_t bytes() const { return session_bytes_.used() + watch_bytes_ + detached_bytes_; }
   // Sessions that made room for others.
   uint64_t evictions() const { return evictions_; }
 
@@ -194,6 +200,7 @@ class FetchSessions final : public MigratingSessions {
     size_t bytes;
   };
 
+  Bounds bounds_for(bool privileged) const;
   bool make_room(uint64_t now_ns, Rank rank, size_t bytes, const Bounds& bounds);
   bool evict_stale(uint64_t now_ns);
   std::optional<Ranked> lowest_for(Rank rank) const;
@@ -208,10 +215,13 @@ class FetchSessions final : public MigratingSessions {
   void detach_watches(Entry& entry);
   void enforce_watch_memory();
 
-  Bounds share_;
+  BudgetAccount slots_;
+  BudgetAccount session_bytes_;
+  BudgetAccount all_bytes_;  // It follows bytes(), and limits only the watches.
   Bounds total_;
+  // A replica cannot evict the consumers of other shards, so it can always use an equal share of the budgets.
+  Bounds replica_share_{};
   size_t partitions_ = 0;
-  size_t bytes_ = 0;
   // Watches use only the part of the share that sessions leave free, so they never cost a client its session.
   size_t watch_bytes_ = 0;
   size_t detached_bytes_ = 0;

@@ -5,6 +5,7 @@
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/common/limit_log.h"
 #include "broker/core/config/resources.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
 #include "broker/network/net/connection_set.h"
@@ -18,6 +19,7 @@ constexpr size_t kSmallInNeed = size_t{64} << 10;
 // While others wait for its memory, a client reads so much of its answer in each of these times.
 constexpr uint64_t kPatienceNs = 5'000'000'000;
 constexpr uint64_t kLeastRead = uint64_t{1} << 20;
+constexpr size_t kUnscaledBytes = kMaxAnswerBytes + kMaxEncodedBytes;
 constexpr size_t kMaxScale = 8;  // The largest response must fit into Request::kStateLimit.
 
 LargeAnswers& line_of(const Request& request) {
@@ -28,11 +30,10 @@ bool is_short_of_memory(const Request& request) {
   return Connection::of(request).set().memory().is_short();
 }
 
-double scale_for(const Request& request, size_t free_bytes) {
-  constexpr size_t kUnscaled = kMaxAnswerBytes + kMaxEncodedBytes;
-  if (free_bytes >= kUnscaled) return static_cast<double>(std::min(free_bytes / kUnscaled, kMaxScale));
+size_t max_response_bytes(const Request& request, size_t free_bytes) {
+  if (free_bytes >= kUnscaledBytes) return std::min(free_bytes / kUnscaledBytes, kMaxScale) * kUnscaledBytes;
   const BrokerShard& here = Connection::of(request).broker_shard();
-  return static_cast<double>(memory_budgets(here.config, here.shard.count()).large_response) / kUnscaled;
+  return memory_budgets(here.config, std::min<size_t>(here.shard.count(), kMaxEqualShares)).large_response;
 }
 
 }  // namespace
@@ -102,6 +103,7 @@ bool LargeAnswers::has_memory(size_t freed) const {
 bool LargeAnswers::has_room() const { return begun_.empty() || (making_ == nullptr && has_memory()); }
 
 void LargeAnswers::look() {
+  if (making_ == nullptr) account_.set_used(begun_.empty() ? 0 : std::min(account_.used(), memory_.used_bytes()));
   while (!waiting_.empty() && has_room()) {
     LargeAnswer& next = waiting_.front();
     waiting_.pop_front();
@@ -112,7 +114,8 @@ void LargeAnswers::look() {
       continue;
     }
     next.begun_ = true;
-    next.scale_ = scale_for(next.request_, memory_.left());
+    account_.set_used(max_response_bytes(next.request_, memory_.left()));
+    next.scale_ = static_cast<double>(std::min(account_.used(), account_.limit())) / kUnscaledBytes;
     begun_.push_back(next);
     making_ = &next.request_;
     next.request_.hop(next.request_.home(), next.next_);

@@ -15,6 +15,7 @@
 #include "broker/core/request/request_memory.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
+#include "reactor/core/shared_budget.h"
 
 namespace pelton::broker {
 
@@ -69,8 +70,10 @@ class LargeAnswers {
   LargeAnswers(Loop& loop, const RequestMemory& memory)
       : loop_(loop),
         memory_(memory),
+        account_(SIZE_MAX),
         look_(TurnEnd::bind<&LargeAnswers::look>(this, kPhaseSpare)),
         patience_(Timer::bind<&LargeAnswers::on_patience_end>(this)) {}
+  void draw_from(SharedBudget& budget) { account_.draw_from(budget); }
 
   // For Connection: one that holds up its other requests is answered, and charged.
   void on_answered(const Request& request);
@@ -90,6 +93,7 @@ class LargeAnswers {
 
   Loop& loop_;
   const RequestMemory& memory_;
+  BudgetAccount account_;  // It reserves the largest possible size of a response while that is being built.
   Line waiting_;
   Line begun_;                       // and not gone: being made or sent
   const Request* making_ = nullptr;  // the last of those, until it is answered

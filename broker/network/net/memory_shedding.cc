@@ -43,6 +43,7 @@ void MemoryShedding::scan() {
                                                        requests_.used_bytes() > requests_.limit_bytes() / 2);
   if (frames_short) free_receive_buffers();
   if (frames_short || pool_.has_overdraft()) adjust_overdraft(frames_short);
+  if (frames_short) pool_.wake_if_limit_grew();
   if (requests_short) free_request_memory();
   if (frames_short || requests_short || pool_.has_overdraft()) on_shortage();
 }

@@ -25,6 +25,7 @@ class ReceivePool {
 
   ReceivePool(Io& io, BufferPool& buffers) : io_(io), buffers_(buffers) {}
   ~ReceivePool();
+  void draw_from(SharedBudget& budget) { buffers_.draw_from(budget); }
 
   // Wraps what the Io has lent.
   FrameHold adopt(const Lease& lease);
@@ -51,6 +52,7 @@ class ReceivePool {
     return held_bytes_ >= (disk_congested ? kCongestedBytes : kCrowdedBytes) || !has_plenty();
   }
   void wait(BufferWaiter& waiter) { buffers_.wait(waiter); }
+  void wake_if_limit_grew() { buffers_.wake_if_limit_grew(); }
 
   // Raises the limit by half, for when the pool is held by requests that wait for a stalled party. Such requests must
   // be refused meanwhile, or they would fill the overdraft too.

@@ -11,7 +11,7 @@
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
-#include "broker/core/config/resources.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/data/dead_letter/dead_letter_queue.h"
 #include "broker/data/fetch/delayed_fetch.h"
@@ -36,12 +36,13 @@
 namespace pelton::broker {
 namespace {
 
-std::unique_ptr<FetchSessions> make_fetch_sessions(const BrokerConfig& config, size_t shards) {
-  auto sessions = static_cast<size_t>(config.max_fetch_sessions);
-  FetchSessions::Bounds share{sessions == 0 ? 0 : std::max<size_t>(sessions / shards, 1),
-                              memory_budgets(config, shards).fetch_sessions / shards};
-  FetchSessions::Bounds with_migrated{sessions, 2 * share.bytes};
-  return std::make_unique<FetchSessions>(share, with_migrated);
+constexpr uint64_t kShortagePollNs = 2'000'000'000;
+
+void connect_budgets(ConnectionSet& connections, SharedBudgets& budgets) {
+  connections.receive_pool().draw_from(budgets.receive_buffers);
+  connections.send_options().buffers->draw_from(budgets.read_buffers);
+  connections.memory().draw_from(budgets.request_memory);
+  connections.large_answers().draw_from(budgets.large_responses);
 }
 
 int32_t find_transaction_coordinator(const CatalogSnapshot& catalog, std::string_view transactional_id) {
@@ -73,6 +74,15 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
     recovery_ = std::make_unique<TransactionRecovery>(*this);
     metadata_listeners.push_back(recovery_.get());
   }
+  if (shard.count() > kMaxEqualShares) start_timer(shortage_poll_, kShortagePollNs);
+}
+
+// Unused groups and stale fetch sessions stay until their memory is needed, which may happen on another shard.
+void ServerShard::poll_shortages() {
+  if (stopping) return;
+  groups_->return_borrowed_memory();
+  sessions_->return_borrowed(shard.loop().now_ns());
+  start_timer(shortage_poll_, kShortagePollNs);
 }
 
 void ServerShard::create_security(ShardLinks& links) {
@@ -115,10 +125,11 @@ void ServerShard::create_replication(ShardLinks& links) {
 }
 
 void ServerShard::create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel) {
-  sessions_ = make_fetch_sessions(config, shard.count());
+  sessions_ = std::make_unique<FetchSessions>(*budgets, static_cast<size_t>(config.max_fetch_sessions), shard.count());
   produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
+  connect_budgets(*connections_, *budgets);
   links.connections.add(*connections_);
   fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options(), remote_reader());
   links.fetch.add(*fetch_);

@@ -60,6 +60,7 @@ class ServerShard final : public BrokerShard {
   void create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel);
   void create_share_services(ShardLinks& links);
   void start(ClusterService& service);
+  void poll_shortages();
   RemoteReader* remote_reader() { return tiered_ ? &tiered_->reader() : nullptr; }
 
   std::vector<ClusterService*> cluster_services_;
@@ -90,6 +91,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<share_group::LagReader> share_lag_;
   std::unique_ptr<share::DeadLetterQueue> dead_letters_;
   std::unique_ptr<share::ShareShard> shares_;
+  Timer shortage_poll_ = Timer::bind<&ServerShard::poll_shortages>(this);
 };
 
 }  // namespace pelton::broker

@@ -1,0 +1,109 @@
+// A budget that several shards use without a lock. Each shard has a guaranteed amount, and borrows more in chunks from
+// a common pool. A shard that stays within its guarantee writes no shared memory.
+//
+// The loans never exceed the pool, and a loan is never revoked. A caller checks limit() before it records its usage,
+// so shards that compete for the rest of the pool can each exceed their limit by one request.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace pelton {
+
+// Any thread may use it, through a BudgetAccount. It must outlive its accounts.
+class alignas(64) SharedBudget {
+ public:
+  struct Terms {
+    size_t guaranteed = 0;  // Each shard can always use this amount.
+    size_t max_loan = 0;    // One shard can borrow this amount in addition.
+    size_t pool = 0;        // All shards together can borrow this amount.
+    // A shard borrows enough to cover this percentage of its usage. If it keeps a part of its limit free for urgent
+    // work, a value above 100 prevents other shards from taking that part.
+    size_t cover_percent = 100;
+  };
+
+  explicit SharedBudget(const Terms& terms) : terms_(terms), free_(terms.pool) {}
+
+ private:
+  friend class BudgetAccount;
+
+  const Terms terms_;
+  std::atomic<size_t> free_;
+  std::atomic<uint64_t> shortages_ = 0;
+};
+
+// One shard's usage of a budget. Only that shard's thread may use it.
+class BudgetAccount {
+ public:
+  explicit BudgetAccount(size_t fixed_limit) : terms_{.guaranteed = fixed_limit} {}
+  explicit BudgetAccount(SharedBudget& budget) { draw_from(budget); }
+  BudgetAccount(const BudgetAccount&) = delete;
+  BudgetAccount& operator=(const BudgetAccount&) = delete;
+  ~BudgetAccount() { set_used(0); }
+
+  // Replaces a fixed limit with the budget. Call it before the account is used.
+  void draw_from(SharedBudget& budget) {
+    terms_ = budget.terms_;
+    budget_ = &budget;
+  }
+
+  [[nodiscard]] size_t used() const { return used_; }
+  [[nodiscard]] size_t max_limit() const { return terms_.guaranteed + terms_.max_loan; }
+  // Returns the amount that this shard can use now, including the amount that it already uses.
+  [[nodiscard]] size_t limit() const {
+    if (terms_.max_loan == 0) return terms_.guaranteed;
+    return terms_.guaranteed + std::min(terms_.max_loan, loan_ + budget_->free_.load(std::memory_order_relaxed));
+  }
+
+  // The usage may exceed the limit.
+  void set_used(size_t amount) {
+    used_ = amount;
+    if (terms_.max_loan > 0) adjust_loan();
+  }
+  void add(size_t amount) { set_used(used_ + amount); }
+  void subtract(size_t amount) { set_used(used_ - amount); }
+
+  // Call this after rejecting a request. It has no effect unless the loans of other shards have lowered the limit.
+  void report_shortage() {
+    if (limit() < max_limit()) budget_->shortages_.fetch_add(1, std::memory_order_relaxed);
+  }
+  // Returns whether this shard has a loan, and a shortage has been reported since the previous call.
+  bool poll_shortage() {
+    if (terms_.max_loan == 0) return false;
+    const uint64_t previous = seen_shortages_;
+    seen_shortages_ = budget_->shortages_.load(std::memory_order_relaxed);
+    return loan_ > 0 && seen_shortages_ != previous;
+  }
+
+ private:
+  [[nodiscard]] size_t wanted_loan() const {
+    const size_t covered = used_ * terms_.cover_percent / 100;
+    if (covered <= terms_.guaranteed) return 0;
+    const size_t chunk = std::max<size_t>(terms_.guaranteed / 4, 1);
+    return std::min((covered - terms_.guaranteed + chunk - 1) / chunk * chunk, terms_.max_loan);
+  }
+
+  void adjust_loan() {
+    const size_t wanted = wanted_loan();
+    if (wanted < loan_) {
+      budget_->free_.fetch_add(loan_ - wanted, std::memory_order_relaxed);
+      loan_ = wanted;
+    }
+    while (loan_ < wanted) {
+      size_t available = budget_->free_.load(std::memory_order_relaxed);
+      if (available == 0) return;
+      const size_t taken = std::min(available, wanted - loan_);
+      if (budget_->free_.compare_exchange_weak(available, available - taken, std::memory_order_relaxed)) loan_ += taken;
+    }
+  }
+
+  SharedBudget::Terms terms_;
+  SharedBudget* budget_ = nullptr;
+  size_t used_ = 0;
+  size_t loan_ = 0;
+  uint64_t seen_shortages_ = 0;
+};
+
+}  // namespace pelton
