@@ -11,6 +11,7 @@ unit_programs += {
     'core/loop_test.cc',
     'core/mailbox_test.cc',
     'core/shard_test.cc',
+    'core/shared_budget_test.cc',
     'core/timer_wheel_test.cc',
     'epoll/epoll_io_test.cc',
     'linux/cgroup_test.cc',

@@ -67,6 +67,26 @@ TEST_F(BufferPoolTest, StopsAtItsLimitAndCallsWhoWaits) {
   EXPECT_EQ(first.list.size() + second.list.size(), 2u) << "once for each wait";
 }
 
+TEST_F(BufferPoolTest, WakesWaitersAfterAnotherShardHasReturnedMemory) {
+  SharedBudget budget({.guaranteed = 64 * kKiB, .max_loan = 64 * kKiB, .pool = 64 * kKiB});
+  BudgetAccount other(budget);
+  other.set_used(128 * kKiB);
+  BufferPool pool(loop, 0, 0);
+  pool.draw_from(budget);
+  EXPECT_FALSE(pool.acquire(128 * kKiB));
+  test::Results woken;
+  BufferWaiter waiter(woken.completion());
+  pool.wait(waiter);
+  pool.wake_if_limit_grew();
+  loop.run_turn(false);
+  EXPECT_TRUE(woken.empty());
+  other.set_used(0);
+  pool.wake_if_limit_grew();
+  loop.run_turn(false);
+  EXPECT_EQ(woken.list.size(), 1u);
+  EXPECT_TRUE(pool.acquire(128 * kKiB));
+}
+
 TEST_F(BufferPoolTest, AWaiterThatDiesLeavesTheLine) {
   BufferPool pool(loop, 64 * kKiB, 0);
   auto a = pool.acquire(1);
