@@ -102,6 +102,7 @@ unit_programs += {
     'config/config_topic_test.cc',
     'config/java_syntax_test.cc',
     'config/resources_test.cc',
+    'config/shared_budgets_test.cc',
   ],
 }
 
@@ -114,6 +115,7 @@ unit_programs += {
     'config/cluster_member_test.cc',
     'isr/replication_throttle_test.cc',
     'partition/isr_state_test.cc',
+    'tiering/remote_budgets_test.cc',
     'tiering/remote_retention_test.cc',
     'transaction/remote_queue_test.cc',
   ],
