@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <optional>
@@ -97,18 +98,11 @@ class ScriptedIo final : public LinuxIo {
   std::optional<Lease> lease() override { return std::nullopt; }
   bool leases_are_scarce() const override { return true; }
   void release(const Lease&) override {}
-  void fill(const Pipe&, FileFd, uint64_t, size_t, Op& op) override { complete(op.done, -ENOSYS); }
-  void look_up(const char*, Op& op) override { complete(op.done, -ENOSYS); }
-  void read(FileFd, uint64_t, ReadOp& op) override { complete(op.done, -ENOSYS); }
-  void read_ahead(FileFd, uint64_t, uint64_t) override {}
-  void write(FileFd, uint64_t, WriteOp& op) override { complete(op.done, -ENOSYS); }
   void run_task(FileTask& task) override { complete(task.done, task.work(task.owner, files())); }
-  void sync(FileFd, Op& op) override { complete(op.done, -ENOSYS); }
-  void sync_directory(FileFd, Op& op) override { complete(op.done, -ENOSYS); }
-  void unlink(const char*, Op& op) override { complete(op.done, -ENOSYS); }
-  void remove_directory(const char*, Op& op) override { complete(op.done, -ENOSYS); }
 
  private:
+  FileWorkers& workers() override { std::abort(); }  // A client starts no other file operation.
+
   void complete(Completion& done, int32_t result) {
     done.mark_started();
     done.set_result(result);
