@@ -89,7 +89,7 @@ class Window:
 
 
 def worker_runs(pid, others=None):
-    """How often each kernel worker thread that io_uring started for the process has run so far. others: a dictionary
+    """How often each file thread or io_uring kernel worker of the process has run so far. others: a dictionary
     that a caller who asks often keeps. It counts how often each other thread was seen, so that a hundred threads of a
     JVM are not read each time, on the cores that are measured."""
     runs, seen, before = {}, {}, others or {}
@@ -98,7 +98,7 @@ def worker_runs(pid, others=None):
         if times < 2:  # a worker has its name only shortly after its start
             task = pathlib.Path(f"/proc/{pid}/task/{thread}")
             try:
-                if (task / "comm").read_text().startswith("iou-wrk"):
+                if (task / "comm").read_text().startswith(("iou-wrk", "file-worker")):
                     runs[thread] = int((task / "schedstat").read_text().split()[2])
                     continue
             except OSError:  # the thread ended meanwhile
@@ -111,7 +111,7 @@ def worker_runs(pid, others=None):
 
 
 def own_threads(pid):
-    """Threads of the process without io_uring's kernel workers."""
+    """Threads of the process without file threads and io_uring's kernel workers."""
     return len(os.listdir(f"/proc/{pid}/task")) - len(worker_runs(pid))
 
 
