@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <span>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -66,12 +67,16 @@ RunOnShards run_before_loops(const std::vector<std::unique_ptr<BrokerShard>>& sh
   for (const storage::LogDir* directory : shards.front()->log_dirs.online()) found += directory->partitions().size();
   return [&shards, in_threads = has_threads && found > kFewLogs](const ShardWork& work) {
     std::vector<std::jthread> threads;
-    for (size_t id = 1; id < shards.size(); ++id) {
-      if (in_threads) {
+    auto start_thread = [&](size_t id) {
+      try {
         threads.emplace_back([&, id] { work(*shards[id]); });
-      } else {
-        work(*shards[id]);
+        return true;
+      } catch (const std::system_error&) {
+        return false;  // The process has reached its thread limit.
       }
+    };
+    for (size_t id = 1; id < shards.size(); ++id) {
+      if (!in_threads || !start_thread(id)) work(*shards[id]);
     }
     work(*shards[kCatalogShard]);
   };
