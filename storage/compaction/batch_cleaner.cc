@@ -27,7 +27,10 @@ Result<bool> finish(const proto::ThinnedBatch& thinned, std::vector<uint8_t>& ou
 }  // namespace
 
 BatchCleaner::BatchCleaner(const CompactionPlan& plan, std::vector<AbortedTransaction> aborted)
-    : plan_(plan), keys_(plan.max_key_bytes, plan.secret), transactions_(std::move(aborted)), clean_end_(plan.end) {}
+    : plan_(plan),
+      keys_(plan.max_key_bytes, plan.secret, plan.reserve_key_bytes),
+      transactions_(std::move(aborted)),
+      clean_end_(plan.end) {}
 
 Result<bool> BatchCleaner::index(const proto::BatchView& batch) {
   if (batch.last_offset() < plan_.dirty_from || batch.control() || !is_intact(batch)) return true;

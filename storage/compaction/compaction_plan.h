@@ -55,6 +55,7 @@ struct CompactionPlan {
   bool keep_deletions = false;  // Tombstones and markers stay even after their delete horizon.
   int32_t index_interval_bytes = 0;
   size_t max_key_bytes = 0;
+  KeyOffsets::Reserve reserve_key_bytes;  // If it is set, the round's thread calls it for more than max_key_bytes.
   uint64_t max_segment_bytes = std::numeric_limits<int32_t>::max();  // no start opens a larger one
   KeyOffsets::Secret secret{};
 

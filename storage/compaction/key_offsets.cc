@@ -2,6 +2,7 @@
 
 #include <bit>
 #include <cstring>
+#include <utility>
 
 namespace pelton::storage {
 namespace {
@@ -53,7 +54,8 @@ uint64_t sip_hash(uint64_t key0, uint64_t key1, Bytes bytes) {
   return state.a ^ state.b ^ state.c ^ state.d;
 }
 
-KeyOffsets::KeyOffsets(size_t max_bytes, const Secret& secret) : secret_(secret), max_bytes_(max_bytes) {}
+KeyOffsets::KeyOffsets(size_t max_bytes, const Secret& secret, Reserve reserve)
+    : secret_(secret), max_bytes_(max_bytes), reserve_(std::move(reserve)) {}
 
 KeyOffsets::Entry KeyOffsets::hashed(Bytes key) const {
   return {sip_hash(secret_[0], secret_[1], key), sip_hash(secret_[2], secret_[3], key)};
@@ -75,7 +77,8 @@ bool KeyOffsets::grow() {
     return true;
   }
   if (count_ < table_.size() / 4 * 3) return true;
-  if (3 * table_.size() * sizeof(Entry) > max_bytes_) return false;  // the old one and one of twice its size
+  const size_t bytes = 3 * table_.size() * sizeof(Entry);  // the old one and one of twice its size
+  if (bytes > max_bytes_ && !(reserve_ && reserve_(bytes))) return false;
   std::vector<Entry> old(table_.size() * 2);
   old.swap(table_);
   for (const Entry& entry : old) {

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "reactor/base/bytes.h"
@@ -17,8 +18,10 @@ namespace pelton::storage {
 class KeyOffsets {
  public:
   using Secret = std::array<uint64_t, 4>;
+  // Returns whether the map may grow to this many bytes, although they exceed max_bytes.
+  using Reserve = std::function<bool(size_t)>;
 
-  KeyOffsets(size_t max_bytes, const Secret& secret);
+  KeyOffsets(size_t max_bytes, const Secret& secret, Reserve reserve = nullptr);
 
   // Offsets come ascending. False: there is no room for another key.
   bool put(Bytes key, int64_t offset);
@@ -38,6 +41,7 @@ class KeyOffsets {
 
   Secret secret_;
   size_t max_bytes_;
+  Reserve reserve_;
   size_t count_ = 0;
   std::vector<Entry> table_;  // its size is a power of two
 };

@@ -73,6 +73,7 @@ broker::BrokerConfig sim_config(World& world, int shards, int transaction_versio
       "log.flush.offset.checkpoint.interval.ms=" + std::to_string(world.between(1000, 7000)),
       "log.retention.check.interval.ms=" + std::to_string(world.between(500, 5000)),
       "log.cleaner.backoff.ms=900",
+      "log.cleaner.threads=3",
       "log.cleaner.min.cleanable.ratio=0.1",
       "log.cleaner.delete.retention.ms=" + std::to_string(world.between(0, 3000)),
   };

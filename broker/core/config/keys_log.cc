@@ -24,6 +24,7 @@ void compression_type(BrokerConfig& config, const ConfigValue& value) {
 void cleaner_rate(BrokerConfig& config, const ConfigValue& value) { config.log_cleaner_bytes_per_second = value.real; }
 // Values are applied in the order of their keys, so this runs after log.cleaner.enable.
 void cleaner_threads(BrokerConfig& config, const ConfigValue& value) {
+  config.log_cleaner_threads = static_cast<int32_t>(value.number);
   if (value.number == 0) config.log_cleaner_enable = false;
 }
 void cleanable_ratio(BrokerConfig& config, const ConfigValue& value) {
@@ -54,7 +55,8 @@ constexpr BrokerKey kLogTable[] = {
          "Interval between checks for logs to compact.",
          number<&B::log_cleaner_backoff_ms>),
     acts("log.cleaner.dedupe.buffer.size", any(kLong), "134217728", kMedium, kClusterWide,
-         "Maximum memory for record keys during compaction. A log with more keys is compacted in several passes.",
+         "Maximum memory for record keys in all compaction threads together. A log with more keys is compacted in "
+         "several passes.",
          number<&B::log_cleaner_dedupe_bytes>),
     acts("log.cleaner.delete.retention.ms", at_least(kLong, 0), "86400000", kMedium, kClusterWide,
          "Default for the topic key delete.retention.ms.",
@@ -65,7 +67,7 @@ constexpr BrokerKey kLogTable[] = {
     idle(kCleanerBuffers, "log.cleaner.io.buffer.load.factor", any(kDouble), "0.9", kMedium, kClusterWide),
     idle(kCleanerBuffers, "log.cleaner.io.buffer.size", at_least(kInt, 0), "524288", kMedium, kClusterWide),
     acts("log.cleaner.io.max.bytes.per.second", any(kDouble), "1.7976931348623157E308", kMedium, kClusterWide,
-         "Maximum bytes per second that compaction reads and writes.", cleaner_rate),
+         "Maximum bytes per second that all compaction threads together read and write.", cleaner_rate),
     acts("log.cleaner.max.compaction.lag.ms", at_least(kLong, 1), kForever, kMedium, kClusterWide,
          "Default for the topic key max.compaction.lag.ms.",
          log_number<&LogConfig::max_compaction_lag_ms>),
@@ -75,7 +77,9 @@ constexpr BrokerKey kLogTable[] = {
          "Default for the topic key min.compaction.lag.ms.",
          log_number<&LogConfig::min_compaction_lag_ms>),
     acts("log.cleaner.threads", at_least(kInt, 0), "1", kMedium, kClusterWide,
-         "0 disables compaction, and cannot be set dynamically. With any other value, one log is compacted at a time.",
+         "Logs that are compacted at the same time. If it is not set, 1 for every 4 shards, from 1 to 4. The broker "
+         "uses at most 16 or 1 per shard, whichever is more, and 1 per 256 MiB of memory. 0 disables compaction, and "
+         "cannot be set dynamically.",
          cleaner_threads),
     acts("log.cleanup.policy", one_of(kList, "compact,delete"), "delete", kMedium, kClusterWide,
          "Default for the topic key cleanup.policy.",

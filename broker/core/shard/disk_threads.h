@@ -1,5 +1,5 @@
-// DiskThreads holds one thread for each log directory, for the long jobs that wait for its disk: compaction, periodic
-// checkpoints and the disk reserve. A disk that hangs therefore stops only its own jobs.
+// DiskThreads holds one thread for each log directory, for the long jobs that wait for its disk: periodic checkpoints
+// and the disk reserve. A disk that hangs therefore stops only its own jobs.
 //
 // The server owns the object. Any shard may submit jobs.
 #pragma once

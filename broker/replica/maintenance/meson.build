@@ -1,5 +1,7 @@
 sources = files(
   'background.cc',
+  'compaction_round.cc',
+  'compaction_scheduler.cc',
   'compaction_warnings.cc',
   'compactor.cc',
   'disk_space.cc',

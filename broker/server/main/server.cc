@@ -60,7 +60,7 @@ Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& co
 
 Result<void, std::string> Server::start_up(const Options& options) {
   if (config_.remote.enabled) {
-    auto tiered = open_tiered_storage(config_.remote, options.make_store);
+    auto tiered = open_tiered_storage(config_.remote, shards_.size(), options.make_store);
     if (!tiered) return std::unexpected(tiered.error());
     links_.tiered = std::move(*tiered);
   }
@@ -102,9 +102,11 @@ void Server::create_shared_services(const Options& options) {
   helpers_ = std::make_unique<HelperThreads>(
       shards_.size(), worker_options(config_, shards_.size(), options.has_threads), &BrokerHelperContext::make);
   for (auto& here : broker_shards_) here->helpers = helpers_.get();
+  compaction_scheduler_ =
+      std::make_unique<CompactionScheduler>(log_dirs_->places().size(), shards_.size(), options.has_threads);
   disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
   if (options.has_threads) {
-    // With several directories the wait for a reserve is limited, so its jobs must not queue behind compaction.
+    // With several directories the wait for a reserve is limited, so its jobs must not queue behind a checkpoint.
     if (log_dirs_->several()) reserve_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), true);
     disk_space_ = std::make_unique<DiskSpace>(*broker_shards_[kCatalogShard],
                                               reserve_threads_ ? *reserve_threads_ : *disk_threads_,
@@ -161,12 +163,11 @@ void Server::start_maintenance() {
     background_.push_back(std::make_unique<Background>(*here, *log_starts_, checkpoint, backgrounds_, *disk_threads_));
   for (auto& each : background_) backgrounds_.push_back(each.get());
   for (auto& each : background_) each->start();
-  CompactionTurns& of_process = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
+  size_t disk = 0;
   for (const storage::LogDir* directory : log_dirs_->online()) {
-    CompactionTurns& of_disk = *compaction_turns_.emplace_back(std::make_unique<CompactionTurns>());
-    HelperThreads& thread = disk_threads_->of(*directory);
     for (auto& here : broker_shards_)
-      compactors_.push_back(std::make_unique<Compactor>(*here, *directory, thread, of_disk, of_process));
+      compactors_.push_back(std::make_unique<Compactor>(*here, *directory, disk, *compaction_scheduler_));
+    ++disk;
   }
   for (auto& each : compactors_) each->start();
   if (disk_space_) disk_space_->start();

@@ -25,7 +25,7 @@ namespace pelton::broker {
 
 class Background;    // background.h
 class Compactor;     // compactor.h
-struct CompactionTurns;
+class CompactionScheduler;
 class DiskThreads;   // shard/disk_threads.h
 class HttpListener;  // status/http_listener.h
 struct ListenerTlsAtStart;
@@ -102,8 +102,8 @@ class Server {
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise
-  std::vector<std::unique_ptr<CompactionTurns>> compaction_turns_;  // The first is for the process, the rest per disk.
   std::vector<std::unique_ptr<Compactor>> compactors_;
+  std::unique_ptr<CompactionScheduler> compaction_scheduler_;  // Its threads work in the compactors.
   std::vector<std::unique_ptr<Background>> background_;
   std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
   std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk threads, which work in it.

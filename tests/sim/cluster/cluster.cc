@@ -51,6 +51,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
       fmt::format("log.index.interval.bytes={}", world.between(256, 4'096)),
       "log.initial.task.delay.ms=500",
       "log.cleaner.backoff.ms=900",
+      "log.cleaner.threads=3",
       "log.cleaner.min.cleanable.ratio=0.1",
   };
   add_share_overrides(sources.overrides);

@@ -23,6 +23,7 @@ unit_programs += {
     'group/transactional_offsets_test.cc',
     'handlers/auto_creation_test.cc',
     'handlers/describe_configs_test.cc',
+    'maintenance/compaction_scheduler_test.cc',
     'maintenance/compactor_test.cc',
     'metadata/catalog_replay_test.cc',
     'metadata/kept_metadata_test.cc',
@@ -33,7 +34,6 @@ unit_programs += {
     'metrics/metrics_test.cc',
     'metrics/tls_connections_test.cc',
     'net/connection_limits_test.cc',
-    'net/connection_move_test.cc',
     'net/connection_rate_test.cc',
     'net/frame_reader_test.cc',
     'oauth/initial_response_test.cc',
@@ -132,6 +132,13 @@ unit_programs += {
   'folder' : 'broker',
   'uses' : [broker_dep],
   'files' : ['net/authenticator_test.cc'],
+}
+
+unit_programs += {
+  'name' : 'connections',
+  'folder' : 'broker',
+  'uses' : [broker_dep],
+  'files' : ['net/connection_load_test.cc', 'net/connection_move_test.cc', 'net/socket_growth_test.cc'],
 }
 
 # Each of these folders lists its own program.

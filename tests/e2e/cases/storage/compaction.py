@@ -4,7 +4,7 @@ disk. The offsets that groups commit live in such a topic."""
 import contextlib
 import time
 
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import await_equal, case, expect, expect_equal
 from tests.support import kafka_codec
 from tests.support.connection import Connection
 
@@ -112,3 +112,35 @@ def committed_offsets(context):
             expect(time.monotonic() < end, f"the group is not there: {answer}")
             time.sleep(0.05)
         expect_equal([p["CommittedOffset"] for t in answer["Topics"] for p in t["Partitions"]], [commits], "committed")
+
+
+@case(brokers=("pelton",))
+def logs_of_one_shard_in_parallel(context):
+    """log.cleaner.threads is raised while the throttle pauses every round. The threads end after the last round."""
+    rate = "log.cleaner.io.max.bytes.per.second"
+    broker = context.own(_QUICK | {"pelton.shards": 1, rate: 1})
+    with Connection(broker.port) as connection:
+        def configure(resource_type, name, key, value):
+            resource = {"ResourceType": resource_type, "ResourceName": name, "Configs": [{"Name": key, "Value": value}]}
+            [result] = connection.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})["Responses"]
+            expect_equal(result["ErrorCode"], 0, f"setting {key}")
+
+        def workers():
+            return list(broker.threads().values()).count("helper")
+
+        topics = {name: connection.create_topic(name, 1, {"segment.bytes": 1 << 20}) for name in "abcdef"}
+        for topic_id in topics.values():
+            for number in range(11):
+                batch = kafka_codec.batch([(b"%d" % (number % 2), bytes(_SIZE))], timestamp=int(time.time() * 1000))
+                expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], 0, f"record {number}")
+        others = workers()
+        for name in topics:
+            configure(2, name, "cleanup.policy", "compact")
+        await_equal(workers, others + 1, "the worker threads with 1 cleaner")
+        configure(4, "", "log.cleaner.threads", "4")
+        await_equal(workers, others + 4, "the worker threads with 4 cleaners")
+        configure(4, "", rate, "1e12")
+        for name, topic_id in topics.items():
+            _wait_for_size(broker, name, 4 * _SIZE)
+            expect_equal(sorted(_read(connection, topic_id)), [8, 9, 10], f"the offsets of {name}")
+        await_equal(workers, others, "the worker threads after compaction")

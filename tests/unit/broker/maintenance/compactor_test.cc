@@ -75,5 +75,15 @@ TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {
   }
 }
 
+TEST_F(CompactorTest, ALoneRoundHasTheWholeBufferWithManyThreads) {
+  broker_.config.log_cleaner_threads = 4;
+  broker_.config.log_cleaner_dedupe_bytes = 300'000;
+  broker_.start();
+  broker_.create_topic("t", 1);
+  append(0, 3);
+  eventually([&] { return clean_end(0) > 0; });
+  EXPECT_EQ(clean_end(0), 4'000);
+}
+
 }  // namespace
 }  // namespace pelton::broker::compactor_test
