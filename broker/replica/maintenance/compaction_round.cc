@@ -58,6 +58,7 @@ void CompactionRound::on_due() {
   if (here_.stopping) return;
   if (step_pending_) return apply_step();
   if (!round_is_valid(find_partition())) return end_round();
+  scheduler_.trim_keys(permit_, compaction_limits(here_.config, here_.shard.count()));
   if (const uint64_t delay_ns = throttle_delay_ns(); delay_ns > 0) return wait(delay_ns);
   submit();
 }

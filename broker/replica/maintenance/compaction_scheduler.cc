@@ -134,10 +134,16 @@ std::vector<std::unique_ptr<HelperThreads>> CompactionScheduler::take_idle_threa
 }
 
 bool CompactionScheduler::reserve_keys(Permit permit, size_t bytes) {
-  if (bytes <= permit->key_bytes) return true;
-  if (!take_key_bytes(bytes - permit->key_bytes)) return false;
-  permit->key_bytes = bytes;
+  if (bytes > permit->key_bytes && !take_key_bytes(bytes - permit->key_bytes)) return false;
+  permit->key_bytes = std::max(permit->key_bytes, bytes);
+  permit->used_key_bytes = bytes;
   return true;
+}
+
+void CompactionScheduler::trim_keys(Permit permit, const CompactionLimits& limits) {
+  const size_t kept = std::clamp(limits.key_bytes / limits.threads, permit->used_key_bytes, permit->key_bytes);
+  key_bytes_ -= permit->key_bytes - kept;
+  permit->key_bytes = kept;
 }
 
 bool CompactionScheduler::take_key_bytes(size_t bytes) {

@@ -53,6 +53,7 @@ class CompactionScheduler {
     size_t disk = 0;
     uint64_t copy_bytes = 0;
     size_t key_bytes = 0;
+    size_t used_key_bytes = 0;
     Worker* worker = nullptr;  // It is null until the permit is granted.
     std::optional<uint64_t> io_began_ns = std::nullopt;
   };
@@ -71,6 +72,8 @@ class CompactionScheduler {
   bool poll(Permit permit, const CompactionLimits& limits, uint64_t now_ns);
   // The permit may still be queued. Its thread must not have a job.
   void release(Permit permit);
+  // Releases unused key memory above the round's share, which a change of the limits may lower. Call it between steps.
+  void trim_keys(Permit permit, const CompactionLimits& limits);
   // Records since when the round has been waiting for its disk, or that it no longer does.
   void set_io_began(Permit permit, std::optional<uint64_t> now_ns);
   // Runs the job on the thread of a granted permit. Returns false if that thread cannot be started.

@@ -55,6 +55,16 @@ TEST_F(CompactionSchedulerTest, ARoundHasItsShareOfTheKeyMemoryAndWhatIsFree) {
   EXPECT_TRUE(granted(third));
 }
 
+TEST_F(CompactionSchedulerTest, MoreThreadsGetTheKeyMemoryThatARunningRoundDoesNotUse) {
+  limits_.threads = 1;
+  const auto first = start();
+  EXPECT_TRUE(scheduler_.reserve_keys(first, 500));
+  limits_.threads = 3;
+  scheduler_.trim_keys(first, limits_);
+  start();
+  EXPECT_FALSE(granted(scheduler_.request(0, 0)));
+}
+
 TEST_F(CompactionSchedulerTest, ParallelRoundsUseAtMostHalfOfTheFreeSpace) {
   limits_.threads = 4;
   const auto first = start(0, 100);
