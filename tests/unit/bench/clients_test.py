@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
 from bench.load.report import published  # noqa: E402
-from bench.load.suite import goals, results  # noqa: E402
+from bench.load.suite import goals, results, usable_cores  # noqa: E402
 from bench.load.suite.comparisons import Comparison  # noqa: E402
 
 FACTS = ["cores", "processor", "kernel", "pelton", "librdkafka", "franz_go", "apache_kafka", "java"]
@@ -54,6 +54,26 @@ class Targets(unittest.TestCase):
             samples = {case: {"pelton": [{"cpu_ms_to_stable": figure}]} for case, figure in figures.items()}
             [verdict] = goals.judge(results.summarise(samples), goals.COORDINATOR_GOALS)
             self.assertEqual(verdict.reached, reached)
+
+
+class BusiestThread(unittest.TestCase):
+    def busiest(self, process_seconds: float, first: dict[int, float], *readings: dict[int, float]) -> float:
+        times = usable_cores.ThreadTimes(first)
+        for reading in readings:
+            times.add(reading)
+        return times.busiest(process_seconds)
+
+    def test_time_before_the_load_does_not_count(self) -> None:
+        self.assertEqual(self.busiest(5, {1: 100}, {1: 102, 2: 3}), 3)
+
+    def test_a_thread_that_has_ended_counts(self) -> None:
+        self.assertEqual(self.busiest(11, {1: 0}, {1: 1, 2: 5, 3: 4}, {1: 2}), 5)
+
+    def test_threads_that_follow_each_other_count_as_one(self) -> None:
+        self.assertEqual(self.busiest(6, {}, {1: 2}, {2: 2}, {}, {3: 2}), 6)
+
+    def test_threads_that_no_reading_saw_count_as_one(self) -> None:
+        self.assertEqual(self.busiest(10, {1: 0}, {1: 1}), 9)
 
 
 class Publishing(unittest.TestCase):
