@@ -73,7 +73,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   for (auto& shard : shards_)
     broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
                                                            broker_shards_, links_, options.transaction_channel));
-  for (auto& here : broker_shards_) here->storage.syncs->use_journals(opened->journals.options);
+  use_journals(opened->journals.options, options.max_journal_groups);
   create_shared_services(options);
   if (config_.cluster.enabled) {
     member_ = std::make_unique<MemberStartup>(*this, std::move(opened->member), options.has_threads, options.give_up);
@@ -84,6 +84,17 @@ Result<void, std::string> Server::start_up(const Options& options) {
   if (!config_.cluster.enabled) start_maintenance();
   if (config_.remote.enabled) start_backup();
   return {};
+}
+
+void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
+  std::vector<std::string> paths;
+  for (const auto& place : log_dirs_->places())
+    if (place.directory) paths.push_back(place.directory->path());
+  const auto groups = std::make_shared<storage::JournalGroups>(paths, journals, shards_.size(), max_groups);
+  for (auto& here : broker_shards_) {
+    here->storage.syncs->use_journals(journals);
+    here->storage.syncs->share_journals(groups, here->shard);
+  }
 }
 
 void Server::start_backup() {
@@ -101,6 +112,7 @@ void Server::start_backup() {
 void Server::create_shared_services(const Options& options) {
   helpers_ = std::make_unique<HelperThreads>(
       shards_.size(), worker_options(config_, shards_.size(), options.has_threads), &BrokerHelperContext::make);
+  helpers_->start_early();  // At a thread limit, jobs then wait for this thread instead of being refused.
   for (auto& here : broker_shards_) here->helpers = helpers_.get();
   compaction_scheduler_ =
       std::make_unique<CompactionScheduler>(log_dirs_->places().size(), shards_.size(), options.has_threads);
