@@ -25,20 +25,47 @@ uint64_t thread_cpu_time_ns() {
   return static_cast<uint64_t>(now.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(now.tv_nsec);
 }
 
+void become_helper() {
+  run_on_any_core();
+  ::pthread_setname_np(::pthread_self(), "helper");
+  // Where it is forbidden the helper competes as an equal: slower shards, nothing wrong.
+  (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNice);
+}
+
+template <class Body>
+bool try_start(std::thread& thread, Body body) {
+  try {
+    thread = std::thread(body);
+    return true;
+  } catch (const std::system_error&) {
+    return false;
+  }
+}
+
 }  // namespace
 
 HelperThreads::HelperThreads(size_t shards, const Options& options, MakeContext make_context)
     : make_context_(make_context),
+      idle_ms_(options.idle_ms),
       admissions_(shards, HelperAdmission(options.jobs)),
       memory_(options.byte_limit),
-      helpers_(options.threads == 0 ? 0 : static_cast<size_t>(options.threads) + 1) {}
+      helpers_(static_cast<size_t>(options.threads)) {
+  if (helpers_.empty()) return;
+  signal_.emplace();
+  short_bell_.emplace();
+}
 
 HelperThreads::~HelperThreads() {
-  ending_ = true;
-  for (Helper& helper : helpers_) {
-    helper.bell.ring();
-    if (helper.thread.joinable()) helper.thread.join();
+  if (helpers_.empty()) return;
+  {
+    std::lock_guard lock(turns_mutex_);  // No thread starts after this.
+    ending_ = true;
   }
+  signal_->notify();
+  short_bell_->ring();
+  for (Helper& helper : helpers_)
+    if (helper.thread.joinable()) helper.thread.join();
+  if (short_thread_.joinable()) short_thread_.join();
   turns_.clear();
 }
 
@@ -82,27 +109,32 @@ void HelperThreads::start_early() {
 }
 
 bool HelperThreads::start_threads(bool has_short) {
-  for (Helper& helper : for_all_jobs()) start(helper);
-  if (has_short) start(for_short_jobs());
-  return std::ranges::any_of(for_all_jobs(), [](const Helper& helper) { return helper.runs.load(); });
+  start_once(first_start_, &HelperThreads::start_first);
+  if (!first_start_.runs) return false;
+  if (has_short) start_once(short_start_, &HelperThreads::start_short);
+  return true;
 }
 
 // One that could not be started is tried again with the next job.
-void HelperThreads::start(Helper& helper) {
-  while (!helper.runs && helper.bell.works()) {
+void HelperThreads::start_once(Start& start, bool (HelperThreads::*launch)()) {
+  while (!start.runs) {
     // Another shard is at it, and may fail: a job that was taken meanwhile would never end.
-    if (helper.claimed.exchange(true)) {
+    if (start.claimed.exchange(true)) {
       std::this_thread::yield();
-      continue;
-    }
-    try {
-      helper.thread = std::thread([this, &helper, context = make_context_(stopping_)] { run(helper, *context); });
-      helper.runs = true;
-    } catch (const std::system_error&) {
-      helper.claimed = false;
+    } else if ((this->*launch)()) {
+      start.runs = true;
+    } else {
+      start.claimed = false;
       return;
     }
   }
+}
+
+// This needs no lock, because the new thread uses helpers_ only after its first job.
+bool HelperThreads::start_first() { return signal_->works() && add_thread(); }
+
+bool HelperThreads::start_short() {
+  return short_bell_->works() && try_start(short_thread_, [this] { run_short(); });
 }
 
 void HelperThreads::release(HelperLoan& loan, size_t bytes) {
@@ -112,7 +144,8 @@ void HelperThreads::release(HelperLoan& loan, size_t bytes) {
 }
 
 HelperThreads::Usage HelperThreads::usage() const {
-  return {.waiting = waiting_, .running = running_, .reserved = memory_.lent(), .refused = refused_};
+  return {.waiting = waiting_, .running = running_, .reserved = memory_.lent(), .refused = refused_,
+          .threads = threads_};
 }
 
 HelperContext& HelperThreads::own_context() {
@@ -133,33 +166,68 @@ void HelperJob::run_here() {
 // Who takes a job wakes the next.
 void HelperThreads::wake_one() {
   if (waiting_ == 0) return;
-  for (Helper& helper : for_all_jobs())
-    if (helper.bell.ring()) return;
-  if (all_long()) for_short_jobs().bell.ring();
+  signal_->notify();
+  if (all_long()) short_bell_->ring();
+}
+
+// At a thread limit, jobs wait for the threads that exist.
+bool HelperThreads::add_thread() {
+  Helper& helper = *std::ranges::find(helpers_, false, &Helper::in_use);
+  if (helper.thread.joinable()) helper.thread.join();
+  if (!try_start(helper.thread, [this, &helper] { run(helper); })) return false;
+  helper.in_use = true;
+  ++threads_;
+  return true;
 }
 
 // ---------------------------------------------------------------- on helpers
 
-void HelperThreads::run(Helper& helper, HelperContext& context) {
-  run_on_any_core();
-  ::pthread_setname_np(::pthread_self(), "helper");
-  // Where it is forbidden the helper competes as an equal: slower shards, nothing wrong.
-  (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNice);
-  for (helper.bell.listen(); !ending_; helper.bell.listen()) {
-    if (HelperJob* job = take(&helper == &for_short_jobs())) {
-      helper.bell.ignore();
-      wake_one();
+void HelperThreads::run(Helper& helper) {
+  become_helper();
+  std::unique_ptr<HelperContext> context;
+  for (signal_->listen(); !ending_; signal_->listen()) {
+    HelperJob* job = take(false);
+    const bool has_surplus = context != nullptr || threads_ > 1;
+    const bool idle = job == nullptr && !signal_->wait(has_surplus ? idle_ms_ : WorkerSignal::kNoTimeout);
+    signal_->ignore();
+    if (job != nullptr) {
       work(*job, context);
-    } else {
-      helper.bell.sleep();
+    } else if (idle) {
+      context.reset();
+      short_bell_->ring();  // That thread then frees its context too.
+      if (retire(helper)) return;
     }
   }
+  signal_->notify();  // Each thread that ends wakes the next.
+}
+
+void HelperThreads::run_short() {
+  become_helper();
+  std::unique_ptr<HelperContext> context;
+  for (short_bell_->listen(); !ending_; short_bell_->listen()) {
+    if (HelperJob* job = take(true)) {
+      short_bell_->ignore();
+      work(*job, context);
+    } else {
+      if (running_ == 0) context.reset();
+      short_bell_->sleep();
+    }
+  }
+}
+
+// A thread ends only if another one is free to take the next job.
+bool HelperThreads::retire(Helper& helper) {
+  std::lock_guard lock(turns_mutex_);
+  if (threads_ <= running_ + 1) return false;
+  helper.in_use = false;
+  --threads_;
+  return true;
 }
 
 // The next job in turn, with what it reserves; nullptr: there is none for this thread.
 HelperJob* HelperThreads::take(bool for_short) {
   std::lock_guard lock(turns_mutex_);
-  if (for_short && !all_long()) return nullptr;
+  if (ending_ || (for_short && !all_long())) return nullptr;
   line_up_submitted();
   auto may_begin = [this](const HelperPlace& place) {
     const auto& job = static_cast<const HelperJob&>(place);
@@ -171,6 +239,8 @@ HelperJob* HelperThreads::take(bool for_short) {
   --waiting_;
   ++running_;
   if (!job->is_short()) ++long_running_;
+  // One thread stays free for the next job, so that no shard has to start one.
+  if (running_ >= threads_ && threads_ < helpers_.size()) add_thread();
   return job;
 }
 
@@ -185,10 +255,12 @@ void HelperThreads::line_up_submitted() {
   }
 }
 
-void HelperThreads::work(HelperJob& job, HelperContext& context) {
+void HelperThreads::work(HelperJob& job, std::unique_ptr<HelperContext>& context) {
+  wake_one();
+  if (context == nullptr) context = make_context_(stopping_);
   uint64_t* cpu_ns = job.turn_.cpu_ns;
   const uint64_t before_ns = cpu_ns != nullptr ? thread_cpu_time_ns() : 0;
-  job.work_(job.owner_, context);
+  job.work_(job.owner_, *context);
   if (cpu_ns != nullptr) *cpu_ns += thread_cpu_time_ns() - before_ns;
   --running_;
   if (!job.is_short()) --long_running_;

@@ -1,10 +1,11 @@
-// HelperThreads: one or two threads of the process for computing that would hold a shard too long, such as
-// compressing a large batch; and one more that does short jobs while all of those are busy with long ones. A job is
+// HelperThreads: a pool of threads for computations that would stall a shard, such as compressing a large batch, and
+// one more thread that runs short jobs while all of those are busy with long ones. A job is
 // embedded in what needs it; its end comes home as a message.
 //
 // Owner: whoever makes the shards; destroyed before them and after their loops have ended. submit(), release() and
-// usage() are called on shards and take no lock: a helper that has lost its core holds no shard up. The threads start
-// with the first job (a shard that comes meanwhile waits for that) or earlier, run on any core and yield to the shards.
+// usage() are called on shards and take no lock: a helper that has lost its core holds no shard up. The first thread
+// starts with the first job (a shard that comes meanwhile waits for that) or earlier. Workers start the others on
+// demand, and idle ones end, except for the last. All run on any core and yield to the shards.
 // Invariants: clients take turns (HelperTurns); jobs of one client begin in the order in which they were submitted,
 // whatever their shards, so that a job never waits for a later one. Jobs and memory are bounded (helper_limits.h).
 // With no threads (simulation: one thread for everything) a job runs on its shard's loop after a random
@@ -16,7 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <span>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -25,12 +26,13 @@
 #include "reactor/linux/doorbell.h"
 #include "reactor/workers/helper_limits.h"
 #include "reactor/workers/helper_turns.h"
+#include "reactor/workers/worker_signal.h"
 
 namespace pelton {
 
 class HelperThreads;
 
-// What one helper keeps between jobs: working memory. Made on the thread that submits first.
+// What one helper keeps between jobs: working memory. The helper creates it, and frees it when it is idle.
 class HelperContext {
  public:
   virtual ~HelperContext() = default;
@@ -78,9 +80,10 @@ class HelperJob : public HelperPlace {
 class HelperThreads {
  public:
   struct Options {
-    int threads = 1;
+    int threads = 1;                    // The pool grows to this size.
     HelperAdmission::Limits jobs = {};  // of each shard
     size_t byte_limit = size_t{64} << 20;
+    int idle_ms = 5'000;
   };
   using MakeContext = std::unique_ptr<HelperContext> (*)(const std::atomic<bool>& stopping);
 
@@ -103,6 +106,7 @@ class HelperThreads {
     size_t running = 0;
     size_t reserved = 0;  // bytes, of all loans
     uint64_t refused = 0; // jobs that were not taken, since the start
+    size_t threads = 0;   // The thread for short jobs does not count.
   };
   Usage usage() const;
   size_t byte_limit() const { return memory_.limit(); }
@@ -111,30 +115,37 @@ class HelperThreads {
 
  private:
   friend class HelperJob;
-  struct Helper {
-    Doorbell bell;
+  // Lets one of several shards start a thread.
+  struct Start {
     std::atomic<bool> claimed{false};  // its thread runs, or a shard is starting it
     std::atomic<bool> runs{false};
-    std::thread thread;
+  };
+  struct Helper {
+    std::thread thread;  // A thread that has ended is joined when its slot is used again.
+    bool in_use = false;
   };
 
   // --- on shards ---
   bool enqueue(Shard& home, HelperJob& job, const HelperTurn& turn);
   bool start_threads(bool has_short);
-  void start(Helper& helper);
+  void start_once(Start& start, bool (HelperThreads::*launch)());
+  bool start_first();
+  bool start_short();
   HelperContext& own_context();
   // --- anywhere ---
   void wake_one();
-  std::span<Helper> for_all_jobs() { return std::span(helpers_).first(helpers_.size() - 1); }
-  Helper& for_short_jobs() { return helpers_.back(); }
-  bool all_long() const { return long_running_ == helpers_.size() - 1; }
+  bool add_thread();
+  bool all_long() const { return long_running_ >= threads_; }
   // --- on helpers ---
-  void run(Helper& helper, HelperContext& context);
+  void run(Helper& helper);
+  void run_short();
+  bool retire(Helper& helper);
   HelperJob* take(bool for_short);
   void line_up_submitted();
-  void work(HelperJob& job, HelperContext& context);
+  void work(HelperJob& job, std::unique_ptr<HelperContext>& context);
 
   const MakeContext make_context_;
+  const int idle_ms_;
   std::vector<HelperAdmission> admissions_;  // by shard
   HelperMemory memory_;
   std::atomic<HelperJob*> submitted_{nullptr};  // the newest first
@@ -144,10 +155,15 @@ class HelperThreads {
   std::atomic<uint64_t> refused_{0};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> ending_{false};
-  std::mutex turns_mutex_;  // among helpers
+  std::mutex turns_mutex_;  // Helpers hold it to use turns_ and to start or end a thread.
   HelperTurns turns_;
   std::unique_ptr<HelperContext> own_context_;  // without threads
   std::vector<Helper> helpers_;                 // none without threads
+  std::atomic<size_t> threads_{0};              // This many of helpers_ are in use.
+  std::optional<WorkerSignal> signal_;          // Like short_bell_, it exists only with threads.
+  std::optional<Doorbell> short_bell_;
+  std::thread short_thread_;
+  Start first_start_, short_start_;
 };
 
 }  // namespace pelton

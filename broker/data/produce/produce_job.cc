@@ -96,6 +96,15 @@ uint64_t cost_ns(const BatchView& batch, const BatchRules& rules) {
   return open_ns + compression_ns(rules.target(batch), affordable_levels(rules.levels, plain), plain);
 }
 
+// Small batches must not reserve all of a large max.message.bytes, or few jobs would run in parallel. The factor covers
+// rewritten record headers, data that grows when it is compressed, and the spare capacity of the output.
+size_t output_reservation(const BatchView& batch, const BatchRules& rules) {
+  constexpr size_t kFactor = 12, kEncoderRoom = size_t{256} << 10;
+  if (rules.target(batch) == batch.codec()) return 0;
+  if (batch.codec() != Codec::kNone) return rules.largest_batch;
+  return std::min(rules.largest_batch, kFactor * batch.bytes().size() + kEncoderRoom);
+}
+
 // A job holds its frame. In the overdraft of the receive pool, it must not join a queue that hardly moves.
 bool would_stall(ProduceState& state, const HelperTurn& turn, size_t reserved) {
   if (!state.connections.receive_pool().has_overdraft()) return false;
@@ -111,8 +120,7 @@ ProduceJob::ProduceJob(ProduceState& state, ProduceSlot& slot, const BatchRules&
     : state_(state),
       slot_(slot),
       rules_(rules),
-      // What is only looked at needs no room.
-      reserved_(rules.target(BatchView(slot.batch)) == BatchView(slot.batch).codec() ? 0 : rules.largest_batch),
+      reserved_(output_reservation(BatchView(slot.batch), rules)),
       max_output_(max_decompressed(BatchView(slot.batch), state.home.config)),
       job_(HelperJob::bind<&ProduceJob::work, &ProduceJob::done>(this)) {}
 

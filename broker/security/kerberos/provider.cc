@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdlib>
 #include <mutex>
@@ -11,11 +12,15 @@
 
 #include "broker/core/config/java_properties.h"
 #include "broker/core/config/keys.h"
+#include "broker/core/config/resources.h"
 #include "broker/security/kerberos/gssapi_mechanism.h"
 #include "proto/kerberos/login_options.h"
 
 namespace pelton::broker::kerberos {
 namespace {
+
+// These threads come in addition to the worker pool, and all logins lock the same replay cache.
+constexpr int kMaxLoginThreads = 16;
 
 Result<AcceptorSettings, std::string> read_acceptor_settings(const sasl::MechanismSettings& settings) {
   if (settings.jaas.empty()) {
@@ -35,7 +40,7 @@ Result<AcceptorSettings, std::string> read_acceptor_settings(const sasl::Mechani
 
 class Provider final : public sasl::GssapiProvider {
  public:
-  explicit Provider(size_t shards) : shards_(shards) {}
+  Provider(size_t shards, int threads) : shards_(shards), threads_(threads) {}
 
   [[nodiscard]] Result<void, std::string> check(const sasl::MechanismSettings& settings) const override {
     auto read = read_acceptor_settings(settings);
@@ -48,7 +53,7 @@ class Provider final : public sasl::GssapiProvider {
     auto read = read_acceptor_settings(settings);
     if (!read) return std::unexpected(read.error());
     std::call_once(created_, [this] {
-      workers_.emplace(shards_, HelperThreads::Options(),
+      workers_.emplace(shards_, HelperThreads::Options{.threads = threads_},
                        [](const std::atomic<bool>& /*stopping*/) { return std::make_unique<HelperContext>(); });
     });
     return make_gssapi(std::move(*read), *workers_);
@@ -56,6 +61,7 @@ class Provider final : public sasl::GssapiProvider {
 
  private:
   const size_t shards_;
+  const int threads_;
   mutable std::once_flag created_;
   mutable std::optional<HelperThreads> workers_;
 };
@@ -68,7 +74,8 @@ void select_krb5_conf(const ConfigLayers& layers) {
 }
 
 std::shared_ptr<const sasl::GssapiProvider> make_provider(const BrokerConfig& config) {
-  return std::make_shared<const Provider>(static_cast<size_t>(config.shards));
+  return std::make_shared<const Provider>(static_cast<size_t>(config.shards),
+                                          std::min(worker_thread_count(config), kMaxLoginThreads));
 }
 
 }  // namespace pelton::broker::kerberos

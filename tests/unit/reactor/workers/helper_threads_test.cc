@@ -1,6 +1,7 @@
 #include "reactor/workers/helper_threads.h"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <sched.h>
 
 #include <array>
@@ -16,7 +17,9 @@ namespace pelton::helper_threads_test {
 namespace {
 
 struct Context final : HelperContext {
-  explicit Context(const std::atomic<bool>& its_stopping) : stopping(its_stopping) {}
+  explicit Context(const std::atomic<bool>& its_stopping) : stopping(its_stopping) { ++alive; }
+  ~Context() override { --alive; }
+  static inline std::atomic<int> alive{0};
   const std::atomic<bool>& stopping;
 };
 std::unique_ptr<HelperContext> make_context(const std::atomic<bool>& stopping) {
@@ -167,6 +170,82 @@ TEST_F(Helpers, ShortJobsDoNotWaitForLongOnes) {
   EXPECT_FALSE(next.begun) << "a long one waits for the threads that do them";
   long_one.held = other.held = false;
   turn_until_done({&long_one, &other, &next});
+}
+
+TEST_F(Helpers, ThePoolGrowsToItsSizeAndShrinksWhenIdle) {
+  HelperThreads helpers(2, {.threads = 16, .idle_ms = 1}, &make_context);
+  EXPECT_EQ(helpers.usage().threads, 0u);
+  for (int round = 0; round < 2; ++round) {
+    std::array<Job, 16> jobs;
+    uint64_t client = 0;
+    for (Job& each : jobs) {
+      each.held = true;
+      ASSERT_TRUE(helpers.submit(zero, each.job, {++client, 1}));
+      wait_begun(each);
+      EXPECT_EQ(helpers.usage().threads, std::min<size_t>(client + 1, 16));
+    }
+    Job waiting, brief;
+    ASSERT_TRUE(helpers.submit(zero, waiting.job, {++client, 1}));
+    ASSERT_TRUE(helpers.submit(zero, brief.job, {++client, 1, HelperTurn::kShortNs}));
+    turn_until_done({&brief});
+    EXPECT_FALSE(waiting.begun);
+    for (Job& each : jobs) each.held = false;
+    for (Job& each : jobs) turn_until_done({&each});
+    turn_until_done({&waiting});
+    while (helpers.usage().threads > 1 || Context::alive > 0) std::this_thread::yield();
+  }
+}
+
+TEST_F(Helpers, NoJobIsLostWhileThreadsStartAndEnd) {
+  HelperThreads helpers(2, {.threads = 8, .idle_ms = 0}, &make_context);
+  auto requests = [&](Shard& shard) {
+    for (int round = 0; round < 300; ++round) {
+      std::array<Job, 4> jobs;
+      for (Job& each : jobs) ASSERT_TRUE(helpers.submit(shard, each.job, {shard.id(), 1}));
+      for (Job& each : jobs)
+        while (each.done_on == nullptr) shard.loop().run_turn(true);
+    }
+  };
+  std::thread other(requests, std::ref(one));
+  requests(zero);
+  other.join();
+  EXPECT_EQ(helpers.usage().waiting + helpers.usage().running, 0u);
+}
+
+// No thread can start while this exists, because the default stack does not fit into the address space.
+struct ThreadLimit {
+  ThreadLimit() {
+    pthread_attr_t huge;
+    ::pthread_getattr_default_np(&before);
+    ::pthread_attr_init(&huge);
+    ::pthread_attr_setstacksize(&huge, size_t{1} << 60);
+    EXPECT_EQ(::pthread_setattr_default_np(&huge), 0);
+    ::pthread_attr_destroy(&huge);
+  }
+  ~ThreadLimit() {
+    ::pthread_setattr_default_np(&before);
+    ::pthread_attr_destroy(&before);
+  }
+  pthread_attr_t before{};
+};
+
+TEST_F(Helpers, JobsWaitAtAThreadLimit) {
+  HelperThreads helpers(2, {.threads = 4}, &make_context);
+  helpers.start_early();
+  Job first, second, later;
+  {
+    ThreadLimit limit;
+    ASSERT_TRUE(helpers.submit(zero, first.job, {1, 1}));
+    ASSERT_TRUE(helpers.submit(zero, second.job, {2, 2, HelperTurn::kShortNs}));
+    turn_until_done({&first, &second});
+    EXPECT_EQ(helpers.usage().threads, 1u);
+  }
+  later.held = true;
+  ASSERT_TRUE(helpers.submit(zero, later.job, {1, 1}));
+  wait_begun(later);
+  EXPECT_EQ(helpers.usage().threads, 2u);
+  later.held = false;
+  turn_until_done({&later});
 }
 
 TEST_F(Helpers, BytesAreBounded) {
