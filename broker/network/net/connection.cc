@@ -7,6 +7,7 @@
 #include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection_set.h"
+#include "broker/network/net/socket_growth.h"
 #include "proto/messages/frame.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -33,7 +34,7 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
               static_cast<uint32_t>(here.config.socket_request_max_bytes)),
       responses_(set, here, *stream_),
       deadlines_(*this, here, reader_, responses_, migrated.has_value()),
-      affinity_(here, set),
+      affinity_(here, set, info_.tls != nullptr),
       flush_(TurnEnd::bind<&Connection::flush>(this, kPhaseSend)),
       next_turn_(Completion::bind<&Connection::on_may_read>(this)),
       turn_time_(kMostOfTurnNs),
@@ -45,6 +46,8 @@ Connection::Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, s
   authenticator_ = std::make_unique<Authenticator>(*this, here, info_, migrated.value_or(SaslSession{}));
   limit_for_login();
 }
+
+Connection::~Connection() { CHECK(reader_.idle()); }
 
 Connection::RarePauses::RarePauses(Connection* owner)
     : move_timer(Timer::bind<&Connection::update_reading>(owner)),
@@ -88,6 +91,7 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   const uint64_t took_ns = request.times().returned - request.times().begun;
   quota_.after_handler(here_, took_ns);
   if (is_muted()) mute();
+  count_load(*head, frame.size(), took_ns);
   count_in_turn(took_ns);
   request.charge();
   if (here_.requests_in_flight > here_.config.shelve_fetches_above) request.shelve();
@@ -139,9 +143,27 @@ Request& Connection::begin_request(const FrameHold& hold, MutableBytes frame, co
 }
 
 void Connection::before_frames() {
+  affinity_.meter().count_receive();
   // Nothing is in flight, so that it need not be deaf while a long poll ends.
-  if (affinity_.migrates_with_next() && requests() == 0) begin_move(Pace::kSeldom);
+  if (affinity_.migrates_with_next() && requests() == 0 && affinity_.try_join(Pace::kSeldom)) begin_move();
   if (usual_ns_ >= kLongNs && set_.turn_time().is_spent(here_.shard.loop().now_ns())) go_on_next_turn();
+}
+
+void Connection::count_load(const proto::RequestHead& head, size_t frame_bytes, uint64_t took_ns) {
+  TrafficMeter& meter = affinity_.meter();
+  meter.count_request(frame_bytes);
+  if (proto::ApiKey{head.api_key} == proto::ApiKey::kProduce) meter.count_produce(frame_bytes, took_ns);
+  if (here_.shard.loop().now_ns() - meter.began_ns() < ShardAffinity::kIntervalNs) return;
+  if (waits_to_move() || ends() || awaits_login()) return;
+  fit_socket_buffer(affinity_.end_interval());
+  if (!info_.direct() && !is_muted() && affinity_.try_leave()) begin_move();
+}
+
+void Connection::fit_socket_buffer(const Traffic& traffic) {
+  if (grown_buffer_ && !grown_buffer_->has_shrunk()) return grown_buffer_->note(traffic);
+  if (!GrownBuffer::may_grow(set_.socket_budget(), traffic)) return;
+  grown_buffer_ = GrownBuffer::try_grow(set_.socket_budget(), socket_, traffic, GrownBuffer::round_trip_ns(socket_));
+  if (grown_buffer_) grown_buffer_->attach(here_.shard.loop());
 }
 
 void Connection::count_in_turn(uint64_t took_ns) {
@@ -228,6 +250,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
   deadlines_.on_activity();
   // A response that leaves is no progress of the request that the client is still sending.
   if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
+  affinity_.meter().count_response(request.reply().total_bytes());
   responses_.on_sent(request, end);
   if (closed()) return end_if_done();
   if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() &&

@@ -38,6 +38,7 @@
 namespace pelton::broker {
 
 class ConnectionSet;
+class GrownBuffer;
 struct Admission;
 struct ConnectionTag;
 struct NewConnectionTag;
@@ -52,7 +53,7 @@ class Connection final : public FrameSink,
   // `stream` reads and writes `socket`. Only a connection that has migrated here has a session.
   Connection(ConnectionSet& set, BrokerShard& here, SocketFd socket, std::unique_ptr<ByteStream> stream,
              ConnectionInfo info, Admission& admission, const std::optional<SaslSession>& migrated);
-  ~Connection() override { CHECK(reader_.idle()); }
+  ~Connection() override;
 
   // Returns the connection that received the request. Connection is the only kind of RequestOrigin.
   static Connection& of(const Request& request) { return static_cast<Connection&>(request.origin()); }
@@ -76,6 +77,8 @@ class Connection final : public FrameSink,
   ConnectionSet& set() { return set_; }
   quota::ConnectionQuota& quota() { return quota_; }
   std::unique_ptr<ConnectionAttachment>& attachment() { return attachment_; }
+  ShardAffinity& affinity() { return affinity_; }
+  std::unique_ptr<GrownBuffer>& grown_buffer() { return grown_buffer_; }
   uint64_t last_active_ns() const { return deadlines_.last_active_ns(); }
   uint64_t started_ns() const { return deadlines_.started_ns(); }
   bool ends() const { return state_ >= State::kEnding; }
@@ -152,6 +155,8 @@ class Connection final : public FrameSink,
   Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
   void start_login_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);
   bool awaits_login() const { return authenticator_ && !authenticator_->has_logged_in(); }
+  void count_load(const proto::RequestHead& head, size_t frame_bytes, uint64_t took_ns);
+  void fit_socket_buffer(const Traffic& traffic);
   void count_in_turn(uint64_t took_ns);
   void go_on_next_turn();
   void flush();
@@ -165,7 +170,7 @@ class Connection final : public FrameSink,
   void report_buffer_progress();
 
   // Migration and the ways to end (connection_end.cc).
-  void begin_move(Pace pace);
+  void begin_move();
   void move_if_ready();
   void end_after_sending(CloseReason reason, const char* why = nullptr);
   void end_at_bad_request(const char* why) { end_soon(CloseReason::kBadRequest, why); }
@@ -196,6 +201,7 @@ class Connection final : public FrameSink,
   TurnEnd flush_;
   int32_t session_id_ = 0;  // The fetch session, which migrates with the connection.
   std::unique_ptr<ConnectionAttachment> attachment_;
+  std::unique_ptr<GrownBuffer> grown_buffer_;
 
   // The reasons for which reading pauses, apart from a full response queue.
   const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.

@@ -6,6 +6,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
 #include "broker/network/net/connection_set.h"
+#include "broker/network/net/socket_growth.h"
 #include "reactor/linux/posix_sockets.h"
 #include "reactor/tls/tls_session.h"
 
@@ -29,11 +30,10 @@ void Connection::note_target(ShardId shard, Request::Work work) {
   if (!affinity_.note_target(shard, work) || ends()) return;
   // Heartbeats would stay unread for as long as another request waits.
   if (work == Request::Work::kCoordinator && responses_.in_flight() > 1) return;
-  begin_move(Pace::kBusy);
+  if (affinity_.try_join(Pace::kBusy)) begin_move();
 }
 
-void Connection::begin_move(Pace pace) {
-  if (!affinity_.try_migration(pace)) return;
+void Connection::begin_move() {
   reader_.pause();
   Loop& loop = here_.shard.loop();
   loop.timers().start(rare().move_timer, loop.now_ns() + kMoveWaitsNs);
@@ -47,7 +47,7 @@ void Connection::move_if_ready() {
   // More bytes are arriving, so the connection tries again later.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   state_ = State::kDetached;
-  set_.hand_over(affinity_.target(), socket_, stream_->take_tls(), reader_.unread(), *this, session_id_,
+  set_.hand_over(affinity_.destination(), socket_, stream_->take_tls(), reader_.unread(), *this, session_id_,
                  authenticator_ ? authenticator_->session() : SaslSession{}, admission_);
   reader_.stop();
 }
@@ -178,11 +178,11 @@ void Connection::end_if_done() {
 void Connection::on_end(int32_t) {
   if (rare_) rare_->memory_waiter.unlink();
   const bool retries = (rare_ && rare_->memory_waiter.retry.pending()) || next_turn_.pending();
-  if (!reader_.idle() || retries || (farewell_ && !farewell_->idle()))
-    return here_.shard.loop().post(end_);
+  if (!reader_.idle() || retries || (farewell_ && !farewell_->idle())) return here_.shard.loop().post(end_);
   deadlines_.cancel();
   if (authenticator_) authenticator_->abort();
   rare_.reset();
+  grown_buffer_.reset();
   if (std::exchange(state_, State::kDetached) != State::kDetached) {
     ++here_.counters.connections_closed[static_cast<size_t>(reason_.value_or(CloseReason::kClient))];
     here_.shard.io().close(socket_);

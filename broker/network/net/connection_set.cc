@@ -6,6 +6,7 @@
 #include "broker/core/config/resources.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/socket_growth.h"
 #include "reactor/tls/make_stream.h"
 #include "reactor/tls/tls_session.h"
 
@@ -42,7 +43,9 @@ ConnectionSet::ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& al
       large_answers_(here.shard.loop(), memory_),
       acceptors_(here.shard, *this),
       memory_shedding_(here.shard.loop(), connections_, buffers_, receive_pool_, memory_),
-      handshakes_(here.shard.loop()) {
+      handshakes_(here.shard.loop()),
+      load_expiry_(here.shard.loop()) {
+  if (here.shard.id() == kCatalogShard) socket_budget_ = std::make_unique<SocketBudget>(here.config);
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
   if (here.config.send_path == "sendfile") send_options_.path = SendPath::kSendfile;
@@ -54,6 +57,8 @@ ConnectionSet::~ConnectionSet() {
   CHECK(connections_.empty() && arrivals_.empty(), "connections outlive their set");
   while (!admissions_.empty()) delete &admissions_.front();
 }
+
+SocketBudget& ConnectionSet::socket_budget() const { return *all_sets_[kCatalogShard].socket_budget_; }
 
 // ---------------------------------------------------------------- accepting
 
@@ -238,6 +243,8 @@ struct ConnectionSet::HandOver {
   Admission& admission;
   quota::ConnectionQuota quota;
   std::unique_ptr<ConnectionAttachment> attachment;
+  ShardAffinity::Transfer affinity;
+  std::unique_ptr<GrownBuffer> grown_buffer;
   const Sharded<ConnectionSet>& sets;
   bool taken = false;
   Message offer = Message::bind<&HandOver::offered>(this);
@@ -268,6 +275,9 @@ struct ConnectionSet::HandOver {
     connection.quota() = std::move(quota);
     if (attachment) attachment->on_arrive(broker);
     connection.attachment() = std::move(attachment);
+    connection.affinity().arrive(std::move(affinity));
+    if (grown_buffer) grown_buffer->attach(broker.shard.loop());
+    connection.grown_buffer() = std::move(grown_buffer);
     if (broker.stopping) return connection.drain();
     if (set.acceptors_.find(admission.opening) == nullptr) return connection.end_with_listener();
     connection.start(unread);
@@ -288,10 +298,11 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
                               Connection& connection, int32_t session_id, const SaslSession& sasl,
                               Admission& admission) {
   if (connection.attachment()) connection.attachment()->on_leave(here_);
+  if (connection.grown_buffer()) connection.grown_buffer()->detach();
   auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
                                   connection.info(), connection.details(), sessions_.take(session_id), sasl,
                                   admission, std::move(connection.quota()), std::move(connection.attachment()),
-                                  all_sets_};
+                                  connection.affinity().depart(), std::move(connection.grown_buffer()), all_sets_};
   ++handed_over_;
   here_.shard.send(to, travelling->offer);
 }

@@ -34,6 +34,7 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+class SocketBudget;
 namespace sasl {
 class SaslShard;
 }
@@ -113,6 +114,9 @@ class ConnectionSet {
   LargeAnswers& large_answers() { return large_answers_; }
   MemoryShedding& memory_shedding() { return memory_shedding_; }
   RecentSenders& recent_senders() { return recent_senders_; }
+  ShardLoad& load_of(ShardId shard) const { return *all_sets_[shard].load_; }
+  LoadExpiry& load_expiry() { return load_expiry_; }
+  SocketBudget& socket_budget() const;
   TurnTime& turn_time() { return turn_time_; }
   const SendOptions& send_options() const { return send_options_; }
 
@@ -172,6 +176,9 @@ class ConnectionSet {
   IntrusiveList<Arrival, ArrivalTag> arrivals_;
   size_t arriving_ = 0;
   std::optional<bool> kernel_encrypts_;  // asked when the first TLS listener opens
+  const std::unique_ptr<ShardLoad> load_ = std::make_unique<ShardLoad>();
+  LoadExpiry load_expiry_;
+  std::unique_ptr<SocketBudget> socket_budget_;  // Only the set of kCatalogShard has one, which all shards use.
   uint64_t next_id_ = 0;
   std::vector<std::unique_ptr<Request>> free_requests_;
 };

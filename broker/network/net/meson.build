@@ -7,6 +7,7 @@ sources = files(
   'connection_deadlines.cc',
   'connection_end.cc',
   'connection_limits.cc',
+  'connection_load.cc',
   'connection_rate.cc',
   'connection_set.cc',
   'connection_stall.cc',
@@ -20,5 +21,6 @@ sources = files(
   'response_queue.cc',
   'shard_affinity.cc',
   'shedding.cc',
+  'socket_growth.cc',
   'tls_connections.cc',
 )
