@@ -10,6 +10,7 @@ from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll
 from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.suite.commit_rows import Commit
 from bench.load.suite.context import MIB
+from bench.load.suite.iops_rows import CommitWithIopsLimit
 from bench.load.suite.latency_rows import Latency, OpenLatency, OpenLatencyOnOneShard, PinnedLatency
 from bench.load.suite.overload_rows import Overload, ThrottledWrites
 from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
@@ -194,6 +195,11 @@ SECTIONS = [
         [("a cold reader beside a tail consumer", SlowDisk("cold-slow-disk", 20)),
          ("the same, Pelton probes with mincore", SlowDisk("cold-slow-disk-mincore", 20, "mincore"))],
         ["mb_per_s", "beside_p99.9_us"], extra=True),
+    Section(
+        "iops", "A disk with 3,000 writes per second",
+        "One request at a time carries a record of 100 bytes for each of 768 partitions with flush.messages=1.",
+        [(f"{shards} shards", CommitWithIopsLimit(shards)) for shards in (2, 64)],
+        ["commit_p50_us", "unlimited_p50_us", "journal_writes_per_request", "lone_p50_us"], extra=True),
     Section(
         "tls-more", "More over TLS", "These cases repeat other sections over TLS.",
         [("synced, one producer", Produce("produce-synced-tls", pair.SYNCED, 150_000, tls=True)),

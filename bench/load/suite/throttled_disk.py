@@ -6,6 +6,7 @@ group is changed."""
 
 import contextlib
 import fcntl
+import math
 import pathlib
 import tempfile
 import time
@@ -29,8 +30,8 @@ class ThrottledDisk:
         self.path, self._backing = path, backing
 
     @contextlib.contextmanager
-    def limited(self, bytes_per_s: int) -> Iterator[None]:
-        self._backing.order(f"write-rate={bytes_per_s}")
+    def limited(self, bytes_per_s: float = math.inf, writes_per_s: float = math.inf) -> Iterator[None]:
+        self._backing.order(f"write-rate={bytes_per_s}", f"write-iops={writes_per_s}")
         try:
             yield
         finally:
@@ -55,7 +56,7 @@ def _set_up(stack: contextlib.ExitStack, folder: pathlib.Path) -> ThrottledDisk:
     with (backing.below / "image").open("wb") as image:
         image.truncate(_DISK_BYTES)
         # The background initialization of inode tables would use up a part of the rate.
-        _run("mkfs.ext4", "-q", "-N", 4096, "-J", "size=32", "-E", "lazy_itable_init=0,nodiscard", image.name)
+        _run("mkfs.ext4", "-q", "-N", 16384, "-J", "size=32", "-E", "lazy_itable_init=0,nodiscard", image.name)
     device = stack.enter_context(_new_loop_device())
     _run("losetup", "--direct-io=on", device, backing.path / "image")
     stack.callback(_run, "losetup", "--detach", device)
