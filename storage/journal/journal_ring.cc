@@ -26,6 +26,10 @@ uint8_t* journal_zeros() {
   return reinterpret_cast<uint8_t*>(zeros.data());
 }
 
+uint64_t size_of_shares(const JournalOptions& options, size_t shares) {
+  return std::clamp(options.max_bytes * shares, kMinJournalBytes, kMaxJournalRingEnd) / kJournalBlock * kJournalBlock;
+}
+
 }  // namespace
 
 void JournalRing::Write::start(uint8_t* bytes, size_t length, uint64_t position) {
@@ -33,7 +37,7 @@ void JournalRing::Write::start(uint8_t* bytes, size_t length, uint64_t position)
   position_ = position;
   op_.pieces = &piece_;
   op_.count = 1;
-  ring_.loop_.io().write(ring_.file_, position, op_);
+  ring_.loop_->io().write(ring_.file_, position, op_);
 }
 
 void JournalRing::Write::on_done(int32_t result) {
@@ -48,12 +52,11 @@ void JournalRing::Write::on_done(int32_t result) {
   }
 }
 
-JournalRing::JournalRing(Loop& loop, UnsyncedFiles& unsynced, std::string directory, JournalOptions options,
-                         Listener& listener)
-    : loop_(loop), unsynced_(unsynced), directory_(std::move(directory)), options_(options), listener_(listener) {}
+JournalRing::JournalRing(std::string directory, JournalOptions options, size_t max_shares, Listener& listener)
+    : directory_(std::move(directory)), options_(options), max_shares_(max_shares), listener_(listener) {}
 
 JournalRing::~JournalRing() {
-  if (file_ >= 0) loop_.io().files().close(file_);
+  if (file_ >= 0) loop_->io().files().close(file_);
 }
 
 bool JournalRing::busy() const {
@@ -62,13 +65,15 @@ bool JournalRing::busy() const {
 }
 
 void JournalRing::create() {
-  if (state_ != State::kAbsent || stopped_ || loop_.now_ns() < create_after_ns_) return;
+  if (state_ != State::kAbsent || stopped_ || loop_->now_ns() < create_after_ns_) return;
   // After a failed fsync of the directory, a new name in it cannot be known to be durable.
-  if (unsynced_.failure_of(directory_) < 0) return;
-  Io& io = loop_.io();
+  if (directory_error_ != 0 || unsynced_->failure_of(directory_) < 0) return;
+  Io& io = loop_->io();
   state_ = State::kCreating;
   path_ = directory_ + "/" + journal_file_name(io.random());
-  control_ = {.id = Uuid::from_random(io.random(), io.random()), .kafka_epoch = options_.kafka_epoch};
+  control_ = {.id = Uuid::from_random(io.random(), io.random()),
+              .kafka_epoch = options_.kafka_epoch,
+              .live_from = next_sequence_};
   control_block_ = std::make_unique<JournalBlock>();
   encode_journal_control(control_, control_block_->bytes);
   io.run_task(creation_.on_disk(directory_));
@@ -77,8 +82,8 @@ void JournalRing::create() {
 int32_t JournalRing::create_file(FileSystem& files) {
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space) return -space.error().code;
-  const uint64_t wanted = std::clamp(options_.max_bytes, kMinJournalBytes, kMaxJournalRingEnd);
-  size_ = std::min<uint64_t>(wanted, kGrowthStep) / kJournalBlock * kJournalBlock;
+  const uint64_t wanted = size_of_shares(options_, max_shares_);
+  size_ = std::min<uint64_t>(size_of_shares(options_, 1), kGrowthStep);
   limit_ = std::min(wanted, space->usable_bytes / kFreeSpaceShare) / kJournalBlock * kJournalBlock;
   if (limit_ < size_) return -ENOSPC;
   const Result<FileFd> created = files.open(path_, OpenMode::kCreateNew);
@@ -109,7 +114,7 @@ Status JournalRing::sync_name(FileSystem& files) {
 }
 
 void JournalRing::note_failed_directory_sync() {
-  if (directory_error_ != 0) unsynced_.note_failed_sync(directory_, -directory_error_);
+  if (directory_error_ != 0) unsynced_->note_failed_sync(directory_, -directory_error_);
 }
 
 void JournalRing::on_created(int32_t result) {
@@ -117,14 +122,14 @@ void JournalRing::on_created(int32_t result) {
   if (result == 0) {
     state_ = State::kOpen;
     wanted_size_ = size_;
-    next_sequence_ = bytes_since_cut_ = 0;
+    bytes_since_cut_ = 0;
     head_ = kJournalRingStart;
-    tail_ = cut_ = {};
+    tail_ = cut_ = {.sequence = next_sequence_};
     durable_list_ = {};
   } else {
     state_ = State::kAbsent;
     const bool unsupported = result == -EINVAL;
-    create_after_ns_ = unsupported ? std::numeric_limits<uint64_t>::max() : loop_.now_ns() + kCreateAgainNs;
+    create_after_ns_ = unsupported ? std::numeric_limits<uint64_t>::max() : loop_->now_ns() + kCreateAgainNs;
     if (!std::exchange(unavailable_logged_, true)) {
       log_info("This shard has no commit journal in {} and syncs each partition by itself: {}", directory_,
                unsupported ? "the file system does not support O_DIRECT" : to_string(SysError{-result}));
@@ -133,8 +138,10 @@ void JournalRing::on_created(int32_t result) {
   listener_.on_ring_changed();
 }
 
+uint64_t JournalRing::capacity() const { return std::min(limit_, size_of_shares(options_, shares_)); }
+
 void JournalRing::grow() {
-  if (head_ > wanted_size_ / 2) wanted_size_ = std::min(limit_, wanted_size_ * kGrowthFactor);
+  if (head_ > wanted_size_ / 2) wanted_size_ = std::min(capacity(), wanted_size_ * kGrowthFactor);
   if (size_ >= wanted_size_ || growth_.in_flight() || stopped_ || !writable()) return;
   growth_end_ = std::min(wanted_size_, size_ + kGrowthStep);
   growth_.start(journal_zeros(), growth_end_ - size_, size_);
@@ -151,25 +158,23 @@ void JournalRing::on_grown(Status wrote) {
 }
 
 // The head never reaches the tail from below, so equal positions cannot mean a full ring.
-std::optional<uint64_t> JournalRing::place(size_t bytes) const {
-  const auto fits = [bytes](uint64_t position, uint64_t end) {
-    return position + bytes <= end ? std::optional(position) : std::nullopt;
-  };
-  if (tail_.sequence == next_sequence_) return fits(kJournalRingStart, size_);
-  if (head_ < tail_.position) return fits(head_, tail_.position - 1);
-  return fits(head_, size_) ? head_ : fits(kJournalRingStart, tail_.position - 1);
+uint64_t JournalRing::room() const {
+  if (!writable()) return 0;
+  if (tail_.sequence == next_sequence_) return size_ - kJournalRingStart;
+  const auto before_tail = [this](uint64_t start) { return std::max(tail_.position - kJournalBlock, start) - start; };
+  return head_ < tail_.position ? before_tail(head_) : std::max(size_ - head_, before_tail(kJournalRingStart));
 }
 
 void JournalRing::write_round(uint8_t* round, size_t length) {
   const size_t bytes = padded_round_size(length);
-  const std::optional<uint64_t> position = place(bytes);
-  CHECK(position && writable() && !round_.in_flight());
-  if (tail_.sequence == next_sequence_) tail_.position = *position;
-  if (cut_.sequence == next_sequence_) cut_.position = *position;
+  CHECK(bytes <= room() && !round_.in_flight());
+  const uint64_t position = tail_.sequence == next_sequence_ || head_ + bytes > size_ ? kJournalRingStart : head_;
+  if (tail_.sequence == next_sequence_) tail_.position = position;
+  if (cut_.sequence == next_sequence_) cut_.position = position;
   seal_journal_round(control_.id, next_sequence_++, round, length);
-  head_ = *position + bytes;
+  head_ = position + bytes;
   bytes_since_cut_ += bytes;
-  round_.start(round, bytes, *position);
+  round_.start(round, bytes, position);
   grow();
 }
 
@@ -180,7 +185,7 @@ void JournalRing::on_round_written(Status wrote) {
 
 void JournalRing::note_failed_write(SysError error) {
   if (std::exchange(state_, State::kBroken) == State::kBroken) return;
-  create_after_ns_ = loop_.now_ns() + kCreateAgainNs;
+  create_after_ns_ = loop_->now_ns() + kCreateAgainNs;
   log_warn(
       "Writing the commit journal {} failed: {}. No record is lost: the partitions are synced instead. Check the "
       "disk",
@@ -232,7 +237,7 @@ void JournalRing::remove() {
   CHECK(!busy());
   state_ = State::kBroken;
   removing_ = true;
-  loop_.io().run_task(removal_.on_disk(directory_));
+  loop_->io().run_task(removal_.on_disk(directory_));
 }
 
 int32_t JournalRing::remove_file(FileSystem& files) {

@@ -3,13 +3,12 @@
 // The file is opened with O_DIRECT and O_DSYNC, and its blocks are written in advance, so one write makes a round
 // durable without any change to the file system's metadata. The file starts small and grows ahead of the rounds.
 //
-// One shard owns the object, which must not be destroyed while busy() is true.
+// One shard at a time uses the object, which must not be moved to another shard or destroyed while busy() is true.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,7 +19,7 @@
 namespace pelton::storage {
 
 struct JournalOptions {
-  uint64_t max_bytes = 0;    // 0 turns the journal off.
+  uint64_t max_bytes = 0;    // Each shard that uses a journal adds this much to it. 0 turns the journal off.
   int64_t kafka_epoch = -1;  // See JournalControl.
 };
 
@@ -43,29 +42,40 @@ class JournalRing {
     ~Listener() = default;
   };
 
-  JournalRing(Loop& loop, UnsyncedFiles& unsynced, std::string directory, JournalOptions options, Listener& listener);
+  JournalRing(std::string directory, JournalOptions options, size_t max_shares, Listener& listener);
   ~JournalRing();
   JournalRing(const JournalRing&) = delete;
   JournalRing& operator=(const JournalRing&) = delete;
+
+  // Later operations run on this shard.
+  void move_to(Loop& loop, UnsyncedFiles& unsynced) {
+    loop_ = &loop;
+    unsynced_ = &unsynced;
+  }
+  // Lets the file grow by JournalOptions::max_bytes.
+  void add_share() { ++shares_; }
 
   // Starts to create the file, unless it exists or a recent attempt has failed.
   void create();
   // No further write starts in the background, and no file is created.
   void stop_growing() { stopped_ = true; }
   bool exists() const { return state_ == State::kOpen || state_ == State::kBroken; }
+  bool creating() const { return state_ == State::kCreating; }
   bool writable() const { return state_ == State::kOpen; }
   // A write has failed. The file takes no more rounds and should be removed.
   bool broken() const { return state_ == State::kBroken; }
   bool busy() const;
+  bool writing_round() const { return round_.in_flight(); }
 
-  // Returns whether the next round can have this length. That stays true until a round is written.
-  bool has_room(size_t length) const { return place(padded_round_size(length)).has_value(); }
+  // Returns the largest length of the next round, or 0 unless the file is writable.
+  uint64_t room() const;
+  // Sequences continue in the next file.
   uint64_t next_sequence() const { return next_sequence_; }
-  // Seals and writes a round for which has_room() was true. Only one may be in flight.
+  // Seals and writes a round that fits into room(). Only one may be in flight.
   void write_round(uint8_t* round, size_t length);
 
   // Returns whether 1/4 of the ring has been written since the last cut.
-  bool checkpoint_due() const { return bytes_since_cut_ >= limit_ / 4; }
+  bool checkpoint_due() const { return bytes_since_cut_ >= capacity() / 4; }
   bool has_rounds_since_cut() const { return bytes_since_cut_ > 0; }
   // Separates the rounds so far from later ones.
   void cut();
@@ -108,7 +118,7 @@ class JournalRing {
   void on_removed(int32_t result);
   Status sync_name(FileSystem& files);
   void note_failed_directory_sync();
-  std::optional<uint64_t> place(size_t bytes) const;
+  uint64_t capacity() const;
   void grow();
   void on_grown(Status wrote);
   void on_round_written(Status wrote);
@@ -116,11 +126,13 @@ class JournalRing {
   void on_control_written(Status wrote);
   void note_failed_write(SysError error);
 
-  Loop& loop_;
-  UnsyncedFiles& unsynced_;
+  Loop* loop_ = nullptr;
+  UnsyncedFiles* unsynced_ = nullptr;
   const std::string directory_;
   const JournalOptions options_;
+  const size_t max_shares_;
   Listener& listener_;
+  size_t shares_ = 0;
   State state_ = State::kAbsent;
   bool stopped_ = false;
   bool removing_ = false;
@@ -131,7 +143,7 @@ class JournalRing {
   std::string path_;
   FileFd file_ = -1;
   uint64_t size_ = 0;   // The file has been written up to here.
-  uint64_t limit_ = 0;  // It may grow up to here.
+  uint64_t limit_ = 0;  // With all shares, it may grow up to here.
   int directory_error_ = 0;
   JournalControl control_;
   std::unique_ptr<JournalBlock> control_block_;

@@ -6,13 +6,16 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/journal/shared_journal.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/sync_batch.h"
 
 namespace pelton::storage {
 namespace {
 
-constexpr size_t kMaxRoundBytes = size_t{1} << 20;
+static_assert(Journal::kBulkBytes + kJournalBlock <= kMaxJournalEntryBytes);
+// If a part of a request is stalled, the consumers of its other parts wait at most this long.
+constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
 // More syncs at a time would fill the disk's queue ahead of the rounds, and take the slots of direct syncs.
 constexpr size_t kMaxCheckpointSyncs = 3;
 constexpr uint64_t kJournalTickNs = 1'000'000'000;
@@ -30,27 +33,39 @@ LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(),
 }  // namespace
 
 Journal::Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-                 JournalOptions options)
-    : loop_(loop), directory_(directory), counters_(counters), ring_(loop, unsynced, directory.path, options, *this) {}
+                 std::shared_ptr<SharedJournal> shared, Shard* shard)
+    : loop_(loop),
+      directory_(directory),
+      counters_(counters),
+      shared_(std::move(shared)),
+      lane_(shared_->attach({this, &loop, &unsynced, shard})) {}
 
-Journal::~Journal() { loop_.timers().cancel(tick_); }
+Journal::~Journal() {
+  loop_.timers().cancel(tick_);
+  loop_.timers().cancel(gather_limit_);
+}
+
+bool Journal::busy() const { return shared_->busy(lane_); }
 
 bool Journal::idle() const {
-  return !busy() && staging_.entries.empty() && phase_ == Phase::kNone && !checkpoint_wanted_;
+  if (life_ == Life::kDraining || life_ == Life::kClosing) return false;
+  return !shared_->is_writer(lane_) && requests_ == 0 && entries_.empty() && phase_ == Phase::kNone &&
+         !checkpoint_wanted_;
 }
 
 // Returns whether the last `bytes` of the log can be an entry of the next round.
 bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   const std::string_view name = directory_name_of(log);
-  if (closing_ || abandoned_ || !log.state.running() || !log.config.synced()) return false;
+  if (life_ != Life::kOpen || abandoned_ || !log.state.running() || !log.config.synced()) return false;
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
   const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
   if (log.sync.journal().writes_bulk || log.segments.bytes_between(durable, log.offsets.written_end()) > kBulkBytes)
     return false;
-  if (!ring_.writable()) {
-    ring_.create();
+  const size_t room = shared_->room();
+  if (room == 0) {
+    request(JournalLane::kSpace);
     return false;
   }
   if (SyncQueue::has_new_files(log) || log.sync.end().offset < log.sync.journal().direct_until) return false;
@@ -59,23 +74,20 @@ bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   if (covered.segment_base != written.segment_base || covered.position + bytes != written.position) {
     return false;
   }
-  const size_t length = staging_.length + journal_entry_header_size(name) + bytes;
-  if (length > kMaxRoundBytes) return false;
-  if (ring_.has_room(length)) return true;
-  if (phase_ == Phase::kNone && ring_.has_rounds_since_cut()) want_checkpoint();
+  const size_t length = kJournalRoundHeader + lane_.queued() + journal_entry_header_size(name) + bytes;
+  if (length <= room) return true;
+  if (length <= kMaxJournalRoundBytes) request(JournalLane::kSpace);
   return false;
 }
 
 // Returns the place for the batches.
 uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
-  if (!staging_.blocks)
-    staging_.blocks = std::make_unique_for_overwrite<JournalBlock[]>(kMaxRoundBytes / kJournalBlock);
   const JournalTarget target{log.topic_id, directory_name_of(log), log.offsets.written_end().segment_base,
                              static_cast<uint32_t>(log.offsets.written_end().position - bytes)};
-  return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), staging_.bytes() + staging_.length);
+  return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), lane_.begin_entry());
 }
 
-void Journal::end_entry(Log::Parts& log, const uint8_t* end) {
+void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   if (!tick_.active()) {
     cut_ns_ = loop_.now_ns();
     loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
@@ -84,19 +96,23 @@ void Journal::end_entry(Log::Parts& log, const uint8_t* end) {
     log.sync.journal().member = static_cast<int32_t>(members_.size());
     members_.push_back({.log = &log});
   }
-  Start& start = members_[log.sync.journal().member].after_cut;
-  if (start.offset < 0) start = {covered_end(log).offset, ring_.next_sequence()};
+  Member& member = members_[log.sync.journal().member];
+  const int64_t start_offset = covered_end(log).offset;
+  if (member.after_cut.offset < 0) member.after_cut = {start_offset, cut_sequence_};
+  member.lane_end = lane_.publish(journal_entry_header_size(directory_name_of(log)) + bytes);
   log.sync.journal().staged = log.offsets.written_end();
-  staging_.length = end - staging_.bytes();
-  staging_.entries.push_back({&log, log.offsets.written_end()});
-  loop_.at_turn_end(run_);
+  if (entries_.empty()) directory_.congestion.track(oldest_entry_, loop_.io().now_ns());
+  entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end});
 }
 
 void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
   if (bytes == 0 || !accepts(log, bytes)) return;
   uint8_t* at = begin_entry(log, bytes);
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
-  end_entry(log, at);
+  end_entry(log, bytes);
+  if (log.offsets.written_end().offset > log.sync.journal().gathered_until) return flush();
+  shared_->begin_gathering(lane_);
+  if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
 }
 
 bool Journal::catch_up(Log::Parts& log) {
@@ -107,17 +123,15 @@ bool Journal::catch_up(Log::Parts& log) {
   const MutableBytes into(begin_entry(log, bytes), bytes);
   if (std::cmp_not_equal(loop_.io().try_read(*file, into, log.offsets.written_end().position - bytes), bytes))
     return false;
-  end_entry(log, into.data() + bytes);
+  end_entry(log, bytes);
+  flush();
   return true;
 }
 
 void Journal::forget(Log::Parts& log) {
-  // A direct sync and a checkpoint can overtake a round, so the rounds may name a log that is no longer a member.
   if (log.sync.journal().staged.offset > log.sync.journal().durable.offset) {
-    for (Round* round : {&staging_, &writing_}) {
-      for (Round::Entry& entry : round->entries) {
-        if (entry.log == &log) entry.log = nullptr;
-      }
+    for (Entry& entry : entries_) {
+      if (entry.log == &log) entry.log = nullptr;
     }
   }
   if (log.sync.journal().member < 0) return;
@@ -128,55 +142,82 @@ void Journal::forget(Log::Parts& log) {
   note_progress();
 }
 
+void Journal::request(JournalLane::Request request) {
+  requests_ |= request;
+  schedule_run();
+}
+
+void Journal::flush() { request(JournalLane::kFlush); }
+
+void Journal::schedule_run() { loop_.at_turn_end(run_); }
+
 // This runs at the end of an event loop iteration, after the segment writes, so that a round includes all of them.
 void Journal::run() {
   if (abandoned_) return;
   running_ = true;
-  if (ring_.broken()) sync_directly(staging_);
-  if (!staging_.entries.empty() && writing_.entries.empty()) write_round();
-  // Members are assigned to a side of the cut when they are staged, so nothing may be staged at the cut.
-  const bool due = checkpoint_wanted_ || (ring_.writable() && ring_.checkpoint_due() && !release_failed_);
-  if (due && phase_ == Phase::kNone && staging_.entries.empty()) begin_checkpoint();
-  if (phase_ == Phase::kSyncing && sync_members()) release_entries();
-  running_ = false;
-}
-
-void Journal::write_round() {
-  std::swap(staging_, writing_);
-  ++counters_.journal_writes;
-  counters_.journal_bytes += padded_round_size(writing_.length);
-  directory_.congestion.track(round_write_, loop_.now_ns());
-  ring_.write_round(writing_.bytes(), writing_.length);
-}
-
-// An observer may destroy any log, which clears its entries in the round.
-void Journal::on_round_done(bool durable) {
-  round_write_.unlink();
-  if (abandoned_) return;
-  loop_.at_turn_end(run_);
-  if (!durable) {
-    sync_directly(staging_);
-    sync_directly(writing_);
-    want_checkpoint();
-    return;
+  on_lane_changed();
+  if (phase_ == Phase::kSyncing && sync_members()) report_synced();
+  if (life_ == Life::kDraining && entries_.empty()) {
+    life_ = Life::kClosing;
+    request(JournalLane::kClose);
   }
-  for (Round::Entry& entry : writing_.entries) {
-    Log::Parts* log = std::exchange(entry.log, nullptr);
+  running_ = false;
+  if (requests_ == 0 && !shared_->is_writer(lane_)) return;
+  lane_.requests |= std::exchange(requests_, 0);
+  shared_->run(lane_);
+}
+
+void Journal::on_round_started(size_t bytes) {
+  ++counters_.journal_writes;
+  counters_.journal_bytes += bytes;
+}
+
+// begin_checkpoint() needs all entries after the cut. The durable position is therefore read before the events, and
+// again only after an event that has stopped further cuts or rounds.
+void Journal::on_lane_changed() {
+  if (abandoned_) return;
+  const uint64_t durable = lane_.durable();
+  const uint32_t events = lane_.take_events();
+  if (events & JournalLane::kReleased) on_release_done(true);
+  if (events & JournalLane::kReleaseFailed) on_release_done(false);
+  if (events & JournalLane::kCut) begin_checkpoint();
+  confirm_entries(events & (JournalLane::kCut | JournalLane::kRefused) ? lane_.durable() : durable);
+  if (events & JournalLane::kRefused) sync_directly();
+  if (events & JournalLane::kGathered) flush();
+  if (events & JournalLane::kClosed) life_ = Life::kClosed;
+  if (life_ == Life::kDraining && entries_.empty()) schedule_run();
+}
+
+// An observer may add entries, or destroy any log, which clears its entries.
+void Journal::confirm_entries(uint64_t durable) {
+  if (entries_.empty() || entries_.front().lane_end > durable) return;
+  for (size_t i = 0; i < entries_.size() && entries_[i].lane_end <= durable; ++i) {
+    Log::Parts* log = std::exchange(entries_[i].log, nullptr);
     if (log == nullptr || !log->state.running()) continue;
-    log->sync.journal().durable = entry.end;
+    log->sync.journal().durable = entries_[i].end;
     log->observer.on_synced();
   }
-  writing_.entries.clear();
-  writing_.length = kJournalRoundHeader;
+  std::erase_if(entries_, [durable](const Entry& entry) { return entry.lane_end <= durable; });
+  if (entries_.empty()) {
+    oldest_entry_.unlink();
+    loop_.timers().cancel(gather_limit_);
+    return;
+  }
+  directory_.congestion.track(oldest_entry_, loop_.now_ns());
+  if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
 }
 
 // The batches are in their segments, and no sync of those has failed, so a sync still makes them durable.
-void Journal::sync_directly(Round& round) {
-  for (const Round::Entry& entry : round.entries) {
-    if (entry.log != nullptr) directory_.queue.want(*entry.log, entry.end.offset);
+void Journal::sync_directly() {
+  for (const Entry& entry : entries_) {
+    if (entry.log == nullptr) continue;
+    JournalState& state = entry.log->sync.journal();
+    state.staged = state.durable;  // No later entry may continue the refused ones.
+    directory_.queue.want(*entry.log, entry.end.offset);
   }
-  round.entries.clear();
-  round.length = kJournalRoundHeader;
+  entries_.clear();
+  oldest_entry_.unlink();
+  lane_.discard();
   directory_.queue.start();
 }
 
@@ -199,36 +240,40 @@ void Journal::note_progress() {
 }
 
 void Journal::close() {
-  closing_ = true;
-  release_failed_ = false;
-  ring_.stop_growing();
-  want_checkpoint();
+  if (life_ == Life::kOpen) life_ = Life::kDraining;
+  flush();
 }
 
 void Journal::abandon() {
   abandoned_ = true;
-  ring_.stop_growing();
-  staging_.entries.clear();
-  writing_.entries.clear();
+  shared_->abandon(lane_);
+  entries_.clear();
 }
 
 void Journal::want_checkpoint() {
-  if (!ring_.exists() || release_failed_ || abandoned_) return;
-  checkpoint_wanted_ = true;
-  loop_.at_turn_end(run_);
+  if (release_failed_ || abandoned_ || std::exchange(checkpoint_wanted_, true)) return;
+  request(JournalLane::kCheckpoint);
 }
 
+// The shard may have published entries between the cut and this call. They stay live.
 void Journal::begin_checkpoint() {
   checkpoint_wanted_ = false;
-  if (!ring_.exists()) return;
-  ring_.cut();
   cut_ns_ = loop_.now_ns();
+  cut_sequence_ = lane_.cut.sequence;
   for (Member& member : members_) {
+    if (member.log == nullptr && member.lane_end > lane_.cut.position) continue;
     const Start newer = std::exchange(member.after_cut, {});
     if (member.before_cut.offset < 0) member.before_cut = newer;
-    if (member.log == nullptr) continue;
-    member.cut_offset = member.log->sync.journal().staged.offset;
+    if (member.log != nullptr) member.cut_offset = member.log->sync.journal().staged.offset;
   }
+  for (const Entry& entry : entries_) {
+    if (entry.log == nullptr || entry.lane_end <= lane_.cut.position) continue;
+    Member& member = members_[entry.log->sync.journal().member];
+    if (member.after_cut.offset >= 0) continue;
+    member.after_cut = {entry.start_offset, cut_sequence_};
+    member.cut_offset = entry.start_offset;
+  }
+  schedule_run();
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
   next_member_ = 0;
@@ -262,37 +307,23 @@ bool Journal::sync_members() {
   return syncing_.empty();
 }
 
-void Journal::release_entries() {
-  // Staged entries belong to the next checkpoint, and the file cannot be removed under a write.
-  const bool retires = closing_ || ring_.broken();
-  if (retires && ring_.busy()) return;
-  std::vector<KeptLog> kept;
-  bool has_later_entries = false;
+void Journal::report_synced() {
+  lane_.kept.clear();
   for (Member& member : members_) {
     const Log::Parts* log = member.log;
     member.kept = member.before_cut.offset >= 0 && log != nullptr && log->sync.end().offset < member.cut_offset;
-    if (member.kept) kept.push_back({journal_key(log->topic_id, directory_name_of(*log)), member.before_cut.sequence});
-    has_later_entries = has_later_entries || member.after_cut.offset >= 0;
+    if (!member.kept) continue;
+    lane_.kept.push_back({journal_key(log->topic_id, directory_name_of(*log)), member.before_cut.sequence});
   }
   if (directory_.marks) directory_.marks->flush_in_background(loop_.io());
   phase_ = Phase::kReleasing;
-  if (retires && has_later_entries) {
-    phase_ = Phase::kNone;
-    want_checkpoint();
-  } else if (retires && kept.empty()) {
-    ring_.remove();
-  } else {
-    ring_.release(std::move(kept));
-  }
+  request(JournalLane::kSynced);
 }
 
 void Journal::on_release_done(bool released) {
   phase_ = Phase::kNone;
-  if (abandoned_) return;
-  loop_.at_turn_end(run_);
   if (!released) {
     release_failed_ = true;
-    checkpoint_wanted_ = false;
     if (!tick_.active()) loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
     return;
   }
@@ -305,23 +336,24 @@ void Journal::on_release_done(bool released) {
   }
   members_.resize(count);
   has_forgotten_ = std::ranges::any_of(members_, [](const Member& member) { return member.log == nullptr; });
-}
-
-void Journal::on_ring_changed() {
-  if (closing_ && phase_ == Phase::kNone) want_checkpoint();
-  note_progress();
+  if (has_forgotten_) {
+    flush();
+    want_checkpoint();
+  }
 }
 
 // An idle journal is emptied and frees its buffers, and then it has no timer.
 void Journal::on_tick() {
-  const bool quiet = std::exchange(sequence_at_tick_, ring_.next_sequence()) == ring_.next_sequence();
+  const uint64_t rounds = shared_->rounds();
+  const bool quiet = std::exchange(rounds_at_tick_, rounds) == rounds;
   const bool has_work =
       std::exchange(release_failed_, false) || std::ranges::any_of(members_, [](const Member& member) {
         return member.log == nullptr || !member.kept || member.after_cut.offset >= 0;
       });
   if (!has_work && idle()) {
-    staging_ = {};
-    writing_ = {};
+    lane_.free_buffer();
+    request(JournalLane::kTrim);
+    entries_.shrink_to_fit();
     members_.shrink_to_fit();
     return;
   }

@@ -1,8 +1,8 @@
-// The commit journal of one shard in one log directory (docs/design/journal.md).
+// One shard's part of the commit journal in one log directory (docs/design/journal.md).
 //
-// Batches that have been written to their segments are copied into a round, and one write makes the round durable for
-// all its logs. A checkpoint later syncs those segments and releases the entries. Whatever the journal declines is
-// synced directly by SyncQueue, so the journal never makes a log wait for space.
+// Batches that have been written to their segments are published as entries to a SharedJournal, where one write makes
+// many of them durable. A checkpoint later syncs those segments and releases the entries. Whatever the journal declines
+// is synced directly by SyncQueue, so the journal never makes a log wait for space.
 //
 // Invariants:
 // - An entry starts where the log's previous entry or its synced end is, in a segment whose name is durable.
@@ -19,22 +19,23 @@
 #include <vector>
 
 #include "reactor/core/loop.h"
-#include "storage/journal/journal_ring.h"
+#include "storage/journal/journal_lane.h"
 #include "storage/log/disk_congestion.h"
 #include "storage/log/log.h"
 
 namespace pelton::storage {
 
+class SharedJournal;
 struct DirectorySync;
 struct StorageCounters;
 
-class Journal final : JournalRing::Listener {
+class Journal final : JournalClient {
  public:
   // A log with more bytes than this that are not yet durable is synced directly, so that they are not written twice.
   static constexpr uint64_t kBulkBytes = uint64_t{64} << 10;
 
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-          JournalOptions options);
+          std::shared_ptr<SharedJournal> shared, Shard* shard);
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
@@ -52,63 +53,64 @@ class Journal final : JournalRing::Listener {
   bool release_forgotten();
   // Call when a sync may have ended or a log may have failed.
   void note_progress();
-  // Takes no more entries, runs a last checkpoint and removes the file, unless a failed log has entries in it.
+  // Takes no more entries. When all shards of the journal have called it, a last checkpoint removes the file, unless a
+  // failed log has entries in it.
   void close();
   // Starts nothing more, so the file keeps its entries when the logs are destroyed.
   void abandon();
   // Returns whether an operation is in flight.
-  bool busy() const { return ring_.busy(); }
+  bool busy() const;
   // Returns whether nothing is in flight or about to start.
   bool idle() const;
 
  private:
   // The first of a log's entries in a range of rounds.
   struct Start {
-    int64_t offset = -1;  // It is -1 if there is none.
-    uint64_t sequence = 0;
+    int64_t offset = -1;    // It is -1 if there is none.
+    uint64_t sequence = 0;  // No round before it has a live entry of the log, and no later one a released entry.
   };
   struct Member {
     Log::Parts* log = nullptr;  // It is null after the log has been destroyed.
     Start before_cut;
     Start after_cut;
     int64_t cut_offset = 0;  // The entries before the cut end here.
+    uint64_t lane_end = 0;   // The newest entry ends at this position of the lane.
     bool kept = false;       // The release in flight leaves its entries live.
   };
-  struct Round {
-    struct Entry {
-      Log::Parts* log;  // It is null after the log has been destroyed.
-      LogPosition end;
-    };
-    uint8_t* bytes() { return reinterpret_cast<uint8_t*>(blocks.get()); }
-
-    std::unique_ptr<JournalBlock[]> blocks;
-    size_t length = kJournalRoundHeader;
-    std::vector<Entry> entries;
+  struct Entry {
+    Log::Parts* log;  // It is null after the log has been destroyed.
+    int64_t start_offset;
+    LogPosition end;
+    uint64_t lane_end;
   };
+  enum class Life { kOpen, kDraining, kClosing, kClosed };
   enum class Phase { kNone, kSyncing, kReleasing };
 
   bool accepts(Log::Parts& log, uint64_t bytes);
   uint8_t* begin_entry(const Log::Parts& log, uint64_t bytes);
-  void end_entry(Log::Parts& log, const uint8_t* end);
+  void end_entry(Log::Parts& log, uint64_t bytes);
+  void request(JournalLane::Request request);
+  void flush();
   void run();
-  void write_round();
-  void on_round_done(bool durable) override;
-  void sync_directly(Round& round);
+  void schedule_run() override;
+  void on_round_started(size_t bytes) override;
+  void on_lane_changed() override;
+  void confirm_entries(uint64_t durable);
+  void sync_directly();
   void want_checkpoint();
   void begin_checkpoint();
   bool sync_members();
-  void release_entries();
-  void on_release_done(bool released) override;
-  void on_ring_changed() override;
+  void report_synced();
+  void on_release_done(bool released);
   void on_tick();
 
   Loop& loop_;
   DirectorySync& directory_;
   StorageCounters& counters_;
-  JournalRing ring_;
-  Round staging_;
-  Round writing_;
-  DiskCongestion::Operation round_write_;
+  std::shared_ptr<SharedJournal> shared_;
+  JournalLane& lane_;
+  std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
+  DiskCongestion::Operation oldest_entry_;
   std::vector<Member> members_;
 
   Phase phase_ = Phase::kNone;
@@ -119,12 +121,15 @@ class Journal final : JournalRing::Listener {
   size_t next_member_ = 0;
   std::vector<size_t> syncing_;  // These members have a checkpoint sync in flight.
 
-  bool running_ = false;  // run() is on the stack.
-  bool closing_ = false;
+  bool running_ = false;   // run() is on the stack.
+  uint32_t requests_ = 0;  // run() passes them to the lane.
+  Life life_ = Life::kOpen;
   bool abandoned_ = false;
-  uint64_t sequence_at_tick_ = 0;
+  uint64_t rounds_at_tick_ = 0;
+  uint64_t cut_sequence_ = 0;
   uint64_t cut_ns_ = 0;
   TurnEnd run_ = TurnEnd::bind<&Journal::run>(this, kPhaseAnswer);
+  Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
   Timer tick_ = Timer::bind<&Journal::on_tick>(this);
 };
 

@@ -1,4 +1,4 @@
-// What a log keeps for the commit journal (journal.h). Only Journal and SyncQueue change it.
+// What a log keeps for the commit journal (journal.h).
 #pragma once
 
 #include <cstdint>
@@ -8,12 +8,13 @@
 namespace pelton::storage {
 
 struct JournalState {
-  LogPosition durable;       // The end of the newest entry whose write has completed.
-  LogPosition staged;        // The end of the newest entry, which may still be in memory.
-  int64_t goal = 0;          // The log is to become durable up to this offset, by either means.
-  int64_t direct_until = 0;  // The log is not journaled until its synced end has reached this offset.
-  int32_t member = -1;       // The log's index among those that have live entries, or -1.
-  bool writes_bulk = false;  // The last direct sync covered so much that the next write is not journaled either.
+  LogPosition durable;         // The end of the newest entry whose write has completed.
+  LogPosition staged;          // The end of the newest entry, which may still be in memory.
+  int64_t goal = 0;            // The log is to become durable up to this offset, by either means.
+  int64_t direct_until = 0;    // The log is not journaled until its synced end has reached this offset.
+  int64_t gathered_until = 0;  // The unwritten batches below this offset wait for other shards.
+  int32_t member = -1;         // The log's index among those that have live entries, or -1.
+  bool writes_bulk = false;    // The last direct sync covered so much that the next write is not journaled either.
 };
 
 // Returns the later position, or `synced` if both have the same offset.

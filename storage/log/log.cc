@@ -86,6 +86,13 @@ int64_t Log::log_start_offset() const { return parts_->offsets.start(); }
 int64_t Log::local_log_start_offset() const { return parts_->local_start(); }
 int64_t Log::next_offset() const { return parts_->offsets.next(); }
 const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
+
+// The batch shares its entry with the unwritten batches before it, so it waits only if all of them do.
+void Log::gather_commit(const AppendResult& batch) {
+  int64_t& until = parts_->sync.journal().gathered_until;
+  if (!batch.duplicate && batch.base_offset <= std::max(until, written_end().offset)) until = batch.last_offset + 1;
+}
+
 const LogPosition& Log::durable_end() const {
   const SyncState& sync = parts_->sync;
   return sync.journal().durable.offset > sync.end().offset ? sync.journal().durable : sync.end();

@@ -291,6 +291,9 @@ class Log {
   void request_sync();
   // The same for what many logs of one shard have written: few syncs cover it all.
   static void request_syncs(std::span<Log* const> logs);
+  // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
+  // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
+  void gather_commit(const AppendResult& batch);
   // The file that is appended to is never closed to make room for others.
   void keep_open();
   // Writes what is queued without waiting for the turn's end; start-up only.

@@ -6,6 +6,7 @@
 
 #include "storage/file/drain.h"
 #include "storage/format/checkpoint.h"
+#include "storage/journal/shared_journal.h"
 #include "storage/log/cut_barrier.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/sync_batch.h"
@@ -129,11 +130,19 @@ void SyncQueue::pursue_goal(Log::Parts& log) {
   if (log.sync.goal() >= log.sync.journal().goal || !journal_of(log)->catch_up(log)) want(log, log.sync.journal().goal);
 }
 
+void SyncQueue::share_journals(std::shared_ptr<const JournalGroups> groups, Shard& shard) {
+  journal_groups_ = std::move(groups);
+  shard_ = &shard;
+}
+
 void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
   if (!log.config.synced() || journal_options_.max_bytes == 0 || log.sync.directory() == nullptr) return;
   DirectorySync& within = *log.sync.directory();
-  if (!within.journal)
-    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, journal_options_);
+  if (!within.journal) {
+    auto shared = journal_groups_ ? journal_groups_->journal(shard_->id(), within.path)
+                                  : std::make_shared<SharedJournal>(within.path, journal_options_, 1);
+    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_);
+  }
   within.journal->add(log, batches, bytes);
 }
 

@@ -29,6 +29,7 @@
 #include "storage/file/shared_sync.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/durable_marks.h"
+#include "storage/journal/journal_groups.h"
 #include "storage/log/disk_congestion.h"
 #include "storage/log/journal.h"
 #include "storage/log/log.h"
@@ -124,6 +125,9 @@ class SyncQueue {
 
   // Call before the first append. Without it, every log is synced directly.
   void use_journals(JournalOptions options) { journal_options_ = options; }
+  // Call before the first append. Without it, the shard shares its journals with no other.
+  void share_journals(std::shared_ptr<const JournalGroups> groups, Shard& shard);
+  const JournalGroups* journal_groups() const { return journal_groups_.get(); }
   // Returns whether the log is new or has rolled, so that a sync of its active segment is not enough.
   static bool has_new_files(Log::Parts& log);
 
@@ -186,6 +190,8 @@ class SyncQueue {
   StorageCounters& counters_;
   size_t max_open_files_;
   JournalOptions journal_options_;
+  std::shared_ptr<const JournalGroups> journal_groups_;
+  Shard* shard_ = nullptr;
   bool starting_ = false;  // start() is on the stack.
   SyncList postponed_;
   SyncWaiters postponed_waiters_;

@@ -73,8 +73,8 @@ class History {
   static constexpr uint64_t kLimitNs = 60 * kSecond;
 
   static broker::BrokerConfig config(World& world) {
-    broker::BrokerConfig config = sim_config(world, 1);
-    config.journal_bytes = 64 * 1024;
+    broker::BrokerConfig config = sim_config(world, 2);  // The shards share one journal.
+    config.journal_bytes = 32 * 1024;
     config.log_defaults.segment_bytes = 4 * 1024;
     return config;
   }

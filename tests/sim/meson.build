@@ -75,6 +75,7 @@ sources = files(
   'journal_crash_test.cc',
   'merge_crash_test.cc',
   'replica_crash_test.cc',
+  'shared_journal_test.cc',
   'shared_sync_test.cc',
   'tiered_log_test.cc',
   'truncation_crash_test.cc',

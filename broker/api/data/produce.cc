@@ -10,6 +10,7 @@
 #include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/produce/batch_check.h"
+#include "broker/data/produce/commit_gather.h"
 #include "broker/data/produce/output_watch.h"
 #include "broker/data/produce/produce_answer.h"
 #include "broker/data/produce/produce_append.h"
@@ -68,6 +69,7 @@ void locate(const Request& request, const FoundTopic& topic, ProduceSlot& slot) 
   const PartitionInfo* partition = info->partition(slot.index);
   if (partition == nullptr) return slot.refuse(ErrorCode::kUnknownTopicOrPartition);
   slot.topic = info;
+  slot.synced = info->log_config.synced();
   slot.shard = partition->shard;
 }
 
@@ -226,6 +228,7 @@ void append_all(ProduceOrder::Place& place) {
   auto& fan_out = state.request.make_state<FanOut<ProduceSlot>>(state.home, state.request, &append_slot,
                                                                 &answer_produce, &release_batches);
   if (has_refusals) report_refusals(state, fan_out, muted_ns);
+  begin_commit_gather(state);
   fan_out.start(state.slots);
 }
 

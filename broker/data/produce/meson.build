@@ -1,5 +1,6 @@
 sources = files(
   'batch_check.cc',
+  'commit_gather.cc',
   'compression_cost.cc',
   'marker_writer.cc',
   'output_watch.cc',

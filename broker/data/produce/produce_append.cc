@@ -5,6 +5,7 @@
 
 #include "broker/core/common/limit_log.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/data/produce/commit_gather.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/data/produce/warm_append.h"
 #include "broker/replica/partition/partition_set.h"
@@ -27,7 +28,8 @@ constexpr uint64_t kLateCommitUnderPressureNs = ns_of_ms(5);
 constexpr uint64_t kMaxWriteCheckIntervalNs = ns_of_ms(250);
 
 // A released batch has been written, so the log knows its producer.
-void note_result(const ProduceSlot& slot) {
+void note_result(ProduceSlot& slot) {
+  leave_commit_gather(slot);
   if (slot.error != ErrorCode::kNone && !slot.released && is_sent_again(slot.error)) remember_refusal(slot);
 }
 
@@ -114,6 +116,7 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
 }
 
 bool start_append(BrokerShard& here, ProduceSlot& slot) {
+  slot.here = &here;
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
   if (partition == nullptr || !partition->is_leader()) {
     slot.error = ErrorCode::kNotLeaderOrFollower;
@@ -124,7 +127,6 @@ bool start_append(BrokerShard& here, ProduceSlot& slot) {
     return true;
   }
   if (!partition->log().failed() && refuse_if_stalled(here, slot, *partition)) return true;
-  slot.here = &here;
   return WarmAppend<ProduceSlot, &admit_slot, &finish_slot>::start(slot, *partition);
 }
 
@@ -158,6 +160,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
     return true;
   }
   slot.partition = &partition;
+  join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;
   if (slot.acks == -1) {
@@ -187,6 +190,7 @@ void ProduceSlot::on_timeout() {
     return;
   }
   waiter.unlink();
+  leave_commit_gather(*this);
   --here->produce_watches;
   error = ErrorCode::kRequestTimedOut;
   message = "the batch was not committed in time";
@@ -195,6 +199,7 @@ void ProduceSlot::on_timeout() {
 
 bool ProduceSlot::declines_to_wait(BrokerShard& owner) {
   if (!refuse_if_stalled(owner, *this, *owner.partitions->find(topic_id, index))) return false;
+  here = &owner;
   note_result(*this);
   return true;
 }

@@ -4,6 +4,7 @@
 // helper thread's while a ProduceJob has it. Lifetime: state of the request.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <span>
@@ -66,6 +67,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   std::string_view transactional_id;
   MutableBytes batch;
   bool superseded = false;  // a later entry of the request names the partition again: that one counts
+  bool synced = false;      // The topic has flush.messages=1.
   BufferPressure pressure = BufferPressure::kNone;
   std::unique_ptr<RebuiltBatch> rebuilt;     // Only the home shard uses this pointer.
   ProduceJob* job = nullptr;                 // It is null if the batch needs no worker thread.
@@ -84,6 +86,8 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   Partition* partition = nullptr;
   std::unique_ptr<storage::ColdRead> cold;  // while the disk is asked for what the append needs
   CommitWaiter waiter;
+  std::atomic<uint32_t>* unwritten = nullptr;  // See commit_gather.h. It is null unless the slot is counted there.
+  CommitWaiter write_waiter;
   Timer timeout;  // It also fires when the commit is late, so that the frame can be released.
   uint64_t appended_ns = 0;
   uint64_t deadline_ns = 0;

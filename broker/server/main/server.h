@@ -20,6 +20,7 @@
 #include "reactor/core/mailbox.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
+#include "storage/journal/journal_groups.h"
 
 namespace pelton::broker {
 
@@ -50,6 +51,8 @@ class Server {
     coordinator::TransactionChannel* transaction_channel = nullptr;
     // A test can replace the configured object store with it. It is called once for each shard.
     ObjectStoreFactory make_store;
+    // A test can lower it, so that few shards share a commit journal.
+    size_t max_journal_groups = storage::JournalGroups::kMaxGroups;
   };
 
   // One Io for each shard. The error is one sentence for the user.
@@ -85,6 +88,7 @@ class Server {
  private:
   Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
   Result<void, std::string> start_up(const Options& options);
+  void use_journals(storage::JournalOptions journals, size_t max_groups);
   void create_shared_services(const Options& options);
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();

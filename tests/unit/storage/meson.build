@@ -30,6 +30,7 @@ unit_programs += {
     'log/recovery_test.cc',
     'log/replication_test.cc',
     'log/retention_test.cc',
+    'log/shared_journal_test.cc',
     'log/shared_sync_test.cc',
     'log/sync_coverage_test.cc',
     'log/sync_test.cc',

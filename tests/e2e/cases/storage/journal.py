@@ -8,7 +8,7 @@ import time
 from tests.compatibility import stored_comparison, stored_data, stored_state
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import journals, kafka_codec
+from tests.support import journals, kafka_codec, metrics
 from tests.support.connection import Connection
 
 _JOURNAL_BYTES = 256 << 10
@@ -22,10 +22,10 @@ _ATTEMPTS = 5
 class _Topic:
     """A topic and the values that were acknowledged for each of its partitions."""
 
-    def __init__(self, broker, name="journaled"):
-        self.name, self.values = name, [[] for _ in range(_PARTITIONS)]
+    def __init__(self, broker, name="journaled", partitions=_PARTITIONS):
+        self.name, self.values = name, [[] for _ in range(partitions)]
         with Connection(broker.port) as connection:
-            self.id = connection.create_topic(name, _PARTITIONS)
+            self.id = connection.create_topic(name, partitions)
 
     def produce(self, connection, size=100):
         """Sends one acks=all request with a record for each partition, and returns the values."""
@@ -99,6 +99,28 @@ def replay(context):
         await_that(lambda old=old: not any(path.exists() for path in old), "a replayed journal stays")
     broker.kill9()
     topic.check(broker.start())
+
+
+@case(brokers=("pelton",))
+def shards_share_writes(context):
+    """A request for the partitions of 32 shards takes one write to each of 4 journals, which survive a power loss."""
+    broker = context.own(_SETTINGS | metrics.listener() | {"pelton.shards": 32})
+    topic = _Topic(broker, partitions=64)
+    topic.produce_until_journaled(broker)
+    expect_equal(len(journals.live(broker.data_dir)), 4, "journals")
+    counts = []
+    with Connection(broker.port) as connection:
+        for _ in range(10):
+            before = metrics.value(broker, "pelton_journal_writes_total")
+            topic.produce(connection)
+            counts.append(metrics.value(broker, "pelton_journal_writes_total") - before)
+    # The wait for a stalled shard is limited, so some requests need more writes on a busy machine.
+    expect_equal(min(counts), 4, f"the fewest journal writes for a request, of {counts}")
+    topic.lose_power(broker)
+    topic.check(broker.start())
+    topic.produce_until_journaled(broker)
+    broker.stop()
+    expect_equal(journals.live(broker.data_dir), [], "journals after a clean shutdown")
 
 
 @case(brokers=("pelton",))

@@ -1,0 +1,191 @@
+#include "storage/journal/shared_journal.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "reactor/base/check.h"
+
+namespace pelton::storage {
+
+SharedJournal::SharedJournal(std::string directory, JournalOptions options, size_t shards)
+    : members_(shards), ring_(std::move(directory), options, shards, *this) {}
+
+JournalLane& SharedJournal::attach(JournalLane::Owner owner) {
+  const size_t index = next_lane_++;
+  CHECK(index < members_.size());
+  JournalLane& lane = members_[index].lane;
+  lane.owner = owner;
+  lane.requests |= JournalLane::kAttach;
+  return lane;
+}
+
+void SharedJournal::abandon(const JournalLane& caller) {
+  abandoned_ = true;
+  if (is_writer(caller)) ring_.stop_growing();
+}
+
+// The calling shard may have no lane here, so a shard that has one requests the flush.
+void SharedJournal::end_gathering(Shard& here) {
+  JournalLane* lane = gathering_.exchange(nullptr);
+  if (lane != nullptr && !abandoned_) lane->notify(&here, JournalLane::kGathered);
+}
+
+// The writer resigns only if no call has arrived since it read the requests, so no request is overlooked.
+void SharedJournal::run(JournalLane& caller) {
+  if (abandoned_ || (!is_writer(caller) && calls_++ > 0)) return;
+  writer_ = &caller;
+  ring_.move_to(*caller.owner.loop, *caller.owner.unsynced);
+  size_t served = calls_;
+  step();
+  if (ring_.busy()) return;
+  writer_ = nullptr;
+  if (calls_.compare_exchange_strong(served, 0)) return;
+  writer_ = &caller;
+  caller.owner.client->schedule_run();
+}
+
+void SharedJournal::step() {
+  for (Member& member : members_) take_requests(member);
+  update_room();
+  // A cut lies between two rounds, so a shard knows the result of every entry before it.
+  if (!ring_.writing_round()) {
+    if (phase_ == Phase::kNone && !ring_.creating() && checkpoint_due()) begin_checkpoint();
+    if (std::exchange(space_wanted_, false) && phase_ == Phase::kNone) ring_.create();
+    if (std::exchange(flush_wanted_, false)) write_round();
+  }
+  if (phase_ == Phase::kSyncing && unsynced_lanes_ == 0) release_entries();
+  update_room();
+  if (life_ != Life::kClosed) return;
+  for (Member& member : members_) {
+    if (std::exchange(member.closing, false)) member.lane.notify(here(), JournalLane::kClosed);
+  }
+}
+
+void SharedJournal::take_requests(Member& member) {
+  if (member.lane.requests == 0) return;
+  const uint32_t requests = member.lane.requests.exchange(0);
+  if (requests & JournalLane::kAttach) {
+    ++open_lanes_;
+    ring_.add_share();
+  }
+  if (requests & JournalLane::kFlush) flush_wanted_ = true;
+  if (requests & JournalLane::kSpace) space_wanted_ = true;
+  if (requests & JournalLane::kCheckpoint) checkpoint_wanted_ = member.wants_checkpoint = true;
+  if (requests & JournalLane::kSynced) --unsynced_lanes_;
+  if ((requests & JournalLane::kTrim) && !ring_.has_rounds_since_cut()) round_.reset();
+  if (requests & JournalLane::kClose) {
+    member.closing = member.wants_checkpoint = true;
+    ring_.stop_growing();
+    if (--open_lanes_ == 0 && life_ == Life::kOpen) life_ = Life::kClosing;
+  }
+}
+
+void SharedJournal::update_room() {
+  const size_t room = life_ == Life::kOpen ? std::min<size_t>(ring_.room(), kMaxJournalRoundBytes) : 0;
+  if (room != room_) room_ = room;  // All shards read this cache line for every entry.
+}
+
+void SharedJournal::write_round() {
+  size_t length = kJournalRoundHeader;
+  const size_t first = first_member_;
+  for (size_t i = 0; i < members_.size(); ++i) {
+    const size_t index = (first + i) % members_.size();
+    Member& member = members_[index];
+    const size_t bytes = member.lane.available();
+    if (bytes == 0) continue;
+    if (kJournalRoundHeader + bytes > room_) {
+      member.lane.refuse(here());
+    } else if (length + bytes > room_) {
+      if (!std::exchange(flush_wanted_, true)) first_member_ = index;
+    } else {
+      if (!round_) round_ = std::make_unique_for_overwrite<JournalBlock[]>(kMaxJournalRoundBytes / kJournalBlock);
+      member.lane.take({reinterpret_cast<uint8_t*>(round_.get()) + length, bytes});
+      member.in_round = member.has_new_entries = true;
+      length += bytes;
+    }
+  }
+  if (length == kJournalRoundHeader) return;
+  ++rounds_;
+  writer_.load()->owner.client->on_round_started(padded_round_size(length));
+  ring_.write_round(reinterpret_cast<uint8_t*>(round_.get()), length);
+}
+
+void SharedJournal::on_round_done(bool durable) {
+  if (abandoned_) return;
+  if (!durable) checkpoint_wanted_ = true;
+  for (Member& member : members_) {
+    if (!std::exchange(member.in_round, false)) continue;
+    if (durable) {
+      member.lane.confirm_taken();
+      member.lane.notify(here(), 0);
+    } else {
+      member.lane.refuse(here());
+    }
+  }
+  on_ring_changed();
+}
+
+bool SharedJournal::checkpoint_due() const {
+  if (checkpoint_wanted_ || life_ == Life::kClosing) return true;
+  return !release_failed_ && ring_.writable() && ring_.has_rounds_since_cut() &&
+         (space_wanted_ || ring_.checkpoint_due());
+}
+
+// A shard without live entries takes no part, so it is not woken and cannot delay the checkpoint.
+void SharedJournal::begin_checkpoint() {
+  checkpoint_wanted_ = false;
+  last_checkpoint_ = life_ != Life::kOpen;
+  phase_ = Phase::kSyncing;
+  ring_.cut();
+  for (Member& member : members_) {
+    member.in_checkpoint = member.in_checkpoint || member.has_new_entries || member.wants_checkpoint;
+    member.has_new_entries = member.wants_checkpoint = false;
+    if (!member.in_checkpoint) continue;
+    ++unsynced_lanes_;
+    member.lane.cut = {member.lane.taken(), ring_.next_sequence()};
+    member.lane.notify(here(), JournalLane::kCut);
+  }
+}
+
+void SharedJournal::release_entries() {
+  // The file cannot be removed under a write, or while it has rounds that the checkpoint does not cover.
+  const bool retires = last_checkpoint_ || ring_.broken();
+  if (retires && ring_.busy()) return;
+  if (retires && ring_.has_rounds_since_cut()) return begin_checkpoint();
+  std::vector<KeptLog> kept;
+  for (const Member& member : members_) kept.insert(kept.end(), member.lane.kept.begin(), member.lane.kept.end());
+  phase_ = Phase::kReleasing;
+  if (!ring_.exists()) {
+    on_release_done(true);
+  } else if (retires && kept.empty()) {
+    ring_.remove();
+  } else {
+    ring_.release(std::move(kept));
+  }
+}
+
+void SharedJournal::on_release_done(bool released) {
+  if (abandoned_) return;
+  phase_ = Phase::kNone;
+  release_failed_ = !released;
+  if (last_checkpoint_) life_ = Life::kClosed;
+  for (Member& member : members_) {
+    if (!member.in_checkpoint) continue;
+    member.in_checkpoint = !released || !member.lane.kept.empty();
+    member.lane.notify(here(), released ? JournalLane::kReleased : JournalLane::kReleaseFailed);
+  }
+  ++calls_;  // Inside step(), this keeps the writer from resigning before the next checkpoint has been considered.
+  update_room();
+  writer_.load()->owner.client->schedule_run();
+}
+
+// The writer's own producers get their responses at once. The next round waits for the appends of this iteration.
+void SharedJournal::on_ring_changed() {
+  if (abandoned_) return;
+  update_room();
+  JournalClient& client = *writer_.load()->owner.client;
+  client.schedule_run();
+  client.on_lane_changed();
+}
+
+}  // namespace pelton::storage

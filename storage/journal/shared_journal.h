@@ -1,0 +1,95 @@
+// One journal file that a group of shards shares (docs/design/journal.md). It builds rounds from their lanes and
+// coordinates their checkpoints. It knows nothing of logs (storage/log/journal.h does).
+//
+// No shard owns it. A shard with a request becomes the *writer* if there is none, and stays the writer while it has an
+// operation on the file in flight. Otherwise the writer finds the request when an operation ends. No shard blocks.
+//
+// The object must not be destroyed while a shard is the writer with an operation in flight.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "storage/journal/journal_lane.h"
+#include "storage/journal/journal_ring.h"
+
+namespace pelton::storage {
+
+class SharedJournal final : JournalRing::Listener {
+ public:
+  SharedJournal(std::string directory, JournalOptions options, size_t shards);
+
+  // Returns an unused lane. Each shard of the group may call it once.
+  JournalLane& attach(JournalLane::Owner owner);
+  // Serves the requests of all lanes, or leaves that to the current writer. `caller` is the calling shard's lane.
+  void run(JournalLane& caller);
+  bool is_writer(const JournalLane& caller) const { return writer_ == &caller; }
+  // Returns whether the calling shard has an operation in flight.
+  bool busy(const JournalLane& caller) const { return is_writer(caller) && ring_.busy(); }
+  // No shard starts anything more, so the file keeps its entries.
+  void abandon(const JournalLane& caller);
+
+  // The lane has published entries without kFlush, which end_gathering() will have flushed.
+  void begin_gathering(JournalLane& caller) { gathering_.exchange(&caller); }
+  // Any shard may call it.
+  void end_gathering(Shard& here);
+
+  // Returns the largest possible size of the next round, or 0. Other shards may use that space first.
+  size_t room() const { return room_; }
+  // Returns the number of rounds so far.
+  uint64_t rounds() const { return rounds_; }
+
+ private:
+  // The writer's state for one lane.
+  struct Member {
+    JournalLane lane;
+    bool in_round = false;
+    bool has_new_entries = false;  // A round since the last cut has some of its entries.
+    bool in_checkpoint = false;    // It stays set while the lane has live entries before the last cut.
+    bool wants_checkpoint = false;
+    bool closing = false;  // It waits for kClosed.
+  };
+  enum class Phase { kNone, kSyncing, kReleasing };
+  enum class Life { kOpen, kClosing, kClosed };
+
+  Shard* here() const { return writer_.load()->owner.shard; }
+  void step();
+  void take_requests(Member& member);
+  void update_room();
+  void write_round();
+  bool checkpoint_due() const;
+  void begin_checkpoint();
+  void release_entries();
+  void on_round_done(bool durable) override;
+  void on_release_done(bool released) override;
+  void on_ring_changed() override;
+
+  std::atomic<size_t> calls_{0};  // It counts the unserved calls of run(), and is above 0 while there is a writer.
+  std::atomic<JournalLane*> writer_{nullptr};
+  std::atomic<JournalLane*> gathering_{nullptr};
+  std::atomic<size_t> next_lane_{0};
+  std::atomic<size_t> room_{0};
+  std::atomic<uint64_t> rounds_{0};
+  std::atomic<bool> abandoned_{false};
+
+  // Apart from the lanes, only the writer uses the rest.
+  std::vector<Member> members_;
+  JournalRing ring_;
+  std::unique_ptr<JournalBlock[]> round_;
+  size_t first_member_ = 0;  // The next round starts with this member, so that full rounds starve no lane.
+  size_t open_lanes_ = 0;
+  size_t unsynced_lanes_ = 0;
+  Phase phase_ = Phase::kNone;
+  Life life_ = Life::kOpen;
+  bool flush_wanted_ = false;
+  bool space_wanted_ = false;
+  bool checkpoint_wanted_ = false;
+  bool last_checkpoint_ = false;  // The checkpoint began after all lanes had closed.
+  bool release_failed_ = false;   // Only a lane's request starts the next checkpoint.
+};
+
+}  // namespace pelton::storage
