@@ -58,10 +58,21 @@ def _produce(connection, topic_id, partition, records=_BULK):
 @case(brokers=("pelton",))
 def writes_and_syncs_that_hang(context):
     """More partitions wait for the bad disk than one disk has syncs or workers. The others append, roll and sync."""
-    with _two_disks(context, 32, {"segment.bytes": 1 << 20}) as (disk, broker, connection, topic_id, healthy, bad):
+    _hang_writes_and_syncs(context, 32, 1, ("held-sync", "held-write"))
+
+
+@case(brokers=("pelton",))
+def syncs_of_many_shards_hang(context):
+    """The shards have more syncs for the bad disk than the pool has file threads."""
+    _hang_writes_and_syncs(context, 200, 21, ("held-sync",))
+
+
+def _hang_writes_and_syncs(context, partitions, shards, orders):
+    disks = _two_disks(context, partitions, {"segment.bytes": 1 << 20}, {"pelton.shards": shards})
+    with disks as (disk, broker, connection, topic_id, healthy, bad):
         for partition in bad:
             _produce(connection, topic_id, partition)
-        for order in ("held-sync", "held-write"):
+        for order in orders:
             with Connection(broker.port) as stuck:
                 disk.order(order)
                 data = [{"Index": partition, "Records": _BULK} for partition in bad]
