@@ -52,7 +52,7 @@ constexpr BrokerKey kPeltonTable[] = {
          "warning. io_uring: startup fails without it. epoll: never use io_uring.",
          text<&B::io_backend>),
     acts("pelton.journal.bytes", between(kLong, 0, 1 << 30), "33554432", kLow, kReadOnly,
-         "Maximum size of the commit journal that each shard keeps in each log directory, with which one disk write "
+         "Maximum space for each shard in the commit journals of each log directory, with which one disk write "
          "makes appends to many partitions durable. Values below 32768 count as 32768; 0 = sync each partition.",
          number<&B::journal_bytes>),
     acts("pelton.log.format", one_of(kString, "text,json"), "text", kLow, kReadOnly,

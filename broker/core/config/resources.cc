@@ -148,7 +148,9 @@ void warn_about_small_sockets(const BrokerConfig& config, std::vector<std::strin
 // Recovery reads all commit journals into memory. Together, they may take 1/8 of it.
 void fit_journals(BrokerConfig& config, size_t memory) {
   const size_t journals = static_cast<size_t>(config.shards) * std::max<size_t>(config.log_dirs.size(), 1);
-  const auto bytes = static_cast<int64_t>(std::bit_floor(std::max(memory / 8 / journals, kMebibyte)));
+  // More than 4 shards share their files, so each can do with less.
+  const size_t min_share = 4 * kMebibyte / std::max<size_t>(config.shards, 4);
+  const auto bytes = static_cast<int64_t>(std::bit_floor(std::max(memory / 8 / journals, min_share)));
   derive_default(config, "pelton.journal.bytes", config.journal_bytes, std::min(config.journal_bytes, bytes));
 }
 
