@@ -53,8 +53,8 @@ struct WorkerPool {
     ::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + kNiceIncrement);
     std::unique_lock lock(mutex);
     while (true) {
-      has_work.wait(lock, [this] { return stopping || !waiting.empty(); });
-      if (stopping) return;
+      has_work.wait(lock, [this] { return stopping || workers > wanted_workers || !waiting.empty(); });
+      if (stopping || waiting.empty()) break;
       auto entry = waiting.begin();
       running.splice(running.end(), waiting, entry);
       StoreOperation& operation = **entry;
@@ -66,6 +66,7 @@ struct WorkerPool {
       lock.lock();
       running.erase(entry);
     }
+    --workers;
   }
 
   std::unique_ptr<StoreDriver> driver;
@@ -73,12 +74,16 @@ struct WorkerPool {
   std::condition_variable has_work;
   Operations waiting;
   Operations running;
+  size_t workers = 0;
+  size_t wanted_workers = 0;  // Idle workers above this number end.
   std::atomic<bool> stopping{false};
 };
 
 class StoreThreads final : public StoreBackend {
  public:
-  StoreThreads(std::unique_ptr<StoreDriver> driver, std::chrono::milliseconds timeout) : timeout_(timeout) {
+  StoreThreads(std::unique_ptr<StoreDriver> driver, std::chrono::milliseconds timeout,
+               std::chrono::milliseconds idle_period)
+      : timeout_(timeout), idle_period_(idle_period) {
     pool_->driver = std::move(driver);
     ::sem_init(&wakeup_, 0, 0);
     auto body = [](void* self) -> void* {
@@ -124,7 +129,7 @@ class StoreThreads final : public StoreBackend {
       stopping = pool_->stopping;
       queue_submitted();
       abandon_older_than(stopping ? StoreClock::time_point::max() : StoreClock::now() - timeout_);
-      start_workers();
+      adjust_workers();
     }
   }
 
@@ -147,14 +152,30 @@ class StoreThreads final : public StoreBackend {
     while (!pool_->waiting.empty() && abandon(pool_->waiting.front())) pool_->waiting.pop_front();
   }
 
-  void start_workers() {
+  // It goes by the peak demand, because workers wake in rotation, and a light load would leave none idle for long.
+  void adjust_workers() {
+    const size_t demand = std::min(pool_->waiting.size() + pool_->running.size(), kMaxStoreWorkers);
+    peak_demand_ = std::max(peak_demand_, demand);
+    pool_->wanted_workers = std::max(pool_->wanted_workers, demand);
+    if (StoreClock::now() >= period_end_) {
+      period_end_ = StoreClock::now() + idle_period_;
+      pool_->wanted_workers = std::exchange(peak_demand_, demand);
+      if (pool_->workers > pool_->wanted_workers) pool_->has_work.notify_all();
+    }
+    if (workers_.size() > pool_->workers) {
+      std::erase_if(workers_, [](pthread_t worker) { return ::pthread_tryjoin_np(worker, nullptr) == 0; });
+    }
+    start_workers(demand);
+  }
+
+  void start_workers(size_t demand) {
     using Share = std::shared_ptr<WorkerPool>;
     auto body = [](void* argument) -> void* {
       std::unique_ptr<Share> share(static_cast<Share*>(argument));
       (*share)->work();
       return nullptr;
     };
-    while (workers_.size() < std::min(pool_->waiting.size() + pool_->running.size(), kMaxStoreWorkers)) {
+    while (pool_->workers < demand) {
       auto* share = new Share(pool_);
       pthread_t worker{};
       if (!start_thread_without_signals(worker, body, share)) {
@@ -162,23 +183,28 @@ class StoreThreads final : public StoreBackend {
         return;
       }
       workers_.push_back(worker);
+      ++pool_->workers;
     }
   }
 
   const std::chrono::milliseconds timeout_;
+  const std::chrono::milliseconds idle_period_;
   const std::shared_ptr<WorkerPool> pool_ = std::make_shared<WorkerPool>();
   std::atomic<Submitted*> submitted_{nullptr};
   sem_t wakeup_{};
   pthread_t supervisor_{};
   bool started_ = false;
-  std::vector<pthread_t> workers_;
+  std::vector<pthread_t> workers_;  // It includes ended workers until they are joined.
+  size_t peak_demand_ = 0;
+  StoreClock::time_point period_end_;
 };
 
 }  // namespace
 
 std::unique_ptr<StoreBackend> start_store_threads(std::unique_ptr<StoreDriver> driver,
-                                                  std::chrono::milliseconds timeout) {
-  auto threads = std::make_unique<StoreThreads>(std::move(driver), timeout);
+                                                  std::chrono::milliseconds timeout,
+                                                  std::chrono::milliseconds idle_period) {
+  auto threads = std::make_unique<StoreThreads>(std::move(driver), timeout, idle_period);
   return threads->started() ? std::move(threads) : nullptr;
 }
 

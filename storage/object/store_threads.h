@@ -1,7 +1,8 @@
 // Runs the operations of a store on threads of their own, so that a store that hangs occupies no thread of a shard.
 //
 // Each running operation has one worker, because it may wait for a local disk and spends CPU time on MD5 and TLS. A
-// supervisor starts workers on demand, and fails an operation that has had no heartbeat for the timeout.
+// supervisor starts workers on demand, ends those that a whole period did not need, and fails an operation that has
+// had no heartbeat for the timeout. If no worker can be started, the operations wait and it tries again every second.
 #pragma once
 
 #include <chrono>
@@ -17,6 +18,7 @@ inline constexpr size_t kMaxStoreWorkers = 64;
 
 // Returns null if no thread can be started.
 std::unique_ptr<StoreBackend> start_store_threads(std::unique_ptr<StoreDriver> driver,
-                                                  std::chrono::milliseconds timeout);
+                                                  std::chrono::milliseconds timeout,
+                                                  std::chrono::milliseconds idle_period = std::chrono::seconds(5));
 
 }  // namespace pelton::storage

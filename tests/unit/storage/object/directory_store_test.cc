@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "reactor/core/mailbox.h"
@@ -132,6 +134,42 @@ TEST(DirectoryStore, AHungMountIsUnavailableUntilItRecovers) {
   Failure result = kUnavailable;
   for (int attempt = 0; attempt < 60 && result == kUnavailable; ++attempt) result = failure(store.blocking.get("a", 1));
   EXPECT_EQ(result, kNotFound);
+}
+
+TEST(DirectoryStore, IdleWorkersEndAndNewOnesStart) {
+  struct RecordingDriver final : StoreDriver {
+    StoreResult<void> run(StoreOperation& operation) override {
+      const std::string thread = "/proc" / fs::read_symlink("/proc/thread-self");
+      operation.output.bytes.assign(thread.begin(), thread.end());
+      return {};
+    }
+  };
+  const auto backend = start_store_threads(std::make_unique<RecordingDriver>(), std::chrono::minutes(1), {});
+  BlockingStore store(*backend);
+  const Content path = store.get("a", 100).value();
+  const std::string worker(path.begin(), path.end());
+  for (int i = 0; i < 3'000 && fs::exists(worker); ++i) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  EXPECT_FALSE(fs::exists(worker));
+  EXPECT_TRUE(store.get("a", 100));
+}
+
+// A stack that cannot be mapped makes pthread_create fail with EAGAIN, as a thread limit does.
+TEST(DirectoryStore, AnOperationWaitsWhileNoThreadCanStart) {
+  Store store;
+  pthread_attr_t attributes;
+  size_t stack_bytes = 0;
+  ASSERT_EQ(::pthread_getattr_default_np(&attributes), 0);
+  ::pthread_attr_getstacksize(&attributes, &stack_bytes);
+  ::pthread_attr_setstacksize(&attributes, size_t{1} << 60);
+  ASSERT_EQ(::pthread_setattr_default_np(&attributes), 0);
+  store.async->get("a", 1, store.expecting(kNotFound));
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  store.shard.loop().run_turn(false);
+  EXPECT_EQ(store.pending, 1);
+  ::pthread_attr_setstacksize(&attributes, stack_bytes);
+  ASSERT_EQ(::pthread_setattr_default_np(&attributes), 0);
+  ::pthread_attr_destroy(&attributes);
+  store.drain();
 }
 
 TEST(DirectoryStore, ClosingDropsCallbacksAndDoesNotWaitForAHungMount) {
