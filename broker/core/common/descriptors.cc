@@ -16,6 +16,7 @@ constexpr size_t kFewestConnections = 32;
 constexpr size_t kParts = 15;
 // Each of the store's 64 threads has a connection and libcurl's socket pair. The rest is for the files of uploads.
 constexpr size_t kSetAsideOfStore = 256;
+constexpr size_t kMaxOfRemoteCache = 512;
 
 size_t store_descriptors = 0;  // Like the limit, it belongs to the process and is set before the shards start.
 
@@ -47,12 +48,15 @@ std::expected<void, std::string> raise_descriptor_limit(size_t shards, bool tier
 
 DescriptorShares share_descriptors(size_t limit, size_t shards) {
   size_t rest = limit - std::min(limit, needed(shards));
+  size_t remote_cache = store_descriptors > 0 && shards > 4 ? std::min(rest / kParts / 2, kMaxOfRemoteCache) : 0;
+  rest -= remote_cache;
   size_t lendable = 4 * (rest / kParts) / shards;
   size_t waiting = rest / kParts / 2;
   return {.segments = kFewestSegments + lendable,
           .lendable = lendable,
           .connections = std::max(rest - waiting, kFewestConnections),
-          .waiting = std::max<size_t>(waiting, 1)};
+          .waiting = std::max<size_t>(waiting, 1),
+          .remote_cache = remote_cache};
 }
 
 DescriptorShares share_descriptors(size_t shards) { return share_descriptors(limit_now(), shards); }

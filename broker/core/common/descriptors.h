@@ -19,6 +19,7 @@ struct DescriptorShares {
   size_t lendable;     // The part of `segments` that a shard lends to connections. `connections` includes it.
   size_t connections;  // of the process, and the next as well
   size_t waiting;
+  size_t remote_cache;  // Any shard may borrow these for cache files, because its own share shrinks with more shards.
 };
 // Of `limit` descriptors.
 DescriptorShares share_descriptors(size_t limit, size_t shards);

@@ -1,4 +1,5 @@
 sources = files(
+  'ordered_budget.cc',
   'remote_health.cc',
   'remote_quota.cc',
 )

@@ -13,13 +13,15 @@ namespace pelton::broker {
 
 class RemoteHealth;
 class RemoteMetadata;
+struct RemoteBudgets;
 struct RemoteQuotas;
 
 struct RemoteTier {
   storage::ObjectStore& store;
   RemoteMetadata& metadata;
   RemoteHealth& health;
-  RemoteQuotas& quotas;    // All shards share them.
+  RemoteQuotas& quotas;  // All shards share the quotas and the budgets.
+  RemoteBudgets& budgets;
   std::string key_prefix;  // It is rsm.config.key.prefix, which the store does not add by itself.
 };
 

@@ -30,7 +30,7 @@ constexpr uint64_t kChunkExpiresNs = ns_of_ms(120'000);
 constexpr uint64_t kChunkSweepNs = ns_of_ms(1'000);
 constexpr uint64_t kCacheBlockedNs = ns_of_ms(2);
 
-// LookupFiles closes files in this queue of DirectoryWork, so a file is created only after the evicted ones are gone.
+// LookupFiles closes files in this queue of DirectoryWork, so a job in it runs only after the evicted files are gone.
 constexpr const char* kCreateQueue = "";
 constexpr std::array kVerifyQueues{"remote-cache/0", "remote-cache/1"};
 
@@ -40,8 +40,8 @@ bool is_pinned(const Chunk& chunk) { return chunk.file.use_count() > 1; }
 
 ChunkCache::ChunkCache(BrokerShard& here, RemoteTier& tier, DownloadWaits& waits)
     : here_(here), tier_(tier), waits_(waits) {
-  chunk_bytes_ =
-      static_cast<uint32_t>(std::clamp(capacity().bytes / kChunksInSmallCache, kMinChunkBytes, kMaxChunkBytes));
+  const uint64_t chunks = kChunksInSmallCache * std::min<uint64_t>(here.shard.count(), 2);
+  chunk_bytes_ = static_cast<uint32_t>(std::clamp(broker_capacity() / chunks, kMinChunkBytes, kMaxChunkBytes));
 }
 
 ChunkCache::~ChunkCache() {
@@ -68,13 +68,10 @@ Chunk* ChunkCache::request(const Partition& partition, const storage::RemoteSegm
 }
 
 bool ChunkCache::may_pin(Chunk& chunk) {
-  std::erase_if(pinned_, [](const Chunk* each) { return !is_pinned(*each); });
-  Usage pinned;
-  for (const Chunk* each : pinned_) {
-    if (each == &chunk) return true;
-    pinned = pinned + *each;
-  }
-  if (!within_half(pinned + chunk)) return false;
+  if (std::ranges::count(pinned_, &chunk) > 0) return true;
+  const Usage pinned = count_pins() + chunk;
+  if (!within_half(pinned) || pinned_bytes_.others() + pinned.bytes > broker_capacity() / 2) return false;
+  pinned_bytes_.set(pinned.bytes);
   pinned_.push_back(&chunk);
   return true;
 }
@@ -88,11 +85,16 @@ void ChunkCache::discard(Chunk& chunk, SysError error) { waits_.finish(chunk, fi
 
 // ---------------------------------------------------------------- space
 
+uint64_t ChunkCache::broker_capacity() const {
+  return std::min(static_cast<uint64_t>(here_.config.remote.cache_bytes), disk_.free_bytes / 4);
+}
+
+size_t ChunkCache::own_files() const {
+  return std::clamp<size_t>(here_.storage.descriptors->limit() / 8, 2, kMaxChunkFiles);
+}
+
 ChunkCache::Usage ChunkCache::capacity() const {
-  const uint64_t shards = here_.shard.count();
-  const auto configured = static_cast<uint64_t>(here_.config.remote.cache_bytes);
-  return {std::min(configured, disk_.free_bytes / 4) / shards,
-          std::clamp<size_t>(here_.storage.descriptors->limit() / 8, 2, kMaxChunkFiles)};
+  return {broker_capacity() / std::min<uint64_t>(here_.shard.count(), 2), own_files() + borrowed_files_};
 }
 
 bool ChunkCache::within_half(Usage usage) const {
@@ -105,35 +107,141 @@ bool ChunkCache::fits(const Chunk& chunk) const {
   return within_half(used_) || ((used_ + chunk).bytes <= limit.bytes && used_.files < limit.files);
 }
 
+// The shards that read divide half of the cache. A shard may exceed its part while the others use little of theirs.
+bool ChunkCache::may_read_ahead(const Chunk& chunk) const {
+  const Usage active = active_usage_ + chunk;
+  const uint64_t quarter = broker_capacity() / 4;
+  const bool within_part = active.bytes <= 2 * quarter / (reading_shards_.others() + 1);
+  return within_half(active) && active_bytes_.others() + active.bytes <= (within_part ? 3 * quarter : quarter);
+}
+
+// A chunk can be both active and pinned, so false is not certain.
+bool ChunkCache::broker_has_finished_chunks() const {
+  return budgets_.chunk_bytes.used() > active_bytes_.sum() + pinned_bytes_.sum();
+}
+
+bool ChunkCache::broker_exceeds(uint64_t limit, uint64_t added) const {
+  return budgets_.chunk_bytes.used() - closing_bytes_ + added > limit;
+}
+
 void ChunkCache::move_to(Chunks& list, Chunk& chunk) {
-  if (chunk.active) active_usage_ = active_usage_ - chunk;
-  chunk.active = &list == &active_;
-  if (chunk.active) active_usage_ = active_usage_ + chunk;
+  set_active(chunk, &list == &active_);
   chunk.unlink();
   list.push_back(chunk);
 }
 
 void ChunkCache::set_used(Usage used) {
   used_ = used;
-  here_.storage.descriptors->set_remote_files(used.files + kStoreFilesPerDownload * static_cast<size_t>(downloading_));
+  const size_t files = used.files + kStoreFilesPerDownload * static_cast<size_t>(downloading_);
+  here_.storage.descriptors->set_remote_files(files - std::min(files, borrowed_files_));
   tier_.health.counters().cache_bytes = used.bytes;
 }
 
-void ChunkCache::admit() {
-  if (here_.stopping || chunks_.empty()) return;
-  if (!sweep_timer_.active()) here_.start_timer(sweep_timer_, kChunkSweepNs);
-  if (disk_.directory.empty()) return measure_disk();
-  while (downloading_ < here_.config.remote.max_downloads) {
-    const bool missed = !missed_.empty();
-    if (!missed && (ahead_.empty() || !within_half(active_usage_ + ahead_.front()))) return;
-    Chunk& chunk = missed ? missed_.front() : ahead_.front();
-    if (fits(chunk)) {
-      start(chunk);
-    } else if (!evict_from(finished_)) {
-      if (!missed) return;
-      if (!evict_from(active_)) return here_.start_timer(blocked_timer_, kCacheBlockedNs);
-    }
+void ChunkCache::set_active(Chunk& chunk, bool active) {
+  if (std::exchange(chunk.active, active) == active) return;
+  active_usage_ = active ? active_usage_ + chunk : active_usage_ - chunk;
+  active_bytes_.set(active_usage_.bytes);
+  reading_shards_.set(active_usage_.files > 0 ? 1 : 0);
+}
+
+ChunkCache::Usage ChunkCache::count_pins() {
+  std::erase_if(pinned_, [](const Chunk* each) { return !is_pinned(*each); });
+  Usage pinned;
+  for (const Chunk* each : pinned_) pinned = pinned + *each;
+  pinned_bytes_.set(pinned.bytes);
+  return pinned;
+}
+
+// Active chunks may take only half of the files, so another one needs two descriptors.
+void ChunkCache::borrow_files() {
+  const size_t limit = budgets_.max_borrowed_files;
+  if (active_usage_.files < capacity().files / 2 || borrowed_files_ >= limit / 4) return;
+  if (budgets_.borrowed_files.try_reserve(2, limit)) borrowed_files_ += 2;
+}
+
+// Finished chunks keep borrowed descriptors only while half of those are free.
+void ChunkCache::return_files() {
+  if (borrowed_files_ == 0) return;
+  const size_t needed = std::max(2 * active_usage_.files, own_files());
+  const bool scarce = budgets_.borrowed_files.used() > budgets_.max_borrowed_files / 2;
+  while (scarce && used_.files > needed && evict_from(finished_)) {
   }
+  const size_t kept = std::min(borrowed_files_, std::max(needed, used_.files) - own_files());
+  budgets_.borrowed_files.release(std::exchange(borrowed_files_, kept) - kept);
+  set_used(used_);
+}
+
+void ChunkCache::admit() {
+  if (here_.stopping) return;
+  if (!chunks_.empty()) {
+    if (!sweep_timer_.active()) here_.start_timer(sweep_timer_, kChunkSweepNs);
+    if (disk_.directory.empty()) return measure_disk();
+  }
+  if (!admit_queued()) budgets_.chunk_bytes.cancel(here_.shard.id());
+  if (!missed_.empty() && downloading_ < here_.config.remote.max_downloads) {
+    here_.start_timer(blocked_timer_, kCacheBlockedNs);
+  }
+}
+
+// Returns whether a missed chunk is left in the queue for the broker's space.
+bool ChunkCache::admit_queued() {
+  while (downloading_ < here_.config.remote.max_downloads && !(missed_.empty() && ahead_.empty())) {
+    const bool missed = !missed_.empty();
+    Chunk& chunk = missed ? missed_.front() : ahead_.front();
+    borrow_files();
+    if ((!missed && !may_read_ahead(chunk)) || !make_shard_room(chunk, missed)) return false;
+    if (!reserve_space(chunk, missed)) return missed;
+    start(chunk);
+  }
+  return false;
+}
+
+bool ChunkCache::make_shard_room(const Chunk& chunk, bool missed) {
+  while (!fits(chunk)) {
+    if (!evict_from(finished_) && (!missed || !evict_from(active_))) return false;
+  }
+  return true;
+}
+
+// If the broker's cache is full, this starts evictions and fails.
+bool ChunkCache::reserve_space(const Chunk& chunk, bool missed) {
+  OrderedBudget& space = budgets_.chunk_bytes;
+  const uint64_t bytes = chunk.bounds.range.length;
+  const uint64_t limit = std::max(broker_capacity(), broker_capacity() / 2 + bytes);
+  if (missed ? space.reserve_or_queue(here_.shard.id(), bytes, limit) : space.try_reserve(bytes, limit)) return true;
+  if (broker_exceeds(limit, bytes) && !space.is_behind(here_.shard.id())) request_reclaim();
+  // Other shards do not report their evictions.
+  if (broker_has_finished_chunks()) here_.start_timer(blocked_timer_, kCacheBlockedNs);
+  return false;
+}
+
+void ChunkCache::request_reclaim() {
+  if (now_ns() < next_reclaim_ns_) return;
+  next_reclaim_ns_ = now_ns() + kCacheBlockedNs;
+  // The first receivers evict the most, so the order varies.
+  const size_t shards = here_.shard.count();
+  const size_t first = here_.shard.io().random() % shards;
+  for (size_t i = 0; i < shards; ++i) {
+    const auto shard = static_cast<ShardId>((first + i) % shards);
+    if (Message* message = budgets_.reclaimers[shard].exchange(nullptr)) here_.shard.send(shard, *message);
+  }
+}
+
+void ChunkCache::offer_reclaim() {
+  if (used_.files > 0 && !std::exchange(reclaim_offered_, true)) budgets_.reclaimers[here_.shard.id()] = &reclaim_;
+}
+
+// Each shard evicts about 1/8 of its bytes, so that requests are rare and the data of idle shards decays.
+void ChunkCache::reclaim(Shard& /*shard*/) {
+  reclaim_offered_ = false;
+  if (here_.stopping) return;
+  count_pins();
+  const uint64_t awaited = budgets_.chunk_bytes.awaited();
+  const uint64_t kept = used_.bytes / 8 * 7;
+  while (used_.bytes > kept && broker_exceeds(broker_capacity() / 8 * 7, awaited) && evict_from(finished_)) {
+  }
+  if (awaited > 0 && broker_exceeds(broker_capacity(), awaited) && !broker_has_finished_chunks()) evict_from(active_);
+  offer_reclaim();
 }
 
 bool ChunkCache::evict_from(Chunks& list) {
@@ -149,10 +257,19 @@ void ChunkCache::release_file(Chunk& chunk) {
   if (!chunk.file) return;
   released_.push_back(std::move(chunk.file));
   close_released();
-  if (std::exchange(chunk.active, false)) active_usage_ = active_usage_ - chunk;
+  set_active(chunk, false);
   chunk.unlink();
   std::erase(pinned_, &chunk);
+  count_pins();
   set_used(used_ - chunk);
+  const uint64_t bytes = chunk.bounds.range.length;
+  closing_bytes_ += bytes;
+  auto closed = [this, bytes](Status /*outcome*/) {
+    closing_bytes_ -= bytes;
+    budgets_.chunk_bytes.release(bytes);
+    schedule();
+  };
+  here_.storage.files->work().run(kCreateQueue, this, [](FileSystem& /*files*/) { return Status(); }, closed);
 }
 
 void ChunkCache::close_released() {
@@ -186,6 +303,10 @@ void ChunkCache::sweep() {
   while (used_.bytes > limit.bytes || used_.files > limit.files) {
     if (!evict_from(finished_) && (used_.files == 1 || !evict_from(active_))) break;
   }
+  while (broker_exceeds(broker_capacity(), 0) && evict_from(finished_)) {
+  }
+  count_pins();
+  return_files();
   close_released();
   if (!released_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
   if (chunks_.empty()) return disk_.directory.clear();
@@ -231,7 +352,8 @@ void ChunkCache::start(Chunk& chunk) {
   move_to(active_, chunk);
   ++downloading_;
   set_used(used_ + chunk);
-  const bool has_space = chunk.bounds.range.length <= disk_.free_bytes / 2 / here_.shard.count();
+  offer_reclaim();
+  const bool has_space = chunk.bounds.range.length <= disk_.free_bytes / 2;
   auto create = [file = chunk.file, directory = disk_.directory, has_space](FileSystem& files) -> Status {
     const Status created = file->create(files, directory);
     return created && !has_space ? sys_error(ENOSPC) : created;

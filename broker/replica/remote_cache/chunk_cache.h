@@ -1,10 +1,12 @@
 // ChunkCache downloads chunks of remote segments into local files, for the partitions of one shard.
 //
-// It holds at most the shard's part of pelton.remote.cache.bytes and of 1/4 of the disk's free space, and 1/8 of the
-// shard's segment descriptors. Only a chunk of more than half of that size can exceed it.
+// All shards together hold at most pelton.remote.cache.bytes and 1/4 of the disk's free space. Only a chunk of more
+// than half of that size can exceed it. One of several shards may take half, so that it cannot stop the others if it
+// hangs. A shard uses 1/8 of its segment descriptors, and borrows more for its active chunks.
 //
 // Every reader makes progress in a cache of any size. Missed chunks are admitted in order, each is protected from
-// eviction for a bounded time, and read-ahead and responses can each hold only half of the cache.
+// eviction for a bounded time, and neither read-ahead nor responses can fill the cache. A shard that lacks space sends
+// the others a message to evict chunks, so the object must live until all event loops have stopped.
 //
 // No public method removes an entry, so a pointer stays valid during a read.
 #pragma once
@@ -17,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote_cache/chunk_file.h"
 #include "broker/replica/remote_cache/download_waits.h"
 
@@ -65,14 +68,29 @@ class ChunkCache {
   };
 
   [[nodiscard]] uint64_t now_ns() const { return here_.shard.loop().now_ns(); }
+  [[nodiscard]] uint64_t broker_capacity() const;
+  [[nodiscard]] size_t own_files() const;
   [[nodiscard]] Usage capacity() const;
   [[nodiscard]] bool within_half(Usage usage) const;
   [[nodiscard]] bool fits(const Chunk& chunk) const;
+  [[nodiscard]] bool may_read_ahead(const Chunk& chunk) const;
+  [[nodiscard]] bool broker_has_finished_chunks() const;
+  [[nodiscard]] bool broker_exceeds(uint64_t limit, uint64_t added) const;
   void move_to(Chunks& list, Chunk& chunk);
   void set_used(Usage used);
+  void set_active(Chunk& chunk, bool active);
+  Usage count_pins();
+  void borrow_files();
+  void return_files();
 
   void schedule() { here_.shard.loop().at_turn_end(admit_); }
   void admit();
+  bool admit_queued();
+  bool make_shard_room(const Chunk& chunk, bool missed);
+  bool reserve_space(const Chunk& chunk, bool missed);
+  void request_reclaim();
+  void offer_reclaim();
+  void reclaim(Shard& shard);
   bool evict_from(Chunks& list);
   void release_file(Chunk& chunk);
   void close_released();
@@ -90,10 +108,18 @@ class ChunkCache {
   BrokerShard& here_;
   RemoteTier& tier_;
   DownloadWaits& waits_;
+  RemoteBudgets& budgets_ = tier_.budgets;
   Disk disk_;
   bool measuring_ = false;
   Usage used_;
   Usage active_usage_;
+  Contribution active_bytes_{budgets_.active_bytes};
+  Contribution pinned_bytes_{budgets_.pinned_bytes};
+  Contribution reading_shards_{budgets_.reading_shards};
+  uint64_t closing_bytes_ = 0;  // Evicted chunks stay reserved until their files are closed.
+  size_t borrowed_files_ = 0;
+  uint64_t next_reclaim_ns_ = 0;
+  bool reclaim_offered_ = false;  // The message is in RemoteBudgets::reclaimers or in flight.
   uint32_t chunk_bytes_ = 0;
   int32_t downloading_ = 0;
   size_t next_verifier_ = 0;
@@ -108,6 +134,7 @@ class ChunkCache {
   // A thread of the store may still write to the file of a download that has timed out.
   std::vector<std::shared_ptr<ChunkFile>> released_;
 
+  Message reclaim_ = Message::bind<&ChunkCache::reclaim>(this);
   TurnEnd admit_ = TurnEnd::bind<&ChunkCache::admit>(this, kPhaseAnswer);
   Timer blocked_timer_ = Timer::bind<&ChunkCache::schedule>(this);
   Timer sweep_timer_ = Timer::bind<&ChunkCache::sweep>(this);

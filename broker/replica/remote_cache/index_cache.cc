@@ -11,8 +11,9 @@ namespace {
 constexpr size_t kMaxQueuedIndexes = 4096;
 constexpr size_t kMaxPrefetchedIndexes = 32;
 constexpr size_t kMaxTimeSamples = 1024;
-// Above this size, only the indexes that were used since the last sweep stay.
-constexpr size_t kIndexCacheBytes = 4 << 20;
+// Above either size, only the indexes that were used since the last sweep stay.
+constexpr size_t kShardIndexBytes = 4 << 20;
+constexpr size_t kBrokerIndexBytes = 16 << 20;
 constexpr uint64_t kIndexSweepNs = ns_of_ms(1'000);
 constexpr uint64_t kIndexExpiresNs = ns_of_ms(120'000);
 
@@ -143,12 +144,14 @@ void IndexCache::sweep() {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   std::erase_if(indexes_, [&](const auto& entry) {
     const CachedIndex& index = entry.second;
-    const uint64_t max_idle_ns = bytes > kIndexCacheBytes ? kIndexSweepNs : kIndexExpiresNs;
+    const bool is_full = bytes > kShardIndexBytes || bytes_.others() + bytes > kBrokerIndexBytes;
+    const uint64_t max_idle_ns = is_full ? kIndexSweepNs : kIndexExpiresNs;
     const bool is_due = (index.state == Download::State::kFailed && now_ns >= index.retry_ns) ||
                         (index.state == Download::State::kReady && now_ns - index.used_ns > max_idle_ns);
     if (is_due) bytes -= memory_of(index);
     return is_due;
   });
+  bytes_.set(bytes);
   if (!indexes_.empty()) here_.start_timer(sweep_timer_, kIndexSweepNs);
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote_cache/chunk_file.h"
 #include "broker/replica/remote_cache/download_waits.h"
 #include "storage/format/time_index.h"
@@ -59,6 +60,7 @@ class IndexCache {
   IntrusiveList<CachedIndex, Download> queue_;
   size_t queued_ = 0;
   int32_t downloading_ = 0;
+  Contribution bytes_{tier_.budgets.index_bytes};
   Timer sweep_timer_ = Timer::bind<&IndexCache::sweep>(this);
 };
 

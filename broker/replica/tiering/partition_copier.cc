@@ -45,7 +45,7 @@ bool PartitionCopier::is_due(Partition& partition, const storage::ClosedSegment&
   Result<int64_t> time_ms;
   reading_ = !lookups_.run(log.home(), [&] { time_ms = log.segment_time_ms(segment.end_offset - 1); });
   if (reading_) {
-    ++target_.context.copies;  // This bounds the reads in flight.
+    target_.context.copies.start_job();  // This bounds the reads in flight.
     return false;
   }
   // As in Apache Kafka, a time that is unknown or in the future does not delay the upload.
@@ -55,7 +55,7 @@ bool PartitionCopier::is_due(Partition& partition, const storage::ClosedSegment&
 
 void PartitionCopier::on_read() {
   reading_ = false;
-  --target_.context.copies;
+  target_.context.copies.end_job();
   target_.wake();
 }
 

@@ -18,7 +18,7 @@ constinit EventKind segment_copied("remote_segment_copied", "Copied a segment to
 SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source)
     : target_(target) {
   TieringContext& context = target.context;
-  ++context.copies;
+  context.copies.start_job();
   manifest_.partition = target.id;
   manifest_.chunk_size = static_cast<uint32_t>(context.config().chunk_bytes);
   storage::RemoteSegment& copy = manifest_.segment;
@@ -143,7 +143,7 @@ void SegmentCopy::give_up() {
 void SegmentCopy::end(Outcome outcome) {
   target_.context.here.shard.loop().timers().cancel(retry_);
   outcome_ = outcome;
-  --target_.context.copies;
+  target_.context.copies.end_job();
   target_.wake();
 }
 

@@ -18,7 +18,7 @@ SegmentDeletion::SegmentDeletion(TieringTarget& target, storage::RemoteSegment s
       options_(options),
       settled_(has_settled(segment_, target.context)) {
   const RemoteTier& tier = target.context.tier;
-  ++target.context.deletions;
+  target.context.deletions.start_job();
   for (const storage::ObjectKind kind : storage::kObjectKinds) {
     keys_.push_back(object_key(tier.key_prefix, target.id, segment_, kind));
   }
@@ -105,7 +105,7 @@ void SegmentDeletion::fail(std::string_view cause) {
 
 void SegmentDeletion::end(Outcome outcome) {
   outcome_ = outcome;
-  --target_.context.deletions;
+  target_.context.deletions.end_job();
   target_.wake();
 }
 

@@ -13,9 +13,11 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_metadata.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/tiering/job_slots.h"
 #include "broker/replica/tiering/log_start_sync.h"
 #include "reactor/base/duration.h"
 
@@ -50,8 +52,8 @@ struct TieringContext {
   std::shared_ptr<bool> running = std::make_shared<bool>();
   uint64_t round = 0;
   uint64_t catalog_lease_ns = 0;
-  size_t copies = 0;  // These two count the jobs in progress.
-  size_t deletions = 0;
+  JobSlots copies{tier.budgets.copies, here.shard.id(), here.shard.count()};
+  JobSlots deletions{tier.budgets.deletions, here.shard.id(), here.shard.count()};
   // Until these times, a former leader's deletion of a topic's outdated copies may still be recorded.
   std::unordered_map<Uuid, uint64_t> late_deletions_until_ns;
 };

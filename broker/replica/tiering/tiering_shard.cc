@@ -13,6 +13,8 @@ constexpr size_t kTieringWalkStep = 256;
 constexpr size_t kTieringStepsPerRun = 8;
 // A round with a stale catalog applies no retention, so the next one follows sooner.
 constexpr int64_t kStaleRoundMs = 3000;
+// The end of a job notifies no other shard, so a shard that waits for a slot polls.
+constexpr int64_t kSlotPollMs = 5;
 
 }  // namespace
 
@@ -122,9 +124,6 @@ void TieringShard::run_within(uint64_t delay_ns) {
 void TieringShard::run() {
   if (!context_->running || here_.stopping) return;
   walk_.step(here_, kTieringWalkStep, [this](Partition& partition) { track(partition); });
-  const auto may_delete = [&] {
-    return !to_delete_.empty() && context_->deletions < share_of(context_->config().max_deletions);
-  };
   for (size_t step = 0; step < kTieringStepsPerRun; ++step) {
     if (!to_update_.empty()) update(to_update_.pop());
     if (may_copy()) {
@@ -152,18 +151,29 @@ void TieringShard::update(ReplicaKey key) {
 }
 
 bool TieringShard::may_copy() {
+  return reserve_slot(context_->copies, context_->config().max_copies, !to_copy_.empty() && copy_quota_allows());
+}
+
+bool TieringShard::may_delete() {
+  return reserve_slot(context_->deletions, context_->config().max_deletions, !to_delete_.empty());
+}
+
+bool TieringShard::copy_quota_allows() {
   const RemoteConfig& config = context_->config();
-  if (to_copy_.empty() || context_->copies >= share_of(config.max_copies)) return false;
   const uint64_t delay_ns = context_->tier.quotas.copy.delay_ns(config.copy_bytes_per_second, context_->now_ns());
   // The jitter keeps the shard that has just used the quota from always being the first to use it again.
   if (delay_ns > 0) run_within(delay_ns + here_.shard.io().random() % ns_of_ms(10));
   return delay_ns == 0;
 }
 
-// Unless the broker's limit is 1, a shard gets at least two jobs, so that one slow job does not stop all others.
-size_t TieringShard::share_of(int32_t jobs) const {
-  const int32_t shards = here_.shard.count();
-  return static_cast<size_t>(jobs <= 1 ? 1 : std::max(2, jobs / shards));
+bool TieringShard::reserve_slot(JobSlots& slots, int32_t limit, bool wanted) {
+  if (!wanted || !slots.below_shard_limit(limit)) {
+    slots.cancel();
+    return false;
+  }
+  if (slots.reserve(limit)) return true;
+  run_within(ns_of_ms(kSlotPollMs));
+  return false;
 }
 
 bool TieringShard::is_loading(const Partition& partition) const {

@@ -24,6 +24,7 @@ class LogStarts;
 
 namespace pelton::broker {
 
+class JobSlots;
 class TieredPartition;
 struct RemoteTier;
 struct TieringContext;
@@ -70,7 +71,9 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   void run();
   void update(ReplicaKey key);
   bool may_copy();
-  [[nodiscard]] size_t share_of(int32_t jobs) const;
+  bool may_delete();
+  bool copy_quota_allows();
+  bool reserve_slot(JobSlots& slots, int32_t limit, bool wanted);
 
   BrokerShard& here_;
   std::unique_ptr<TieringContext> context_;

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "broker/control/cluster/membership_status.h"
+#include "broker/core/common/descriptors.h"
 #include "broker/data/remote_metadata/topic_remote_metadata.h"
+#include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_quota.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "broker/replica/tiering/tiering_shard.h"
@@ -14,16 +16,19 @@
 namespace pelton::broker {
 
 struct TieredStorage {
+  explicit TieredStorage(size_t shards) : budgets(shards, share_descriptors(shards).remote_cache) {}
+
   std::unique_ptr<storage::StoreBackend> backend;  // It is null if there is a factory.
   ObjectStoreFactory make_store;
   RemoteQuotas quotas;
+  RemoteBudgets budgets;
   std::atomic<uint64_t> in_contact_until_ns{UINT64_MAX};
   TopicRemoteMetadata::Links links;
 };
 
-Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config,
+Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config, size_t shards,
                                                                         ObjectStoreFactory make_store) {
-  auto shared = std::make_shared<TieredStorage>();
+  auto shared = std::make_shared<TieredStorage>(shards);
   shared->make_store = std::move(make_store);
   if (shared->make_store) return shared;
   auto backend = storage::open_store(*config.store);
@@ -40,7 +45,7 @@ TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<Cont
       metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, health_, shared.links)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
   here.metadata_listeners.push_back(metadata_.get());
-  tier_.emplace(*store_, *metadata_, health_, shared.quotas, here.config.remote.key_prefix);
+  tier_.emplace(*store_, *metadata_, health_, shared.quotas, shared.budgets, here.config.remote.key_prefix);
   reader_ = std::make_unique<RemoteReader>(here, *tier_);
 }
 

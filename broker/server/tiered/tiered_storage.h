@@ -29,7 +29,7 @@ struct TieredStorage;
 using ObjectStoreFactory = std::function<std::unique_ptr<storage::ObjectStore>(Shard&)>;
 
 // Opens the configured store unless there is a factory. The error is one sentence for the user.
-Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config,
+Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config, size_t shards,
                                                                         ObjectStoreFactory make_store);
 
 // It must be destroyed after the users of tier() and reader(), and before the shard's partitions and peers.

@@ -1,6 +1,9 @@
 """Uploads, remote retention and cleanup, on a single node and in a cluster."""
 
+import contextlib
+import select
 import shutil
+import socket
 import time
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
@@ -387,3 +390,24 @@ def disabling_in_a_cluster(context):
     for node in (cluster.brokers[1], cluster.brokers[2]):
         await_equal(lambda each=node: int(each.segments("orders")[0].stem) > 8, True, "a local deletion", 90)
         expect(time.monotonic() - enabled_at >= 12, "a local segment was deleted while its copy was in doubt")
+
+
+@case(brokers=_PELTON)
+def upload_limit_holds_for_all_shards(context):
+    """The store never responds, so each upload keeps its connection."""
+    key = "remote.log.manager.copier.thread.pool.size"
+    with socket.create_server(("127.0.0.1", 0)) as store, contextlib.ExitStack() as connections:
+        settings = {
+            "rsm.config.storage.s3.endpoint.url": f"http://127.0.0.1:{store.getsockname()[1]}",
+            "rsm.config.storage.s3.bucket.name": "silent",
+            "rsm.config.storage.aws.access.key.id": "unchecked",
+            "rsm.config.storage.aws.secret.access.key": "unchecked",
+        }
+        broker = context.own(tiered.settings() | settings | {"pelton.shards": 6, key: 3})
+        topic = tiered.Topic(broker, "wide", partitions=6)
+        for partition in range(6):
+            topic.write(tiered.PER_SEGMENT + 1, partition)
+        store.settimeout(30)
+        for _ in range(3):
+            connections.enter_context(store.accept()[0])
+        expect(not select.select([store], [], [], 0.5)[0], "a fourth upload has started")

@@ -23,6 +23,7 @@ _OFFSET_OUT_OF_RANGE, _REQUEST_TIMED_OUT, _KAFKA_STORAGE_ERROR = 1, 7, 56
 _PATIENT = {"remote.fetch.max.wait.ms": 60_000}
 # Segments are then cut into chunks of 64 KiB.
 _SMALL_CACHE = {"pelton.shards": 2, "pelton.remote.cache.bytes": 4 << 20}
+_MANY_SHARDS = {"pelton.shards": 16, "pelton.remote.cache.bytes": 42 << 20, "remote.fetch.max.wait.ms": 50}
 
 
 def _fetch_request(topic, offsets, max_bytes=1 << 20, **fields):
@@ -145,10 +146,9 @@ def stalled_store(context):
         broker.stop()
 
 
-@case(brokers=_PELTON)
-def read_ahead_grows(context):
+def _expect_read_ahead(broker):
     """A consumer that has to wait a second time gets remote.log.reader.threads downloads, across segments."""
-    topic = Topic(tiered.own_broker(context, {"pelton.shards": 1, "remote.fetch.max.wait.ms": 50}), "sequential")
+    topic = Topic(broker, "sequential")
     end = topic.fill(13)
     with _stalled(topic.objects(".log")[1:]) as requested:
         topic.expect_values(0, PER_SEGMENT)
@@ -156,6 +156,29 @@ def read_ahead_grows(context):
         _fetch(topic, {0: PER_SEGMENT})
         await_equal(requested, 10, "downloads after the second miss")
     topic.expect_values(PER_SEGMENT, end)
+
+
+@case(brokers=_PELTON)
+def read_ahead_grows(context):
+    _expect_read_ahead(tiered.own_broker(context, {"pelton.shards": 1, "remote.fetch.max.wait.ms": 50}))
+
+
+@case(brokers=_PELTON)
+def read_ahead_on_many_shards(context):
+    """An equal share of the cache or of its descriptors would not hold the downloads."""
+    broker = context.own_unstarted()
+    broker.runner, broker.bucket = ("prlimit", "--nofile=4096:4096"), context.folder("bucket")
+    broker.start(tiered.settings(broker.bucket) | _MANY_SHARDS)
+    _expect_read_ahead(broker)
+
+
+@case(long=True, brokers=_PELTON)
+def idle_shards_release_the_cache(context):
+    topic = Topic(tiered.own_broker(context, _MANY_SHARDS), "earlier", partitions=7)
+    for partition in range(7):
+        topic.expect_values(0, topic.fill(6, partition), partition)
+    expect_equal(len(_cache_files(topic.broker)), 42, "files in a cache that holds 44")
+    _expect_read_ahead(topic.broker)
 
 
 @case(brokers=_PELTON)
@@ -251,6 +274,13 @@ def _expect_progress(topic, check_cache):
 def many_readers_with_a_small_cache(context):
     topic = Topic(tiered.own_broker(context, _PATIENT | _SMALL_CACHE), "crowded", partitions=12)
     _expect_progress(topic, lambda sizes: expect(sum(sizes) <= 4 << 20, f"the cache has the files {sizes}"))
+
+
+@case(long=True, brokers=_PELTON)
+def more_reading_shards_than_chunks(context):
+    settings = {"pelton.shards": 12, "pelton.remote.cache.bytes": 2 << 20}
+    topic = Topic(tiered.own_broker(context, _PATIENT | settings), "crowded", partitions=12)
+    _expect_progress(topic, lambda sizes: expect(sum(sizes) <= 2 << 20, f"the cache has the files {sizes}"))
 
 
 @case(long=True, brokers=_PELTON)
