@@ -190,6 +190,8 @@ TIERED_GOALS = [
     Target("read", "mb_per_s", 0.8, "raw", "at least 0.8 of the raw download", ">="),
     Target("tail", "p99_us", 2, "raw", "p99 at most 2 times that beside the raw download"),
     Growth("replica-10x", "replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data"),
+    AgainstBest("shards", "mb_per_s", ">=", 0.8, "on 192 shards, at least 0.8 of the rate on 8", ("8-shards",),
+                ours="192-shards"),
 ]
 
 _USABLE_CORES = {"produce": 14, **{f"large-{codec}": 12 for codec in ("gzip", "snappy", "lz4", "zstd")},
