@@ -34,15 +34,13 @@ void DelayedFetch::start(std::span<FetchSlot*> slots, SessionWatches* watches) {
 }
 
 FetchPart& DelayedFetch::part_on(ShardId shard) {
-  FetchPart* part = parts_;
-  while (part != nullptr && part->shard() != shard) part = part->next;
-  if (part == nullptr) {
-    part = &request_.make_state<FetchPart>(*this, shard);
-    part->next = parts_;
-    parts_ = part;
+  return parts_by_shard_.find_or_create(shard, [&]() -> FetchPart& {
+    auto& part = request_.make_state<FetchPart>(*this, shard);
+    part.next = parts_;
+    parts_ = &part;
     ++part_count_;
-  }
-  return *part;
+    return part;
+  });
 }
 
 void DelayedFetch::add_watches() {

@@ -28,6 +28,7 @@
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/remote_cache/remote_wait.h"
 #include "proto/messages/error_code.h"
+#include "reactor/core/shard_index.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/net/send_queue.h"
 #include "storage/file/file_slice.h"
@@ -169,6 +170,7 @@ class DelayedFetch {
   std::span<FetchSlot*> slots_;
   SessionWatches* watches_ = nullptr;
   FetchPart* parts_ = nullptr;
+  ShardIndex<FetchPart> parts_by_shard_;
   int part_count_ = 0;
   int expected_ = 0;           // reports and acknowledgements that are still to come
   bool waited_ = false;        // time is over: answer with what there is

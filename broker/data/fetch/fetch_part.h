@@ -28,6 +28,7 @@ class FetchPart {
   // Returns whether the last read has left a slot with a remote wait.
   bool waits_for_store() const { return waits_for_store_; }
   FetchPart* next = nullptr;
+  ShardIndexLink<FetchPart> index_link;
 
   // --- called on home ---
   // Reads, waits as long as the fetch may when that is not enough, and reads again: for a part that is alone.

@@ -17,13 +17,18 @@ DelayedShareFetch::DelayedShareFetch(ShareShard& home, Request& request, const L
 
 void DelayedShareFetch::start(std::span<ShareSlot> slots, size_t first) {
   uint64_t count = 0;
+  ShardIndex<ShareFetchPart> parts_by_shard;
+  ShareFetchPart** tail = &parts_;
   for (size_t i = 0; i < slots.size(); ++i) {
     ShareSlot& slot = slots[(first + i) % slots.size()];
     if (slot.shard == kNoShard) continue;
-    ShareFetchPart** part = &parts_;
-    while (*part != nullptr && (*part)->shard() != slot.shard) part = &(*part)->next;
-    if (*part == nullptr) *part = &request_.make_state<ShareFetchPart>(*this, slot.shard);
-    (*part)->add(slot);
+    auto append_part = [&]() -> ShareFetchPart& {
+      auto& part = request_.make_state<ShareFetchPart>(*this, slot.shard);
+      *tail = &part;
+      tail = &part.next;
+      return part;
+    };
+    parts_by_shard.find_or_create(slot.shard, append_part).add(slot);
     ++count;
   }
   if (parts_ == nullptr) return done_(home_.here(), request_);

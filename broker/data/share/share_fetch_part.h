@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "broker/data/share/delayed_share_fetch.h"
+#include "reactor/core/shard_index.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker::share {
@@ -26,6 +27,7 @@ class ShareFetchPart {
   void wake();
 
   ShareFetchPart* next = nullptr;
+  ShardIndexLink<ShareFetchPart> index_link;
 
  private:
   // A scan can find only aborted records. It is then repeated, up to this number of scans.

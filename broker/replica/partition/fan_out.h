@@ -14,6 +14,7 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/core/shard.h"
+#include "reactor/core/shard_index.h"
 
 namespace pelton::broker {
 
@@ -89,6 +90,7 @@ class FanOut {
     Slot* first = nullptr;
     Slot* last = nullptr;
     Part* next_part = nullptr;
+    ShardIndexLink<Part> index_link;
     BrokerShard* here = nullptr;
     int pending = 0;
     int released = 0;       // The number of pending slots for which release() was called.
@@ -104,13 +106,12 @@ class FanOut {
 
   // Adds a slot to those of start(), and must be called before it.
   void add(Slot& slot) {
-    Part* part = parts_;
-    while (part != nullptr && part->shard != slot.shard) part = part->next_part;
-    if (part == nullptr) {
-      part = &request_.template make_state<Part>(this, slot.shard);
-      part->next_part = parts_;
-      parts_ = part;
-    }
+    Part* part = &parts_by_shard_.find_or_create(slot.shard, [&]() -> Part& {
+      auto& created = request_.template make_state<Part>(this, slot.shard);
+      created.next_part = parts_;
+      parts_ = &created;
+      return created;
+    });
     slot.part = part;
     (part->last != nullptr ? part->last->next : part->first) = &slot;
     part->last = &slot;
@@ -166,6 +167,7 @@ class FanOut {
   Done done_;
   Done released_;
   Part* parts_ = nullptr;
+  ShardIndex<Part> parts_by_shard_;
   int parts_pending_ = 0;
   int parts_released_ = 0;
 };

@@ -14,6 +14,7 @@
 #include <sched.h>
 
 #include "reactor/core/mailbox.h"
+#include "reactor/core/shard_index.h"
 #include "reactor/uring/uring_io.h"
 #include "tests/support/test_io.h"
 
@@ -215,6 +216,30 @@ TEST(ShardThreads, AreNamedAndPinned) {
   threads->join();
   EXPECT_EQ(look.name, "shard-0");
   EXPECT_EQ(look.cores, 1);
+}
+
+struct Indexed {
+  ShardIndexLink<Indexed> index_link;
+};
+
+int height(const Indexed* node) {
+  if (node == nullptr) return 0;
+  return 1 + std::max(height(node->index_link.children[0]), height(node->index_link.children[1]));
+}
+
+TEST(ShardIndex, KeepsOneObjectPerShardWithinNineSteps) {
+  constexpr size_t kShards = 192;
+  for (size_t stride : {1U, 65U, 191U}) {
+    ShardIndex<Indexed> index;
+    std::deque<Indexed> objects;
+    for (size_t i = 0; i < 2 * kShards; ++i) {
+      const auto shard = static_cast<ShardId>(i * stride % kShards);
+      const Indexed& found = index.find_or_create(shard, [&]() -> Indexed& { return objects.emplace_back(); });
+      ASSERT_EQ(objects.size(), std::min(i + 1, kShards));
+      EXPECT_EQ(&found, &objects[i % kShards]);
+    }
+    EXPECT_LE(height(&objects.front()), 9);
+  }
 }
 
 }  // namespace
