@@ -14,10 +14,14 @@ _TABLE: Table = (
         ("replica-10x", "in_sync_ms", "New replica in sync, 160 remote segments, ms"),
     ],
 )
+_SHARDS: Table = (
+    {f"{count}-shards": f"{count} shards" for count in (8, 64, 192)},
+    [("shards", "mb_per_s", "Remote read of one partition, MB/s")],
+)
 TABLES = [_TABLE]
 
 
 def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
-    return render(document, versions, TABLES)
+    return render(document, versions, [*TABLES, _SHARDS])

@@ -24,9 +24,9 @@ _BUFFER_BYTES = 1 << 20
 class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, bucket: pathlib.Path) -> None:
+    def __init__(self, bucket: pathlib.Path, delay_ms: int) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.bucket = bucket
+        self.bucket, self.delay_ms = bucket, delay_ms
         self.sent: Any = multiprocessing.Value("q", 0)
 
 
@@ -91,7 +91,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         return f"<ListBucketResult><IsTruncated>false</IsTruncated>{rows}</ListBucketResult>"
 
     def _respond(self, status: int, body: str = "", headers: dict[str, Any] | None = None) -> None:
-        time.sleep(DELAY_MS / 1e3)
+        time.sleep(self.server.delay_ms / 1e3)
         self.send_response_only(status)
         for name, value in ({"Content-Length": len(body)} | (headers or {})).items():
             self.send_header(name, str(value))
@@ -102,10 +102,10 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 class DelayedStore:
     """Serves a new directory as a bucket. It has its own process, so it shares no interpreter lock with a client."""
 
-    def __init__(self, bucket: pathlib.Path) -> None:
+    def __init__(self, bucket: pathlib.Path, delay_ms: int = DELAY_MS) -> None:
         bucket.mkdir()
         self.bucket = bucket.resolve()
-        with _Server(self.bucket) as server:
+        with _Server(self.bucket, delay_ms) as server:
             self._port, self._sent = server.server_port, server.sent
             self._process = multiprocessing.get_context("fork").Process(target=server.serve_forever, daemon=True)
             self._process.start()

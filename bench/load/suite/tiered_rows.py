@@ -24,6 +24,7 @@ _HISTORY = "history"
 _BATCH_RECORDS = 63
 _BATCH_BYTES = 61 + _BATCH_RECORDS * (9 + pair.RECORD)  # A batch and each of its records have a header.
 _KAFKA_CACHE_SECONDS = 2
+_SHARDS_DELAY_MS = 50
 _INTERVALS = {"remote.log.manager.task.interval.ms": 500, "log.retention.check.interval.ms": 500}
 
 
@@ -97,12 +98,22 @@ def _cluster(store: DelayedStore, context: Context) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def _default_cache(store: DelayedStore, context: Context) -> Iterator[None]:
+    segment_mib = context.size(256, 64)
+    with contextlib.closing(pair.make("pelton", context.work_dir / "pelton")) as broker:
+        broker.start(tiered.settings() | store.settings() | _INTERVALS)
+        pair.create_topic(broker, _HISTORY, tiered.TOPIC | pair.PAGE_CACHE | {"segment.bytes": segment_mib * MIB})
+        context.pair = _Setup(store, broker, _fill(broker, _HISTORY, segment_mib, 6, 1))
+        with page_cache.held(tiered.objects(store.bucket, _HISTORY, ".log")):
+            yield
+
+
+@contextlib.contextmanager
 def running(setup: str, work_dir: pathlib.Path, quick: bool) -> Iterator[Context]:
     context = Context(work_dir, quick)
-    with (
-        contextlib.closing(DelayedStore(work_dir / "bucket")) as store,
-        _cluster(store, context) if setup == "cluster" else _single_node(setup, store, context),
-    ):
+    delay_ms = _SHARDS_DELAY_MS if setup == "shards" else DELAY_MS
+    start = {"cluster": _cluster, "shards": _default_cache}.get(setup) or functools.partial(_single_node, setup)
+    with contextlib.closing(DelayedStore(work_dir / "bucket", delay_ms)) as store, start(store, context):
         yield context
 
 
@@ -129,6 +140,14 @@ def _read(context: Context, kind: str) -> Sample:
     size, seconds = _read_history(setup, kind)
     costs = {name: (clock() - before[name]) * 1e9 / size for name, clock in clocks.items()}
     return {"mb_per_s": size / 1e6 / seconds, **costs}
+
+
+def _read_on_shards(context: Context, kind: str) -> Sample:
+    """The kind is "N-shards". The restart empties the cache. Longer intervals keep idle shards asleep."""
+    setup: Any = context.pair
+    setup.server.stop()
+    setup.server.start(dict.fromkeys(_INTERVALS, 30_000) | {"pelton.shards": kind.removesuffix("-shards")})
+    return _read(context, "pelton")
 
 
 def _tail(context: Context, kind: str) -> Sample:
@@ -179,6 +198,12 @@ def _new_replica(factor: int, context: Context, _kind: str) -> Sample:
 _READS = [Case(name, ("kafka", "pelton", "raw"), sample) for name, sample in (("read", _read), ("tail", _tail))]
 # The small topic is measured before the metadata of the large one exists.
 _REPLICAS = [Case(f"replica-{factor}x", ("pelton",), functools.partial(_new_replica, factor)) for factor in (1, 10)]
-CASES = _READS + _REPLICAS
+_SHARDS = Case("shards", ("8-shards", "64-shards", "192-shards"), _read_on_shards)
+CASES = [*_READS, *_REPLICAS, _SHARDS]
 # Each setup has its cases and kinds. One runs at a time, so that an idle JVM does not disturb Pelton's latency.
-SETUPS = {"kafka": (_READS, ("kafka",)), "pelton": (_READS, ("pelton", "raw")), "cluster": (_REPLICAS, ("pelton",))}
+SETUPS = {
+    "kafka": (_READS, ("kafka",)),
+    "pelton": (_READS, ("pelton", "raw")),
+    "cluster": (_REPLICAS, ("pelton",)),
+    "shards": ([_SHARDS], _SHARDS.kinds),
+}
