@@ -96,6 +96,7 @@ def _tiered_node(kind: str, folder: pathlib.Path) -> Iterator[Any]:
 def _tls_cluster(kind: str, folder: pathlib.Path) -> Iterator[Any]:
     settings = _SETTINGS | _tls_settings(folder) | {"inter.broker.listener.name": "SSL"}
     settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
+    settings["log.cleaner.dedupe.buffer.size"] = None  # The fixture's value is too small for 16 threads.
     with contextlib.closing(Cluster(folder, [kind] * 2, settings, session_ms=60_000)) as cluster:
         for node in cluster.brokers.values():
             node.overrides["listeners"] = f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{processes.free_port()}"
@@ -247,7 +248,9 @@ def _recovery(context: Context, broker: Any) -> Sample:
         for path in (*broker.data_dir.glob(".durable-offsets-*"), *broker.data_dir.glob("recovery-point-*")):
             path.unlink()
         with usable_cores.measured(broker) as sample:
-            broker.start(environment=_environment(broker.name))
+            # Apache Kafka cannot register again until its previous session has expired.
+            session = {"broker.session.timeout.ms": 6000} if broker.name == "kafka" else {}
+            broker.start(session, environment=_environment(broker.name))
             with Connection(broker.port) as connection:
                 for partition in range(_CLIENTS):
                     connection.wait_for_leader(topic_id, partition)
