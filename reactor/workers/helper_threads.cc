@@ -15,6 +15,8 @@ namespace {
 
 // A helper gets a third of a core that a shard wants too.
 constexpr int kNice = 5;
+// A worker starts at most this many threads before it runs its own job.
+constexpr size_t kMaxStarts = 16;
 // Without threads a job begins within this time.
 constexpr uint64_t kLongestDelayNs = 5'000'000;
 
@@ -240,7 +242,9 @@ HelperJob* HelperThreads::take(bool for_short) {
   ++running_;
   if (!job->is_short()) ++long_running_;
   // One thread stays free for the next job, so that no shard has to start one.
-  if (running_ >= threads_ && threads_ < helpers_.size()) add_thread();
+  const size_t wanted = std::min({running_ + std::max<size_t>(waiting_, 1), threads_ + kMaxStarts, helpers_.size()});
+  while (threads_ < wanted && add_thread()) {
+  }
   return job;
 }
 

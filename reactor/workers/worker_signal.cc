@@ -29,8 +29,10 @@ bool WorkerSignal::wait(int timeout_ms) {
   return events != 0;
 }
 
+// Each write makes one more worker runnable. Otherwise a burst would wait for the scheduler once per worker.
 void WorkerSignal::notify() {
-  if (listeners_ == 0 || pending_.exchange(true)) return;
+  const size_t listeners = listeners_;
+  if (listeners == 0 || (pending_.exchange(true) && listeners == 1)) return;
   const int result = ::eventfd_write(event_fd_, 1);
   CHECK(result == 0, "an eventfd can be written");
 }
