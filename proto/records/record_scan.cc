@@ -9,7 +9,14 @@ namespace pelton::proto {
 
 RecordScanner::RecordScanner(Codec codec, Bytes records, int32_t count, size_t max_output,
                              CodecContexts* contexts)
-    : stream_(codec, records, max_output, contexts), max_output_(max_output), count_(count) {}
+    : stream_(codec, records, max_output, contexts), max_output_(max_output), count_(count) {
+  // After every call, zlib copies up to 32 KiB of output into its history, and matches that reach there take a slower
+  // path. Smaller batches are checked on a shard, which must not allocate.
+  constexpr size_t kLargeBatch = size_t{32} << 10;
+  if (codec != Codec::kGzip || records.size() <= kLargeBatch) return;
+  large_window_ = std::make_unique_for_overwrite<LargeWindow>();
+  window_ = *large_window_;
+}
 
 bool RecordScanner::fail(RecordError error) {
   error_ = error;
@@ -25,7 +32,7 @@ Result<void, RecordError> RecordScanner::status() const {
 bool RecordScanner::fill() {
   while (!at_end_ && ready_.size() < kMaxVarlongSize) {
     if (!ready_.empty()) std::memmove(window_.data(), ready_.data(), ready_.size());
-    auto produced = stream_.read(MutableBytes(window_).subspan(ready_.size()));
+    auto produced = stream_.read(window_.subspan(ready_.size()));
     if (!produced) {
       compression_error_ = produced.error();
       return fail(RecordError::kBadCompression);

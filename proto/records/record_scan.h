@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "proto/compression/compression.h"
@@ -41,6 +42,7 @@ class RecordScanner {
 
  private:
   static constexpr size_t kWindowSize = 8192;
+  using LargeWindow = std::array<uint8_t, size_t{256} << 10>;
 
   bool fail(RecordError error);
   bool fill();
@@ -53,7 +55,9 @@ class RecordScanner {
   bool take_number(T& value);
 
   DecompressStream stream_;
-  std::array<uint8_t, kWindowSize> window_;
+  std::array<uint8_t, kWindowSize> small_window_;
+  std::unique_ptr<LargeWindow> large_window_;
+  MutableBytes window_{small_window_};
   Bytes ready_;           // decompressed, not yet taken: a part of window_
   bool at_end_ = false;   // the stream has given its last byte
   size_t body_left_ = 0;  // of the current record

@@ -271,6 +271,28 @@ Expected random_record(std::mt19937& random, int32_t offset_delta) {
   return record;
 }
 
+TEST(Record, ScansAGzipBatchOfSeveralLargeWindows) {
+  constexpr int32_t kCount = 700;
+  std::mt19937 random(7);
+  Buffer plain, stored, value(1'000);
+  for (int32_t i = 0; i < kCount; ++i) {
+    for (uint8_t& byte : value) byte = static_cast<uint8_t>(random());
+    append_record({.offset_delta = i, .value = Bytes(value)}, plain);
+  }
+  ASSERT_TRUE(compress(Codec::kGzip, plain, stored));
+  auto scan_error = [&](size_t limit) {
+    RecordScanner scanner(Codec::kGzip, stored, kCount, limit);
+    ScannedRecord record;
+    for (int32_t i = 0; scanner.next(record); ++i) EXPECT_EQ(record.offset_delta, i);
+    EXPECT_NE(scanner.status().has_value(), scanner.compression_error().has_value());
+    return scanner.compression_error();
+  };
+  EXPECT_EQ(scan_error(plain.size()), std::nullopt);
+  EXPECT_EQ(scan_error(plain.size() - 1), CompressionError::kTooLarge);
+  stored[stored.size() - 8] ^= 1;  // The trailer begins with the CRC.
+  EXPECT_EQ(scan_error(plain.size()), CompressionError::kCorrupt);
+}
+
 TEST(Record, EncodeThenWalkAndScan) {
   std::mt19937 random(7);
   std::vector<Expected> expected;
