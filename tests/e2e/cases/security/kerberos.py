@@ -160,6 +160,25 @@ def invalid_tokens(context):
 
 
 @case(long=True, brokers=_PELTON)
+def concurrent_replays(context):
+    """Several threads check the same token at once, and only one of them accepts it."""
+    with _kerberized(context, {"pelton.shards": 8}) as (kdc, site):
+        for _ in range(10):
+            token = _first_token(kdc)
+            with contextlib.ExitStack() as stack:
+                connections = [stack.enter_context(Connection(site.port)) for _ in range(8)]
+                for connection in connections:
+                    _handshake(connection)
+                for connection in connections:
+                    connection.send("SaslAuthenticate", 2, {"AuthBytes": token})
+                accepted = 0
+                for connection in connections:
+                    with contextlib.suppress(ConnectionError):
+                        accepted += connection.receive()["ErrorCode"] == 0
+            expect_equal(accepted, 1, "accepted copies of one token")
+
+
+@case(long=True, brokers=_PELTON)
 def keytab_replacement(context):
     """A replaced keytab applies without a restart, and a client that has its ticket needs no KDC."""
     with _kerberized(context) as (kdc, site):
