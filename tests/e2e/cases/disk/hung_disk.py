@@ -480,7 +480,8 @@ def copy_that_hangs(context):
     """A move between two healthy disks overtakes the moves to a hung one, which end when that disk returns."""
     with mounted_disk(context) as disk:
         first, second, bad = context.folder("first"), context.folder("second"), disk.path / "data"
-        broker = context.own({"log.dirs": f"{first},{second},{bad}", "pelton.shards": 1})
+        # Partition 2 must not start on the bad disk. Its next move would wait for a checkpoint write there.
+        broker = context.own({"log.dirs": f"{first},{bad},{second}", "pelton.shards": 1})
         with Connection(broker.port) as connection:
             topic_id = connection.create_topic("t", 3)
             logs = [KnownLog(connection, topic_id, 2, partition) for partition in range(3)]
