@@ -1,6 +1,7 @@
 #include "broker/replica/maintenance/compaction_scheduler.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/core/config/config_layers.h"
 #include "broker/core/config/resources.h"
