@@ -1,8 +1,8 @@
 // The checks of a produced batch that no broker can skip: the CRC, decompression and a walk over the records.
-// It calls the codec libraries directly, so that the overhead of the broker's own streams is not part of the floor.
+// It calls lz4 and zstd directly, so that the overhead of the broker's own streams is not part of the floor. For gzip
+// it uses the broker's zlib decoder, because ISA-L accepts streams that consumers refuse.
 #pragma once
 
-#include <isa-l/igzip_lib.h>
 #include <lz4frame.h>
 #include <zstd.h>
 
@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "bench/load/client/sockets.h"
+#include "proto/compression/compression.h"
 #include "proto/records/batch.h"
 #include "proto/records/record_walk.h"
 
@@ -59,20 +60,15 @@ class RawBatchCheck {
   }
 
   size_t gunzip(Bytes stored) {
-    isal_inflate_init(&gzip_);
-    gzip_.crc_flag = ISAL_GZIP;
-    gzip_.next_in = const_cast<uint8_t*>(stored.data());
-    gzip_.avail_in = static_cast<uint32_t>(stored.size());
-    gzip_.next_out = plain_->data();
-    gzip_.avail_out = static_cast<uint32_t>(plain_->size());
-    require(isal_inflate_stateless(&gzip_) == ISAL_DECOMP_OK, "invalid gzip data");
-    return gzip_.total_out;
+    const auto size = proto::DecompressStream(proto::Codec::kGzip, stored, plain_->size(), &gzip_).read(*plain_);
+    require(size.has_value(), "invalid gzip data");
+    return *size;
   }
 
   std::unique_ptr<Buffer> plain_ = std::make_unique_for_overwrite<Buffer>();
   LZ4F_dctx* lz4_ = nullptr;
   ZSTD_DCtx* zstd_ = ZSTD_createDCtx();
-  inflate_state gzip_{};
+  proto::CodecContexts gzip_;
 };
 
 }  // namespace pelton::bench
