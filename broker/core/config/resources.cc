@@ -104,6 +104,17 @@ void fit_shards(BrokerConfig& config, const HostLimits& host, std::vector<std::s
   }
 }
 
+// Uploads and deletions leave 16 of the store's 64 threads to downloads.
+void fit_tiering_jobs(BrokerConfig& config) {
+  constexpr int32_t kMaxDefaultCopies = 32;
+  constexpr int32_t kMaxDefaultDeletions = 16;
+  const auto fit = [&](const std::string& key, int32_t& jobs, int32_t max_jobs) {
+    derive_default(config, key, jobs, std::max(jobs, std::min(2 * config.shards, max_jobs)));
+  };
+  fit("remote.log.manager.copier.thread.pool.size", config.remote.max_copies, kMaxDefaultCopies);
+  fit("remote.log.manager.expiration.thread.pool.size", config.remote.max_deletions, kMaxDefaultDeletions);
+}
+
 // Each shard can receive one request beyond its budget. Together, these requests may take 1/4 of the memory.
 void fit_request_size(BrokerConfig& config, size_t memory, std::vector<std::string>& warnings) {
   const auto shards = static_cast<size_t>(config.shards);
@@ -240,6 +251,7 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
                     config.memory_bytes, mebibytes(*host.cgroup_memory)));
   }
   fit_shards(config, host, warnings);
+  if (config.remote.enabled) fit_tiering_jobs(config);
   warn_about_small_sockets(config, warnings);
   if (!is_tight_per_shard(config, static_cast<size_t>(config.shards))) return warnings;
   const size_t memory = budgeted_memory(config, host);

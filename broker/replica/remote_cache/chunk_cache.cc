@@ -6,6 +6,7 @@
 #include <array>
 
 #include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote_cache/pin_limit.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
 #include "storage/file/lookup_files.h"
@@ -70,7 +71,9 @@ Chunk* ChunkCache::request(const Partition& partition, const storage::RemoteSegm
 bool ChunkCache::may_pin(Chunk& chunk) {
   if (std::ranges::count(pinned_, &chunk) > 0) return true;
   const Usage pinned = count_pins() + chunk;
-  if (!within_half(pinned) || pinned_bytes_.others() + pinned.bytes > broker_capacity() / 2) return false;
+  const PinnedChunks wanted{
+      .shard_chunks = pinned.files, .shard_bytes = pinned.bytes, .broker_bytes = pinned_bytes_.others() + pinned.bytes};
+  if (!within_half(pinned) || !within_pin_limit(wanted, broker_capacity(), here_.shard.count())) return false;
   pinned_bytes_.set(pinned.bytes);
   pinned_.push_back(&chunk);
   return true;

@@ -13,11 +13,14 @@ namespace pelton::broker {
 
 class JobSlots {
  public:
-  JobSlots(OrderedBudget& budget, size_t shard, size_t shards) : budget_(budget), shard_(shard), alone_(shards == 1) {}
+  JobSlots(OrderedBudget& budget, size_t shard, size_t shards) : budget_(budget), shard_(shard), shards_(shards) {}
 
-  // A shard leaves half of the slots to the others, but may run two jobs, so that one slow job does not stop it.
+  // A shard may run its equal share of the jobs, and at least two, so that one slow job does not stop it. It gets more
+  // only from the first half of the slots, so that the stuck jobs of a few shards do not stop the others.
   [[nodiscard]] bool below_shard_limit(int32_t limit) const {
-    return running_ < (alone_ || limit == 1 ? limit : std::max(2, limit / 2));
+    const auto slots = static_cast<uint64_t>(limit);
+    const uint64_t share = std::min(slots, std::max<uint64_t>(2, slots / shards_));
+    return running_ < share || budget_.used() - (reserved_ ? 1 : 0) < slots / 2;
   }
   // Reserves a slot for the next job. After a failure, the caller must try again or cancel.
   bool reserve(int32_t limit) {
@@ -43,9 +46,9 @@ class JobSlots {
  private:
   OrderedBudget& budget_;
   size_t shard_;
-  bool alone_;
+  size_t shards_;
   bool reserved_ = false;
-  int32_t running_ = 0;
+  uint64_t running_ = 0;
 };
 
 }  // namespace pelton::broker

@@ -53,6 +53,23 @@ TEST(ResourcesTest, WorkersFollowTheShardsWithinTheMemory) {
   EXPECT_EQ(worker_thread_count(config, host), 1);
 }
 
+TEST(ResourcesTest, TieringJobsFollowTheShardsUnlessTheyAreSet) {
+  BrokerConfig tiered;
+  tiered.remote.enabled = true;
+  const auto with_shards = [&](int shards) {
+    BrokerConfig config = tiered;
+    config.shards = shards;
+    EXPECT_TRUE(fit_to_limits(config, large_host({}, {})).empty());
+    return config.remote;
+  };
+  EXPECT_EQ(with_shards(2).max_copies, 10);
+  EXPECT_EQ(with_shards(8).max_copies, 16);
+  EXPECT_EQ(with_shards(64).max_copies, 32);
+  EXPECT_EQ(with_shards(64).max_deletions, 16);
+  tiered.layers.from_files["remote.log.manager.copier.thread.pool.size"] = "10";
+  EXPECT_EQ(with_shards(64).max_copies, 10);
+}
+
 TEST(ResourcesTest, AmpleLimitActsLikeAMachineOfThatSize) {
   const HostLimits host = large_host(2, mib(2048));
   const MemoryBudgets budgets = memory_budgets(fitted_to(host), 2, host);

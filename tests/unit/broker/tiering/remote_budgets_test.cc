@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "broker/replica/remote_cache/pin_limit.h"
 #include "broker/replica/tiering/job_slots.h"
 
 namespace pelton::broker::remote_budgets_test {
@@ -31,6 +32,38 @@ TEST(RemoteBudgets, OneOfManyShardsGetsHalfOfTheSlots) {
   JobSlots slots(budget, 191, 192);
   while (slots.below_shard_limit(10) && slots.reserve(10)) slots.start_job();
   EXPECT_EQ(budget.used(), 5U);
+}
+
+TEST(RemoteBudgets, StuckJobsOfTwoShardsLeaveSlotsToAThird) {
+  OrderedBudget budget(16);
+  std::vector<uint64_t> used(3);
+  for (size_t shard = 0; shard < used.size(); ++shard) {
+    JobSlots slots(budget, shard, 16);
+    while (slots.below_shard_limit(10) && slots.reserve(10)) {
+      EXPECT_TRUE(slots.below_shard_limit(10)) << "the shard would cancel its own reservation";
+      slots.start_job();
+    }
+    used[shard] = budget.used();
+  }
+  EXPECT_EQ(used, (std::vector<uint64_t>{5, 7, 9}));
+}
+
+TEST(RemoteBudgets, UnreadResponsesOfTwoShardsLeavePinsToAThird) {
+  const auto pins_of_three = [](size_t shards) {
+    std::vector<size_t> pins(3);
+    uint64_t total = 0;
+    for (size_t& own : pins) {
+      while (
+          within_pin_limit({.shard_chunks = own + 1, .shard_bytes = own + 1, .broker_bytes = total + 1}, 128, shards)) {
+        ++own;
+        ++total;
+      }
+    }
+    return pins;
+  };
+  EXPECT_EQ(pins_of_three(3), (std::vector<size_t>{32, 21, 11}));
+  EXPECT_EQ(pins_of_three(16), (std::vector<size_t>{32, 4, 4}));
+  EXPECT_EQ(pins_of_three(192), (std::vector<size_t>{32, 1, 1}));
 }
 
 TEST(RemoteBudgets, ThreadsKeepTheLimitAndAllFinish) {
