@@ -45,6 +45,13 @@ void connect_budgets(ConnectionSet& connections, SharedBudgets& budgets) {
   connections.large_answers().draw_from(budgets.large_responses);
 }
 
+// A shard that returns a loan wakes nobody, and this shard's own memory may be held by clients that do not read.
+void wake_budget_waiters(ConnectionSet& connections) {
+  connections.send_options().buffers->wake_if_limit_grew();
+  size_t nothing = 0;
+  connections.memory().charge(nothing, 0);
+}
+
 int32_t find_transaction_coordinator(const CatalogSnapshot& catalog, std::string_view transactional_id) {
   auto place = coordinator::place_of(catalog, kTransactionsTopic, transactional_id);
   return place ? place->partition : -1;
@@ -80,6 +87,7 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
 // Unused groups and stale fetch sessions stay until their memory is needed, which may happen on another shard.
 void ServerShard::poll_shortages() {
   if (stopping) return;
+  wake_budget_waiters(*connections_);
   groups_->return_borrowed_memory();
   sessions_->return_borrowed(shard.loop().now_ns());
   start_timer(shortage_poll_, kShortagePollNs);
