@@ -26,7 +26,7 @@ namespace {
 constexpr int kRecovered = 0;
 constexpr int kLost = 3;
 constexpr int kOtherViolation = 4;
-constexpr uint64_t kWraps = 2;
+constexpr uint64_t kWraps = 4;
 
 struct Crash {
   std::function<bool(uint64_t sector)> arrives;  // It applies to the newest journal write in flight.
