@@ -32,16 +32,31 @@ void SharedJournal::end_gathering(Shard& here) {
 
 // The writer resigns only if no call has arrived since it read the requests, so no request is overlooked.
 void SharedJournal::run(JournalLane& caller) {
-  if (abandoned_ || (!is_writer(caller) && calls_++ > 0)) return;
+  if (abandoned_) return;
+  if (!is_writer(caller) && calls_++ > 0) return wake_writer(caller);
+  if (awaits_flush_ != nullptr) awaits_flush_ = nullptr;
   writer_ = &caller;
   ring_.move_to(*caller.owner.loop, *caller.owner.unsynced);
   size_t served = calls_;
   step();
-  if (ring_.busy()) return;
+  if (ring_.writing_round()) return;
+  if (ring_.busy()) return await_flush(caller, served);
   writer_ = nullptr;
   if (calls_.compare_exchange_strong(served, 0)) return;
   writer_ = &caller;
   caller.owner.client->schedule_run();
+}
+
+// A round must not wait for the write of a control block or for the file's growth. Each side stores before it loads, so
+// either the writer sees the call, or the caller sees the waiting writer.
+void SharedJournal::await_flush(JournalLane& writer, size_t served) {
+  awaits_flush_ = &writer;
+  if (calls_ != served) writer.owner.client->schedule_run();
+}
+
+void SharedJournal::wake_writer(const JournalLane& caller) {
+  if (awaits_flush_ == nullptr || (caller.requests & JournalLane::kFlush) == 0) return;
+  if (JournalLane* writer = awaits_flush_.exchange(nullptr)) writer->notify(caller.owner.shard, JournalLane::kGathered);
 }
 
 void SharedJournal::step() {

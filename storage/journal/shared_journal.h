@@ -2,7 +2,8 @@
 // coordinates their checkpoints. It knows nothing of logs (storage/log/journal.h does).
 //
 // No shard owns it. A shard with a request becomes the *writer* if there is none, and stays the writer while it has an
-// operation on the file in flight. Otherwise the writer finds the request when an operation ends. No shard blocks.
+// operation on the file in flight. Otherwise the writer finds the request when an operation ends, or is woken if it
+// could start a round at once. No shard blocks.
 //
 // The object must not be destroyed while a shard is the writer with an operation in flight.
 #pragma once
@@ -57,6 +58,8 @@ class SharedJournal final : JournalRing::Listener {
   enum class Life { kOpen, kClosing, kClosed };
 
   Shard* here() const { return writer_.load()->owner.shard; }
+  void await_flush(JournalLane& writer, size_t served);
+  void wake_writer(const JournalLane& caller);
   void step();
   void take_requests(Member& member);
   void update_room();
@@ -70,6 +73,7 @@ class SharedJournal final : JournalRing::Listener {
 
   std::atomic<size_t> calls_{0};  // It counts the unserved calls of run(), and is above 0 while there is a writer.
   std::atomic<JournalLane*> writer_{nullptr};
+  std::atomic<JournalLane*> awaits_flush_{nullptr};  // The writer, while it is busy but has no round in flight.
   std::atomic<JournalLane*> gathering_{nullptr};
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};

@@ -105,6 +105,7 @@ void Log::Parts::take_back(SysError error) {
   if (active().size() > active().written()) active().go_back(pending->oldest().before);
   storage.appends->drop(*this, error);
   offsets.roll_back();
+  sync.journal().gathered_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());
   epochs.roll_back(offsets.next());
   segments.forget_batches_from(offsets.next());

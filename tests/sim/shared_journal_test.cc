@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "reactor/core/mailbox.h"
@@ -146,6 +147,28 @@ TEST(SharedJournals, ALoneShardWritesInItsOwnIterationAndSendsNoMessage) {
   EXPECT_EQ(all.lose_power(), (Ends{2, 2, 2}));
 }
 
+TEST(SharedJournals, ARoundDoesNotWaitForTheControlBlockOfAnotherShard) {
+  Shards all(2, 1);
+  Node& writer = all.nodes[0];
+  all.append(writer);
+  all.settle();
+  // The next write is the one that ends the checkpoint of the idle journal. The time stops when it has started.
+  const storage::Journal& journal = *writer.store->syncs->directory("/data").value()->journal;
+  writer.stalled = true;
+  all.run_until([&] {
+    writer.shard.loop().run_turn(false);
+    return journal.busy();
+  });
+  ASSERT_EQ(all.writes(), 1U);
+  all.append(all.nodes[1]);
+  all.nodes[1].shard.loop().run_turn(false);
+  writer.shard.loop().run_turn(false);
+  EXPECT_EQ(writer.store->counters.journal_writes, 2U);
+  writer.stalled = false;
+  all.settle();
+  EXPECT_EQ(all.lose_power(), (Ends{2, 2}));
+}
+
 // This is the case of followers, whose shards fetch independently.
 TEST(SharedJournals, UnrelatedAppendsOf192ShardsShareTheNextRound) {
   Shards all(192, 4);
@@ -180,6 +203,22 @@ TEST(SharedJournals, AnUnfinishedGatheringDelaysNoOtherAppendAndEndsByItself) {
   node.log->gather_commit(all.append(node));
   all.settle();
   EXPECT_EQ(all.writes(), 2U);
+}
+
+TEST(SharedJournals, AppendsThatReuseTheOffsetsOfAFailedWriteAreNotGathered) {
+  Shards all(2, 1);
+  Node& node = all.nodes[0];
+  all.disk.set_space(0);
+  for (int i = 0; i < 5; ++i) node.log->gather_commit(all.append(node));
+  all.run_until([&] { return node.log->next_offset() == 1; });
+  all.disk.set_space(std::nullopt);
+  // The first append after the suspension is synced directly.
+  all.run_until([&] { return all.append(node).error == proto::ErrorCode::kNone; });
+  all.settle();
+  const uint64_t writes = all.writes();
+  all.append(node);
+  all.step();
+  EXPECT_EQ(all.writes(), writes + 1);
 }
 
 TEST(SharedJournals, AStalledShardKeepsItsEntriesAndBlocksNoAppend) {
