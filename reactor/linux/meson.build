@@ -11,6 +11,7 @@ sources = files(
   'pipe_pool.cc',
   'posix_files.cc',
   'posix_sockets.cc',
+  'probe_mappings.cc',
   'resolver.cc',
   'task_threads.cc',
   'writeback_pressure.cc',

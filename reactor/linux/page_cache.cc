@@ -8,6 +8,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "reactor/linux/probe_mappings.h"
+
 namespace pelton {
 namespace {
 
@@ -60,6 +62,9 @@ bool resident(uint8_t* mapped, size_t size) {
 bool map_and_ask(int file, uint64_t position, size_t length) {
   uint64_t begin = position / page_size() * page_size();
   size_t size = static_cast<size_t>(position - begin) + length;
+  if (size <= probe_mappings::kBytes && begin <= probe_mappings::kBytes - size) {
+    if (uint8_t* kept = probe_mappings::for_probe(file)) return resident(kept + begin, size);
+  }
   void* mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, file, static_cast<off_t>(begin));
   if (mapped == MAP_FAILED) return false;
   bool all = resident(static_cast<uint8_t*>(mapped), size);

@@ -1,7 +1,7 @@
 // PageCache: whether a range of a file is wholly in the page cache, so that sendfile will not wait for
 // the disk. Asks cachestat(2) (Linux 6.5) and tries the last byte; where that is missing, where the file system has no
 // reads that do not wait (RWF_NOWAIT: FUSE, tmpfs), or when told to, mincore(2) on a mapping of the range, which is
-// made for the question and never touched. mincore is also asked when cachestat finds no page at all, as it always does
+// never touched (see probe_mappings.h). mincore is also asked when cachestat finds no page at all, as it always does
 // on overlayfs.
 //
 // Owner shard: one for each Io. An answer is a guess about the next moment, never a promise.

@@ -17,6 +17,7 @@
 #include "reactor/base/check.h"
 #include "reactor/linux/bulk_sync.h"
 #include "reactor/linux/file_lock.h"
+#include "reactor/linux/probe_mappings.h"
 
 namespace pelton {
 namespace {
@@ -107,6 +108,7 @@ Result<FileFd> PosixFiles::open(const std::string& path, OpenMode mode) {
   int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, kFileMode); });
   if (fd < 0 && mode == OpenMode::kTemporary && errno == EOPNOTSUPP) fd = create_and_unlink(path);
   if (fd < 0) return last_sys_error();
+  probe_mappings::allow(fd);
   return with_status_flags(fd, mode);
 }
 
@@ -115,12 +117,16 @@ int64_t PosixFiles::try_open(const std::string& path, OpenMode mode) {
   how.flags = static_cast<uint64_t>(open_flags(mode) | O_CLOEXEC);
   how.resolve = RESOLVE_CACHED;
   long fd = retrying([&] { return ::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how); });
-  if (fd >= 0) return with_status_flags(static_cast<FileFd>(fd), mode);
+  if (fd >= 0) {
+    probe_mappings::allow(static_cast<FileFd>(fd));
+    return with_status_flags(static_cast<FileFd>(fd), mode);
+  }
   // A filter of system calls may refuse this one and allow openat: then nobody can say whether the file is cached.
   return errno == ENOSYS || errno == EPERM ? -EAGAIN : -errno;
 }
 
 void PosixFiles::close(FileFd fd) {
+  probe_mappings::forget(fd);
   // EINTR: Linux has released the descriptor all the same.
   if (::close(fd) != 0) CHECK(errno != EBADF, "closed a descriptor that is not open");
 }

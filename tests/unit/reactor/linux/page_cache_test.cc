@@ -1,7 +1,9 @@
 #include "reactor/linux/page_cache.h"
 
 #include <algorithm>
+#include <fstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <fcntl.h>
@@ -9,6 +11,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "reactor/linux/posix_files.h"
+#include "reactor/linux/probe_mappings.h"
 #include "tests/unit/reactor/temp_dir.h"
 
 namespace pelton::page_cache_test {
@@ -95,6 +99,42 @@ TEST_P(PageCacheTest, ABadDescriptorIsNotCached) {
 INSTANTIATE_TEST_SUITE_P(BothWays, PageCacheTest, testing::Values(false, true), [](const auto& way) {
   return std::string(way.param ? "Probe" : "Cachestat");
 });
+
+int mappings_of(const std::string& name) {
+  std::ifstream maps("/proc/self/maps");
+  int count = 0;
+  for (std::string line; std::getline(maps, line);) count += line.contains(name) ? 1 : 0;
+  return count;
+}
+
+TEST(PageCache, ThreadsShareOneMappingUntilTheFileIsClosed) {
+  test::TempDir dir;
+  PosixFiles files;
+  PageCache cache(true);
+  const FileFd file = *files.open(dir / "probed-segment", OpenMode::kCreateNew);
+  ASSERT_EQ(::pwrite(file, "x", 1, 0), 1);
+  std::vector<std::jthread> threads;
+  while (threads.size() < 4) {
+    threads.emplace_back([file] {
+      for (int probe = 0; probe < 100; ++probe) EXPECT_TRUE(PageCache(true).cached(file, 0, 1));
+    });
+  }
+  threads.clear();
+  EXPECT_EQ(mappings_of("probed-segment"), 1);
+
+  // The file grows within the mapping, and then across its end.
+  for (const size_t position : {kSize, probe_mappings::kBytes - 1}) {
+    EXPECT_FALSE(cache.cached(file, position, 2));
+    ASSERT_EQ(::pwrite(file, "xx", 2, static_cast<off_t>(position)), 2);
+    EXPECT_TRUE(cache.cached(file, position, 2));
+  }
+  files.close(file);
+  EXPECT_EQ(mappings_of("probed-segment"), 0);
+
+  const FileFd next = *files.open(dir / "empty", OpenMode::kCreateNew);
+  EXPECT_FALSE(cache.cached(next, 0, 1));
+  files.close(next);
+}
 
 TEST(PageCache, CachestatCanBeAvoided) { EXPECT_FALSE(PageCache(true).uses_cachestat()); }
 
