@@ -12,6 +12,7 @@
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/config/broker_config.h"
 #include "broker/core/config/broker_values.h"
+#include "broker/core/config/request_size.h"
 #include "reactor/core/cores.h"
 #include "reactor/linux/cgroup.h"
 
@@ -72,9 +73,6 @@ void derive_default(BrokerConfig& config, const std::string& key, T& field, T va
   config.places[key] = kDerived;
 }
 
-// A receive buffer grows by copying into one of twice the size, so a request briefly takes the next power of 2.
-size_t peak_of_request(int32_t bytes) { return std::bit_ceil(static_cast<size_t>(bytes) + sizeof(int32_t)); }
-
 void fit_shards(BrokerConfig& config, const HostLimits& host, std::vector<std::string>& warnings) {
   const int cores = cores_within_quota(host);
   const size_t memory = budgeted_memory(config, host);
@@ -115,11 +113,18 @@ void fit_tiering_jobs(BrokerConfig& config) {
   fit("remote.log.manager.expiration.thread.pool.size", config.remote.max_deletions, kMaxDefaultDeletions);
 }
 
-// Each shard can receive one request beyond its budget. Together, these requests may take 1/4 of the memory.
+// Each other broker's followers need up to two sessions per shard. The number of brokers is unknown at startup, so each
+// shard gets the slots that it would have among 4. The memory of the sessions has its own budget.
+void fit_fetch_sessions(BrokerConfig& config) {
+  const int32_t slots = config.max_fetch_sessions;
+  const int64_t scaled = int64_t{slots} * config.shards / static_cast<int64_t>(kMaxEqualShares);
+  derive_default(config, "max.incremental.fetch.session.cache.slots", config.max_fetch_sessions,
+                 static_cast<int32_t>(std::clamp<int64_t>(scaled, slots, INT32_MAX)));
+}
+
 void fit_request_size(BrokerConfig& config, size_t memory, std::vector<std::string>& warnings) {
   const auto shards = static_cast<size_t>(config.shards);
-  int32_t bytes = config.socket_request_max_bytes;
-  while (peak_of_request(bytes) * shards > memory / 4 && bytes / 2 > config.log_defaults.max_message_bytes) bytes /= 2;
+  const int32_t bytes = default_request_size(config, memory, shards);
   derive_default(config, "socket.request.max.bytes", config.socket_request_max_bytes, bytes);
   if (peak_of_request(config.socket_request_max_bytes) * shards > memory / 2) {
     warnings.push_back(
@@ -252,6 +257,7 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
   }
   fit_shards(config, host, warnings);
   if (config.remote.enabled) fit_tiering_jobs(config);
+  if (config.cluster.has_other_brokers()) fit_fetch_sessions(config);
   warn_about_small_sockets(config, warnings);
   if (!is_tight_per_shard(config, static_cast<size_t>(config.shards))) return warnings;
   const size_t memory = budgeted_memory(config, host);

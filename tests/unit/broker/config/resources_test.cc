@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "broker/core/config/broker_config.h"
+#include "broker/core/config/request_size.h"
 
 namespace pelton::broker {
 namespace {
@@ -106,6 +107,35 @@ TEST(ResourcesTest, DerivedRequestSizeHoldsTheLargestBatch) {
   config.log_defaults.max_message_bytes = 30'000'000;
   EXPECT_EQ(fit_to_limits(config, large_host({}, mib(128))).size(), 1U);
   EXPECT_EQ(config.socket_request_max_bytes, 52'428'800);
+}
+
+TEST(ResourcesTest, ManyShardsDoNotLowerTheDecompressedSize) {
+  for (const int shards : {4, 5, 192}) {
+    BrokerConfig config;
+    config.shards = shards;
+    fit_to_limits(config, large_host({}, mib(1024)));
+    EXPECT_EQ(decompressed_request_size(config), mib(50)) << shards << " shards";
+  }
+  BrokerConfig config;
+  config.socket_request_max_bytes = 4'000'000;
+  config.layers.from_files["socket.request.max.bytes"] = "4000000";
+  fit_to_limits(config, large_host({}, mib(1024)));
+  EXPECT_EQ(decompressed_request_size(config), 4'000'000U);
+}
+
+TEST(ResourcesTest, SessionSlotsOfAClusterFollowTheShards) {
+  const auto slots_for = [](BrokerConfig config, int shards) {
+    config.shards = shards;
+    fit_to_limits(config, large_host({}, {}));
+    return config.max_fetch_sessions;
+  };
+  BrokerConfig config;
+  EXPECT_EQ(slots_for(config, 192), 1000);
+  config.cluster.enabled = true;
+  EXPECT_EQ(slots_for(config, 2), 1000);
+  EXPECT_EQ(slots_for(config, 192), 48'000);
+  config.layers.from_files["max.incremental.fetch.session.cache.slots"] = "1000";
+  EXPECT_EQ(slots_for(config, 192), 1000);
 }
 
 TEST(ResourcesTest, ExplicitSettingsAreKept) {
