@@ -1,5 +1,5 @@
 // HandshakeLine: schedules the steps of one shard's TLS handshakes. A slow step is one that may use public-key
-// cryptography. It runs on the worker pool, which takes two steps per shard at a time. The pool is small, so the shard
+// cryptography. It runs on the worker pool, which takes two steps per shard at a time. It can be busy, so the shard
 // computes one slow step per event loop iteration while many wait. Other steps, and those that the pool refuses, run on
 // the shard at the end of an iteration, within a budget.
 //

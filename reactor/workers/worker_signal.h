@@ -26,7 +26,7 @@ class WorkerSignal {
   void ignore() { --listeners_; }
   // Returns false at the timeout. A wakeup can be spurious.
   bool wait(int timeout_ms);
-  // Makes a system call only if a worker listens and no notification is pending.
+  // Makes no system call if no worker listens, or if the only listener has been notified.
   void notify();
 
  private:

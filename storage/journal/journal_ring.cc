@@ -131,7 +131,7 @@ void JournalRing::on_created(int32_t result) {
     const bool unsupported = result == -EINVAL;
     create_after_ns_ = unsupported ? std::numeric_limits<uint64_t>::max() : loop_->now_ns() + kCreateAgainNs;
     if (!std::exchange(unavailable_logged_, true)) {
-      log_info("This shard has no commit journal in {} and syncs each partition by itself: {}", directory_,
+      log_info("Some shards have no commit journal in {} and sync each partition by itself: {}", directory_,
                unsupported ? "the file system does not support O_DIRECT" : to_string(SysError{-result}));
     }
   }
