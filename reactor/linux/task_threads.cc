@@ -66,6 +66,12 @@ TaskThreads::~TaskThreads() {
   if (epoll_fd_ >= 0) ::close(epoll_fd_);
 }
 
+void TaskThreads::start_early() {
+  if (!start_first_thread()) return;
+  const Lock lock(mutex_);
+  keep_idle(kSpareThreads);
+}
+
 void TaskThreads::submit(Client& client, Job& job) {
   job.client = &client;
   if (!started_ && !start_first_thread()) return run_and_return(job);
@@ -128,13 +134,20 @@ TaskThreads::Lane& TaskThreads::lane_of(LaneId id) {
   return *unused;
 }
 
+// The last 3 idle threads go only to disk ids that have no running job. A log directory has up to 3 ids (its device,
+// its path, and one for bulk work), so it cannot take every thread when it hangs.
+bool TaskThreads::has_thread_for(const Lane& lane) {
+  if (lane.running > 0) return keep_idle(kSpareThreads + 1);
+  const auto uses_same_disk = [&](const Lane& other) { return other.running > 0 && other.id.disk == lane.id.disk; };
+  return std::ranges::none_of(lanes_, uses_same_disk) || keep_idle(kSpareThreads);
+}
+
 // Returns the first lane that may start a job.
 std::list<TaskThreads::Lane>::iterator TaskThreads::next_lane() {
   const size_t guaranteed = std::max<size_t>(capacity_ / 16, 2);
   const size_t limit = std::max(guaranteed, capacity_ - std::min(running_, capacity_));
-  return std::ranges::find_if(lanes_, [&](const Lane& lane) {
-    return !lane.waiting.empty() && lane.running < limit && (lane.running == 0 || keep_idle(kSpareThreads + 1));
-  });
+  return std::ranges::find_if(
+      lanes_, [&](const Lane& lane) { return !lane.waiting.empty() && lane.running < limit && has_thread_for(lane); });
 }
 
 // Returns whether there was a job to run.

@@ -72,6 +72,8 @@ class TaskThreads {
   ~TaskThreads();
 
   [[nodiscard]] size_t capacity() const { return capacity_; }
+  // Starts the spare threads before the first job, when the process may already be at its limit.
+  void start_early();
   void submit(Client& client, Job& job);
   // Drops the client's waiting jobs and waits for its running ones. Call it before the client is destroyed.
   void remove(Client& client);
@@ -90,6 +92,7 @@ class TaskThreads {
   bool keep_idle(size_t count);
   void sort_submitted();
   Lane& lane_of(LaneId id);
+  bool has_thread_for(const Lane& lane);
   std::list<Lane>::iterator next_lane();
   bool run_next(Lock& lock);
   bool await_job(Lock& lock);

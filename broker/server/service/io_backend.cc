@@ -36,6 +36,7 @@ Result<ShardIos, std::string> make_ios_of(const char* name, const BrokerConfig& 
     if (shard == 0) made.features = (*io)->features();
     made.ios.push_back(std::move(*io));
   }
+  options.file_threads->start_early();
   return made;
 }
 

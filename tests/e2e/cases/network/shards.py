@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -200,8 +201,8 @@ def _produce_compressed(connection, topic_id, seconds):
 
 @case(smoke=True, brokers=("pelton",))
 def no_kernel_workers_on_append(context):
-    """Appends to a topic of the page cache need no worker thread of io_uring, though much is written. (What makes a
-    topic does, and one worker of it stays for ever: so the broker is started again.)"""
+    """Appends to a topic of the page cache wake no file thread or kernel worker, though much is written. Creating the
+    topic does, so the broker is started again."""
     broker = context.measured()
     batch = kafka_codec.batch([(b"k", bytes(100_000))] * 5)
     with Connection(broker.port) as connection:
@@ -218,12 +219,28 @@ def no_kernel_workers_on_append(context):
     expect_equal(workers, [], "kernel workers")
 
 
+def _file_worker_sleeps(broker):
+    """Returns the id and name of each file worker, and how often it has gone to sleep, once all of them sleep."""
+    def read():
+        found = {}
+        for thread, name in broker.threads().items():
+            if name.startswith(brokers.FILE_WORKERS):
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # Idle threads end.
+                    found[thread, name] = pathlib.Path(f"/proc/{broker.pid}/task/{thread}/status").read_text()
+        return found
+
+    await_that(lambda: all("State:\tS" in status for status in read().values()), "a file worker stays busy")
+    return {(*worker, re.search(r"\nvoluntary_ctxt_switches:\t(\d+)", status)[1]) for worker, status in read().items()}
+
+
 def _first_workers(broker, topic_id, batch):
-    """Appends the batch 100 times, or until file workers appear, and returns their names."""
+    """Appends the batch 100 times, or until file workers run, and returns those."""
+    await_that(lambda: broker.thread_names().count("file-worker") >= 4, "the spare file threads do not start")
+    before = _file_worker_sleeps(broker)
     with Connection(broker.port) as connection, page_cache.held((broker.data_dir / "cached-0").iterdir()):
         for _ in range(100):
             expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], 0, "a batch")
-            if workers := [name for name in broker.thread_names() if name.startswith(brokers.FILE_WORKERS)]:
+            if workers := sorted(_file_worker_sleeps(broker) - before):
                 return workers
     return []
 

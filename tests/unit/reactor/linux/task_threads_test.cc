@@ -1,6 +1,7 @@
 #include "reactor/linux/task_threads.h"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 
 #include <atomic>
 #include <deque>
@@ -73,6 +74,65 @@ TEST(TaskThreadsTest, HungDisksLeaveThreadsForOthersAndIdleThreadsEnd) {
   for (const Task& task : tasks) finish(*io, task);
   EXPECT_EQ(hung, tasks.size());
   EXPECT_TRUE(eventually([] { return file_threads() == TaskThreads::kSpareThreads; }));
+}
+
+// While it exists, pthread_create fails, because the default stack does not fit into the address space.
+class ThreadLimit {
+ public:
+  ThreadLimit() {
+    ::pthread_getattr_default_np(&before_);
+    pthread_attr_t huge;
+    ::pthread_attr_init(&huge);
+    ::pthread_attr_setstacksize(&huge, size_t{1} << 60);
+    EXPECT_EQ(::pthread_setattr_default_np(&huge), 0);
+    ::pthread_attr_destroy(&huge);
+  }
+  ThreadLimit(const ThreadLimit&) = delete;
+  ThreadLimit& operator=(const ThreadLimit&) = delete;
+  ~ThreadLimit() {
+    ::pthread_setattr_default_np(&before_);
+    ::pthread_attr_destroy(&before_);
+  }
+
+ private:
+  pthread_attr_t before_{};
+};
+
+struct LaneJob final : TaskThreads::Job {
+  LaneJob(TaskThreads::LaneId id, std::function<void()> function) : body(std::move(function)) { lane = id; }
+  void run() override { body(); }
+
+  std::function<void()> body;
+};
+
+TEST(TaskThreadsTest, AHungDiskLeavesAThreadAtTheThreadLimit) {
+  TaskThreads pool(48);
+  pool.start_early();
+  const ThreadLimit limit;
+  const int no_wake_fd = -1;
+  TaskThreads::Client client{.wake_fd = no_wake_fd};
+  std::latch released(1);
+  std::atomic<size_t> started = 0;
+  const auto hang = [&, submitter = std::this_thread::get_id()] {
+    ++started;
+    ASSERT_NE(std::this_thread::get_id(), submitter);
+    released.wait();
+  };
+  std::deque<LaneJob> jobs;
+  for (uint64_t id = 1; id <= 3; ++id) {
+    for (uintptr_t kind = 0; kind < 8; ++kind) {
+      pool.submit(client, jobs.emplace_back(TaskThreads::LaneId{id, kind}, hang));
+    }
+  }
+  EXPECT_TRUE(eventually([&] { return started >= 3; }));
+  std::atomic<bool> served = false;
+  LaneJob healthy({.disk = 4}, [&] { served = true; });
+  pool.submit(client, healthy);
+  EXPECT_TRUE(eventually([&] { return served.load(); }));
+  EXPECT_EQ(started, 3u);
+  released.count_down();
+  EXPECT_TRUE(eventually([&] { return started == jobs.size(); }));
+  pool.remove(client);
 }
 
 TEST(TaskThreadsTest, ShardsShareThePoolWhileThreadsAndShardsEnd) {
