@@ -149,13 +149,4 @@ bool receive_exact(const Fd& socket, MutableBytes into) {
   return true;
 }
 
-void receive_and_drop(const Fd& socket, size_t count, MutableBytes scratch) {
-  while (count > 0) {
-    ssize_t got = ::recv(socket.get(), scratch.data(), std::min(count, scratch.size()), 0);
-    if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) fail("recv");
-    count -= static_cast<size_t>(got);
-  }
-}
-
 }  // namespace pelton::bench

@@ -63,7 +63,5 @@ Fd connect_to(const std::string& host, uint16_t port, int receive_buffer = 0);
 void send_all(const Fd& socket, Bytes bytes, int flags = 0);
 // False when the peer closed before the first byte; a close in the middle fails.
 bool receive_exact(const Fd& socket, MutableBytes into);
-// Reads and forgets `count` bytes through `scratch`.
-void receive_and_drop(const Fd& socket, size_t count, MutableBytes scratch);
 
 }  // namespace pelton::bench

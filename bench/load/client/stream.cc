@@ -32,13 +32,4 @@ bool Stream::receive_exact(MutableBytes into) {
   return true;
 }
 
-void Stream::drop(size_t count, MutableBytes scratch) {
-  if (!ssl_) return receive_and_drop(socket_, count, scratch);
-  while (count > 0) {
-    int got = SSL_read(ssl_.get(), scratch.data(), static_cast<int>(std::min(count, scratch.size())));
-    if (got <= 0) fail_tls("SSL_read");
-    count -= static_cast<size_t>(got);
-  }
-}
-
 }  // namespace pelton::bench

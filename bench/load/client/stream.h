@@ -25,8 +25,6 @@ class Stream {
   void send_all(Bytes bytes);
   // False when the peer closed before the first byte; a close in the middle fails.
   bool receive_exact(MutableBytes into);
-  // Reads and forgets `count` bytes through `scratch`.
-  void drop(size_t count, MutableBytes scratch);
   // Bytes are here already of which poll() on the descriptor says nothing.
   bool has_buffered() const { return ssl_ && SSL_pending(ssl_.get()) > 0; }
   // For who reads and writes the descriptor himself from now on; none for plain text.

@@ -10,9 +10,6 @@
 namespace pelton::bench {
 namespace {
 
-// What is looked at: all but the records, and the header of the first batch. Small answers are read whole.
-constexpr size_t kBeginning = 8192, kEnd = 128;
-constexpr size_t kScratch = 256 * 1024;
 constexpr uint32_t kMaxAnswer = 128 << 20;
 
 // Where to go on when all batches are as large as the first; anywhere else a Fetch finds a batch as well.
@@ -30,8 +27,7 @@ FetchLoop::FetchLoop(Generator& generator, const Endpoint& endpoint, const std::
     : generator_(generator),
       client_(endpoint),
       topic_(find_topic(endpoint, topic)),
-      limits_(limits),
-      scratch_(kScratch) {}
+      limits_(limits) {}
 
 void FetchLoop::run(int64_t requests) {
   LatencyHistogram latency;
@@ -59,13 +55,7 @@ Bytes FetchLoop::receive_frame() {
   if (size < proto::kMinResponseBytes || size > kMaxAnswer) fail("an answer of a size that cannot be");
   if (frame_.size() < size) frame_.resize(size);
   MutableBytes frame = MutableBytes(frame_).first(size);
-  if (size <= kBeginning + kEnd) {
-    receive(frame);
-  } else {
-    receive(frame.first(kBeginning));
-    stream.drop(size - kBeginning - kEnd, scratch_);
-    receive(frame.last(kEnd));
-  }
+  receive(frame);
   return frame;
 }
 

@@ -1,6 +1,7 @@
-// A closed loop of Fetch, one request after the other, round partition 0 of a topic that holds data. The client looks
-// at the beginning and the end of each answer and forgets what is between: it costs next to nothing, and the same
-// whoever answers, a broker or the raw program. Owner: the calling thread, which blocks.
+// A closed loop of Fetch, one request after the other, round partition 0 of a topic that holds data.
+// Each response is received into one buffer, as real clients do. If every recv began at the same address, the alignment
+// of the kernel's copy would depend on the server's packets, and some alignments are several times slower on AMD Zen 3.
+// Owner: the calling thread, which blocks.
 #pragma once
 
 #include <cstdint>
@@ -28,8 +29,7 @@ class FetchLoop {
   FetchLimits limits_;
   int64_t offset_ = 0;
   int64_t bytes_ = 0;
-  std::vector<uint8_t> frame_;  // an answer with a hole: what lies between its ends is left from earlier ones
-  std::vector<uint8_t> scratch_;
+  std::vector<uint8_t> frame_;
 };
 
 }  // namespace pelton::bench

@@ -3,8 +3,7 @@
 //
 //   produce   a known number of requests, closed loop       [--in-flight 1] [--records 15] [--value-bytes 1024]
 //             [--partitions 1] [--connections 1] [--config k=v]...; creates the topic, except with --existing 1
-//   fetch     the same one by one, round partition 0 of a topic that holds data; looks at the beginning and the end of
-//             each answer and forgets the rest                                                [--max-bytes 1048576]
+//   fetch     the same one by one, round partition 0 of a topic that holds data             [--max-bytes 1048576]
 //   latency   from producer to consumer, open loop: sent at times that are set beforehand    [--batches-per-s 1000]
 //             (0: closed loop, as many as go through) [--partitions 4] [--records 1] [--value-bytes 1024]
 //             [--in-flight 32] [--warm-up-s 2] [--seconds 10] [--config k=v]...; creates and deletes the topic

@@ -176,7 +176,7 @@ def _per_login(sample: Sample, count: float) -> Sample:
 
 def _produce(context: Context, broker: Any, partitions: int, tls: bool) -> Sample:
     with _topic(broker, partitions) as (topic, _), usable_cores.measured(broker) as sample:
-        size = _generate(broker.tls if tls else broker, topic, partitions, context.size(1000, 300))
+        size = _generate(broker.tls if tls else broker, topic, partitions, context.size(2000, 300))
     return _per_byte(sample, size)
 
 
@@ -275,7 +275,7 @@ def _replication(context: Context, cluster: Any) -> Sample:
         usable_cores.measured(leader) as sample,
         usable_cores.measured(follower) as following,
     ):
-        size = _generate(pair.Access(leader), topic, _CLIENTS, context.size(1000, 300))
+        size = _generate(pair.Access(leader), topic, _CLIENTS, context.size(2000, 300))
     sample["cpu_s"] += following["cpu_s"]
     return _per_byte(sample, size) | {"follower_usable_cores": following["usable_cores"]}
 
