@@ -13,6 +13,7 @@
 #include "broker/core/config/broker_config.h"
 #include "broker/core/config/broker_values.h"
 #include "broker/core/config/request_size.h"
+#include "broker/core/config/shared_budgets.h"
 #include "reactor/core/cores.h"
 #include "reactor/linux/cgroup.h"
 
@@ -123,14 +124,15 @@ void fit_fetch_sessions(BrokerConfig& config) {
 }
 
 void fit_request_size(BrokerConfig& config, size_t memory, std::vector<std::string>& warnings) {
-  const auto shards = static_cast<size_t>(config.shards);
+  // Further shards take turns with large requests (see FramePermits).
+  const size_t shards = std::min(static_cast<size_t>(config.shards), kMaxEqualShares);
   const int32_t bytes = default_request_size(config, memory, shards);
   derive_default(config, "socket.request.max.bytes", config.socket_request_max_bytes, bytes);
   if (peak_of_request(config.socket_request_max_bytes) * shards > memory / 2) {
     warnings.push_back(
         fmt::format("Requests of socket.request.max.bytes={} on {} shards can exhaust the memory limit "
                     "of {}; lower that key or pelton.shards, or raise the limit",
-                    config.socket_request_max_bytes, shards, mebibytes(memory)));
+                    config.socket_request_max_bytes, config.shards, mebibytes(memory)));
   }
 }
 

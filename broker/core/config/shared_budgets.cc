@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/core/config/broker_config.h"
+#include "broker/core/config/request_size.h"
 
 namespace pelton::broker {
 namespace {
@@ -45,6 +46,13 @@ SharedBudget large_response_budget(const MemoryBudgets& equal, const MemoryBudge
   return SharedBudget({.guaranteed = guaranteed, .max_loan = max_loan, .pool = kConcurrentLoans * max_loan});
 }
 
+FramePermits frame_permits(const BrokerConfig& config, size_t memory, size_t shards) {
+  if (shards <= kMaxEqualShares) return FramePermits(FramePermits::Terms{});
+  const size_t affordable = memory / 4 / peak_of_request(config.socket_request_max_bytes);
+  const auto request_bytes = static_cast<size_t>(default_request_size(config, memory, shards));
+  return FramePermits({.allowance = sizeof(int32_t) + request_bytes, .permits = std::max(affordable, kMaxEqualShares)});
+}
+
 }  // namespace
 
 SharedBudgets shared_budgets(const BrokerConfig& config, size_t shards, const HostLimits& host) {
@@ -60,7 +68,8 @@ SharedBudgets shared_budgets(const BrokerConfig& config, size_t shards, const Ho
           .transactions = state_budget(shards, equal.transactions, kGuaranteedCoordinatorBytes, kCoverLastQuarter),
           .session_slots = state_budget(shards, slots, slots > 0 && slots < kMaxEqualShares ? 1 : 0),
           .session_bytes = state_budget(shards, equal.fetch_sessions, kGuaranteedSessionBytes),
-          .session_and_watch_bytes = state_budget(shards, equal.fetch_sessions, kGuaranteedSessionBytes)};
+          .session_and_watch_bytes = state_budget(shards, equal.fetch_sessions, kGuaranteedSessionBytes),
+          .frame_permits = frame_permits(config, equal.memory, shards)};
 }
 
 }  // namespace pelton::broker

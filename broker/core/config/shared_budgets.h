@@ -3,6 +3,7 @@
 
 #include <cstddef>
 
+#include "broker/core/config/frame_permits.h"
 #include "broker/core/config/resources.h"
 #include "reactor/core/shared_budget.h"
 
@@ -23,6 +24,7 @@ struct SharedBudgets {
   SharedBudget session_slots;
   SharedBudget session_bytes;
   SharedBudget session_and_watch_bytes;
+  FramePermits frame_permits;
 };
 
 SharedBudgets shared_budgets(const BrokerConfig& config, size_t shards, const HostLimits& host = host_limits());

@@ -6,7 +6,6 @@
 #include "broker/core/common/helper_context.h"
 #include "broker/core/common/helper_turn.h"
 #include "broker/core/common/limit_log.h"
-#include "broker/core/config/request_size.h"
 #include "broker/core/config/resources.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -83,7 +82,7 @@ PrepareLimits inline_limits(ProduceState& state, const BatchView& batch, const B
 size_t max_decompressed(const BatchView& batch, const BrokerConfig& config) {
   size_t limit = output_limit(batch.bytes().size());
   if (batch.codec() == Codec::kSnappy) return limit;
-  return std::max(limit, decompressed_request_size(config));
+  return std::max(limit, static_cast<size_t>(config.socket_request_max_bytes));
 }
 
 // What a helper needs for it, about. How much is in a compressed batch is known when it has been opened.

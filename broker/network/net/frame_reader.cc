@@ -152,7 +152,7 @@ bool FrameReader::make_room() {
   // The pool would round the size of a lease up to 256 KiB, which each paused connection would fill and hold.
   const bool small = needed <= kOwnReceiveBuffer && io_.leases_are_scarce();
   size_t wanted = small ? kOwnReceiveBuffer * 2 : std::max<size_t>(std::min(needed, trusted), io_.lease_bytes());
-  return move_to(pool_.acquire(wanted)) || has_room || move_to(pool_.acquire_beyond(wanted, this));
+  return move_to(pool_.acquire(wanted)) || has_room || move_to(pool_.acquire_beyond(wanted, this, needed));
 }
 
 bool FrameReader::move_to(FrameHold room) {

@@ -41,11 +41,12 @@ void MemoryShedding::scan() {
   const bool frames_short = std::ranges::any_of(connections_, &Connection::waits_for_buffer);
   const bool requests_short = requests_.is_short() || (loop_.now_ns() < retry_expected_until_ns_ &&
                                                        requests_.used_bytes() > requests_.limit_bytes() / 2);
-  if (frames_short) free_receive_buffers();
+  const bool permits_short = pool_.holds_contended_permit();
+  if (frames_short || permits_short) free_receive_buffers();
   if (frames_short || pool_.has_overdraft()) adjust_overdraft(frames_short);
   if (frames_short) pool_.wake_if_limit_grew();
   if (requests_short) free_request_memory();
-  if (frames_short || requests_short || pool_.has_overdraft()) on_shortage();
+  if (frames_short || permits_short || requests_short || pool_.has_overdraft()) on_shortage();
 }
 
 // A disk that is only slow keeps the queue for buffers moving, so its producers get backpressure and no errors.
@@ -72,7 +73,8 @@ void MemoryShedding::free_receive_buffers() {
       parked.push_back(holder);
       parked_bytes += holder.bytes;
     } else if (const auto since_ns = connection.buffer_wait_start_ns()) {
-      if (loop_.now_ns() - std::max(*since_ns, queue_moved_ns_) >= kBufferPatienceNs) stuck.push_back(holder);
+      const uint64_t stuck_since_ns = std::max({*since_ns, queue_moved_ns_, pool_.last_permit_wait_ns()});
+      if (loop_.now_ns() - stuck_since_ns >= kBufferPatienceNs) stuck.push_back(holder);
     }
   }
   if (close_largest(stalled, frames_.limit_bytes(), kStalledMessage)) return;

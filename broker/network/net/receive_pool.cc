@@ -4,7 +4,14 @@
 #include <cstdint>
 #include <utility>
 
+#include "broker/core/config/frame_permits.h"
+
 namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kPermitRetryNs = 10'000'000;
+
+}  // namespace
 
 void FrameHold::reset() {
   if (block_ == nullptr) return;
@@ -45,15 +52,50 @@ FrameHold ReceivePool::acquire(size_t capacity) {
   return hold(buffers_.acquire(capacity, limit + exempt));
 }
 
-FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower) {
+FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower, size_t frame_bytes) {
   if (grower_ != grower) {
     if (grower_ != nullptr || (!beyond_.empty() && buffers_.used_bytes() > limit_bytes())) return {};
-    grower_ = grower;
   }
+  const bool needs_permit = permits_ != nullptr && frame_bytes > permits_->allowance();
+  if (needs_permit && permitted_.empty() && !acquire_permit()) {
+    // The frame may have passed the limit with a small block before its size was known. It must not block the others.
+    if (std::exchange(grower_, nullptr) != nullptr) {
+      std::erase_if(beyond_, [](const FrameBlock* block) { return block->capacity <= kSmallFrame; });
+    }
+    return {};
+  }
+  grower_ = grower;
   FrameHold room = hold(buffers_.acquire(capacity, SIZE_MAX));
   if (room) beyond_.push_back(room.get());
+  if (needs_permit && room) permitted_.push_back(room.get());
+  if (needs_permit && permitted_.empty()) release_permit();
   return room;
 }
+
+void ReceivePool::use_permits(FramePermits& permits, Loop& loop) {
+  permits_ = &permits;
+  loop_ = &loop;
+}
+
+bool ReceivePool::holds_contended_permit() const {
+  return !permitted_.empty() && permits_->is_contended(loop_->now_ns());
+}
+
+bool ReceivePool::acquire_permit() {
+  const uint64_t now_ns = loop_->now_ns();
+  if (now_ns >= yield_until_ns_ && permits_->try_acquire(now_ns)) return true;
+  last_permit_wait_ns_ = now_ns;
+  if (!permit_timer_.active()) loop_->timers().start(permit_timer_, now_ns + kPermitRetryNs);
+  return false;
+}
+
+// This shard's connections are woken at once, so they would always beat the shards that retry on their timers.
+void ReceivePool::release_permit() {
+  permits_->release();
+  if (permits_->is_contended(loop_->now_ns())) yield_until_ns_ = loop_->now_ns() + 2 * kPermitRetryNs;
+}
+
+void ReceivePool::retry_permit() { buffers_.wake_waiters(); }
 
 void ReceivePool::open_overdraft() {
   overdraft_bytes_ = buffers_.limit_bytes() / 2;
@@ -98,6 +140,7 @@ void ReceivePool::release(FrameBlock* block) {
   } else {
     std::erase(beyond_, block);
     block->buffer.reset();
+    if (std::erase(permitted_, block) > 0 && permitted_.empty()) release_permit();
   }
   block->next_free = std::exchange(free_, block);
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
@@ -16,6 +17,8 @@
 #include "reactor/core/io.h"
 
 namespace pelton::broker {
+
+class FramePermits;
 
 class ReceivePool {
  public:
@@ -26,14 +29,17 @@ class ReceivePool {
   ReceivePool(Io& io, BufferPool& buffers) : io_(io), buffers_(buffers) {}
   ~ReceivePool();
   void draw_from(SharedBudget& budget) { buffers_.draw_from(budget); }
+  void use_permits(FramePermits& permits, Loop& loop);
 
   // Wraps what the Io has lent.
   FrameHold adopt(const Lease& lease);
   // A lease or a buffer of at least `capacity` bytes; empty when the limit does not allow it.
   FrameHold acquire(size_t capacity);
   // For `grower`, whose frame cannot go on otherwise: empty while another passes the limit, or what another has
-  // passed it by is still in use.
-  FrameHold acquire_beyond(size_t capacity, const void* grower);
+  // passed it by is still in use. It is also empty while a frame of `frame_bytes` needs a permit and gets none.
+  FrameHold acquire_beyond(size_t capacity, const void* grower, size_t frame_bytes = 0);
+  bool holds_contended_permit() const;
+  uint64_t last_permit_wait_ns() const { return last_permit_wait_ns_; }
   // For bytes, no more than a lease holds, that have left another shard's pool: whatever the limit. Empty only when the
   // machine has no memory.
   FrameHold take_over(size_t bytes);
@@ -72,6 +78,9 @@ class ReceivePool {
   FrameBlock* empty_block();
   FrameHold hold(std::optional<Buffer> buffer);
   void release(FrameBlock* block);
+  bool acquire_permit();
+  void release_permit();
+  void retry_permit();
 
   Io& io_;
   BufferPool& buffers_;
@@ -82,6 +91,12 @@ class ReceivePool {
   const void* grower_ = nullptr;  // the one that may pass the limit
   // These blocks came from acquire_beyond(). take_over() passes the limit too, but must not keep frames from growing.
   std::vector<const FrameBlock*> beyond_;
+  FramePermits* permits_ = nullptr;
+  Loop* loop_ = nullptr;
+  std::vector<const FrameBlock*> permitted_;  // The shard holds one permit while any of these blocks is in use.
+  uint64_t last_permit_wait_ns_ = 0;
+  uint64_t yield_until_ns_ = 0;
+  Timer permit_timer_ = Timer::bind<&ReceivePool::retry_permit>(this);
 };
 
 }  // namespace pelton::broker

@@ -38,7 +38,8 @@ namespace {
 
 constexpr uint64_t kShortagePollNs = 2'000'000'000;
 
-void connect_budgets(ConnectionSet& connections, SharedBudgets& budgets) {
+void connect_budgets(ConnectionSet& connections, SharedBudgets& budgets, Loop& loop) {
+  connections.receive_pool().use_permits(budgets.frame_permits, loop);
   connections.receive_pool().draw_from(budgets.receive_buffers);
   connections.send_options().buffers->draw_from(budgets.read_buffers);
   connections.memory().draw_from(budgets.request_memory);
@@ -88,6 +89,7 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
 void ServerShard::poll_shortages() {
   if (stopping) return;
   wake_budget_waiters(*connections_);
+  if (connections_->receive_pool().holds_contended_permit()) connections_->memory_shedding().on_shortage();
   groups_->return_borrowed_memory();
   sessions_->return_borrowed(shard.loop().now_ns());
   start_timer(shortage_poll_, kShortagePollNs);
@@ -137,7 +139,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
-  connect_budgets(*connections_, *budgets);
+  connect_budgets(*connections_, *budgets, shard.loop());
   links.connections.add(*connections_);
   fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options(), remote_reader());
   links.fetch.add(*fetch_);

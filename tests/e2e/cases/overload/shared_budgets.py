@@ -1,13 +1,19 @@
 """Requests that fit the budgets of 4 shards also succeed on many shards, and the totals still hold."""
 
+import struct
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
 from tests.e2e.case import case, expect, expect_equal
 from tests.e2e.compare.group_members import wait_for_coordinators
-from tests.support import metrics
+from tests.support import brokers, kafka_codec, metrics, wire
 from tests.support.connection import Connection
 
 _PELTON = ("pelton",)
 _MIB = 1 << 20
 _LOAD_IN_PROGRESS = 14
+_FOUR_PERMITS = {"pelton.shards": 32, "pelton.memory.bytes": 512 * _MIB}
 
 
 def _open_session(connection, topic_id, partitions):
@@ -63,3 +69,49 @@ def group_total(context):
     expect_equal(errors, {0, _LOAD_IN_PROGRESS}, "the results of the commits")
     used = metrics.total(metrics.page(broker), "pelton_group_memory_bytes")
     expect(16 * _MIB <= used <= 20 * _MIB, f"groups use {used} bytes")
+
+
+def _large_request():
+    """Returns a Metadata request with an unknown tagged field of 24 MiB."""
+    empty = kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}, "large")
+    body = empty[4:-1] + b"\x01\x63\x80\x80\x80\x0c" + bytes(24 * _MIB)
+    return memoryview(struct.pack(">i", len(body)) + body)
+
+
+def _call_slowly(port, request):
+    """Pauses before the last byte, so that concurrent requests overlap."""
+    with Connection(port, timeout=120) as connection:
+        connection.socket.sendall(request[:-1])
+        time.sleep(0.3)
+        connection.socket.sendall(request[-1:])
+        _, response = kafka_codec.decode_response("Metadata", 12, wire.receive(connection.socket))
+    expect_equal([row["Port"] for row in response["Brokers"]], [port], "the brokers in the response")
+
+
+@case(brokers=_PELTON)
+def concurrent_large_requests(context):
+    """With 512 MiB, 32 shards serve 40 concurrent requests of 24 MiB within half of the memory."""
+    broker = context.own(_FOUR_PERMITS)
+    request = _large_request()
+    before = broker.peak_rss_bytes()
+    with ThreadPoolExecutor(40) as pool:
+        list(pool.map(lambda _: _call_slowly(broker.port, request), range(40)))
+    grown = (broker.peak_rss_bytes() - before) // _MIB
+    context.note(f"resident memory grew by {grown} MiB")
+    if brokers.sanitized():
+        context.note("the memory is not checked, because the sanitizer adds to it")
+    else:
+        expect(grown < 256, f"resident memory grew by {grown} MiB")
+
+
+@case(brokers=_PELTON, long=True)
+def stalled_permit_holders(context):
+    """Stalled senders that hold all permits are closed when another shard needs one."""
+    broker = context.measured(_FOUR_PERMITS)
+    request = _large_request()
+    with ExitStack() as stack:
+        for _ in range(4):
+            stack.enter_context(Connection(broker.port, timeout=120)).socket.sendall(request[:-1])
+        _call_slowly(broker.port, request)
+        closed = metrics.total(metrics.page(broker), "pelton_connections_closed_total", reason="memory")
+    expect(1 <= closed <= 4, f"{closed} connections were closed for their memory")

@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "broker/core/config/broker_config.h"
-#include "broker/core/config/request_size.h"
 
 namespace pelton::broker {
 namespace {
@@ -109,18 +108,18 @@ TEST(ResourcesTest, DerivedRequestSizeHoldsTheLargestBatch) {
   EXPECT_EQ(config.socket_request_max_bytes, 52'428'800);
 }
 
-TEST(ResourcesTest, ManyShardsDoNotLowerTheDecompressedSize) {
+TEST(ResourcesTest, ManyShardsDoNotLowerTheRequestSize) {
   for (const int shards : {4, 5, 192}) {
     BrokerConfig config;
     config.shards = shards;
     fit_to_limits(config, large_host({}, mib(1024)));
-    EXPECT_EQ(decompressed_request_size(config), mib(50)) << shards << " shards";
+    EXPECT_EQ(config.socket_request_max_bytes, 52'428'800) << shards << " shards";
   }
   BrokerConfig config;
   config.socket_request_max_bytes = 4'000'000;
   config.layers.from_files["socket.request.max.bytes"] = "4000000";
   fit_to_limits(config, large_host({}, mib(1024)));
-  EXPECT_EQ(decompressed_request_size(config), 4'000'000U);
+  EXPECT_EQ(config.socket_request_max_bytes, 4'000'000);
 }
 
 TEST(ResourcesTest, SessionSlotsOfAClusterFollowTheShards) {

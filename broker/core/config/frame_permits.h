@@ -1,0 +1,42 @@
+// Bounds how many shards receive a large frame beyond their budgets at the same time. Any thread may use it.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace pelton::broker {
+
+class alignas(64) FramePermits {
+ public:
+  struct Terms {
+    size_t allowance = SIZE_MAX;  // A frame of at most this size needs no permit.
+    size_t permits = 0;
+  };
+
+  explicit FramePermits(const Terms& terms) : allowance_(terms.allowance), free_(terms.permits) {}
+
+  [[nodiscard]] size_t allowance() const { return allowance_; }
+  [[nodiscard]] bool try_acquire(uint64_t now_ns) {
+    size_t available = free_.load(std::memory_order_relaxed);
+    while (available > 0) {
+      if (free_.compare_exchange_weak(available, available - 1, std::memory_order_relaxed)) return true;
+    }
+    contended_until_ns_.store(now_ns + kContendedNs, std::memory_order_relaxed);
+    return false;
+  }
+  void release() { free_.fetch_add(1, std::memory_order_relaxed); }
+  // Returns whether a shard has recently found no free permit.
+  [[nodiscard]] bool is_contended(uint64_t now_ns) const {
+    return now_ns < contended_until_ns_.load(std::memory_order_relaxed);
+  }
+
+ private:
+  static constexpr uint64_t kContendedNs = 250'000'000;
+
+  const size_t allowance_;
+  std::atomic<size_t> free_;
+  std::atomic<uint64_t> contended_until_ns_ = 0;
+};
+
+}  // namespace pelton::broker
