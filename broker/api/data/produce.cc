@@ -209,7 +209,7 @@ BufferPressure buffer_pressure(const ProduceState& state) {
   if (memory.used_bytes() >= memory.limit_bytes() / 4 * 3) return BufferPressure::kOverdrawn;
   const ReceivePool& pool = state.connections.receive_pool();
   if (pool.has_plenty()) return holds_output ? BufferPressure::kHigh : BufferPressure::kNone;
-  return pool.has_overdraft() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;
+  return pool.is_overdrawn() ? BufferPressure::kOverdrawn : BufferPressure::kHigh;
 }
 
 void append_all(ProduceOrder::Place& place) {

@@ -14,7 +14,8 @@ class alignas(64) FramePermits {
     size_t permits = 0;
   };
 
-  explicit FramePermits(const Terms& terms) : allowance_(terms.allowance), free_(terms.permits) {}
+  explicit FramePermits(const Terms& terms)
+      : allowance_(terms.allowance), permits_(terms.permits), free_(terms.permits) {}
 
   [[nodiscard]] size_t allowance() const { return allowance_; }
   [[nodiscard]] bool try_acquire(uint64_t now_ns) {
@@ -31,11 +32,26 @@ class alignas(64) FramePermits {
     return now_ns < contended_until_ns_.load(std::memory_order_relaxed);
   }
 
+  // Releases the caller's permit early, because its frames wait for a stalled disk or replica. The number of such
+  // replacements is bounded like that of the permits. Call end_replacement() when those frames have been released.
+  [[nodiscard]] bool try_replace() {
+    if (replaced_.fetch_add(1, std::memory_order_relaxed) >= permits_) {
+      end_replacement();
+      return false;
+    }
+    release();
+    return true;
+  }
+  void end_replacement() { replaced_.fetch_sub(1, std::memory_order_relaxed); }
+  [[nodiscard]] bool has_replacements() const { return replaced_.load(std::memory_order_relaxed) > 0; }
+
  private:
   static constexpr uint64_t kContendedNs = 250'000'000;
 
   const size_t allowance_;
+  const size_t permits_;
   std::atomic<size_t> free_;
+  std::atomic<size_t> replaced_ = 0;
   std::atomic<uint64_t> contended_until_ns_ = 0;
 };
 

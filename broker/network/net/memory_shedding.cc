@@ -43,7 +43,7 @@ void MemoryShedding::scan() {
                                                        requests_.used_bytes() > requests_.limit_bytes() / 2);
   const bool permits_short = pool_.holds_contended_permit();
   if (frames_short || permits_short) free_receive_buffers();
-  if (frames_short || pool_.has_overdraft()) adjust_overdraft(frames_short);
+  if (frames_short || permits_short || pool_.has_overdraft()) adjust_overdraft(frames_short);
   if (frames_short) pool_.wake_if_limit_grew();
   if (requests_short) free_request_memory();
   if (frames_short || permits_short || requests_short || pool_.has_overdraft()) on_shortage();
@@ -53,6 +53,7 @@ void MemoryShedding::scan() {
 void MemoryShedding::adjust_overdraft(bool frames_short) {
   const bool overdue =
       std::ranges::any_of(connections_, [](const Connection& connection) { return connection.held_frames().overdue; });
+  if (overdue && pool_.holds_contended_permit()) pool_.replace_permit();
   if (!overdue || pool_.has_plenty()) return pool_.close_overdraft();
   if (frames_short && loop_.now_ns() - queue_moved_ns_ >= kOverdueNs) pool_.open_overdraft();
 }

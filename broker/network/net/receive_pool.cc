@@ -95,6 +95,14 @@ void ReceivePool::release_permit() {
   if (permits_->is_contended(loop_->now_ns())) yield_until_ns_ = loop_->now_ns() + 2 * kPermitRetryNs;
 }
 
+void ReceivePool::replace_permit() {
+  if (!permitted_.empty() && replaced_.empty() && permits_->try_replace()) replaced_.swap(permitted_);
+}
+
+bool ReceivePool::is_overdrawn() const {
+  return has_overdraft() || (!permitted_.empty() && permits_->has_replacements());
+}
+
 void ReceivePool::retry_permit() { buffers_.wake_waiters(); }
 
 void ReceivePool::open_overdraft() {
@@ -141,6 +149,7 @@ void ReceivePool::release(FrameBlock* block) {
     std::erase(beyond_, block);
     block->buffer.reset();
     if (std::erase(permitted_, block) > 0 && permitted_.empty()) release_permit();
+    if (std::erase(replaced_, block) > 0 && replaced_.empty()) permits_->end_replacement();
   }
   block->next_free = std::exchange(free_, block);
 }

@@ -65,6 +65,10 @@ class ReceivePool {
   void open_overdraft();
   void close_overdraft() { overdraft_bytes_ = 0; }
   bool has_overdraft() const { return overdraft_bytes_ > 0; }
+  // Lets another shard have this shard's permit, for the same reason.
+  void replace_permit();
+  // Returns whether requests that would wait for a stalled party must be refused.
+  bool is_overdrawn() const;
 
  private:
   friend class FrameHold;
@@ -94,6 +98,7 @@ class ReceivePool {
   FramePermits* permits_ = nullptr;
   Loop* loop_ = nullptr;
   std::vector<const FrameBlock*> permitted_;  // The shard holds one permit while any of these blocks is in use.
+  std::vector<const FrameBlock*> replaced_;   // The permit of these blocks has been replaced.
   uint64_t last_permit_wait_ns_ = 0;
   uint64_t yield_until_ns_ = 0;
   Timer permit_timer_ = Timer::bind<&ReceivePool::retry_permit>(this);

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "broker/core/config/frame_permits.h"
 #include "reactor/core/loop.h"
 #include "tests/support/test_io.h"
 
@@ -95,6 +96,42 @@ class FrameReaderTest : public ::testing::Test {
   std::optional<FrameReader> reader_;
   int here_ = -1, peer_ = -1;
 };
+
+TEST_F(FrameReaderTest, ThePermitOfAStalledFrameIsReplacedOnce) {
+  constexpr size_t kLarge = 4 << 20;
+  FramePermits permits({.allowance = kLarge / 2, .permits = 1});
+  struct ShardPool {
+    ShardPool(Loop& loop, FramePermits& shared) : buffers(loop, kLarge / 4, 0), pool(loop.io(), buffers) {
+      pool.use_permits(shared, loop);
+    }
+    FrameHold receive(size_t bytes) {
+      FrameHold frame = pool.acquire_beyond(bytes, this, bytes);
+      pool.end_growing(this);
+      return frame;
+    }
+    BufferPool buffers;
+    ReceivePool pool;
+  };
+  ShardPool first(loop_, permits), second(loop_, permits), third(loop_, permits);
+
+  FrameHold stalled = first.receive(kLarge);
+  ASSERT_TRUE(stalled);
+  EXPECT_FALSE(second.receive(kLarge));
+  EXPECT_TRUE(second.receive(kLarge / 2));
+
+  first.pool.replace_permit();
+  FrameHold next = second.receive(kLarge);
+  ASSERT_TRUE(next);
+  EXPECT_TRUE(second.pool.is_overdrawn());
+  second.pool.replace_permit();
+  EXPECT_FALSE(third.receive(kLarge));
+
+  stalled.reset();
+  EXPECT_FALSE(second.pool.is_overdrawn());
+  EXPECT_FALSE(third.receive(kLarge));
+  next.reset();
+  EXPECT_TRUE(third.receive(kLarge));
+}
 
 TEST_F(FrameReaderTest, FramesOfAnySizeInPiecesOfAnySize) {
   std::mt19937 random(7);
