@@ -290,7 +290,8 @@ struct Connection::State {
     // A SASL listener responds to ApiVersions, and closes the connection at any other request without a login.
     if (phase == Phase::kReady && authenticator == nullptr && !has_served && !awaiting.empty()) {
       cause +=
-          " after the first request; if the listener uses SASL, set security.protocol to SASL_SSL or SASL_PLAINTEXT";
+          " after the first request; if the listener uses SASL, set security.protocol to SASL_SSL or SASL_PLAINTEXT"
+          "; a request above the broker's socket.request.max.bytes has the same effect";
     }
     lose(cause);
   }

@@ -66,7 +66,8 @@ void Connection::on_read_end(ReadEnd end) {
         return authenticator_->refuse(
             "invalid or oversized frame during SASL authentication (see sasl.server.max.receive.size)");
       }
-      return end_at_bad_request("invalid or oversized request (see socket.request.max.bytes): not a Kafka client?");
+      return end_at_bad_request(
+          "invalid or oversized request (see socket.request.max.bytes, whose default a small memory limit lowers)");
     case ReadEnd::kError:
       if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "TLS protocol error");
       if (reader_.last_error() != EKEYEXPIRED) return close(CloseReason::kClient);
