@@ -204,11 +204,12 @@ def formatted_by_a_newer_release(context):
 def unused_features_are_accepted(context):
     """Tiered storage that no topic has used and a finished migration are harmless. Stored users are reported."""
     directory = _kafka_directory(context)
+    user = [{"EntityType": "user", "EntityName": "ann"}]
     directory.log.append(
         record("ZkMigrationStateRecord", ZkMigrationState=3),
         record("UserScramCredentialRecord", Name="alice"),
         record("DelegationTokenRecord", TokenId="token"),
-        record("ClientQuotaRecord", Key="producer_byte_rate", Value=1.0),
+        record("ClientQuotaRecord", Entity=user, Key="producer_byte_rate", Value=1.0),
     )
     cache = directory.path / "remote-log-index-cache"
     cache.mkdir()
