@@ -261,14 +261,17 @@ TEST(SharedJournals, TheFileStaysUntilTheLastShardHasClosed) {
 }
 
 // The batches are large for the ring, so lanes are refused, and shards learn late of cuts.
+// With --gtest_repeat, each repetition takes the next 100 seeds.
 TEST(SharedJournals, RandomStallsLoseNoDurableRecord) {
-  for (uint64_t seed = 1; seed <= 100; ++seed) {
+  static uint64_t seed = 0;
+  for (uint64_t run = 1; run <= 100; ++run) {
+    ++seed;
     SCOPED_TRACE(seed);
     Shards all(5, 1, seed);
     for (uint64_t steps = all.world.between(10, 150); steps > 0; --steps) {
       for (Node& node : all.nodes) {
         if (all.world.chance(0.15)) node.stalled = !node.stalled;
-        if (all.world.chance(0.3)) all.append(node, all.world.below(200 * seed));
+        if (all.world.chance(0.3)) all.append(node, all.world.below(200 * run));
       }
       all.step();
     }
