@@ -12,7 +12,7 @@ class Series:
     name: str
     kind: str
     row_suffix: str = ""
-    outlined: bool = False
+    opacity: float = 1
 
 
 @dataclasses.dataclass(frozen=True)
@@ -21,6 +21,7 @@ class Chart:
     note: str
     cases: list[tuple[str, str, str]]  # Each case has a row, a metric and a label.
     series: tuple[Series, ...] = (Series("Pelton", "pelton"), Series("Apache Kafka", "kafka"))
+    better: str = "lower is better"
 
 
 _CPU = "cpu_s_per_gb"
@@ -60,9 +61,9 @@ CHARTS = {
         TLS_CASES,
         (
             Series("Pelton, plaintext", "pelton"),
-            Series("Pelton, TLS", "pelton", "-tls", outlined=True),
+            Series("Pelton, TLS", "pelton", "-tls", opacity=0.3),
             Series("Kafka, plaintext", "kafka"),
-            Series("Kafka, TLS", "kafka", "-tls", outlined=True),
+            Series("Kafka, TLS", "kafka", "-tls", opacity=0.3),
         ),
     ),
 }
@@ -81,7 +82,7 @@ _WIDTH, _TOP, _BARS_LEFT, _LONGEST_BAR, _BAR_HEIGHT, _BAR_PITCH, _CASE_GAP = 720
 
 def svg(chart: Chart, document: Document) -> str:
     """Draws the cases that were measured in every series."""
-    title = f"{chart.title} (lower is better)"
+    title = f"{chart.title} ({chart.better})"
     parts = [
         _text(16, 26, title, 'font-size="15" font-weight="600"'),
         _text(16, 46, f"{chart.note}, commit {commit(document)}. Each group has its own scale.", 'class="note"'),
@@ -112,7 +113,7 @@ def svg(chart: Chart, document: Document) -> str:
 
 
 def _bar(x: float, y: float, width: float, series: Series) -> str:
-    opacity = ' fill-opacity="0.3"' if series.outlined else ""
+    opacity = f' fill-opacity="{series.opacity}"' if series.opacity < 1 else ""
     return f'<rect class="{series.kind}" x="{x}" y="{y}" width="{width:.1f}" height="{_BAR_HEIGHT}" rx="2"{opacity}/>'
 
 

@@ -2,7 +2,7 @@
 
 from bench.load.suite import sections
 from bench.load.report.metrics import LESS, METRICS
-from bench.load.suite.results import KINDS, NAMES, short, value
+from bench.load.suite.results import KINDS, NAMES, overlap, short, value
 
 _MATTERS = ("processor", "cores", "kernel", "file_system", "apache_kafka", "java", "openssl")
 
@@ -28,14 +28,9 @@ def lines(before, after, everything=False):
 def _rows(before, after, name, kind, everything):
     for metric, about in METRICS.items():
         first, second = (file["summary"].get(name, {}).get(kind, {}).get(metric) for file in (before, after))
-        if not first or not second or not (everything or apart(first, second)):
+        if not first or not second or (overlap(first, second) and not everything):
             continue
         old, new = (value(file["summary"], name, kind, metric) for file in (before, after))
         word = "" if old == new or not about.better else "better" if (new < old) == (about.better == LESS) else "worse"
         yield [sections.label(name), NAMES[kind], f"{about.title}, {about.unit}", short(old), short(new),
                f"{new / old:.2f}" if old else "–", word]
-
-
-def apart(first, second):
-    """Whether no round of one file lies among those of the other."""
-    return first["max"] < second["min"] or second["max"] < first["min"]

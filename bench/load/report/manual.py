@@ -5,7 +5,7 @@ import textwrap
 from typing import Any
 
 from bench.load.report import tables
-from bench.load.report.metrics import METRICS, ratio_text
+from bench.load.report.metrics import METRICS, ratio_text, times_text
 from bench.load.suite import goals, sections
 from bench.load.suite.results import KINDS, short, value
 
@@ -53,6 +53,12 @@ def missed_targets(document: Document) -> str:
     return f"This run misses {missed} of the {len(verdicts)} performance targets that the suite checked."
 
 
+def client_warm_up(document: Document) -> str:
+    if document["settings"].get("warm_clients"):
+        return "Clients and brokers were warmed up before they were measured."
+    return "The figures of Kafka's perf tools include the warm-up of their JVM, and their loads differ in length."
+
+
 def absent_rows(document: Document) -> list[str]:
     return [row.name for row in sections.choose([]) if not document["summary"].get(row.name)]
 
@@ -65,9 +71,9 @@ def all_figures(document: Document) -> str:
 
 
 def _targets(document: Document) -> list[str]:
-    lines = ["", "## Design targets", "", "Each target is a ratio of figures in the tables below.", ""]
+    lines = ["", "## Targets", ""]
     lines += ["| Case | Target | Measured | Result |", "|---|---|---|---|"]
-    for goal in goals.DESIGN_GOALS:
+    for goal in goals.GOALS:
         verdict = goal.judge(document["summary"])
         result = "not measured" if verdict is None else "reached" if verdict.reached else "**missed**"
         lines.append(f"| `{goal.row}` | {goal.text} | {verdict.measured if verdict else ''} | {result} |")
@@ -107,6 +113,7 @@ def _setup(document: Document) -> list[str]:
         f"| Apache Kafka | {machine['apache_kafka']} on Java {machine['java']} |",
         f"| Load | {settings['scale']:g} times the full size, after {settings['warm_up_gb']:g} GB of warm-up each |",
         f"| Rounds | {settings['rounds']} planned; most cases have {rounds} |",
+        f"| Clients | {client_warm_up(document)} |",
     ]
 
 
@@ -142,19 +149,16 @@ def cell(document: Document, row: str, kind: str, metric: str) -> str:
 
 
 def _ratio(document: Document, row: str, metric: str) -> str:
-    compared = ratio_text(metric, *(value(document["summary"], row, kind, metric) for kind in ("pelton", "kafka")))
+    compared = ratio_text(document["summary"], row, metric)
     if compared is None:
         return ""
     text, is_better = compared
-    if text.startswith("1.0×"):
-        return "equal"
     return str(text) if is_better else f"**{text} (worse)**"
 
 
 def _to_plaintext(document: Document, row: str, metric: str) -> str:
-    figures = (value(document["summary"], name, "pelton", metric) for name in (row, row.removesuffix("-tls")))
-    compared = ratio_text(metric, *figures) if row.endswith("-tls") else None
-    return str(compared[0]) if compared else ""
+    sides = (row, "pelton"), (row.removesuffix("-tls"), "pelton")
+    return (times_text(document["summary"], metric, *sides) or "") if row.endswith("-tls") else ""
 
 
 def _gaps(document: Document) -> list[str]:

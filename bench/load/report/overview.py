@@ -14,7 +14,7 @@ from bench.load.report import (
     tiered_tables,
 )
 from bench.load.report.manual import Document, commit, paragraph
-from bench.load.report.metrics import METRICS, MORE
+from bench.load.report.metrics import EQUAL, METRICS, MORE, times_text
 from bench.load.suite import sections
 from bench.load.suite.results import short, value
 
@@ -56,14 +56,17 @@ class _Figure:
         found = [value(self.document["summary"], self.row, kind, self.metric) for kind in _BROKERS]
         return [] if None in found else found
 
+    def times(self) -> str:
+        return str(times_text(self.document["summary"], self.metric, *((self.row, kind) for kind in _BROKERS)))
+
     def is_behind(self) -> bool:
         if self.metric in _DESCRIBE_THE_LOAD or not self.values():
             return False
         ours, theirs = self.values()
-        return _times(ours, theirs) != "equal" and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
+        return self.times() != EQUAL and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
 
     def ratio(self) -> str:
-        text = _times(*self.values())
+        text = self.times()
         return f"**{text} (worse)**" if self.is_behind() else text
 
     def cells(self, unit: str = "") -> list[str]:
@@ -73,7 +76,7 @@ class _Figure:
 
     def cells_with_ranges(self) -> list[str]:
         ranges = (manual.cell(self.document, self.row, kind, self.metric) for kind in _BROKERS)
-        return [self.label, *ranges, _times(*self.values())]
+        return [self.label, *ranges, self.times()]
 
 
 def readme(document: Document) -> str:
@@ -103,6 +106,7 @@ def _source(document: Document) -> str:
     return (
         f"These figures are from one run of commit {commit(document)} against Apache Kafka {machine['apache_kafka']}, "
         f"with clients and broker sharing {machine['cores']} cores ({machine['processor']}) and the loopback device."
+        f" {manual.client_warm_up(document)}"
     )
 
 
@@ -117,8 +121,7 @@ def _tls(document: Document) -> str:
         in_kernel = summary.get(f"{row}-tls", {}).get("pelton", {}).get("kernel_tls")
         cells = [f"{label} ({tables.encryption(in_kernel)})" if in_kernel else label]
         for metric in (cpu, "mb_per_s"):
-            pair = [value(summary, name, "pelton", metric) for name in (f"{row}-tls", row)]
-            cells.append(_NOT_MEASURED if None in pair else _times(*pair))
+            cells.append(times_text(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton")) or _NOT_MEASURED)
         rows.append(cells)
     return _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
 
@@ -153,12 +156,6 @@ def _comparison_figures(comparisons: dict[str, Document]) -> Iterator[tuple[_Fig
         if name in comparisons:
             for row, metric, label in (line for _, lines in its_tables for line in lines):
                 yield _Figure(comparisons[name], row, metric, f"{title}. {label}"), (row, metric) == shown
-
-
-def _times(ours: float, theirs: float) -> str:
-    low, high = sorted((ours, theirs))
-    factor = f"{high / low:.1f}× " if low > 0 else ""
-    return "equal" if low == high or factor == "1.0× " else factor + ("less" if ours < theirs else "more")
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:

@@ -7,14 +7,14 @@ import statistics
 
 from bench.load.report import plots, tables
 from bench.load.suite import sections
-from bench.load.report.metrics import METRICS, MORE, ratio_text
+from bench.load.report.metrics import EQUAL, METRICS, MORE, ratio_text
 from bench.load.suite.results import KINDS, NAMES, short, value
 
 # What the first plot compares: the cases that most readers have.
 HEADLINES = [
     ("produce", "cpu_s_per_gb", "CPU to produce"),
-    ("flat-synced-16", "mb_per_s", "Throughput on the disk, 16 producers"),
-    ("consume", "cpu_s_per_gb", "CPU to consume"), ("produce-128k-tls", "cpu_s_per_gb", "CPU to produce over TLS"),
+    ("flat-synced-16x16", "mb_per_s", "Synced throughput, 16 producers"),
+    ("consume", "cpu_s_per_gb", "CPU to consume"), ("produce-tls", "cpu_s_per_gb", "CPU to produce over TLS"),
     ("consume-tls", "cpu_s_per_gb", "CPU to consume over TLS"), ("fan-out-50", "cpu_s_per_gb", "CPU for 50 consumers"),
     ("latency-same", "consumed_p50_us", "Latency, median"), ("latency-same", "consumed_p99_us", "Latency, p99"),
     ("idle-connections", "bytes_per_connection", "Memory for a connection"),
@@ -45,7 +45,7 @@ def _how_to_read():
     return ('<ul class="key"><li><i style="background:var(--pelton)"></i>Pelton</li>'
             '<li><i style="background:var(--kafka)"></i>Apache Kafka</li>'
             '<li><i style="background:var(--raw)"></i>raw: a small program that does the least such a load needs</li>'
-            '</ul><p class="quiet">All took turns in one run. Bars show the minimum of the rounds for CPU, since '
+            '</ul><p class="quiet">They alternated in one run. Bars show the minimum of the rounds for CPU, since '
             'other work on the machine only adds to it, and the median for everything else; the thin line reaches from '
             'the lowest round to the highest.</p>')
 
@@ -60,9 +60,9 @@ def _headlines(document):
     cases = []
     for row, metric, name in HEADLINES:
         ours, theirs = (value(document["summary"], row, kind, metric) for kind in ("pelton", "kafka"))
-        told = ratio_text(metric, ours, theirs)
-        if told:
-            times = max(ours / theirs, theirs / ours)
+        told = ratio_text(document["summary"], row, metric)
+        if told and ours and theirs:
+            times = 1 if told[0] == EQUAL else max(ours / theirs, theirs / ours)
             cases.append((name, times if told[1] else 1 / times, told[0]))
     if not cases:
         return ""
@@ -127,7 +127,7 @@ def _with_neighbours(section):
         yield name, row.name
         plain = row.name.removesuffix("-tls")
         if plain in section.also:
-            yield "the same in plain text", plain
+            yield "the same in plaintext", plain
 
 
 def _curves(document, section):
@@ -162,8 +162,8 @@ def _goals(document):
                    f'<td>{html.escape(goal["goal"])}</td><td class="number">{html.escape(goal["measured"])}</td></tr>'
                    for goal in goals for word in ["reached" if goal["reached"] else "missed"])
     reached = sum(goal["reached"] for goal in goals)
-    return (f"<h2>Goals</h2><p>{reached} of {len(goals)} reached in this run.</p><details><summary>All goals</summary>"
-            '<div class="wide"><table><tr><th></th><th>case</th><th>goal</th><th>measured</th></tr>'
+    return (f"<h2>Targets</h2><p>This run reached {reached} of {len(goals)}.</p><details><summary>Details</summary>"
+            '<div class="wide"><table><tr><th></th><th>case</th><th>target</th><th>measured</th></tr>'
             f'{rows}</table></div></details>')
 
 

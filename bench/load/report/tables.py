@@ -2,7 +2,7 @@
 
 from bench.load.suite import sections
 from bench.load.report.metrics import METRICS, ratio_text
-from bench.load.suite.results import KINDS, NAMES, short, value
+from bench.load.suite.results import KINDS, NAMES, short
 
 
 def markdown(document):
@@ -13,7 +13,7 @@ def markdown(document):
              *(f"| {name.replace('_', ' ')} | {fact} |" for name, fact in machine.items()), "",
              "Each cell: minimum / median / maximum of the rounds. The last column compares minima of CPU, maxima of "
              "worst cases and medians "
-             "of everything else."]
+             "of everything else. Overlapping ranges are shown as equal."]
     for section in sections.SECTIONS:
         rows = table_rows(document, section)
         if rows:
@@ -28,7 +28,7 @@ def markdown(document):
 def _setting(settings):
     size = "A short run: its figures are rough. " if settings["quick"] else ""
     return (f"{size}{settings['rounds']} round(s), warm-up of {settings['warm_up_gb']:g} GB on each broker, lengths of "
-            f"the loads times {settings['scale']:g}; counts that a case names are as it says.")
+            f"the loads times {settings['scale']:g}. Counts in the name of a case are not scaled.")
 
 
 def table_rows(document, section):
@@ -39,8 +39,7 @@ def table_rows(document, section):
         for metric, about in METRICS.items():
             cells = [spread(summary.get(row.name, {}).get(kind, {}).get(metric)) for kind in KINDS]
             if any(cells):
-                told = ratio_text(metric, value(summary, row.name, "pelton", metric),
-                                  value(summary, row.name, "kafka", metric))
+                told = ratio_text(summary, row.name, metric)
                 unit = f", {about.unit}" if about.unit else ""
                 rows.append([case_label(document, row.name, text), f"{about.title}{unit}",
                              *(cell or "–" for cell in cells), told[0] if told else ""])
@@ -95,7 +94,7 @@ def _goals(document):
     goals = document["goals"]
     if not goals:
         return []
-    return ["", "## Goals", "", "| | case | goal | measured |", "|---|---|---|---|",
+    return ["", "## Targets", "", "| | case | target | measured |", "|---|---|---|---|",
             *(f"| {'reached' if goal['reached'] else '**missed**'} | {goal_label(document, goal)} | {goal['goal']} | "
               f"{goal['measured']} |" for goal in goals)]
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from bench.load.suite import client_programs, measure, pair
 from bench.load.suite.context import Context, touch_memory
+from bench.load.suite.results import KINDS
 from bench.load.suite.scaling_rows import wait_until_quiet
 from tests.support import compression, processes
 from tests.support.connection import Connection
@@ -23,6 +24,7 @@ class _Row:
     own_brokers = False
     has_raw = True
     partitions = 1
+    warm_up_kinds: tuple[str, ...] = KINDS
 
     def __init__(self, name: str, configs: dict[str, int]) -> None:
         self.name, self._configs = name, configs
@@ -31,9 +33,6 @@ class _Row:
         raise NotImplementedError
 
     def sample(self, context: Context, kind: str) -> dict[str, float]:
-        # The suite's warm-up does not reach the code that Apache Kafka needs for these loads.
-        if kind == "kafka" and context.round == 0 and not context.quick:
-            self._on_new_topic(context, context.access(kind), f"{self.name}-warm-up")
         return self._on_new_topic(context, context.access(kind), f"{self.name}-{context.round}")
 
     def _on_new_topic(self, context: Context, broker: Any, topic: str) -> dict[str, float]:
@@ -46,9 +45,9 @@ class EndToEnd(_Row):
     """kafka-e2e-latency sends one record at a time, and its consumer polls without waiting."""
 
     def _measure(self, context: Context, broker: Any, topic: str) -> dict[str, float]:
-        records = context.size(20_000, 1000)
-        with measure.Window(broker, for_latency=True) as window:
-            output = measure.tool("kafka-e2e-latency", broker.bootstrap, topic, records, "all", pair.RECORD)
+        records, tools = context.size(10_000, 1000), context.tools()
+        with measure.Window(broker, for_latency=True, tools=tools) as window:
+            output = tools.run("kafka-e2e-latency", broker.bootstrap, topic, records, "all", pair.RECORD)
         if not (mean := re.search(r"Avg latency: ([\d.]+) ms", output)):
             raise AssertionError(f"kafka-e2e-latency printed no average:\n{output[-2000:]}")
         return {"end_to_end_us": float(mean[1]) * 1e3, **window.facts()}
@@ -66,9 +65,11 @@ class Compressed(_Row):
         records = copies * _JSON_LINES
         payload = _json_file(context, 1 if self._client == "java" else copies)
         touch_memory(context, records * 100)
-        with measure.Window(broker) as window:
-            if self._client == "java":
-                pair.produce(broker, topic, records, [f"compression.type={self._codec}"], ("--payload-file", payload))
+        tools = context.tools() if self._client == "java" else None
+        with measure.Window(broker, tools=tools) as window:
+            if tools:
+                properties = [f"compression.type={self._codec}"]
+                pair.produce(broker, topic, records, properties, ("--payload-file", payload), tools.run)
             else:
                 kcat = ["kcat", "-P", "-b", broker.bootstrap, "-t", topic, "-X", f"compression.codec={self._codec}"]
                 processes.run([*kcat, "-l", payload], timeout=300)
@@ -85,10 +86,11 @@ class Keyed(_Row):
     """KeyedLoad.java sends keyed records at a fixed rate, and a consumer group reads them."""
 
     partitions = 200
+    warm_up_kinds = ("kafka",)  # The client warms itself up in every sample.
     _RECORDS_PER_S = 20_000
 
     def _measure(self, context: Context, broker: Any, topic: str) -> dict[str, float]:
-        warm_up, seconds = context.size(10, 2), context.size(15, 2)
+        warm_up, seconds = context.size(10, 2), context.size(10, 2)
         touch_memory(context, (warm_up + seconds) * self._RECORDS_PER_S * 200)
         command = [*client_programs.java_program("KeyedLoad"), broker.bootstrap, topic, self._RECORDS_PER_S]
         command += [warm_up, seconds, "assign" if broker.name == "raw" else "subscribe"]

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 
 from bench.load.suite import pair
+from bench.load.suite.warm_tools import WarmTools
 from tests.support import page_cache
 
 MIB = 1 << 20
@@ -29,6 +30,13 @@ class Context:
     warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
+    _tools: WarmTools = None
+
+    def tools(self):
+        """Returns the JVM of the perf tools, which lives as long as `pair`."""
+        if self._tools is None or not self._tools.alive():
+            self._tools = self.held.enter_context(contextlib.closing(WarmTools(self.work_dir)))
+        return self._tools
 
     def access(self, kind, tls=False):
         return self.pair.access(kind, tls)

@@ -11,8 +11,8 @@ from typing import Any
 from bench.load.suite.results import value
 
 COMPARE = {"<": operator.lt, "<=": operator.le, ">=": operator.ge}
-# Samples that belong to no row.
-AFTER_LOAD, IN_GUEST = "memory-after-load", "kernel-tls-in-a-guest"
+# This sample belongs to no row.
+IN_GUEST = "kernel-tls-in-a-guest"
 
 
 @dataclasses.dataclass
@@ -39,27 +39,6 @@ class Limit:
             return None
         return Verdict(self.row, self.text or f"{self.metric} {self.relation} {self.limit:g} {self.unit}",
                        f"{got:.3g} {self.unit}", COMPARE[self.relation](got, self.limit))
-
-
-@dataclasses.dataclass
-class Ratio:
-    """Pelton's figure divided by that of Apache Kafka, or of the raw program of the same run."""
-    row: str
-    metric: str
-    relation: str
-    factor: float
-    text: str
-    other: str = "kafka"
-
-    def judge(self, results):
-        ours = value(results, self.row, "pelton", self.metric)
-        theirs = value(results, self.row, self.other, self.metric)
-        if ours is None or not theirs:
-            return None
-        ratio = ours / theirs
-        shown = f"{ratio:.2f}x" if ratio >= 1 else f"1/{1 / ratio:.2f}" if ratio else "0"
-        goal = f"{self.metric} {self.relation} {self.text} of {self.other}'s"
-        return Verdict(self.row, goal, shown, COMPARE[self.relation](ratio, self.factor))
 
 
 @dataclasses.dataclass
@@ -118,11 +97,10 @@ class OrNearRaw:
     metric: str
     factor: float
     text: str
-    kafka_row: str = ""
 
     def judge(self, results):
         ours, raw = (value(results, self.row, kind, self.metric) for kind in ("pelton", "raw"))
-        kafka = value(results, self.kafka_row or self.row, "kafka", self.metric)
+        kafka = value(results, self.row, "kafka", self.metric)
         if ours is None or not kafka:
             return None
         measured, limit = f"{ours / kafka:.3g} times", self.factor * kafka
@@ -215,104 +193,34 @@ SECURITY_GOALS = [
                   ("kafka",)) for bits in (256, 512)),
 ]
 
-# docs/performance-report.md shows the verdict on each of these.
-DESIGN_GOALS: list[Any] = [
-    OrNearRaw("produce", "cpu_s_per_gb", 1 / 4, "CPU at most 1/4 of Apache Kafka's"),
-    *(Target(row, "mb_per_s", 1, "kafka", "throughput at least Apache Kafka's", ">=")
-      for row in ("produce", "flat-fetch-1m")),
+# These are the targets of bench/load/run. docs/performance-report.md shows the verdict on each.
+GOALS: list[Any] = [
     OrNearRaw("defaults-produce", "cpu_s_per_gb", 0.4, "CPU at most 0.4 of Apache Kafka's"),
     OrNearRaw("defaults-latency", "end_to_end_us", 0.6, "mean latency at most 0.6 of Apache Kafka's"),
-    *(Target(f"json-{codec}-{client}", "cpu_us_per_record", 1.3, "raw", "CPU at most 1.3 times raw")
-      for codec in ("lz4", "zstd") for client in ("java", "rdkafka")),
+    OrNearRaw("produce", "cpu_s_per_gb", 1 / 4, "CPU at most 1/4 of Apache Kafka's"),
     OrNearRaw("keyed", "cpu_us_per_record", 1 / 5, "CPU at most 1/5 of Apache Kafka's"),
-    OrNearRaw("keyed-synced", "cpu_us_per_record", 1 / 3, "CPU at most 1/3 of Apache Kafka's without syncs", "keyed"),
-    Growth("keyed-shards-32", "keyed-shards-2", "cpu_us_per_record", 1.2, "CPU at most 1.2 times that on 2 shards"),
-    *(Target(row, "consumed_p50_us", 2, "raw", "p50 at most 2 times raw")
-      for row in ("latency-50", "latency-50-one-shard")),
-    Target("overload", "other_metadata_max_us", 1 / 4, "kafka",
-           "longest Metadata request at most 1/4 of Apache Kafka's"),
-    *(Limit(row, "beside_of_unrelated", 2, "times", text="p99 at most 2 times that beside an unrelated process")
-      for row in ("cold-catch-up", "handshakes", "slow-consumers")),
-    *(Target(row, "stop_ms", 1.5, "raw", "clean shutdown at most 1.5 times raw")
-      for row in ("start-5000", "start-50000")),
-    *(Target(row, "bytes_per_connection", 1, "kafka", "memory per connection below Apache Kafka's", "<")
-      for row in ("idle-connections", "waiting-10000")),
-    Growth("commit-64-dirty", "commit-64", "commit_p50_us", 2, "p50 at most 2 times that without dirty data"),
-    Target("latency-synced", "consumed_p50_us", 1.2, "raw", "p50 at most 1.2 times raw"),
-    Target("latency-polling", "consumed_p50_us", 1.3, "raw", "p50 at most 1.3 times raw"),
-    Growth("record-in-10000", "record-in-1000", "cpu_us_per_record", 1.5,
-           "CPU at most 1.5 times that with 1,000 partitions"),
-    Growth("topic-among-20000", "topic-among-2000", "create_p50_us", 2, "p50 at most 2 times that among 2,000 topics"),
-    Growth("start-50000", "start-5000", "start_us_per_partition", 1.5,
-           "startup per partition at most 1.5 times that with 5,000"),
-    *(Target(row, "cpu_s_per_gb", 1.3, "raw", "CPU at most 1.3 times raw")
-      for row in ("flat-fetch-64k", "flat-produce-128k")),
+    *(Target(row, "cpu_s_per_gb", 1 / part, "kafka", f"CPU at most 1/{part} of Apache Kafka's")
+      for row, part in (("consume", 4), ("produce-tls", 3), ("consume-tls", 2))),
+    Target("flat-fetch-1m-tls", "cpu_s_per_gb", 1.15, "raw", "CPU at most 1.15 times raw"),
     Limit(IN_GUEST, "of_raw_kernel_tls", 1.1, "times", text="instructions at most 1.1 times raw kernel TLS"),
-]
-
-GOALS: list[Any] = [
-    *DESIGN_GOALS,
-    Limit("start-empty", "start_ms", 20, "ms"),
-    Limit("start-1000", "start_ms", 100, "ms"),
-    Limit("start-3gb", "start_ms", 30, "ms"),
-    Limit("idle", "rss_mib", 12, "MiB"),
-    Limit("idle", "idle_cpu_ms", 1, "ms in 10 s"),
-    Limit(AFTER_LOAD, "rss_mib", 96, "MiB"),
-    # None for appends; making, rolling and removing a log's files takes a few.
-    *(Limit(row, "worker_runs", 20, "runs of kernel workers") for row in ("produce", "produce-128k")),
-    Ratio("produce-128k", "cpu_s_per_gb", "<=", 1 / 8, "1/8"),
-    Ratio("produce-128k", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
-    Ratio("flat-produce", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
-    Ratio("flat-fetch-1m", "cpu_s_per_gb", "<=", 1.25, "1.25x", "raw"),
-    Ratio("flat-fetch-64k", "cpu_s_per_gb", "<=", 1.25, "1.25x", "raw"),
-    Ratio("flat-fetch-64k", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
-    *(goal for row in ("flat-fetch-1m-tls", "flat-fetch-64k-tls")
-      for goal in (Ratio(row, "cpu_s_per_gb", "<=", 1.15, "1.15x", "raw"), Ratio(row, "mb_per_s", ">=", 1, "1x"))),
-    Ratio("flat-fetch-64k-tls", "cpu_s_per_gb", "<=", 1 / 2, "1/2"),
-    Ratio("consume-tls", "cpu_s_per_gb", "<=", 1 / 2, "1/2"),
-    Ratio("consume-tls", "mb_per_s", ">=", 1, "1x"),
-    Ratio("produce-tls", "cpu_s_per_gb", "<=", 1 / 3, "1/3"),
-    Ratio("produce-128k-tls", "cpu_s_per_gb", "<=", 1 / 3, "1/3"),
-    Limit("handshakes", "made_per_s", 1900, "of 2,000 clients/s", ">="),
-    Ratio("flat-fetch-4k", "cpu_s_per_gb", "<=", 1.5, "1.5x", "raw"),
-    Limit("calls-fetch-4k", "calls_per_request", 2, "calls"),
-    Ratio("fan-out-50", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
-    Ratio("fan-out-50", "consumed_p99_us", "<=", 1 / 3, "1/3"),
-    Ratio("session-1000", "cpu_us_per_turn", "<=", 1 / 5, "1/5"),
-    Limit("waiting-10000", "bytes_per_connection", 8192, "bytes"),
-    Limit("cold-catch-up", "longest_call_ms", 5, "ms"),
-    Limit("cold-catch-up", "of_disk", 0.8, "of the disk's rate", ">="),
-    Limit("slow-consumers", "threads_more", 0, "threads"),
-    Limit("slow-consumers", "rss_mib_more", 128, "MiB"),
-    Ratio("produce-synced", "mb_per_s", ">=", 3, "3x"),
-    Ratio("flat-synced", "mb_per_s", ">=", 3, "3x"),
-    Ratio("flat-synced-16", "mb_per_s", ">=", 8, "8x"),
-    Ratio("flat-synced-16x16", "mb_per_s", ">=", 8, "8x"),
-    Ratio("consume", "mb_per_s", ">=", 1, "1x"),
-    Ratio("consume", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
-    Ratio("consume", "cpu_s_per_gb", "<=", 1.3, "1.3x", "raw"),
-    Ratio("consume-64k-buffer", "cpu_s_per_gb", "<=", 1 / 4, "1/4"),
-    Ratio("consume-64k-buffer", "cpu_s_per_gb", "<=", 1.3, "1.3x", "raw"),
-    *(Ratio(row, f"consumed_{percentile}_us", "<=", factor, text)
-      for row in ("latency", "latency-synced")
-      for percentile, factor, text in (("p50", 1 / 2, "1/2"), ("p99", 1 / 3, "1/3"))),
-    *(goal for row in ("rebalance-200", "rebalance-200-spread", "rebalance-200-java")
-      for goal in (Ratio(row, "left_p50_us", "<=", 1, "1x"), Ratio(row, "cpu_ms_per_round", "<=", 1 / 5, "1/5"))),
-    Ratio("long-poll-1000", "cpu_us_per_answer", "<=", 1.3, "1.3x", "raw"),
-    Limit("idle-connections", "bytes_per_connection", 8192, "bytes"),
-    Limit("idle-connections-tls", "bytes_per_connection", 20480, "bytes"),
-    Ratio("topics", "at_once_ms", "<=", 1 / 5, "1/5"),
-    Ratio("topics", "one_by_one_ms", "<=", 1 / 5, "1/5"),
-    Ratio("topics", "metadata_p50_us", "<=", 1 / 5, "1/5"),
-    Limit("overload", "goodput_of_peak", 0.9, "of peak", ">="),
-    Limit("overload", "rss_mib_max", 96, "MiB"),
-    Limit("overload", "other_produce_max_us", 1_000_000, "us"),
+    *(Target(row, "mb_per_s", 1, "kafka", "throughput at least Apache Kafka's", ">=")
+      for row in ("produce", "consume", "flat-fetch-1m")),
+    *(Target(row, "mb_per_s", times, "kafka", f"throughput at least {times} times Apache Kafka's", ">=")
+      for row, times in (("produce-synced", 3), ("flat-synced-16x16", 8))),
+    Target("latency", "consumed_p50_us", 1 / 2, "kafka", "p50 at most 1/2 of Apache Kafka's"),
+    Target("latency-synced", "consumed_p50_us", 1.2, "raw", "p50 at most 1.2 times raw"),
+    *(Target(row, "consumed_p99_us", 1 / 3, "kafka", "p99 at most 1/3 of Apache Kafka's")
+      for row in ("latency", "fan-out-50")),
+    Limit("start-1000", "start_ms", 100, "ms", text="first response within 100 ms"),
+    Limit("idle", "rss_mib", 12, "MiB", text="resident memory at most 12 MiB"),
+    Limit("overload", "goodput_of_peak", 0.9, "of the peak", ">=", "throughput at least 0.9 of the peak"),
+    Limit("overload", "rss_mib_max", 96, "MiB", text="resident memory at most 96 MiB"),
 ]
 
 
 def split(rows):
     """The rows that a goal needs, and the others, each in their order."""
-    needed = {goal.row for goal in GOALS} | {goal.smaller_row for goal in GOALS if isinstance(goal, Growth)}
+    needed = {goal.row for goal in GOALS}
     return [row for row in rows if row.name in needed], [row for row in rows if row.name not in needed]
 
 

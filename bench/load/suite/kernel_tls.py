@@ -13,6 +13,10 @@ _TCP_ULP = 31
 _SOCKET = re.compile(r"socket:\[\d+\]")
 
 
+def is_available():
+    return _COUNTERS.exists()
+
+
 def transmit_sessions():
     """How many connections were given to the kernel for sending since boot; 0 where it has no TLS."""
     try:

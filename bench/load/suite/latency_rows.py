@@ -15,13 +15,14 @@ class Latency:
 
     own_brokers = False
     has_raw = True
+    warm_up_kinds = ("kafka",)  # The probe's own warm-up is too short for a JIT compiler.
     _PAUSE_US = 1000
 
-    def __init__(self, name, configs, full):
-        self.name, self.configs, self.full = name, configs, full
+    def __init__(self, name, configs, full, tls=False):
+        self.name, self.configs, self.full, self.tls = name, configs, full, tls
 
     def sample(self, context, kind):
-        return self._measure(context, context.access(kind))
+        return self._measure(context, context.access(kind, self.tls))
 
     def raw_sample(self, context):
         with self._raw_server(context) as (_, options):
@@ -34,7 +35,7 @@ class Latency:
         return {**metrics, **window.facts()}
 
     def _probe(self, context, options):
-        samples = context.size(self.full, 200)
+        samples = context.size(self.full, 1000)
         touch_memory(context, 2 * samples * pair.RECORD)
         os.sync()
         result = measure.program("latency_probe", *options, "--samples", samples, "--warmup", samples // 3,

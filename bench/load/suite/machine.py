@@ -6,10 +6,11 @@ import re
 import subprocess
 import time
 
+from bench.load.suite import kernel_tls
 from tests.support import brokers, kafka_tools, processes
 
 
-def facts(work_dir):
+def facts(work_dir, with_kafka=True):
     """Names in the order in which a reader wants them."""
     return {
         "date": time.strftime("%Y-%m-%d %H:%M"),
@@ -20,10 +21,10 @@ def facts(work_dir):
         "kernel": os.uname().release,
         "system": _first(r'PRETTY_NAME="(.*)"', "/etc/os-release") or "?",
         "file_system": file_system(work_dir),
-        "kernel_tls": "yes" if "tls" in _read("/proc/sys/net/ipv4/tcp_available_ulp").split() else "no",
+        "kernel_tls": "yes" if kernel_tls.is_available() else "no",
         "load_average": round(os.getloadavg()[0], 1),
         "pelton": _pelton(),
-        "apache_kafka": kafka_tools.libs().parent.name.removeprefix("kafka-"),
+        "apache_kafka": kafka_tools.libs().parent.name.removeprefix("kafka-") if with_kafka else "(not used)",
         "java": _output(["java", "-version"], r'version "([^"]+)"'),
         "openssl": _output(["openssl", "version"], r"OpenSSL (\S+)"),
     }

@@ -40,8 +40,10 @@ class Window:
     """A span of time around a load: the broker's CPU, its io-wq threads, CPU that others took, and over TLS who
     encrypted: the kernel, only when it says so itself."""
 
-    def __init__(self, broker, for_latency=False):
-        """for_latency: threads are seldom looked at. Each look holds a record up, and 50 a second would be the p99."""
+    def __init__(self, broker, for_latency=False, tools=None):
+        """for_latency: threads are seldom looked at. Each look holds a record up, and 50 a second would be the p99.
+        tools: the WarmTools that run the load, if any."""
+        self._tools = tools
         self._broker, self._pause = broker, 2 if for_latency else 0.02
         self._stop = threading.Event()
         self.io_workers = 0
@@ -54,7 +56,7 @@ class Window:
         self._sampler.start()
         self._runs_start = worker_runs(self._broker.pid)
         self._broker_start = self._broker.cpu_seconds()
-        self._children_start = _children_cpu()
+        self._children_start = self._clients_cpu()
         self._machine_start, self._steal_start = machine_cpu()
         self._started = time.monotonic()
         return self
@@ -67,9 +69,12 @@ class Window:
             return
         self.cpu = self._broker.cpu_seconds() - self._broker_start
         machine, steal = machine_cpu()
-        ours = self.cpu + _children_cpu() - self._children_start
+        ours = self.cpu + self._clients_cpu() - self._children_start
         self.foreign_cores = (machine - self._machine_start - ours) / self.seconds
         self.stolen_cores = (steal - self._steal_start) / self.seconds
+
+    def _clients_cpu(self):
+        return _children_cpu() + (self._tools.cpu_seconds() if self._tools else 0)
 
     def _sample(self):
         others = {}
@@ -83,9 +88,10 @@ class Window:
     def facts(self):
         """What every sample carries beside its own metrics."""
         encrypted = {} if self._tls_port is None else {"kernel_tls": int(self._in_kernel)}
+        compiled = {"client_jit_share": self._tools.jit_share} if self._tools else {}
         runs = sum(count - self._runs_start.get(worker, 0) for worker, count in self._worker_runs.items())
         return {"io_workers": self.io_workers, "worker_runs": runs, "foreign_cores": round(self.foreign_cores, 2),
-                "stolen_cores": round(self.stolen_cores, 2), **encrypted}
+                "stolen_cores": round(self.stolen_cores, 2), **encrypted, **compiled}
 
 
 def worker_runs(pid, others=None):

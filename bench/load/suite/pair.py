@@ -222,20 +222,20 @@ def _producer_arguments(broker, name, records, properties, payload):
             "--command-property", "acks=all", *properties, *broker.client_properties()]
 
 
-def produce(broker, name, records, properties=(), payload=("--record-size", RECORD)):
+def produce(broker, name, records, properties=(), payload=("--record-size", RECORD), run=measure.tool):
     """producer-perf-test: (MB/s, average latency in ms)."""
-    output = measure.tool("kafka-producer-perf-test",
-                          *_producer_arguments(broker, name, records, properties, payload), timeout=300)
+    output = run("kafka-producer-perf-test",
+                 *_producer_arguments(broker, name, records, properties, payload), timeout=300)
     sent, rate, average, _ = measure.producer_lines(output)[-1]
     if sent != records:
         raise AssertionError(f"{sent} of {records} records sent")
     return rate, average
 
 
-def consume(broker, name, records, fetch_size=1 << 20, socket_buffer=2 << 20):
+def consume(broker, name, records, fetch_size=1 << 20, socket_buffer=2 << 20, run=measure.tool):
     """consumer-perf-test: its columns."""
     properties = [part for each in broker.client_properties() for part in ("--command-property", each)]
-    output = measure.tool(
+    output = run(
         "kafka-consumer-perf-test", "--bootstrap-server", broker.bootstrap, "--topic", name,
         "--num-records", records, "--fetch-size", fetch_size,
         "--socket-buffer-size", socket_buffer, "--timeout", 60000, *properties)

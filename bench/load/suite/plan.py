@@ -2,13 +2,19 @@
 
 from typing import Any
 
+# A default run has the rows that a target needs, and these.
+ALSO_BY_DEFAULT = {"sustained", "produce-128k", "json-lz4-rdkafka", "latency-same", "idle-connections"}
 # These samples are slow and no target needs them. --all takes them in every round.
-_OMITTED = {(row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")}
+_OMITTED = {
+    *((row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")),
+    *((row, "raw") for row in ("produce-128k", "produce-synced", "consume-tls")),
+}
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
 _FIRST_ROUND_ONLY = {
     *((row, "kafka") for row in ("start-empty", "start-1000", "idle", "idle-connections", "long-poll-1000")),
     *((row, "kafka") for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "overload")),
     *((row, kind) for row in ("waiting-10000", "rebalance-200-java") for kind in ("kafka", "pelton")),
+    *((row, "raw") for row in ("keyed", "latency", "latency-same")),
     ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),
 }

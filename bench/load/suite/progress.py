@@ -33,9 +33,9 @@ class Progress:
         """The step is over; how long it took says nothing."""
         self._left.remove((row, kind))
         count = self._all - len(self._left)
-        left = f"{clock(self.seconds_left())} left" if self._left else "the last"
-        self._show(f"[{count:3}/{self._all}  {clock(time.monotonic() - self._began)} gone, {left:>10}] "
-                   f"{row:24}{kind:8}{text}")
+        left = f"{clock(self.seconds_left())} left" if self._left else "done"
+        self._show(f"[{count:3}/{self._all}  {clock(time.monotonic() - self._began)} elapsed, {left:>10}] "
+                   f"{row:31}{kind:8}{text}")
 
     def seconds_left(self):
         typical = statistics.mean(self.seconds.values()) if self.seconds else 0

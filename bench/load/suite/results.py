@@ -38,6 +38,11 @@ def value(summaries, row, kind, metric):
     return found["min" if metric.startswith("cpu_") else "max" if metric in WORST_CASES else "median"]
 
 
+def overlap(first, second):
+    """Returns whether the ranges of two summaries overlap, in which case the pages show them as equal."""
+    return first["min"] <= second["max"] and second["min"] <= first["max"]
+
+
 def short(number):
     """Three digits that count, no exponent."""
     if abs(number) >= 1000:

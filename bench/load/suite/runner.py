@@ -6,11 +6,12 @@ import time
 import traceback
 
 from bench.load.suite import goals, guest_costs, pair, plan
-from bench.load.suite.context import MIB, UnsupportedError
+from bench.load.suite.context import UnsupportedError
 from bench.load.suite.progress import Progress
 from bench.load.suite.results import short
 
 _SHOWN = 6  # metrics of a sample in its line of progress
+_MAX_WARM_UPS, _WARM_JIT_SHARE = 5, 0.1
 # Steps that are no samples, as Progress knows them.
 WARM_UP, GUEST = ("warm-up", "both"), ("kernel TLS", "guest")
 
@@ -21,6 +22,7 @@ class Runner:
         TLS is counted in a guest at the end."""
         self.settings, self.kinds, self.context, self.in_guest = settings, kinds, context, in_guest
         self.samples, self.failures, self.guest = {}, [], None
+        self._warm = set()
         self.plain_only = kinds
         if any(getattr(row, "tls", False) for row in selected):
             self.plain_only = [kind for kind in kinds
@@ -53,13 +55,12 @@ class Runner:
         self.context.pair = pair.Pair(kinds, self.context.work_dir, self.plain_only, self.more_tls)
         try:
             self.context.pair.start()
-            self.context.pair.warm_up(self.settings["warm_up_gb"])
+            if self.settings["warm_up_gb"]:
+                self.context.pair.warm_up(self.settings["warm_up_gb"])
             for broker in self.context.pair.brokers.values():
                 pair.warm_up_synced(broker)
             self.progress.done(*WARM_UP, f"{self.settings['warm_up_gb']:g} GB")
             self._take_rows(self.shared)
-            self.samples[goals.AFTER_LOAD] = {
-                kind: [{"rss_mib": broker.rss_bytes() / MIB}] for kind, broker in self.context.pair.brokers.items()}
             self._take_rows(self.shared_later)
         finally:
             self._stop()
@@ -106,14 +107,27 @@ class Runner:
             self.context.round, self.context.kinds = number, self._kinds_of(row, number)
             self.progress.begin()
             if not self.progress.has_time_for(row.name, kind, GUEST if self.in_guest else None):
-                self.failures.append(f"{row.name} {kind}, round {number + 1}: not measured, the time was over")
-                self.progress.left_out(row.name, kind, "left out: the time is over")
+                self.failures.append(f"{row.name} {kind}, round {number + 1}: skipped at the time limit (--minutes)")
+                self.progress.left_out(row.name, kind, "skipped at the time limit (--minutes)")
                 continue
             self._take(row, kind, taken[kind])
 
+    def _warm_up(self, row, kind):
+        """Runs the load unmeasured before its first sample, and again while the client's JIT compiler is busy."""
+        if kind not in getattr(row, "warm_up_kinds", ()) or (row.name, kind) in self._warm:
+            return
+        measured_round = self.context.round
+        for number in range(1 if self.context.quick else _MAX_WARM_UPS):
+            self.context.round = f"{measured_round}-warm-up-{number}"  # Rows name their topics after the round.
+            if row.sample(self.context, kind).get("client_jit_share", 0) < _WARM_JIT_SHARE:
+                break
+        self.context.round = measured_round
+        self._warm.add((row.name, kind))
+
     def _take(self, row, kind, into):
-        self.context.fewer.clear()
         try:
+            self._warm_up(row, kind)
+            self.context.fewer.clear()
             own_program = kind == "raw" and hasattr(row, "raw_sample")
             sample = row.raw_sample(self.context) if own_program else row.sample(self.context, kind)
         except UnsupportedError as reason:
@@ -123,6 +137,7 @@ class Runner:
             self.progress.left_out(row.name, kind, f"FAILED: {problem}")
             if not row.own_brokers:
                 self.context.pair.revive()
+                self._warm.clear()  # The failure may have ended a JVM.
             return
         if self.context.fewer:
             sample["here"] = ", ".join(self.context.fewer)

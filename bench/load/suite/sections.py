@@ -3,7 +3,7 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 
 import dataclasses
 
-from bench.load.suite import goals, pair
+from bench.load.suite import goals, pair, plan, transport_rows
 from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
 from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Rebalance, RebalanceOfConsumers,
                                           Start, Topics)
@@ -28,7 +28,6 @@ class Section:
     cases: list  # (what it is called in the report, row)
     plots: list = dataclasses.field(default_factory=list)  # metrics with a plot of their own, or "curve_us"
     also: list = dataclasses.field(default_factory=list)  # rows of other sections that the plots show beside
-    extra: bool = False  # measured with --all, or when it is asked for; but not what a goal needs
 
 
 SECTIONS = [
@@ -37,7 +36,7 @@ SECTIONS = [
         "Kafka's perf tools send records of 1 KiB to a topic without settings. Pelton and the raw program acknowledge "
         "a record after the sync, and Apache Kafka acknowledges it from the page cache.",
         [("kafka-producer-perf-test; Pelton syncs, Apache Kafka does not",
-          Produce("defaults-produce", pair.DEFAULTS, 1_000_000)),
+          Produce("defaults-produce", pair.DEFAULTS)),
          ("kafka-e2e-latency; Pelton syncs, Apache Kafka does not", EndToEnd("defaults-latency", pair.DEFAULTS))],
         ["cpu_s_per_gb", "mb_per_s", "end_to_end_us"]),
     Section(
@@ -59,12 +58,12 @@ SECTIONS = [
         "Records have 1 KiB and use acks=all. In the synced cases, both brokers acknowledge after the sync "
         "(flush.messages=1). In the others, both acknowledge from the page cache, which is Apache Kafka's default.",
         [("kafka-producer-perf-test, default batches",
-          Produce("produce", pair.PAGE_CACHE, 1_000_000)),
+          Produce("produce", pair.PAGE_CACHE)),
          ("kafka-producer-perf-test, batches of 128 KiB",
-          Produce("produce-128k", pair.PAGE_CACHE, 1_000_000, pair.LARGE_BATCHES)),
+          Produce("produce-128k", pair.PAGE_CACHE, pair.LARGE_BATCHES)),
          ("load generator, batches of 15 KiB", FlatOut("flat-produce", "produce", 15, DEFAULT_BATCH, 60_000)),
          ("load generator, batches of 127 KiB", FlatOut("flat-produce-128k", "produce", 126, LARGE_BATCH, 8_000)),
-         ("synced, one producer", Produce("produce-synced", pair.SYNCED, 150_000)),
+         ("synced, one producer", Produce("produce-synced", pair.SYNCED)),
          ("synced, load generator, one producer", FlatOutSynced("flat-synced", 1, 1, 8_000)),
          ("synced, load generator, 16 producers, one partition", FlatOutSynced("flat-synced-16", 16, 1, 16_000)),
          ("synced, load generator, 16 producers, 16 partitions",
@@ -82,7 +81,7 @@ SECTIONS = [
         "This is the path of consumers that keep up with their producers or read recent data.",
         [("kafka-consumer-perf-test", Consume("consume", 1 << 20, 2 << 20)),
          ("kafka-consumer-perf-test, small receive buffer", Consume("consume-64k-buffer", 1 << 20, 64 << 10)),
-         ("load generator, responses of 1 MiB", FlatOut("flat-fetch-1m", "fetch", 15, MIB, 2_000)),
+         ("load generator, responses of 1 MiB", FlatOut("flat-fetch-1m", "fetch", 15, MIB, 5_000)),
          ("load generator, responses of 64 KiB", FlatOut("flat-fetch-64k", "fetch", 15, 64 << 10, 20_000)),
          ("load generator, responses of 4 KiB", FlatOut("flat-fetch-4k", "fetch", 4, SMALL_BATCH, 60_000))],
         ["cpu_s_per_gb", "mb_per_s"]),
@@ -90,16 +89,21 @@ SECTIONS = [
         "tls", "TLS",
         "These cases use TLS 1.3. A case is marked as kernel TLS only if the kernel reports that it encrypted the "
         "connection. The raw program uses the cheapest send path that the machine has.",
-        [("produce over TLS, default batches", Produce("produce-tls", pair.PAGE_CACHE, 500_000, tls=True)),
+        [("produce over TLS, default batches", Produce("produce-tls", pair.PAGE_CACHE, tls=True)),
          ("produce over TLS, batches of 128 KiB",
-          Produce("produce-128k-tls", pair.PAGE_CACHE, 500_000, pair.LARGE_BATCHES, tls=True)),
+          Produce("produce-128k-tls", pair.PAGE_CACHE, pair.LARGE_BATCHES, tls=True)),
          ("consume over TLS, kafka-consumer-perf-test", Consume("consume-tls", 1 << 20, 2 << 20, tls=True)),
-         ("fetch over TLS, responses of 1 MiB", FlatOut("flat-fetch-1m-tls", "fetch", 15, MIB, 2_000, tls=True)),
+         ("fetch over TLS, responses of 1 MiB", FlatOut("flat-fetch-1m-tls", "fetch", 15, MIB, 5_000, tls=True)),
          ("fetch over TLS, responses of 64 KiB",
           FlatOut("flat-fetch-64k-tls", "fetch", 15, 64 << 10, 20_000, tls=True)),
          ("2,000 new clients a second, beside a consumer", Handshakes("handshakes", 2000, 8))],
         ["cpu_s_per_gb", "mb_per_s", "cpu_us_per_handshake", "beside_p99_us"],
         also=["produce", "produce-128k", "consume", "flat-fetch-1m", "flat-fetch-64k"]),
+    Section(
+        "transports", "Plaintext, user-space TLS and kernel TLS",
+        "One connection produces batches of 15 KiB, or fetches cached responses of 1 MiB. For latency, one record of "
+        "1 KiB at a time goes to a waiting consumer. Both brokers acknowledge from the page cache.",
+        transport_rows.CASES, ["cpu_s_per_gb", "mb_per_s", "consumed_p99_us"]),
     Section(
         "latency", "From producer to consumer",
         "Each batch holds one record of 1 KiB, and a consumer waits at the end of each partition. The cases with a "
@@ -132,7 +136,7 @@ SECTIONS = [
     Section(
         "partitions", "Many partitions",
         "A producer writes to 1,000 partitions. In the fetch session, one partition at a time has new records.",
-        [("produce to 1,000 partitions", Produce("produce-1000-partitions", pair.PAGE_CACHE, 500_000, partitions=1000)),
+        [("produce to 1,000 partitions", Produce("produce-1000-partitions", pair.PAGE_CACHE, partitions=1000)),
          ("fetch session of 1,000 partitions", Session("session-1000", 1000, 10_000))],
         ["cpu_s_per_gb", "cpu_us_per_turn"]),
     Section(
@@ -187,33 +191,33 @@ SECTIONS = [
          ("fetch, 64 KiB", Calls("calls-fetch-64k", 5000, ["fetch", "--max-bytes", 64 << 10])),
          ("fetch, 4 KiB", Calls("calls-fetch-4k", 5000, ["fetch", "--max-bytes", SMALL_BATCH], records=4)),
          ("one record to a waiting consumer", Calls("calls-one-record", 500, ["latency"], pair.PAGE_CACHE))],
-        ["calls_per_request"], extra=True),
+        ["calls_per_request"]),
     Section(
         "slow-disk", "Fetching from a slow disk",
         "The broker may read 20 MB a second. A consumer reads a log that is not in the page cache, while another waits "
         "at the end of a partition that gets 2,000 records a second. Both are served by one thread of Pelton.",
         [("a cold reader beside a tail consumer", SlowDisk("cold-slow-disk", 20)),
          ("the same, Pelton probes with mincore", SlowDisk("cold-slow-disk-mincore", 20, "mincore"))],
-        ["mb_per_s", "beside_p99.9_us"], extra=True),
+        ["mb_per_s", "beside_p99.9_us"]),
     Section(
         "iops", "A disk with 3,000 writes per second",
         "One request at a time carries a record of 100 bytes for each of 768 partitions with flush.messages=1.",
         [(f"{shards} shards", CommitWithIopsLimit(shards)) for shards in (2, 64)],
-        ["commit_p50_us", "unlimited_p50_us", "journal_writes_per_request", "lone_p50_us"], extra=True),
+        ["commit_p50_us", "unlimited_p50_us", "journal_writes_per_request", "lone_p50_us"]),
     Section(
         "tls-more", "More over TLS", "These cases repeat other sections over TLS.",
-        [("synced, one producer", Produce("produce-synced-tls", pair.SYNCED, 150_000, tls=True)),
+        [("synced, one producer", Produce("produce-synced-tls", pair.SYNCED, tls=True)),
          ("50 consumers", FanOut("fan-out-50-tls", 50, 8, tls=True)),
          ("producer to consumer, at 50% of the maximum", OpenLatency("latency-50-tls", 0.5, 10, tls=True)),
          ("a cold reader beside a tail consumer", ColdCatchUp("cold-catch-up-tls", 2.0, tls=True)),
          ("responses of 64 KiB, kernel TLS turned off",
           FlatOut("flat-fetch-64k-user-space-tls", "fetch", 15, 64 << 10, 20_000, tls=pair.USER_SPACE)),
          ("500 new clients a second, RSA-2048", Handshakes("handshakes-rsa", 500, 8, tls=pair.RSA))],
-        ["cpu_s_per_gb", "cpu_us_per_handshake", "consumed_p99_us"], extra=True),
+        ["cpu_s_per_gb", "cpu_us_per_handshake", "consumed_p99_us"]),
 ]
 
 
-_NO_CASES = {goals.AFTER_LOAD: "memory after all that goals need", goals.IN_GUEST: "kernel TLS, counted in a guest"}
+_NO_CASES = {goals.IN_GUEST: "kernel TLS, counted in a virtual machine"}
 
 
 def label(row):
@@ -228,7 +232,7 @@ def choose(names, everything=False):
     rows = [(section, row) for section in SECTIONS for _, row in section.cases]
     if not names:
         needed, _ = goals.split([row for _, row in rows])
-        return [row for section, row in rows if everything or not section.extra or row in needed]
+        return [row for _, row in rows if everything or row.name in plan.ALSO_BY_DEFAULT or row in needed]
     chosen = []
     for name in names:
         found = ([row for _, row in rows if row.name == name] or
@@ -243,6 +247,6 @@ def choose(names, everything=False):
 def listing(chosen):
     lines = []
     for section in SECTIONS:
-        rows = [f"  {row.name:26}{text}" for text, row in section.cases if row in chosen]
+        rows = [f"  {row.name:32}{text}" for text, row in section.cases if row in chosen]
         lines += [f"{section.name}: {section.title}", *rows] if rows else []
     return "\n".join(lines)

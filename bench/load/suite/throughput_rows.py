@@ -5,6 +5,7 @@ import os
 
 from bench.load.suite import measure, pair
 from bench.load.suite.context import MIB, cached, touch_memory
+from bench.load.suite.results import KINDS
 
 # What producer-perf-test's batches come to: 15 and 126 records.
 DEFAULT_BATCH, LARGE_BATCH = 15_556, 130_400
@@ -12,23 +13,24 @@ SMALL_BATCH = 4_193  # of 4 records
 
 
 class Produce:
-    """producer-perf-test with one producer."""
+    """producer-perf-test with one producer. All cases send the same number of records."""
 
     own_brokers = False
+    warm_up_kinds = KINDS
 
-    def __init__(self, name, configs, full, properties=(), partitions=1, tls=False):
-        self.name, self.configs, self.full = name, configs, full
+    def __init__(self, name, configs, properties=(), partitions=1, tls=False):
+        self.name, self.configs = name, configs
         self.properties, self.partitions, self.tls = properties, partitions, tls
         self.has_raw = not tls
 
     def sample(self, context, kind):
         broker = context.access(kind, self.tls)
-        records = context.size(self.full, self.full // 10)
+        records, tools = context.size(400_000, 40_000), context.tools()
         touch_memory(context, records * pair.RECORD)
         os.sync()
         with pair.topic(broker, f"{self.name}-{context.round}", self.configs, self.partitions) as name:
-            with measure.Window(broker) as window:
-                rate, average = pair.produce(broker, name, records, self.properties)
+            with measure.Window(broker, tools=tools) as window:
+                rate, average = pair.produce(broker, name, records, self.properties, run=tools.run)
         gigabytes = records * pair.RECORD / 1e9
         return {"mb_per_s": rate, "cpu_s_per_gb": window.cpu / gigabytes,
                 "average_ms": average, **window.facts()}
@@ -38,6 +40,7 @@ class Consume:
     """consumer-perf-test of data that is in the page cache."""
 
     own_brokers = False
+    warm_up_kinds = KINDS
     has_raw = True
 
     def __init__(self, name, fetch_size, socket_buffer, tls=False):
@@ -46,11 +49,11 @@ class Consume:
     def sample(self, context, kind):
         broker = context.access(kind, self.tls)
         name, records = _readable(context, broker)
-        with measure.Window(broker) as window:
-            columns = pair.consume(broker, name, records, self.fetch_size, self.socket_buffer)
+        tools = context.tools()
+        with measure.Window(broker, tools=tools) as window:
+            columns = pair.consume(broker, name, records, self.fetch_size, self.socket_buffer, tools.run)
         gigabytes = float(columns["data.consumed.in.MB"]) * MIB / 1e9
-        return {"mb_per_s": float(columns["MB.sec"]),
-                "fetch_mb_per_s": float(columns["fetch.MB.sec"]),
+        return {"mb_per_s": float(columns["fetch.MB.sec"]),  # This rate excludes joining the group.
                 "cpu_s_per_gb": window.cpu / gigabytes, **window.facts()}
 
 
@@ -59,6 +62,7 @@ class FlatOut:
     Produce with five requests in flight, or Fetch of cached data."""
 
     own_brokers = False
+    warm_up_kinds = KINDS
 
     def __init__(self, name, mode, records, size, full, tls=False):
         """records: of a batch."""
@@ -95,6 +99,7 @@ class FlatOutSynced:
     perf tool's use up two cores by themselves."""
 
     own_brokers = False
+    warm_up_kinds = KINDS
 
     def __init__(self, name, producers, partitions, full):
         self.name, self.producers, self.partitions, self.full = name, producers, partitions, full

@@ -12,7 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
 from bench.load.suite import context, goals, plan, results, runner, sections
 
-ROWS = {row.name: row for row in sections.choose([])}
+ROWS = {row.name: row for row in sections.choose([], everything=True)}
 
 
 def reached(metric: str, rows: dict[str, dict[str, list[float]]]) -> list[bool]:
@@ -20,7 +20,7 @@ def reached(metric: str, rows: dict[str, dict[str, list[float]]]) -> list[bool]:
         row: {kind: [{metric: figure} for figure in figures] for kind, figures in kinds.items()}
         for row, kinds in rows.items()
     }
-    return [verdict.reached for verdict in goals.judge(results.summarise(samples), goals.DESIGN_GOALS)]
+    return [verdict.reached for verdict in goals.judge(results.summarise(samples))]
 
 
 class Targets(unittest.TestCase):
@@ -31,17 +31,12 @@ class Targets(unittest.TestCase):
 
     def test_a_target_below_the_raw_floor_becomes_a_ratio_to_raw(self) -> None:
         for ours, raw, expected in ((30, 29, True), (31, 29, False), (60, 50, True), (61, 50, False)):
-            rows: Any = {"keyed": {"kafka": [90]}, "keyed-synced": {"pelton": [ours], "raw": [raw], "kafka": [900]}}
+            rows: Any = {"keyed": {"pelton": [ours], "raw": [raw], "kafka": [150]}}
             self.assertEqual(reached("cpu_us_per_record", rows), [expected], (ours, raw))
 
     def test_a_lower_bound(self) -> None:
         for ours, expected in ((100, True), (99, False)):
             self.assertEqual(reached("mb_per_s", {"flat-fetch-1m": {"pelton": [ours], "kafka": [100]}}), [expected])
-
-    def test_growth(self) -> None:
-        for large, expected in ((15, True), (16, False)):
-            rows: Any = {"start-5000": {"pelton": [10]}, "start-50000": {"pelton": [large]}}
-            self.assertEqual(reached("start_us_per_partition", rows), [expected])
 
     def test_the_longest_wait_is_that_of_the_worst_round(self) -> None:
         summary = results.summarise({"overload": {"pelton": [{"other_max_us": us} for us in (1, 1, 200)]}})
@@ -51,10 +46,11 @@ class Targets(unittest.TestCase):
 class Plan(unittest.TestCase):
     def test_the_default_run_measures_both_sides_of_every_target(self) -> None:
         for goal in goals.GOALS:
-            if goal.row in (goals.AFTER_LOAD, goals.IN_GUEST):
+            if goal.row == goals.IN_GUEST:
                 continue
             sides = [(goal.row, "pelton"), (getattr(goal, "smaller_row", goal.row), getattr(goal, "other", "pelton"))]
             for row, kind in sides:
+                self.assertIn(ROWS[row], sections.choose([]))
                 self.assertGreater(plan.rounds_of(ROWS[row], kind, 3), 0, (row, kind))
 
     def test_the_raw_broker_gets_peltons_rate_whichever_broker_ran_last(self) -> None:
@@ -71,7 +67,7 @@ class Plan(unittest.TestCase):
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3, everything=True), 3)
 
     def test_a_row_that_the_machine_cannot_run_is_skipped_with_its_reason(self) -> None:
-        row = unittest.mock.Mock(own_brokers=True, has_raw=False, tls=False, once=False)
+        row = unittest.mock.Mock(own_brokers=True, has_raw=False, tls=False, once=False, warm_up_kinds=())
         row.name, row.sample.side_effect = "row", context.UnsupportedError("no loop devices")
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             run = runner.Runner({"rounds": 1, "minutes": 1}, ["pelton"], context.Context(None, quick=True), [row], {})

@@ -56,7 +56,7 @@ class Parsers(unittest.TestCase):
 
 
 def summaries(ours, kafka, raw=None):
-    return results.summarise({"produce-128k": {"pelton": ours, "kafka": kafka, "raw": raw or []}})
+    return results.summarise({"consume": {"pelton": ours, "kafka": kafka, "raw": raw or []}})
 
 
 def cpu(*values):
@@ -66,10 +66,10 @@ def cpu(*values):
 class Verdicts(unittest.TestCase):
     def test_minimum_for_cpu_median_for_the_rest(self):
         summary = summaries(cpu(3, 1, 2), cpu(9, 8, 10))
-        self.assertEqual(results.value(summary, "produce-128k", "pelton", "cpu_s_per_gb"), 1)
-        summary = results.summarise({"start-empty": {"pelton": [
+        self.assertEqual(results.value(summary, "consume", "pelton", "cpu_s_per_gb"), 1)
+        summary = results.summarise({"start-1000": {"pelton": [
             {"start_ms": 30}, {"start_ms": 10}, {"start_ms": 20}]}})
-        self.assertEqual(results.value(summary, "start-empty", "pelton", "start_ms"), 20)
+        self.assertEqual(results.value(summary, "start-1000", "pelton", "start_ms"), 20)
 
     def test_one_round_that_breaks_a_bound_misses_the_goal(self):
         rounds = [{"rss_mib_max": mib} for mib in (50, 97, 50)]
@@ -77,12 +77,8 @@ class Verdicts(unittest.TestCase):
         self.assertEqual([verdict.reached for verdict in verdicts], [False])
 
     def test_ratio_at_its_limit_and_beyond(self):
-        def reached(ours):
-            verdicts = goals.judge(summaries(cpu(ours), cpu(8.0), cpu(1.0)))
-            return {verdict.goal.split(" of ")[1]: verdict.reached for verdict in verdicts}
-        self.assertEqual(reached(1.0), {"kafka's": True, "raw's": True})
-        self.assertEqual(reached(1.2), {"kafka's": False, "raw's": True})
-        self.assertEqual(reached(1.6), {"kafka's": False, "raw's": False})
+        for ours, expected in ((2.0, True), (2.1, False)):
+            self.assertEqual([verdict.reached for verdict in goals.judge(summaries(cpu(ours), cpu(8.0)))], [expected])
 
     def test_what_was_not_measured_gets_no_verdict(self):
         self.assertEqual(goals.judge(summaries(cpu(1), [])), [])
@@ -90,7 +86,7 @@ class Verdicts(unittest.TestCase):
 
     def test_absolute_limit(self):
         over, under = ([verdict.reached for verdict in goals.judge(results.summarise(
-            {"start-empty": {"pelton": [{"start_ms": value}]}}))] for value in (20.5, 20.0))
+            {"start-1000": {"pelton": [{"start_ms": value}]}}))] for value in (100.5, 100.0))
         self.assertEqual((over, under), ([False], [True]))
 
 
@@ -116,11 +112,11 @@ class Choice(unittest.TestCase):
 
     def test_what_is_extra_has_to_be_asked_for_unless_a_goal_needs_it(self):
         self.assertNotIn("calls-produce-16k", self.names())
-        self.assertIn("calls-fetch-4k", self.names())
+        self.assertIn("overload", self.names())
         self.assertIn("calls-produce-16k", self.names("calls"))
 
     def test_every_goal_is_about_a_row(self):
-        known = {row.name for row in sections.choose([], everything=True)} | {goals.AFTER_LOAD, goals.IN_GUEST}
+        known = {row.name for row in sections.choose([], everything=True)} | {goals.IN_GUEST}
         self.assertEqual({goal.row for goal in goals.GOALS} - known, set())
 
 
@@ -169,6 +165,13 @@ class Order(unittest.TestCase):
         row = FakeRow("one")
         self.run_rows(row)
         self.assertEqual(row.order, ["kafka", "pelton", "raw", "pelton", "kafka", "raw"])
+
+    def test_a_load_is_measured_only_after_the_clients_compiler_has_settled(self):
+        row, shares = FakeRow("one"), iter([0.9, 0.4, 0.05, 0.02, 0.01])
+        row.warm_up_kinds, row.has_kafka, row.has_raw = ("pelton",), False, False
+        row.sample = lambda run, _: {"client_jit_share": next(shares), "round": run.round}
+        self.assertEqual(self.run_rows(row).samples["one"]["pelton"],
+                         [{"client_jit_share": 0.02, "round": 0}, {"client_jit_share": 0.01, "round": 1}])
 
     def test_a_failed_sample_is_told_and_the_rest_goes_on(self):
         run = self.run_rows(FakeRow("one", fails=["kafka"]), FakeRow("two"))

@@ -15,7 +15,7 @@ import xml.etree.ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import manual, published  # noqa: E402
+from bench.load.report import manual, published, transports  # noqa: E402
 from bench.load.suite import progress, results  # noqa: E402
 
 ROWS = [row for row, _, _ in manual.HEADLINES]
@@ -55,7 +55,7 @@ class Publish(unittest.TestCase):
     def run_script(self, *arguments):
         script = load_script()
         script.OUTPUT, script.CHECKOUT = self.root / "build", self.root
-        script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda _: None, lambda: None
+        script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda *_: None, lambda: None
         with (
             unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE),
             unittest.mock.patch.object(sys, "argv", ["run", *arguments]),
@@ -93,7 +93,31 @@ class Publish(unittest.TestCase):
         self.assertIn("| Case | Metric | Apache Kafka | Pelton | Raw | Pelton to Kafka |\n", page)
         self.assertIn("µs |  | 1,000 (1 round) | 500 (1 round) |  |\n", page)
         self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | **missed** |", page)
-        self.assertRegex(page, r"\| `start-50000` \|.*\| not measured \|")
+        self.assertRegex(page, r"\| `start-1000` \|.*\| not measured \|")
+
+    def test_shows_overlapping_ranges_as_equal(self):
+        self.samples["produce-synced"]["pelton"].append({"mb_per_s": 444})
+        self.run_script("--publish", *ROWS)
+        self.assertIn("| 111 MB/s | 444 MB/s | equal |", self.readme.read_text())
+        self.assertRegex(self.page.read_text(), r"\(`produce-synced`\).*\| equal \|\n")
+        self.assertNotIn("synced", self.section("behind"))
+
+    def test_the_tls_table_compares_with_plaintext_and_explains_a_missing_column(self):
+        samples = {
+            f"transport-produce-{name}": {"pelton": [{"mb_per_s": rate, "cpu_s_per_gb": each} for each in cpu]}
+            for name, rate, cpu in (("plaintext", 100, (1, 3)), ("user-space", 50, (2, 4)))
+        }
+        table = transports.table(
+            {
+                "summary": results.summarise(samples),
+                "machine": {"kernel_tls": "no"},
+                "settings": {"quick": False},
+                "failures": [],
+            }
+        )
+        self.assertRegex(table, r"MB/s +100 \(100–100\) +50 \(50–50\) +0.50× +unavailable\n")
+        self.assertRegex(table, r"s/GB +1 \(1–3\) +2 \(2–4\) +equal ")
+        self.assertIn("modprobe tls", table)
 
     def test_compares_tls_with_plaintext(self):
         self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}], "kafka": [{"cpu_s_per_gb": 666}]}

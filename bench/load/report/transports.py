@@ -1,0 +1,77 @@
+"""Renders the terminal table and the chart of `bench/load/run tls`."""
+
+from bench.load.report import charts
+from bench.load.report.manual import Document
+from bench.load.suite.results import NAMES, overlap, short, value
+from bench.load.suite.transport_rows import TRANSPORTS, row_name
+
+_LINES = [
+    ("produce", "mb_per_s", "Produce throughput, MB/s"),
+    ("produce", "cpu_s_per_gb", "Produce broker CPU, s/GB"),
+    ("latency", "ack_p50_us", "Produce latency p50, µs"),
+    ("latency", "ack_p99_us", "Produce latency p99, µs"),
+    ("consume", "mb_per_s", "Consume throughput, MB/s"),
+    ("consume", "cpu_s_per_gb", "Consume broker CPU, s/GB"),
+    ("latency", "consumed_p50_us", "Consume latency p50, µs"),
+    ("latency", "consumed_p99_us", "Consume latency p99, µs"),
+]
+_SERIES = (
+    charts.Series("Pelton, plaintext", "pelton", "plaintext"),
+    charts.Series("Pelton, user TLS", "pelton", "user-space", opacity=0.15),
+    charts.Series("Pelton, kernel TLS", "pelton", "kernel", opacity=0.55),
+    charts.Series("Kafka, plaintext", "kafka", "plaintext"),
+    charts.Series("Kafka, TLS", "kafka", "user-space", opacity=0.15),
+)
+_LEGEND = """
+Each cell has the median of the rounds (for CPU, the minimum), their range, and the ratio to plaintext.
+"equal" means that the ranges overlap. Both brokers acknowledge from the page cache.
+Latency runs from the send of a single record to its acknowledgement (produce) or its delivery (consume)."""
+_NO_KERNEL_TLS = "Kernel TLS is unavailable. Run `sudo modprobe tls` on the host, whose kernel needs CONFIG_TLS."
+
+
+def table(document: Document) -> str:
+    rows = []
+    for kind in dict.fromkeys(series.kind for series in _measured_series(document)):
+        rows += [[""] * (1 + len(TRANSPORTS)), [NAMES[kind], *TRANSPORTS.values()]]
+        for load, metric, label in _LINES:
+            rows.append([f"  {label}", *(_cell(document, kind, load, each, metric) for each in TRANSPORTS)])
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    text = "\n".join("   ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    lines = [text, _LEGEND]
+    if "*" in text:
+        lines.append("* The client used a whole core, so the broker may be able to do more.")
+    if document["machine"]["kernel_tls"] != "yes":
+        lines.append(_NO_KERNEL_TLS)
+    if document["settings"]["quick"]:
+        lines.append("The loads of --quick are too short for a steady state, so these figures are rough.")
+    return "\n".join(lines + [f"Failed: {failure.splitlines()[0]}" for failure in document["failures"]])
+
+
+def chart(document: Document) -> str:
+    series = _measured_series(document)
+    cases = [(row_name(load, ""), metric, label) for load, metric, label in _LINES if series]
+    better = "lower is better, except for throughput"
+    return charts.svg(charts.Chart("Plaintext and TLS", "Median round (CPU: best)", cases, series, better), document)
+
+
+def _measured_series(document: Document) -> tuple[charts.Series, ...]:
+    return tuple(
+        series
+        for series in _SERIES
+        if any(series.kind in document["summary"].get(row_name(load, series.row_suffix), {}) for load, _, _ in _LINES)
+    )
+
+
+def _cell(document: Document, kind: str, load: str, transport: str, metric: str) -> str:
+    summary, row, plain_row = document["summary"], row_name(load, transport), row_name(load, "plaintext")
+    if transport == "kernel" and kind == "kafka":
+        return "not supported"
+    if (figure := value(summary, row, kind, metric)) is None:
+        return "unavailable" if transport == "kernel" and document["machine"]["kernel_tls"] != "yes" else "not measured"
+    rounds = summary[row][kind][metric]
+    text: str = short(figure) + ("*" if metric == "mb_per_s" and value(summary, row, kind, "generator_limit") else "")
+    if len(rounds["values"]) > 1:
+        text += f" ({short(rounds['min'])}–{short(rounds['max'])})"
+    if row != plain_row and (plain := value(summary, plain_row, kind, metric)):
+        text += "  equal" if overlap(rounds, summary[plain_row][kind][metric]) else f"  {figure / plain:.2f}×"
+    return text
