@@ -4,7 +4,7 @@ import statistics
 import textwrap
 from typing import Any
 
-from bench.load.report import tables
+from bench.load.report import tables, timeline
 from bench.load.report.metrics import METRICS, ratio_text, times_text
 from bench.load.suite import goals, sections
 from bench.load.suite.results import KINDS, short, value
@@ -67,6 +67,7 @@ def all_figures(document: Document) -> str:
     lines = _setup(document) + _targets(document)
     for section in sections.SECTIONS:
         lines += _section(document, section)
+        lines += timeline.markdown(timeline.of(document, section.name), with_chart=True)
     return "\n".join(lines + tables.guest_table(document.get("guest")) + _gaps(document)) + "\n"
 
 

@@ -5,7 +5,7 @@ import html
 import pathlib
 import statistics
 
-from bench.load.report import plots, tables
+from bench.load.report import plots, tables, timeline
 from bench.load.suite import sections
 from bench.load.report.metrics import EQUAL, METRICS, MORE, ratio_text
 from bench.load.suite.results import KINDS, NAMES, short, value
@@ -80,12 +80,15 @@ def _section(document, section):
              for figure in (_curves(document, section) if metric == "curve_us" else _bars(document, section, metric))]
     if section.name == "tls":
         drawn += _guest(document.get("guest"))
+    timelines = timeline.of(document, section.name)
+    drawn += [_figure(title, timeline.CAPTION, "Lower lines are better.", plot)
+              for title, plot in timeline.inline_plots(timelines)]
     head = "".join(f"<th>{html.escape(name)}</th>"
                    for name in ["case", "metric", *(NAMES[kind] for kind in KINDS), "Pelton to Kafka"])
     cells = "".join("<tr>" + "".join(f'<td{" class=number" if at > 1 else ""}>{html.escape(cell)}</td>'
                                      for at, cell in enumerate(row)) + "</tr>" for row in rows)
     return (f'<h2 id="{section.name}">{html.escape(section.title)}</h2><p>{html.escape(section.text)}</p>'
-            f'<div class="plots">{"".join(drawn)}</div>'
+            f'<div class="plots">{"".join(drawn)}</div>{timeline.html_table(timelines)}'
             '<details><summary>All figures: minimum / median / maximum</summary>'
             f'<div class="wide"><table><tr>{head}</tr>{cells}</table></div></details>')
 

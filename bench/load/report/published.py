@@ -14,6 +14,7 @@ from bench.load.report import (
     security_tables,
     share_tables,
     tiered_tables,
+    timeline,
 )
 from bench.load.suite import (
     client_rows,
@@ -126,6 +127,8 @@ def _generated(
         root / REPORT: {BEGIN: manual.all_figures(document)} | separate,
     }
     drawn = {root / "docs" / name: charts.svg(chart, document) for name, chart in charts.CHARTS.items()}
+    if timelines := timeline.of(document, "sustained"):
+        drawn[root / "docs" / timeline.CHART] = timeline.chart_file(timelines)
     return {path: _with_sections(path, sections) for path, sections in pages.items()} | drawn
 
 

@@ -1,6 +1,7 @@
 """Tables in Markdown: what was measured on, minimum, median and maximum of every metric, goals, and what failed."""
 
 from bench.load.suite import sections
+from bench.load.report import timeline
 from bench.load.report.metrics import METRICS, ratio_text
 from bench.load.suite.results import KINDS, NAMES, short
 
@@ -21,6 +22,7 @@ def markdown(document):
                       "| case | metric | " + " | ".join(NAMES[kind] for kind in KINDS) + " | Pelton to Kafka |",
                       "|---|---|" + "---|" * len(KINDS) + "---|",
                       *("| " + " | ".join(cells) + " |" for cells in rows)]
+            lines += timeline.markdown(timeline.of(document, section.name))
     lines += guest_table(document.get("guest")) + _goals(document) + _failures(document["failures"])
     return "\n".join(lines) + "\n"
 

@@ -96,10 +96,10 @@ class Keyed(_Row):
         command += [warm_up, seconds, "assign" if broker.name == "raw" else "subscribe"]
         with processes.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
             try:
-                _next_report(client)
+                next_report(client)
                 with measure.Window(broker, for_latency=True) as window:
                     print(file=client.stdin, flush=True)
-                    result = _next_report(client)
+                    result = next_report(client)
             finally:
                 client.kill()
         if (records := result["records"]) != seconds * self._RECORDS_PER_S:
@@ -136,7 +136,7 @@ def _per_record(window: Any, records: int, seconds: float) -> dict[str, float]:
     return {"cpu_us_per_record": window.cpu * 1e6 / records, "records_per_s": records / seconds, **window.facts()}
 
 
-def _next_report(client: Any) -> Any:
+def next_report(client: Any) -> Any:
     if not (line := processes.read_line(client, 300)):
         raise AssertionError(f"KeyedLoad exited with code {client.wait()}")
     return json.loads(line)

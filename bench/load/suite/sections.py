@@ -15,6 +15,7 @@ from bench.load.suite.latency_rows import Latency, OpenLatency, OpenLatencyOnOne
 from bench.load.suite.overload_rows import Overload, ThrottledWrites
 from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
 from bench.load.suite.scaling_rows import SessionRecord, StartWithMany, TopicAmongMany
+from bench.load.suite.sustained_rows import Sustained
 from bench.load.suite.throughput_rows import (DEFAULT_BATCH, LARGE_BATCH, SMALL_BATCH, Consume, FlatOut, FlatOutSynced,
                                               Produce)
 from bench.load.suite.tls_rows import Handshakes
@@ -39,6 +40,12 @@ SECTIONS = [
           Produce("defaults-produce", pair.DEFAULTS)),
          ("kafka-e2e-latency; Pelton syncs, Apache Kafka does not", EndToEnd("defaults-latency", pair.DEFAULTS))],
         ["cpu_s_per_gb", "mb_per_s", "end_to_end_us"]),
+    Section(
+        "sustained", "Sustained load with retention",
+        "A Java producer sends 20,000 keyed records of 1 KiB per second to 8 partitions, and a group of 4 Java "
+        "consumers reads them, for 120 s after 60 s of warm-up. Each broker has its default durability. Retention "
+        "deletes segments throughout. Latency starts at a record's scheduled time and includes linger.ms (5 ms).",
+        [("Pelton syncs, Apache Kafka does not", Sustained())]),
     Section(
         "json", "Compressed records",
         "One producer sends JSON records of about 200 bytes, which are acknowledged from the page cache. Every server "
