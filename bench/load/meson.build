@@ -112,15 +112,17 @@ foreach name, client : client_programs
 endforeach
 alias_target('load_programs', load_programs)
 if not sanitized
-  test(
-    'raw programs',
-    python,
-    args : files('../../tests/unit/bench/programs_test.py'),
-    env : {'PELTON_BUILD_DIR' : meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE' : '1'},
-    depends : load_programs,
-    suite : 'bench',
-    timeout : 300,
-  )
+  foreach name, script : {'raw programs' : 'programs_test.py', 'load program errors' : 'program_errors_test.py'}
+    test(
+      name,
+      python,
+      args : files('../../tests/unit/bench' / script),
+      env : {'PELTON_BUILD_DIR' : meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE' : '1'},
+      depends : load_programs,
+      suite : 'bench',
+      timeout : 300,
+    )
+  endforeach
 endif
 
 test(

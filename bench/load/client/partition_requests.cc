@@ -4,8 +4,7 @@
 #include <cerrno>
 #include <chrono>
 
-#include <fmt/format.h>
-
+#include "bench/load/client/broker_errors.h"
 #include "proto/records/batch.h"
 #include "proto/records/batch_builder.h"
 
@@ -16,7 +15,7 @@ constexpr int32_t kReplyLimit = 50 << 20;  // a consumer's default
 
 [[noreturn]] void refused(std::string_view api, int16_t code) {
   errno = 0;
-  fail(fmt::format("{}: error code {}", api, code));
+  fail(describe_error(api, code));
 }
 
 }  // namespace
@@ -45,14 +44,13 @@ PartitionProduce::PartitionProduce(const Topic& topic, int32_t partition, int16_
   request.topic_data = {&of_topic, 1};
 }
 
-std::vector<uint8_t> produce_frame(const KafkaClient& client, const Topic& topic, int32_t partition,
-                                   int16_t acks, Bytes batch) {
+std::vector<uint8_t> produce_frame(const KafkaClient& client, const Topic& topic, int32_t partition, int16_t acks,
+                                   Bytes batch) {
   return client.encode(PartitionProduce(topic, partition, acks, batch).request);
 }
 
 int64_t produced_at(const proto::ProduceResponse& response) {
-  if (response.responses.size() != 1 || response.responses[0].partition_responses.size() != 1)
-    refused("Produce", -1);
+  if (response.responses.size() != 1 || response.responses[0].partition_responses.size() != 1) refused("Produce", -1);
   const auto& partition = response.responses[0].partition_responses[0];
   if (partition.error_code != 0) refused("Produce", partition.error_code);
   return partition.base_offset;
@@ -84,8 +82,7 @@ void send_fetch(KafkaClient& client, const Topic& topic, int32_t partition, int6
 Bytes fetched_records(const proto::FetchResponse& response) {
   if (response.error_code != 0) refused("Fetch", response.error_code);
   if (response.responses.empty()) return {};
-  if (response.responses.size() != 1 || response.responses[0].partitions.size() != 1)
-    refused("Fetch", -1);
+  if (response.responses.size() != 1 || response.responses[0].partitions.size() != 1) refused("Fetch", -1);
   const auto& partition = response.responses[0].partitions[0];
   if (partition.error_code != 0) refused("Fetch", partition.error_code);
   return partition.records.bytes;

@@ -1,10 +1,8 @@
 #include "bench/load/client/session_consumer.h"
 
-#include <cerrno>
 #include <vector>
 
-#include <fmt/core.h>
-
+#include "bench/load/client/broker_errors.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::bench {
@@ -47,14 +45,13 @@ size_t SessionConsumer::receive() {
     session_ = epoch_ = 0;
     return 0;
   }
-  errno = 0;
-  if (error != proto::ErrorCode::kNone) fail(fmt::format("Fetch: error {}", response.error_code));
+  require_no_error("Fetch", response.error_code);
   session_ = response.session_id;
   if (session_ != 0) ++epoch_;
   size_t bytes = 0;
   for (const auto& topic : response.responses) {
     for (const auto& partition : topic.partitions) {
-      if (partition.error_code != 0) fail(fmt::format("Fetch: error {} of a partition", partition.error_code));
+      require_no_error("Fetch of a partition", partition.error_code);
       if (partition.partition_index != 0) continue;
       high_watermark_ = partition.high_watermark;
       Bytes records = partition.records.bytes;

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "bench/load/client/broker_errors.h"
 #include "proto/messages/share_acknowledge.h"
 #include "proto/messages/share_group_heartbeat.h"
 #include "proto/records/batch.h"
@@ -16,10 +17,6 @@ namespace {
 constexpr int32_t kShareMaxWaitMs = 500;
 constexpr int32_t kShareMaxBytes = 50 << 20;
 constexpr int32_t kShareMaxRecords = 500;
-
-void require_no_error(std::string_view what, int16_t code) {
-  if (code != 0) require(false, fmt::format("{} failed with error {}", what, code));
-}
 
 // The partitions of a ShareFetch or ShareAcknowledge request that accept some ranges. It points into itself.
 template <class Partition, class Batch>

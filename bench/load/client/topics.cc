@@ -1,11 +1,10 @@
 #include "bench/load/client/topics.h"
 
 #include <fmt/core.h>
-#include <unistd.h>
 
-#include <algorithm>
 #include <string_view>
 
+#include "bench/load/client/broker_errors.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_topics.h"
 #include "proto/messages/metadata.h"
@@ -14,44 +13,52 @@ namespace pelton::bench {
 namespace {
 
 constexpr int32_t kControllerTimeoutMs = 120'000;
-constexpr int64_t kLeaderLimitNs = 60'000'000'000;
-constexpr useconds_t kLeaderPauseUs = 5000;
+constexpr int64_t kLeaderLimitS = 60;
+// In a cluster, a broker that rejects a partition is probably not its leader, so a long wait would not help.
+constexpr int64_t kClusterLeaderLimitS = 5;
+constexpr auto kIncompleteResponse = static_cast<int16_t>(proto::ErrorCode::kUnknownTopicOrPartition);
 
-template <class Condition>
-void wait_for_leader(const std::string& topic, const Condition& has_leader) {
-  const int64_t deadline = monotonic_ns() + kLeaderLimitNs;
-  while (!has_leader()) {
-    if (monotonic_ns() > deadline) require(false, fmt::format("a partition of {} has no leader", topic));
-    ::usleep(kLeaderPauseUs);
+struct TopicMetadata {
+  Topic topic;
+  size_t brokers = 0;
+};
+
+int16_t leader_error(const proto::MetadataResponse::MetadataResponseTopic& topic) {
+  if (topic.error_code != 0) return topic.error_code;
+  if (topic.partitions.empty()) return kIncompleteResponse;
+  for (const auto& partition : topic.partitions) {
+    if (partition.error_code != 0) return partition.error_code;
+    if (partition.leader_id.value < 0) return static_cast<int16_t>(proto::ErrorCode::kLeaderNotAvailable);
   }
+  return 0;
 }
 
-Topic look_up(BrokerLink& link, const std::string& name) {
+TopicMetadata look_up(BrokerLink& link, const std::string& name) {
   proto::MetadataRequest::MetadataRequestTopic wanted;
   wanted.name = name;
   proto::MetadataRequest request;
   request.topics = std::span(&wanted, 1);
   request.allow_auto_topic_creation = false;
-  Topic topic{.name = name};
-  wait_for_leader(name, [&] {
-    return link.call<proto::MetadataResponse>(request, [&](const auto& response) {
-      if (response.topics.size() != 1) return false;
-      const auto& found = response.topics[0];
-      topic.id = found.topic_id;
-      return found.error_code == 0 && !found.partitions.empty() &&
-             std::ranges::all_of(found.partitions, [](const auto& partition) {
-               return partition.error_code == 0 && partition.leader_id.value >= 0;
-             });
+  TopicMetadata found{.topic = {.name = name}};
+  const std::string operation = fmt::format("Metadata of {}", name);
+  const int16_t error = await_no_error(operation, kLeaderLimitS, [&] {
+    return link.call<proto::MetadataResponse>(request, [&](const auto& response) -> int16_t {
+      if (response.topics.size() != 1) return kIncompleteResponse;
+      found.topic.id = response.topics[0].topic_id;
+      found.brokers = response.brokers.size();
+      return leader_error(response.topics[0]);
     });
   });
-  return topic;
+  require_no_error(operation, error);
+  return found;
 }
 
-bool accepts_fetch(BrokerLink& link, const Topic& topic, int32_t partition) {
+int16_t fetch_error(BrokerLink& link, const Topic& topic, int32_t partition) {
   const PartitionFetch fetch(topic, partition, 0, {.max_wait_ms = 0});
-  return link.call<proto::FetchResponse>(fetch.request, [](const auto& response) {
-    return response.error_code == 0 && !response.responses.empty() && !response.responses[0].partitions.empty() &&
-           response.responses[0].partitions[0].error_code == 0;
+  return link.call<proto::FetchResponse>(fetch.request, [](const auto& response) -> int16_t {
+    if (response.error_code != 0) return response.error_code;
+    if (response.responses.empty() || response.responses[0].partitions.empty()) return kIncompleteResponse;
+    return response.responses[0].partitions[0].error_code;
   });
 }
 
@@ -82,7 +89,7 @@ void create_topics(BrokerLink& link, std::span<const std::string> names, int32_t
     require(response.topics.size() == names.size(), "the CreateTopics response lacks a topic");
     for (const auto& topic : response.topics) {
       if (topic.error_code == 0) continue;
-      require(false, fmt::format("create {}: error {} {}", topic.name, topic.error_code,
+      require(false, fmt::format("create {} {}", describe_error(topic.name, topic.error_code),
                                  topic.error_message.value_or(std::string_view())));
     }
   });
@@ -100,7 +107,7 @@ void delete_topics(BrokerLink& link, std::span<const std::string> names) {
   link.call<proto::DeleteTopicsResponse>(request, [&](const auto& response) {
     require(response.responses.size() == names.size(), "the DeleteTopics response lacks a topic");
     for (const auto& topic : response.responses) {
-      if (topic.error_code != 0) require(false, fmt::format("delete a topic: error {}", topic.error_code));
+      require_no_error("DeleteTopics", topic.error_code);
     }
   });
 }
@@ -109,17 +116,21 @@ Topic create_topic(const Endpoint& endpoint, const std::string& name, int32_t pa
                    const std::vector<std::string>& configs) {
   BrokerLink link(endpoint);
   create_topics(link, {&name, 1}, partitions, configs);
-  Topic topic = look_up(link, name);
+  const TopicMetadata found = look_up(link, name);
+  const int64_t limit_s = found.brokers > 1 ? kClusterLeaderLimitS : kLeaderLimitS;
   // Apache Kafka refuses the first requests for a new topic although Metadata already names its leaders.
   for (int32_t partition = 0; partition < partitions; ++partition) {
-    wait_for_leader(name, [&] { return accepts_fetch(link, topic, partition); });
+    const std::string operation = fmt::format("Fetch from {}-{}", name, partition);
+    const int16_t error = await_no_error(operation, limit_s, [&] { return fetch_error(link, found.topic, partition); });
+    if (error != 0) delete_topics(link, {&name, 1});
+    require_no_error(operation, error);
   }
-  return topic;
+  return found.topic;
 }
 
 Topic find_topic(const Endpoint& endpoint, const std::string& name) {
   BrokerLink link(endpoint);
-  return look_up(link, name);
+  return look_up(link, name).topic;
 }
 
 void delete_topic(const Endpoint& endpoint, const Topic& topic) {

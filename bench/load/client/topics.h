@@ -17,7 +17,7 @@ void create_topics(BrokerLink& link, std::span<const std::string> names, int32_t
                    const std::vector<std::string>& configs = {});
 void delete_topics(BrokerLink& link, std::span<const std::string> names);
 
-// Returns when every partition of the new topic accepts requests.
+// Returns when every partition of the new topic accepts requests at `endpoint`. Deletes the topic if one does not.
 Topic create_topic(const Endpoint& endpoint, const std::string& name, int32_t partitions,
                    const std::vector<std::string>& configs);
 // Waits until the topic exists and all its partitions have leaders.

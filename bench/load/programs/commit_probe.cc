@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "bench/load/client/broker_errors.h"
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
 #include "bench/load/client/topics.h"
@@ -77,7 +78,7 @@ int64_t commit(KafkaClient& client, MutableBytes frame, size_t partitions) {
   require(response.responses.size() == 1 && response.responses[0].partition_responses.size() == partitions,
           "the Produce response lacks a partition");
   for (const auto& partition : response.responses[0].partition_responses) {
-    if (partition.error_code != 0) require(false, fmt::format("Produce: error code {}", partition.error_code));
+    require_no_error("Produce", partition.error_code);
   }
   return elapsed;
 }

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "bench/load/client/broker_errors.h"
 #include "bench/load/client/kafka_client.h"
 #include "bench/load/client/latency_histogram.h"
 #include "bench/load/client/options.h"
@@ -67,7 +68,7 @@ class GroupMember {
 
   void receive() {
     auto response = client_.receive<proto::ConsumerGroupHeartbeatResponse>();
-    if (response.error_code != 0) require(false, fmt::format("a heartbeat failed with error {}", response.error_code));
+    require_no_error("ConsumerGroupHeartbeat", response.error_code);
     epoch_ = response.member_epoch;
     if (response.assignment == nullptr) return;
     owned_.clear();

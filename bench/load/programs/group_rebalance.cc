@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "bench/load/client/broker_errors.h"
 #include "bench/load/client/broker_link.h"
 #include "bench/load/client/kafka_client.h"
 #include "bench/load/client/latency_histogram.h"
@@ -243,21 +244,23 @@ class Group {
 // Apache Kafka makes the offsets topic and loads coordinators first.
 void wait_for_coordinator(uint16_t port, const std::string& group) {
   BrokerLink link(port);
-  for (int64_t end = monotonic_ns() + int64_t{kStalledMs} * 1'000'000; monotonic_ns() < end; ::usleep(100'000)) {
+  const std::string operation = fmt::format("the coordinator of {}", group);
+  const int16_t last_error = await_no_error(operation, kStalledMs / 1000, [&]() -> int16_t {
     proto::FindCoordinatorRequest find;
     std::string_view key = group;
     find.coordinator_keys = {&key, 1};
-    bool found = link.call<proto::FindCoordinatorResponse>(find, [](const auto& response) {
-      return !response.coordinators.empty() && response.coordinators[0].error_code == 0;
+    int16_t error = link.call<proto::FindCoordinatorResponse>(find, [](const auto& response) {
+      require(!response.coordinators.empty(), "the FindCoordinator response lacks the group");
+      return response.coordinators[0].error_code;
     });
-    if (!found) continue;
+    if (error != 0) return error;
     proto::HeartbeatRequest beat;
     beat.group_id = group;
     beat.member_id = "nobody";
-    int16_t error = link.call<proto::HeartbeatResponse>(beat, [](const auto& response) { return response.error_code; });
-    if (static_cast<ErrorCode>(error) == ErrorCode::kUnknownMemberId) return;
-  }
-  fail("no coordinator");
+    error = link.call<proto::HeartbeatResponse>(beat, [](const auto& response) { return response.error_code; });
+    return static_cast<ErrorCode>(error) == ErrorCode::kUnknownMemberId ? int16_t{0} : error;
+  });
+  require_no_error(operation, last_error);
 }
 
 }  // namespace
