@@ -219,7 +219,7 @@ int run(int argc, char** argv) {
   posix::ignore_sigpipe();  // sendfile and splice cannot suppress it.
   auto command = read_command_line(argc, argv, version_with_commit());
   if (!command) return command.error();
-  if (command->check_config) return check_config(command->sources, command->test_store);
+  if (command->check_config) return check_config(*command);
   std::vector<std::string> notices;
   auto config = load_config(command->sources, notices);
   if (!config) {

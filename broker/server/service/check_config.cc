@@ -22,6 +22,7 @@
 #include "broker/server/service/check_report.h"
 #include "broker/server/service/check_store.h"
 #include "broker/server/service/command_line.h"
+#include "broker/server/service/host_advice.h"
 #include "reactor/base/printable.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -66,8 +67,7 @@ void check_listener_addresses(const BrokerConfig& config, CheckReport& report) {
       return required ? report.error(kExitStart, subject, why) : report.warn(subject, why);
     }
     taken.emplace_back(subject, address);
-    if (host->empty() || *host == "0.0.0.0" || is_own_address(*host))
-      return CheckReport::ok(subject, address.to_string());
+    if (host->empty() || *host == "0.0.0.0" || is_own_address(*host)) return report.ok(subject, address.to_string());
     // This is no error, because ip_nonlocal_bind and AnyIP routes allow such an address.
     report.warn(subject, fmt::format("no network interface has the address {}, so startup will probably fail", *host));
   };
@@ -97,7 +97,7 @@ void check_tls_settings(const BrokerConfig& config, CheckReport& report) {
     if (auto problem = validity_warning(each.tls, each.listener, std::time(nullptr)))
       report.warn(subject, *problem);
     else
-      CheckReport::ok(subject, description_of(each.tls));
+      report.ok(subject, description_of(each.tls));
     for (const std::string& warning : each.tls.warnings) report.warn(subject, warning);
   }
 }
@@ -123,8 +123,7 @@ void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
     for (const ListenerConfig& listener : *group) {
       if (!listener.sasl) continue;
       const std::string subject = "SASL of listener " + listener.name;
-      CheckReport::ok(subject,
-                      sasl::MechanismSettings{config.layers, listener.name}.get("sasl.enabled.mechanisms").text);
+      report.ok(subject, sasl::MechanismSettings{config.layers, listener.name}.get("sasl.enabled.mechanisms").text);
       const auto built = (*setup)->build(config.layers, listener.name).value_or(sasl::ListenerSasl());
       for (const std::string& name : built.skipped) report.warn(subject, name + " is not supported and is not offered");
       if (!built.gssapi_error.empty()) report.warn(subject, "GSSAPI is not offered: " + built.gssapi_error);
@@ -134,17 +133,17 @@ void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
 
 }  // namespace
 
-int check_config(const ConfigSources& sources, bool test_store) {
-  CheckReport report;
+int check_config(const CommandLine& command) {
+  CheckReport report(command.brief);
   std::vector<std::string> notices;
-  auto config = load_config(sources, notices);
+  auto config = load_config(command.sources, notices);
   std::vector<std::string> resource_warnings;
   if (config) {
     kerberos::select_krb5_conf(config->layers);
     resource_warnings = fit_to_limits(*config);
-    print_settings(*config);
+    if (!command.brief) print_settings(*config);
   }
-  fmt::print("Checks:\n");
+  if (!command.brief) fmt::print("Checks:\n");
   for (const std::string& notice : notices) report.warn("configuration", notice);
   if (!config) {
     for (const std::string& error : config.error()) report.error(kExitConfig, "configuration", error);
@@ -153,10 +152,11 @@ int check_config(const ConfigSources& sources, bool test_store) {
   check_listener_addresses(*config, report);
   check_tls_settings(*config, report);
   check_sasl_settings(*config, report);
-  for (const std::string& line : describe_resources(*config)) CheckReport::ok("limits", line);
+  for (const std::string& line : describe_resources(*config)) report.ok("limits", line);
   for (const std::string& warning : resource_warnings) report.warn("limits", warning);
   check_machine(*config, report);
-  check_store(config->remote, test_store, report);
+  check_store(config->remote, command.test_store, report);
+  advise_on_host(report);
   return report.finish();
 }
 

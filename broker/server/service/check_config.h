@@ -3,12 +3,12 @@
 // It writes no file, takes no lock and binds no port, so a broker may be running with the same configuration.
 #pragma once
 
-#include "broker/core/config/load_config.h"
+#include "broker/server/service/command_line.h"
 
 namespace pelton::broker {
 
-// Prints the report on stdout. Returns 0, or the exit code with which startup would fail. `test_store` writes and
+// Prints the report on stdout. Returns 0, or the exit code with which startup would fail. --test-store writes and
 // deletes one object in the store of tiered storage.
-int check_config(const ConfigSources& sources, bool test_store);
+int check_config(const CommandLine& command);
 
 }  // namespace pelton::broker

@@ -25,6 +25,7 @@
 #include "broker/core/common/descriptors.h"
 #include "broker/core/config/ssl_texts.h"
 #include "broker/server/service/command_line.h"
+#include "broker/server/service/host_advice.h"
 #include "broker/server/service/io_backend.h"
 #include "reactor/linux/posix_files.h"
 #include "storage/dir/log_dir_survey.h"
@@ -70,8 +71,8 @@ bool check_descriptor_limit(const BrokerConfig& config, CheckReport& report) {
   }
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
-  CheckReport::ok(kSubject, fmt::format("the limit is {}, which allows {} connections", limit.rlim_cur,
-                                        share_descriptors(shards).connections));
+  report.ok(kSubject, fmt::format("the limit is {}, which allows {} connections", limit.rlim_cur,
+                                  share_descriptors(shards).connections));
   return true;
 }
 
@@ -81,14 +82,14 @@ void check_io_backend(BrokerConfig config, CheckReport& report) {
   if (wanted != "epoll") {
     config.io_backend = "io_uring";
     auto ios = make_shard_ios(config);
-    if (ios) return CheckReport::ok("io_uring", ios->features);
+    if (ios) return report.ok("io_uring", ios->features);
     if (wanted == "io_uring") return report.error(kExitStart, "io_uring", ios.error());
     report.warn("io_uring", "the broker will use epoll, because " + ios.error());
   }
   config.io_backend = "epoll";
   auto ios = make_shard_ios(config);
   if (!ios) return report.error(kExitStart, "epoll", ios.error());
-  CheckReport::ok("epoll", ios->features);
+  report.ok("epoll", ios->features);
 }
 
 // The kernel looks up the protocol before it requires a connection, so this needs no port. A kernel without the
@@ -106,11 +107,11 @@ bool kernel_offers_tls() {
 
 void check_kernel_tls(const BrokerConfig& config, CheckReport& report) {
   constexpr std::string_view kSubject = "kernel TLS";
-  if (kernel_offers_tls()) return CheckReport::ok(kSubject, "available");
+  if (kernel_offers_tls()) return report.ok(kSubject, "available");
   bool wanted = std::ranges::any_of(config.listeners, [&](const ListenerConfig& listener) {
     return listener.tls && SslTexts(config.layers, listener.name).value("pelton.tls.kernel.offload") != "off";
   });
-  if (!wanted) return CheckReport::ok(kSubject, "not available, and no client listener would use it");
+  if (!wanted) return report.ok(kSubject, "not available, and no client listener would use it");
   report.warn(kSubject, "not available, so TLS listeners encrypt in user space; load the module with modprobe tls");
 }
 
@@ -161,6 +162,7 @@ void check_log_directory(const std::string& directory, storage::LogDirOptions& o
   if (!contents) return report.error(kExitStart, subject, contents.error());
   struct statfs facts{};
   if (statfs(existing.c_str(), &facts) != 0) return report.error(kExitStart, subject, to_string(SysError{errno}));
+  advise_on_disk(subject, existing, report);
 
   auto magic = static_cast<uint32_t>(facts.f_type);
   const auto* kind = std::ranges::find(kFileSystemKinds, magic, &FileSystemKind::magic);
@@ -171,7 +173,7 @@ void check_log_directory(const std::string& directory, storage::LogDirOptions& o
   std::string risks = known && !kind->risk.empty() ? fmt::format("; {}", kind->risk) : "";
   // A file system without a size limit reports no blocks.
   if (facts.f_blocks > 0 && free_bytes < kLowSpaceBytes) risks += "; the file system is almost full";
-  if (risks.empty()) return CheckReport::ok(subject, text);
+  if (risks.empty()) return report.ok(subject, text);
   report.warn(subject, text + risks);
 }
 
@@ -188,8 +190,8 @@ void check_role(const BrokerConfig& config, const std::string& cluster_id, Check
   if (cluster_id.empty()) return report.error(kExitStart, "cluster", first + ": " + storage::kNoClusterId);
   if (auto found = inspect_local_metadata(files, config, first); !found)
     return report.error(kExitStart, "cluster", found.error());
-  CheckReport::ok("cluster", fmt::format("broker {} of cluster {}; the controllers were not contacted", config.node_id,
-                                         cluster_id));
+  report.ok("cluster",
+            fmt::format("broker {} of cluster {}; the controllers were not contacted", config.node_id, cluster_id));
 }
 
 }  // namespace

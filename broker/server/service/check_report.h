@@ -12,7 +12,17 @@ namespace pelton::broker {
 
 class CheckReport {
  public:
-  static void ok(std::string_view subject, std::string_view text) { print("ok", subject, text); }
+  // A brief report omits the checks that passed, and adds advice.
+  explicit CheckReport(bool brief) : brief_(brief) {}
+
+  void ok(std::string_view subject, std::string_view text) const {
+    if (!brief_) print("ok", subject, text);
+  }
+
+  // Advice affects neither the summary nor the exit code.
+  void advise(std::string_view subject, std::string_view text) const {
+    if (brief_) print("advice", subject, text);
+  }
 
   void warn(std::string_view subject, std::string_view text) {
     ++warnings_;
@@ -28,7 +38,8 @@ class CheckReport {
 
   // Prints the summary and returns the exit code.
   [[nodiscard]] int finish() const {
-    fmt::print("\nThe check {} with {} error{} and {} warning{}.\n", errors_ == 0 ? "passed" : "failed", errors_,
+    if (!brief_) fmt::print("\n");
+    fmt::print("The check {} with {} error{} and {} warning{}.\n", errors_ == 0 ? "passed" : "failed", errors_,
                errors_ == 1 ? "" : "s", warnings_, warnings_ == 1 ? "" : "s");
     return exit_code_;
   }
@@ -38,6 +49,7 @@ class CheckReport {
     fmt::print("{:<8} {}: {}\n", verdict, printable(subject), printable(text));
   }
 
+  bool brief_;
   int errors_ = 0;
   int warnings_ = 0;
   int exit_code_ = 0;

@@ -80,11 +80,11 @@ void check_store(const RemoteConfig& config, bool write, CheckReport& report) {
   const std::string key = fmt::format("{}pelton-check-{:08x}", config.key_prefix, std::random_device()());
   if (!write) {
     if (auto page = store.list(key, {}); !page) return report.warn(subject, page.error().message);
-    return CheckReport::ok(subject, "it can be listed; add --test-store to test writing, reading and deleting");
+    return report.ok(subject, "it can be listed; add --test-store to test writing, reading and deleting");
   }
   if (std::string problem = test_store_operations(store, key); !problem.empty())
     return report.error(kExitStart, subject, problem);
-  CheckReport::ok(subject, "an object was written, read, listed and deleted");
+  report.ok(subject, "an object was written, read, listed and deleted");
 }
 
 }  // namespace pelton::broker

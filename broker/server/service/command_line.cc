@@ -62,6 +62,8 @@ std::expected<CommandLine, int> read_command_line(int argc, char** argv, const s
       ->allow_extra_args(false);
   app.add_flag("--check-config", command.check_config,
                "Print the effective settings, check them and this machine, and exit without changing anything");
+  app.add_flag("--brief", command.brief, "Print only errors, warnings and advice on tuning this machine")
+      ->needs("--check-config");
   app.add_flag("--test-store", command.test_store,
                "Also write, read and delete one object in the store of tiered storage; exit with 1 if that fails")
       ->needs("--check-config");

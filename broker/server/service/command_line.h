@@ -18,6 +18,7 @@ constexpr int kExitUnclean = 3;  // stopped, but the next start has to recover
 struct CommandLine {
   ConfigSources sources;
   bool check_config = false;
+  bool brief = false;
   bool test_store = false;
 };
 

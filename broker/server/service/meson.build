@@ -2,6 +2,7 @@ sources = files(
   'check_config.cc',
   'check_machine.cc',
   'check_store.cc',
+  'host_advice.cc',
   'io_backend.cc',
   'own_addresses.cc',
   'start_signals.cc',

@@ -9,7 +9,7 @@ import sys
 
 from tests.e2e.case import Impossible, case, expect, expect_equal
 from tests.e2e.cases.config.command_line import _WITHOUT_IO_URING
-from tests.support import certificates, tokens
+from tests.support import certificates, processes, tokens
 from tests.support.configured import configured, reported_settings
 
 
@@ -127,3 +127,60 @@ def volatile_file_system(context):
     broker = configured(context)
     broker.write(f"{broker.base()}log.dirs=/dev/shm/pelton-{broker.port}/data\n")
     _expect_line(broker.check(), 0, "^warning +log directory .*tmpfs.*lost when the machine restarts")
+
+
+@case(brokers=("pelton",))
+def brief(context):
+    """--brief keeps the errors, the warnings, the summary and the exit code of the full report."""
+    broker = configured(context)
+    for lines, code in (("no.such.key=1", 0), ("log.dirs=server.properties/data", 1), ("num.partitions=many", 2)):
+        broker.write(broker.base() + lines)
+        full, short = broker.check(), broker.run("--check-config", "--brief")
+        _expect_line(short, code, "^error " if code else "^warning .*no.such.key")
+        # The free space can change between the two runs.
+        full_lines, short_lines = (re.sub(r"\d+ MiB free", "", done.stdout).splitlines() for done in (full, short))
+        wanted = [line for line in full_lines if line.startswith(("error ", "warning ", "The check "))]
+        expect_equal([line for line in short_lines if not line.startswith("advice ")], wanted, lines)
+    expect_equal(broker.write(broker.base()).run("--brief").returncode, 2, "the exit code without --check-config")
+
+
+@case(brokers=("pelton",))
+def host_advice(context):
+    """Only --brief advises, and each advice ends once it is followed. A mount namespace supplies the host's files."""
+    broker, host = configured(context), context.folder("host")
+    broker.write(broker.base())
+    device = broker.work_dir.stat().st_dev
+    disk = f"sys/dev/block/{os.major(device)}:{os.minor(device)}"
+    core = f"sys/devices/system/cpu/cpu{max(os.sched_getaffinity(0))}"
+    for name, value in {
+        f"{core}/cpufreq/scaling_governor": "powersave",
+        f"{core}/cpuidle/state1/latency": 2,
+        f"{core}/cpuidle/state2/latency": 400,
+        "sys/devices/sda/queue/rotational": 1,
+        "sys/devices/sda/sda1/partition": 1,
+        "proc/swaps": "Filename Type Size Used Priority\n/swapfile file 1024 0 -2",
+        "proc/sys/vm/swappiness": 60,
+    }.items():
+        (host / name).parent.mkdir(parents=True, exist_ok=True)
+        (host / name).write_text(f"{value}\n")
+    (host / disk).parent.mkdir(parents=True)
+    (host / disk).symlink_to("../../devices/sda/sda1")
+    mounts = 'for path in /sys /proc/swaps /proc/sys/vm; do mount --bind "$0$path" $path || exit; done; exec "$@"'
+    broker.runner = ("unshare", "--map-root-user", "--mount", "sh", "-c", mounts, host)
+    if (probe := processes.run([*broker.runner, "true"], timeout=60, check=False)).returncode != 0:
+        raise Impossible(f"cannot mount in a namespace: {probe.stderr}")
+
+    expect(not re.search("^advice ", broker.check().stdout, re.MULTILINE), "the full report has advice")
+    for pattern, name, remedy in (
+        ("CPU frequency: the governor powersave ", f"{core}/cpufreq/scaling_governor", "performance"),
+        ("CPU idle states: .* 400 microseconds", f"{core}/cpuidle/state2/disable", 1),
+        ("swap: with vm.swappiness=60,.* /swapfile;", "proc/sys/vm/swappiness", 1),
+        ("log directory pelton-data: .*rotating disk", "sys/devices/sda/queue/rotational", 0),
+    ):
+        before = _files(host)
+        _expect_line(broker.run("--check-config", "--brief"), 0, f"^advice +{pattern}")
+        expect_equal(_files(host), before, "the host's files")
+        (host / name).write_text(f"{remedy}\n")
+    tuned = broker.run("--check-config", "--brief")
+    _expect_line(tuned, 0, "^The check passed")
+    expect_equal(re.findall("^advice .*", tuned.stdout, re.MULTILINE), [], "the advice on a tuned host")
