@@ -56,6 +56,14 @@ def share_groups():
     _follow("docs/share-groups.md")
 
 
+def low_latency():
+    _follow("docs/low-latency.md")
+
+
+def kafka_perf_tools():
+    _follow("docs/kafka-perf-tools.md")
+
+
 def metric_names():
     """The monitoring page names exactly the metrics that the broker exports."""
     with tempfile.TemporaryDirectory() as bucket, _checkout() as place:
@@ -79,8 +87,11 @@ CASES = [
     authentication,
     cluster,
     share_groups,
+    low_latency,
+    kafka_perf_tools,
     metric_names,
 ]
+LONG_CASES = [kafka_perf_tools]
 
 
 def _markdown_files():
@@ -101,7 +112,7 @@ def _follow(page):
     """Runs the commands of the page's `console` blocks in order, and compares their output with the page."""
     steps = transcript.steps((ROOT / page).read_text())
     assert steps, f"{page} has no commands"
-    if any(re.search(r"kafka-[\w-]+\.sh|tools/cluster|keytool", step.command) for step in steps):
+    if any(re.search(r"kafka-[\w-]+\.sh|tools/cluster|tools/kafka_perf|keytool", step.command) for step in steps):
         quick_run.needs("a JVM")
     with _checkout() as place:
         for step in steps:

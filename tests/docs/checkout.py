@@ -1,7 +1,7 @@
 """A throwaway checkout in which the commands of a page run. Use it only after private_network.enter().
 
-It has the real tools/run and tools/cluster, and the broker and the pelton-cli under test. Installing and building do
-nothing, and build/data is its own."""
+It has the real tools/run, tools/cluster and tools/kafka_perf, and the broker and the pelton-cli under test. Installing
+and building do nothing, and build/data is its own."""
 
 import contextlib
 import http.client
@@ -35,7 +35,7 @@ class Checkout:
         self._broker = None
         self._script("tools/install_packages", "true")
         self._script("tools/build", "true")
-        for script in ("run", "cluster"):
+        for script in ("run", "cluster", "kafka_perf"):
             shutil.copy(processes.ROOT / "tools" / script, self._root / "tools")
         for tool in () if quick_run.enabled else kafka_tools.CLASSES:
             self._script(f"kafka-bin/{tool}.sh", f'exec {shlex.join(kafka_tools.command(tool))} "$@"')
