@@ -6,9 +6,11 @@
 //        reply_cost --port n --pid n --produce file ...
 //        reply_cost --decryption none|openssl|kernel|kernel-no-pad --produce file ...
 //        ... [--count n] [--protocol 1.2|1.3] [--cipher name] [--certificate pem]
+//        reply_cost --loop instructions
 // `request` is a whole frame, sent again and again; --protocol makes it TLS. --produce names a file with the frame.
 #include <fmt/core.h>
 #include <sched.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -51,6 +53,18 @@ void run_before_the_server() {
   if (::sched_setscheduler(0, SCHED_FIFO, &priority) != 0) fail("sched_setscheduler");
 }
 
+// Returns the CPU time of a loop that executes this many instructions.
+int64_t loop_cpu_ns([[maybe_unused]] int64_t instructions) {
+#if defined(__x86_64__)
+  int64_t iterations = instructions / 2;
+  const int64_t before = process_cpu_ns(::getpid());
+  asm volatile("1: dec %0; jg 1b" : "+r"(iterations) : : "cc", "memory");
+  return process_cpu_ns(::getpid()) - before;
+#else
+  fail("--loop needs x86-64");
+#endif
+}
+
 // The size of each reply.
 uint32_t exchange(TlsEnd& end, Bytes request, int64_t count) {
   std::vector<uint8_t> scratch(kScratch);
@@ -88,7 +102,12 @@ int main(int argc, char** argv) {
   choice.tls = !choice.protocol.empty();
   choice.cipher = options.text("--cipher", "TLS_AES_256_GCM_SHA384");
   choice.certificate = options.text("--certificate", "");
+  int64_t loop = options.number("--loop", 0);
   options.done();
+  if (loop > 0) {
+    fmt::print("{{\"cpu_ns\": {}}}\n", loop_cpu_ns(loop));
+    return 0;
+  }
   if (!way.empty()) {
     RawServer server = start_raw_server(raw_way(way), choice, reply);
     port = server.port;

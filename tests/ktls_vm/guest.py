@@ -80,10 +80,12 @@ class Guest:
         line, line_of_guest = socket.socketpair()
         monitor, monitor_of_guest = socket.socketpair()
         self._monitor = _Monitor(monitor)
+        # With -icount, the TSC counts virtual nanoseconds instead of following the host's TSC.
+        tsc_khz = 1_000_000 if "-icount" in arguments else _tsc_khz()
         command = [
             "qemu-system-x86_64", "-accel", "tcg", "-machine", "pc", "-cpu", "max", "-smp", cores, "-m", 1024,
             "-nodefaults", "-no-reboot", "-display", "none",
-            "-kernel", kernel.image, "-initrd", image, "-append", f"{_KERNEL_ARGUMENTS} tsc_early_khz={_tsc_khz()}",
+            "-kernel", kernel.image, "-initrd", image, "-append", f"{_KERNEL_ARGUMENTS} tsc_early_khz={tsc_khz}",
             "-serial", f"file:{self.console}",
             "-chardev", f"socket,id=line,fd={line_of_guest.fileno()}", "-serial", "chardev:line",
             "-chardev", f"socket,id=monitor,fd={monitor_of_guest.fileno()}", "-mon", "monitor,mode=control",
