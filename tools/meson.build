@@ -30,10 +30,11 @@ cli_admin_lib = static_library(
   override_options : cold,
 )
 subdir('console')
+subdir('perf')
 cli_program = executable(
   'pelton-cli',
   folder_units ? custom_target(input : sources, output : 'cli.cc', kwargs : unit_of) : sources,
-  link_with : [cli_admin_lib, cli_cluster_lib, cli_console_lib, cli_log_lib, cli_restore_lib, version_lib],
+  link_with : [cli_admin_lib, cli_cluster_lib, cli_console_lib, cli_log_lib, cli_perf_lib, cli_restore_lib, version_lib],
   dependencies : client_dep,
   install : true,
 )

@@ -55,6 +55,7 @@ _COMMAND_LINES = (
     "perf produce --topic orders --num-records 2 --record-size 10 --throughput -1 --json",
     "perf consume --topic orders --num-records 2 --json",
     "perf latency --topic orders --num-records 2 --record-size 10 --json",
+    "perf run --rounds 1 --warmup 0 --duration 0.05 --max-size 1 --partitions 1 --json",
     "topic add-partitions orders --total 2 --yes --json",
     "transaction producers orders:0 --json",
     "topic delete-records orders:0 --all --yes --json",

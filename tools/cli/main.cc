@@ -16,6 +16,7 @@
 #include "tools/cli/profiles.h"
 #include "tools/cli/terminal.h"
 #include "tools/console/command.h"
+#include "tools/perf/commands.h"
 
 namespace pelton::cli {
 namespace {
@@ -108,6 +109,8 @@ int run_tool(std::span<const std::string_view> words) {
       perf_produce_command(),
       perf_consume_command(),
       perf_latency_command(),
+      perf::run_command(),
+      perf::compare_command(),
       profile_list_command(),
       profile_create_command(),
       profile_delete_command(),

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
-#include <cstdlib>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,6 +14,7 @@
 #include "tools/cli/perf_report.h"
 #include "tools/cli/stall_guard.h"
 #include "tools/cli/terminal.h"
+#include "tools/perf/payloads.h"
 
 namespace pelton::cli {
 namespace {
@@ -25,28 +25,6 @@ constexpr Option kTimeoutOption = {"--timeout", "MS", "Fail if no record arrives
 constexpr Option kIntervalOption = {"--reporting-interval", "MS", "The time between progress lines (default: 5000)."};
 constexpr Option kMetricsOption = {"--print-metrics", "", "Add the client's metrics to the result."};
 constexpr Option kJsonResultOption = {"--json", "", "Print the result as a JSON object."};
-
-// Supplies random capital letters, as Apache Kafka's tools do. They are generated once, so a value costs no CPU time.
-// They repeat after 1 MiB, which is beyond what a codec sees in a batch of the default maximum size.
-class Payloads {
- public:
-  explicit Payloads(size_t size) : size_(size), letters_(kPeriod + size, 'A') {
-    unsigned short state[3] = {};
-    for (char& letter : letters_) letter = static_cast<char>('A' + ::nrand48(state) % 26);
-  }
-
-  std::string_view next() {
-    start_ = (start_ + size_) % kPeriod;
-    return {letters_.data() + start_, size_};
-  }
-
- private:
-  static constexpr size_t kPeriod = 1024 * 1024;
-
-  size_t size_;
-  std::string letters_;
-  size_t start_ = 0;
-};
 
 size_t read_record_size(Arguments& arguments) {
   return static_cast<size_t>(arguments.required_number("--record-size", 0, 1 << 30));

@@ -31,13 +31,13 @@ class Latencies {
   void add(const Latencies& other);
 
   [[nodiscard]] bool empty() const { return count_ == 0; }
+  [[nodiscard]] double percentile_ms(uint64_t per_mille) const;
   [[nodiscard]] std::string text() const;
   [[nodiscard]] std::string json() const;
 
  private:
   static constexpr size_t kPrecisionBits = 7;
 
-  [[nodiscard]] double percentile_ms(uint64_t per_mille) const;
   [[nodiscard]] double average_ms() const;
 
   std::vector<uint64_t> buckets_ = std::vector<uint64_t>(64 << kPrecisionBits);
