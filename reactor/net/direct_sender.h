@@ -22,9 +22,13 @@
 
 namespace pelton {
 
-class DirectSender final : public SendQueue {
+class DirectSender : public SendQueue {
  public:
   DirectSender(Loop& loop, DirectSocket socket, const SendOptions& options);
+
+ protected:
+  bool step() override;
+  void cork(bool on);
 
  private:
   // A Fetch response has two pieces for each partition with records.
@@ -44,7 +48,6 @@ class DirectSender final : public SendQueue {
     std::array<iovec, kMaxVectors> pieces;
   };
 
-  bool step() override;
   bool way_pending() const override { return send_.done.pending() || pipe_.pending(); }
   void drop_way() override;
 
@@ -54,7 +57,6 @@ class DirectSender final : public SendQueue {
   void gather(Buffer& scratch, Gathered& all);
   void gather_buffered(Gathered& so_far);
   bool copy_range(const SendPiece& piece, Buffer& scratch, size_t& used, Gathered& so_far);
-  void cork(bool on);
   bool send_bytes();
   bool is_of_crowd(const Gathered& all);
   bool send_with_crowd(const Gathered& all);

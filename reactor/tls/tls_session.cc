@@ -6,8 +6,10 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <linux/tls.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
+#include <sys/socket.h>
 
 #include "reactor/base/check.h"
 #include "reactor/linux/posix_sockets.h"
@@ -40,6 +42,21 @@ std::string_view advice_for_certificate(long verify_result) {
     default:
       return "check that ssl.truststore.location names the CA that issued it";
   }
+}
+
+// `socket` sends TLS 1.3 through the kernel. A kernel that cannot change keys rejects every further TLS_TX with EBUSY.
+// Linux 6.14 goes on to check the cipher, and rejects this one without touching the connection.
+bool kernel_accepts_new_keys(SocketFd socket) {
+  const tls_crypto_info no_cipher{.version = TLS_1_3_VERSION, .cipher_type = 0};
+  return ::setsockopt(socket, SOL_TLS, TLS_TX, &no_cipher, sizeof no_cipher) != 0 && errno == EINVAL;
+}
+
+// This must be known in advance, because a KeyUpdate cannot be taken back. OpenSSL 3.0 would send it and report
+// success, but leave the old keys in the kernel.
+bool can_update_kernel_keys(SocketFd socket) {
+  constexpr unsigned long kOpenSsl35 = 0x30500000;
+  static const bool supported = OpenSSL_version_num() >= kOpenSsl35 && kernel_accepts_new_keys(socket);
+  return supported;
 }
 
 }  // namespace
@@ -268,6 +285,29 @@ void TlsSession::count_records(size_t plain_bytes) {
   SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
 }
 
+int TlsSession::update_kernel_keys(uint64_t sent) {
+  if (!needs_new_keys(sent)) return 0;
+  SSL* ssl = ssl_.get();
+  if (told_end_ || SSL_version(ssl) != TLS1_3_VERSION || !can_update_kernel_keys(socket_)) return -EKEYEXPIRED;
+  if (end_.value_or(0) != 0) return -EPIPE;
+  // OpenSSL cannot send close_notify during an update, so an update starts only when it is likely to finish.
+  if (!posix::is_writable(socket_)) return -EAGAIN;
+  ERR_clear_error();
+  const bool has_started = SSL_get_state(ssl) == TLS_ST_SW_KEY_UPDATE;
+  if (!has_started && SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED) != 1) {
+    ERR_clear_error();
+    return -EKEYEXPIRED;  // The peer has sent only a part of a handshake message.
+  }
+  if (const int result = SSL_do_handshake(ssl); result != 1) {
+    if (SSL_get_error(ssl, result) == SSL_ERROR_WANT_WRITE) return -EAGAIN;
+    note_end(SSL_ERROR_SSL);
+    return -EPIPE;
+  }
+  asked_for_keys_ = false;
+  key_period_ = static_cast<uint32_t>((sent_before_ + sent) / kRecordBytes / records_per_key_ + 1);
+  return 0;
+}
+
 void TlsSession::output_sent(size_t bytes) {
   output_sent_ += bytes;
   if (has_output()) return;
@@ -336,7 +376,7 @@ int TlsSession::on_bio_read(BIO* bio, char* into, size_t size, size_t* got) {
   BIO_clear_retry_flags(bio);
   *got = std::min(size, session.input_.size());
   if (session.hello_size_ < kHelloHead && !session.is_client()) session.look_at_hello(session.input_.first(*got));
-  // Another message behind a demand for new keys would make OpenSSL send some, which the kernel does not get.
+  // Another message behind a demand for new keys would make OpenSSL send them outside update_kernel_keys().
   if (session.refused_ || (session.offloaded_ && session.asked_for_keys_) || *got == 0) {
     *got = 0;
     BIO_set_retry_read(bio);

@@ -87,10 +87,13 @@ class TlsSession {
   // read() would have something to tell without being fed.
   bool has_plain() const { return end_.has_value() || SSL_pending(ssl_.get()) > 0; }
   // What the peer gets has to be encrypted with new keys, because it asked for them or the kernel has used up the old
-  // ones with the `sent` bytes; but those are all that the kernel has.
+  // ones with the `sent` bytes. read() must not be called until update_kernel_keys() has succeeded.
   bool needs_new_keys(uint64_t sent) const {
-    return offloaded_ && (asked_for_keys_ || (sent_before_ + sent) / kRecordBytes >= records_per_key_);
+    return offloaded_ && (asked_for_keys_ || (sent_before_ + sent) / kRecordBytes >= records_per_key_ * key_period_);
   }
+  // If needs_new_keys(), OpenSSL sends a KeyUpdate and passes the next keys to the kernel. Returns 0 on success,
+  // -EAGAIN while the socket is full, -EKEYEXPIRED if the old keys must stay, and -EPIPE if nothing more may be sent.
+  [[nodiscard]] int update_kernel_keys(uint64_t sent);
   // A peer may change its key while it reads a long response, and the owner may read all those updates only afterwards.
   // The `sent` bytes of the current sender therefore earn updates beyond kMostKeyUpdates. Call this before read().
   void earn_key_updates(uint64_t sent);
@@ -149,6 +152,7 @@ class TlsSession {
   bool asked_for_keys_ = false;
   int key_updates_ = 0;
   uint32_t spare_key_updates_ = 0;
+  uint32_t key_period_ = 1;          // The kernel's keys expire at this multiple of records_per_key_.
   uint64_t earned_key_updates_ = 0;  // It counts those that were used or exceeded the maximum too.
   std::array<uint8_t, kHelloHead> hello_{};
   size_t hello_size_ = 0;

@@ -7,6 +7,28 @@
 #include "reactor/net/direct_sender.h"
 
 namespace pelton {
+namespace {
+
+// Changes the kernel's keys between two sends when that is due, also in the middle of a response.
+class KernelTlsSender final : public DirectSender {
+ public:
+  KernelTlsSender(Loop& loop, DirectSocket socket, TlsSession& session, const SendOptions& options)
+      : DirectSender(loop, socket, options), session_(session) {}
+
+ private:
+  bool step() override {
+    const int result = session_.update_kernel_keys(counters_.sent_bytes());
+    if (result == 0 || result == -EKEYEXPIRED) return DirectSender::step();
+    cork(false);
+    if (result == -EAGAIN) return wait_writable();
+    fail(SendEnd::kPeerFailed);
+    return false;
+  }
+
+  TlsSession& session_;
+};
+
+}  // namespace
 
 TlsStream::TlsStream(Loop& loop, SocketFd socket, std::unique_ptr<TlsSession> session, const SendOptions& options)
     : loop_(loop),
@@ -27,7 +49,7 @@ TlsStream::~TlsStream() {
 
 void TlsStream::make_sender() {
   if (auto direct = session_->direct_socket()) {
-    sender_ = std::make_unique<DirectSender>(loop_, *direct, options_);
+    sender_ = std::make_unique<KernelTlsSender>(loop_, *direct, *session_, options_);
     return;
   }
   auto sender = std::make_unique<TlsSender>(loop_, socket_, *session_, options_);
@@ -117,8 +139,9 @@ void TlsStream::on_writable(int32_t result) {
   wait_for_step();
 }
 
-// Nothing is left to compute, so the step does not need a worker thread.
 void TlsStream::repeat_step() {
+  if (handshake_done_ == nullptr) return read_plain();
+  // Nothing is left to compute, so the step does not need a worker thread.
   if (line_ != nullptr) return line_->wait(*this, /*slow=*/false);
   wait_for_step();
 }
@@ -142,7 +165,10 @@ void TlsStream::on_turn(int32_t) { read_plain(); }
 
 void TlsStream::read_plain() {
   Io& io = loop_.io();
-  if (needs_new_keys()) return end_recv(-EKEYEXPIRED);
+  const int updated = session_->update_kernel_keys(sender_->counters().sent_bytes());
+  // A poll for room could miss the update, because the sender completes it and fills the socket again in one step.
+  if (updated == -EAGAIN) return loop_.timers().start(repeat_, loop_.now_ns() + kRepeatNs);
+  if (updated < 0) return end_recv(updated);
   bool lends = receiver_->into.empty();
   MutableBytes into = receiver_->into;
   std::optional<Lease> lease;
@@ -161,7 +187,7 @@ void TlsStream::read_plain() {
     receiver_->lease = *lease;
   }
   if (got != -EAGAIN) return end_recv(static_cast<int32_t>(got));
-  if (needs_new_keys()) return end_recv(-EKEYEXPIRED);
+  if (needs_new_keys()) return loop_.post(turn_);
   receive();
 }
 

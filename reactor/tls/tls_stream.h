@@ -4,9 +4,9 @@
 // Between two receives an idle connection holds neither. To be sent are plain bytes (DirectSender) when the kernel
 // encrypts, else a TlsSender's.
 //
-// New keys: the peer may ask for them at any time. In user space they come with the next answer. The kernel keeps those
-// that it got with the handshake (it can change them from Linux 6.14 on, OpenSSL from 3.5), so there recv() ends with
-// -EKEYEXPIRED before another request is read: the owner sends what is under way and ends the connection in good order.
+// The peer may request new keys at any time. In user space they come with the next response. Under kernel TLS, sending
+// and receiving wait until the keys have changed. Where they cannot change, recv() ends with -EKEYEXPIRED before
+// another request is read, and the owner sends the responses in flight and closes the connection gracefully.
 //
 // Owner shard: the connection's. Lifetime: not destroyed while a receive or a handshake is pending; to end one, shut
 // the socket down.
@@ -49,7 +49,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
  private:
   // Received into when the Io has no buffer to lend.
   static constexpr size_t kOwnBuffer = 16 * 1024;
-  // A handshake that waits for a revocation list checks it at this interval.
+  // A handshake that waits for a revocation list, or a receive that waits for a key update, checks at this interval.
   static constexpr uint64_t kRepeatNs = 10'000'000;
   static constexpr uint8_t kHandshakeRecord = SSL3_RT_HANDSHAKE;
 

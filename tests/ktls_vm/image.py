@@ -12,11 +12,12 @@ _INIT = pathlib.Path(__file__).resolve().parent / "init"
 # What the guest may need, with what those need: disk, network, kernel TLS and its ciphers.
 _MODULES = ("virtio_pci", "virtio_blk", "virtio_net", "tls", "aesni-intel", "gcm", "chacha20poly1305",
             "chacha-x86_64", "poly1305-x86_64", "crc32c-intel", "ghash-clmulni-intel",
-            "ext4", "crc32c_generic", "ctr")
+            "ext4", "crc32c_generic", "ctr", "chacha")
 
 
-def build(kernel, programs, work_dir):
-    """Makes the initramfs: programs are binaries of this machine, by their names in the guest's /bin."""
+def build(kernel, programs, work_dir, newer_libraries=None):
+    """Makes the initramfs: programs are binaries of this machine, by their names in the guest's /bin.
+    The files in the folder `newer_libraries` replace this machine's libraries of the same name."""
     root = pathlib.Path(work_dir) / "root"
     for folder in ("bin", "dev", "proc", "sys", "tmp", "disk", "etc"):
         (root / folder).mkdir(parents=True)
@@ -28,7 +29,8 @@ def build(kernel, programs, work_dir):
         for library in _libraries(program):
             target = root / library.relative_to("/")
             target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(library, target)
+            is_replaced = newer_libraries and (newer_libraries / library.name).exists()
+            shutil.copy(newer_libraries / library.name if is_replaced else library, target)
     _copy_modules(kernel, root)
     image = pathlib.Path(work_dir) / f"initramfs-{kernel.version}"
     processes.run(["sh", "-c", f"cd '{root}' && find . | cpio -o -H newc -R 0:0 --quiet >'{image}'"], timeout=60)

@@ -6,18 +6,27 @@ from tests.support import cache
 
 # Each series comes from the release that ships it, whichever release this machine runs.
 LINUX_6_1, LINUX_6_12 = "bookworm", "trixie"
+LATEST = "trixie-backports"  # This is Linux 6.14 or later.
 
 
 class Kernel:
     def __init__(self, folder):
-        (self.image,) = folder.glob("boot/vmlinuz-*")
-        self.version = self.image.name.removeprefix("vmlinuz-")
-        (self.modules,) = folder.glob(f"**/lib/modules/{self.version}")
+        (self.modules,) = folder.glob("**/lib/modules/*")
+        self.version = self.modules.name
+        (self.image,) = list(self.modules.glob("vmlinuz")) or folder.glob("boot/vmlinuz-*")
 
 
 def fetch(series):
     """The kernel of the cache; downloads it once."""
     def unpack(folder):
-        foreign_packages.unpack(series, "amd64", ["linux-image-cloud-amd64"], folder, only="linux-image-[0-9]*")
+        foreign_packages.unpack(series, "amd64", ["linux-image-cloud-amd64"], folder, only="linux-*-[0-9]*")
 
     return Kernel(cache.entry("guest-kernel", [series], unpack))
+
+
+def openssl_3_5():
+    """Returns a folder with Debian 13's OpenSSL and the libraries that it needs, including glibc."""
+    def unpack(folder):
+        foreign_packages.unpack("trixie", "amd64", ["libssl3t64"], folder)
+
+    return cache.entry("openssl", ["trixie"], unpack) / "usr/lib/x86_64-linux-gnu"

@@ -35,7 +35,11 @@ class Machine:
             system = kernel.fetch(series)
             reseed = compile_helper("reseed", self.work_dir)
             programs = {"pelton": brokers.pelton_binary(), "strace": shutil.which("strace"), "reseed": reseed}
-            self._systems[series] = system, image.build(system, programs, self.work_dir)
+            libraries = None
+            if series != kernel.LINUX_6_1:
+                programs["reactor_test"] = brokers.pelton_binary().parents[1] / "tests/unit/reactor_test"
+                libraries = kernel.openssl_3_5()
+            self._systems[series] = system, image.build(system, programs, self.work_dir, libraries)
         return self._systems[series]
 
     def keep(self, make):

@@ -16,7 +16,8 @@ def unpack(suite, architecture, requirements, folder, only="*"):
         for part in ("lists/partial", "archives/partial", "empty"):
             (state / part).mkdir(parents=True)
         (state / "status").touch()
-        (state / "sources.list").write_text(f"deb {base_system.mirror()} {suite} main\n")
+        suites = sorted({suite, suite.removesuffix("-backports")})
+        (state / "sources.list").write_text("".join(f"deb {base_system.mirror()} {each} main\n" for each in suites))
         # This file is read after the machine's settings, so proxies still apply but hooks do not.
         (state / "apt.conf").write_text(f"""
             #clear APT::Architectures;
@@ -31,6 +32,6 @@ def unpack(suite, architecture, requirements, folder, only="*"):
         """)
         apt = ["apt-get", "-qq", "--config-file", state / "apt.conf"]
         cache.fetch([*apt, "update", "--error-on=any"], state, 600)
-        cache.fetch([*apt, "satisfy", "--download-only", *requirements], state, 1800)
+        cache.fetch([*apt, "satisfy", "--download-only", "--target-release", suite, *requirements], state, 1800)
         for archive in sorted(state.glob(f"archives/{only}.deb")):
             processes.run(["dpkg-deb", "-x", archive, folder], timeout=600)

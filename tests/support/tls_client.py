@@ -21,6 +21,8 @@ CIPHERS = {
 
 _CTRL_MIN_VERSION, _CTRL_MAX_VERSION = 123, 124
 _ERROR_ZERO_RETURN = 6
+_HANDSHAKE_RECORD, _KEY_UPDATE = 22, 24
+_MessageCallback = ctypes.CFUNCTYPE(None, *[ctypes.c_int] * 3, ctypes.POINTER(ctypes.c_ubyte), *[ctypes.c_void_p] * 3)
 _ssl = ctypes.CDLL("libssl.so.3")
 _crypto = ctypes.CDLL("libcrypto.so.3")
 for _name in ("TLS_client_method", "SSL_CTX_new", "SSL_new", "SSL_get_session", "SSL_SESSION_dup"):
@@ -98,6 +100,14 @@ class TlsClient:
         """Sends a KeyUpdate at once; of_both: asks the broker for one too. TLS 1.3."""
         self._check(_ssl.SSL_key_update(self._tls, 1 if of_both else 0))
         self._check(_ssl.SSL_do_handshake(self._tls))
+
+    def count_key_updates(self):
+        """From now on, `key_updates` counts the KeyUpdate messages that this client reads."""
+        def on_message(written, _version, record_type, message, *_):
+            self.key_updates += not written and record_type == _HANDSHAKE_RECORD and message[0] == _KEY_UPDATE
+
+        self.key_updates, self._on_message = 0, _MessageCallback(on_message)
+        _ssl.SSL_set_msg_callback(self._tls, self._on_message)
 
     def renegotiate(self):
         """Begins another handshake on the connection. TLS 1.2."""

@@ -72,7 +72,7 @@ void Connection::on_read_end(ReadEnd end) {
       if (reader_.last_error() == EPROTO) return close(CloseReason::kBadRequest, "TLS protocol error");
       if (reader_.last_error() != EKEYEXPIRED) return close(CloseReason::kClient);
       return end_after_sending(CloseReason::kNewKeys,
-                               "client requested a TLS key update, which is not supported with kernel TLS");
+                               "a key update with kernel TLS needs TLS 1.3, Linux 6.14 and OpenSSL 3.5");
     case ReadEnd::kPeerFinished:
       half_closed_ = true;
       deadlines_.close_within(kHalfClosedNs);

@@ -184,7 +184,10 @@ def new_keys(machine):
     """The kernel keeps the keys of the handshake. A client that demands others gets the answer under way, whole, and
     then the end of the connection in good order, also when it demands them twice; one that only changes its own goes
     on."""
-    served = machine.keep(Served)
+    _expect_close_for_new_keys(machine.keep(Served))
+
+
+def _expect_close_for_new_keys(served):
     for demands in (1, 2):
         raw = wire.connect(served.guest.ports[TLS_PORT], LIMIT)
         with served.connect(connection=raw) as client:
@@ -199,6 +202,67 @@ def new_keys(machine):
             answer += wire.receive_exact(client, size - len(answer))
             served.log.check(answer, True)
             expect_equal(client.recv(1), b"", "behind the answer")
+
+
+def key_update_needs_the_kernel(machine):
+    """OpenSSL 3.5 on Linux 6.12 cannot change the keys either, so the connection closes gracefully."""
+    served = Served(machine, series=kernel.LINUX_6_12)
+    _expect_close_for_new_keys(served)
+    _check_key_limit(served)
+    served.guest.power_off()
+
+
+def key_update_during_sendfile(machine):
+    """With Linux 6.14 and OpenSSL 3.5, the keys change inside a file range, and the connection stays zero-copy."""
+    served = Served(machine, series=kernel.LATEST)
+    with served.connect() as client:
+        connection = Connection(over=client)
+        # One response of 12 MB exceeds all buffers between the broker and the client.
+        log = KnownLog(connection, connection.create_topic("long"), 120, seed=3)
+    for backend in ("io_uring", "epoll"):
+        served.broker.stop()
+        served.start({"pelton.io.backend": backend, "socket.send.buffer.bytes": 65536,
+                      "pelton.max.unsent.bytes.per.connection": 32 << 20})
+        for demands, cipher in enumerate(("1.3 AES-128", "1.3 AES-256", "1.3 ChaCha20"), 1):
+            before = served.offloaded("TlsTxRekeyOk")
+            with served.connect(cipher, receive_buffer=65536) as client:
+                _update_keys_inside_response(client, log, demands)
+                client.new_keys(of_both=True)
+                _expect_sendfile(machine, served, client, f"new keys, {backend}, {cipher}")
+                expect_equal(client.key_updates, demands + 1, "key updates, with the one between responses")
+                client.finish()
+                expect_equal(client.recv(1), b"", "the response to close_notify")
+            expect_equal(served.offloaded("TlsTxRekeyOk") - before, demands + 1, "keys that the kernel accepted")
+        with served.connect(receive_buffer=4096) as client:
+            client.sendall(log.request())
+            wire.receive_exact(client, 100_000)
+            client.new_keys(of_both=True)
+            client.reset()
+        await_equal(served.offloaded_now, (0, 0), "connections after a reset during a key update", LIMIT)
+    expect_equal(served.seen(), 0, "batches in plain text")
+    _check_key_limit(served)
+    served.guest.power_off()
+
+
+def _update_keys_inside_response(client, log, demands):
+    client.count_key_updates()
+    client.sendall(log.request())
+    (size,) = struct.unpack(">i", wire.receive_exact(client, 4))
+    response = wire.receive_exact(client, 100_000)
+    time.sleep(1)  # The broker fills its socket, so that the update has to wait for room.
+    client.new_keys(of_both=False)
+    for _ in range(demands):
+        client.new_keys(of_both=True)
+    response += wire.receive_exact(client, size - 200_000)
+    expect(client.key_updates > 0, "the keys did not change inside the response")
+    response += wire.receive_exact(client, 100_000)
+    expect_equal(log.check(response, True), len(log.stored), "bytes of records")
+
+
+def _check_key_limit(served):
+    """No guest can send the 256 GiB of the broker's limit, so a unit test with a low limit runs there."""
+    output = served.guest.shell("TMPDIR=/disk reactor_test --gtest_filter='*KernelTlsTest*'", 10 * LIMIT)
+    expect("OK ]" in output and "SKIPPED" not in output, output)
 
 
 def requests_behind_new_keys(machine):
@@ -366,4 +430,4 @@ def without_the_kernel(machine):
 CASES = [every_cipher, zero_copy, zero_copy_on_epoll, zero_copy_after_login, slow_reader, new_keys,
          requests_behind_new_keys, refusals, resumption, reload, resets, many_connections, finished_client, send_paths,
          without_the_kernel]
-LONG_CASES = [zero_copy_to_a_follower]
+LONG_CASES = [zero_copy_to_a_follower, key_update_needs_the_kernel, key_update_during_sendfile]

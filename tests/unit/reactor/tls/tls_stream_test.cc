@@ -3,6 +3,8 @@
 #include "reactor/tls/tls_stream.h"
 
 #include <algorithm>
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <thread>
@@ -77,6 +79,13 @@ class TlsClient {
     text.resize(have);
     return text;
   }
+  void count_key_updates(int& received) {
+    SSL_set_msg_callback_arg(ssl(), &received);
+    SSL_set_msg_callback(ssl(), [](int written, int, int type, const void* data, size_t, SSL*, void* count) {
+      bool change = type == SSL3_RT_HANDSHAKE && *static_cast<const uint8_t*>(data) == SSL3_MT_KEY_UPDATE;
+      if (written == 0 && change) ++*static_cast<int*>(count);
+    });
+  }
   int error() const { return error_; }
   SSL* ssl() { return ssl_.get(); }
 
@@ -99,7 +108,8 @@ struct Answer {
 // The broker's end: a loop, an accepted socket and its stream.
 class Server {
  public:
-  Server(std::unique_ptr<Io> io, const test::Identity& identity) : io_(std::move(io)), loop_(*io_), line_(loop_) {
+  Server(std::unique_ptr<Io> io, const test::Identity& identity, bool kernel_offload = false)
+      : io_(std::move(io)), loop_(*io_), line_(loop_) {
     SocketFd listener = io_->listen({"127.0.0.1", 0}, 16).value();
     test::Results accepted;
     AcceptOp op(accepted.completion());
@@ -113,9 +123,8 @@ class Server {
     io_->close(listener);
     options_.buffers = &pool_;
     options_.turns = &turns_;
-    // What follows is about encryption in user space, also on a machine whose kernel could do it.
     TlsSettings settings = test::settings_of(identity);
-    settings.kernel_offload = false;
+    settings.kernel_offload = kernel_offload;
     context_ = TlsContext::make(std::move(settings)).value();
     auto session = std::make_unique<TlsSession>(context_, socket_, true, kRecordsPerKey);
     stream_ = std::make_unique<TlsStream>(loop_, socket_, std::move(session), options_);
@@ -215,6 +224,8 @@ class TlsStreamTest : public testing::TestWithParam<std::tuple<test::Backend, Su
   }
 
  protected:
+  explicit TlsStreamTest(bool kernel_offload = false)
+      : server_(std::get<0>(GetParam()).make(), identity(), kernel_offload) {}
   static const test::Identity& identity() {
     static const test::Identity made = test::make_identity("broker");
     return made;
@@ -226,7 +237,7 @@ class TlsStreamTest : public testing::TestWithParam<std::tuple<test::Backend, Su
     ASSERT_TRUE(connected_);
   }
 
-  Server server_{std::get<0>(GetParam()).make(), identity()};
+  Server server_;
   TlsClient client_{server_.client().fd(), std::get<1>(GetParam())};
   bool connected_ = false;
 };
@@ -329,11 +340,7 @@ TEST_P(TlsStreamTest, NewKeysInTheMiddleOfAnAnswer) {
 TEST_P(TlsStreamTest, KeysThatAreUsedUpAreChanged) {
   connect();
   int changes = 0;
-  SSL_set_msg_callback_arg(client_.ssl(), &changes);
-  SSL_set_msg_callback(client_.ssl(), [](int written, int, int type, const void* data, size_t, SSL*, void* count) {
-    bool change = type == SSL3_RT_HANDSHAKE && *static_cast<const uint8_t*>(data) == SSL3_MT_KEY_UPDATE;
-    if (written == 0 && change) ++*static_cast<int*>(count);
-  });
+  client_.count_key_updates(changes);
   Answer answer(pattern(20 * TlsSession::kRecordBytes, 4));
   server_.sender().push(as_bytes(answer.bytes));
   server_.sender().end_reply(answer.reply);
@@ -344,6 +351,47 @@ TEST_P(TlsStreamTest, KeysThatAreUsedUpAreChanged) {
   peer.join();
   EXPECT_TRUE(got == answer.bytes);
   EXPECT_EQ(changes, std::get<1>(GetParam()).version == TLS1_3_VERSION ? 1 : 0);
+}
+
+class KernelTlsTest : public TlsStreamTest {
+ protected:
+  KernelTlsTest() : TlsStreamTest(/*kernel_offload=*/true) {}
+  static bool can_change_keys() {
+    std::ifstream file("/proc/net/tls_stat");
+    return std::string(std::istreambuf_iterator<char>(file), {}).contains("TlsTxRekeyOk") &&
+           OpenSSL_version_num() >= 0x30500000 && std::get<1>(GetParam()).version == TLS1_3_VERSION;
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Every, KernelTlsTest,
+                         testing::Combine(testing::ValuesIn(test::kBackends), testing::ValuesIn(kSuites)),
+                         TlsStreamTest::name_of);
+
+TEST_P(KernelTlsTest, KeysThatAreUsedUpAreChangedOrEndTheConnection) {
+  connect();
+  if (!server_.stream().session().offloaded()) GTEST_SKIP() << "no kernel TLS; tests/ktls_vm runs this test";
+  int changes = 0;
+  client_.count_key_updates(changes);
+  // The ranges add up to 3.5 times the limit of one key.
+  const std::string range = pattern(kRecordsPerKey * TlsSession::kRecordBytes / 2, 5);
+  const FileFd file = server_.make_file(range);
+  Answer answer("");
+  for (int i = 0; i < 7; ++i) {
+    server_.sender().push(file, 0, range.size());
+    answer.bytes += range;
+  }
+  server_.sender().end_reply(answer.reply);
+  std::string got;
+  std::thread peer([&] { got = client_.receive(answer.bytes.size()); });
+  server_.sender().flush();
+  server_.turn_until([&] { return server_.sender().idle(); });
+  peer.join();
+  EXPECT_TRUE(got == answer.bytes);
+  EXPECT_EQ(changes, can_change_keys() ? 3 : 0);
+  if (can_change_keys()) server_.move();
+  client_.send("more");
+  server_.receive(4);
+  EXPECT_EQ(server_.result(), can_change_keys() ? 4 : -EKEYEXPIRED);
 }
 
 TEST_P(TlsStreamTest, AFloodOfNewKeysEndsTheConnection) {
