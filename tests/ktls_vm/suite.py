@@ -4,13 +4,13 @@ import signal
 
 import pytest
 
-from tests.ktls_vm.cases import plain, power, tls
+from tests.ktls_vm.cases import bench, plain, power, tls
 from tests.ktls_vm.machine import Machine
 from tests.runner import cases
 from tests.support import brokers
 
 _CASES, _LONG = {}, []
-for _file, _module in {"plain": plain, "tls": tls, "power": power}.items():
+for _file, _module in {"plain": plain, "tls": tls, "power": power, "bench": bench}.items():
     _long = getattr(_module, "LONG_CASES", ())
     _CASES |= {f"{_file}.{function.__name__}": function for function in (*_module.CASES, *_long)}
     _LONG += _long
