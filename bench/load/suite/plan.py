@@ -3,7 +3,15 @@
 from typing import Any
 
 # A default run has the rows that a target needs, and these.
-ALSO_BY_DEFAULT = {"sustained", "produce-128k", "json-lz4-rdkafka", "latency-same", "idle-connections"}
+ALSO_BY_DEFAULT = {
+    "sustained",
+    "produce-128k",
+    "json-lz4-rdkafka",
+    "latency-same",
+    "idle-connections",
+    "latency-pinned",
+    "latency-polling",
+}
 # These samples are slow and no target needs them. --all takes them in every round.
 _OMITTED = {
     *((row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")),
