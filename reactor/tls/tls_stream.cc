@@ -165,6 +165,7 @@ void TlsStream::on_turn(int32_t) { read_plain(); }
 
 void TlsStream::read_plain() {
   Io& io = loop_.io();
+  // A pending send cannot run between the KeyUpdate and the new keys, because the rings of shards defer their work.
   const int updated = session_->update_kernel_keys(sender_->counters().sent_bytes());
   // A poll for room could miss the update, because the sender completes it and fills the socket again in one step.
   if (updated == -EAGAIN) return loop_.timers().start(repeat_, loop_.now_ns() + kRepeatNs);
@@ -200,7 +201,8 @@ void TlsStream::end_recv(int32_t result) {
 // ---------------------------------------------------------------- ending
 
 bool TlsStream::finish() {
-  if (!cipher_.done.pending()) {
+  // A receive that waits for a key update must not continue after a gap in its input.
+  if (!cipher_.done.pending() && !(receiver_ != nullptr && needs_new_keys())) {
     // Nobody reads what is left, and the peer may take its time.
     session_->feed({});
     give_back_input();
