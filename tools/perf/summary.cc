@@ -100,7 +100,7 @@ Summary summarize(const Load& load, const std::vector<Side>& sides) {
   for (const Metric& metric : kMetrics) summary.figures.push_back(figure_of(metric, sides));
   for (const Side& side : sides) add_limits(summary, load, side);
   if (load.throughput > 0)
-    summary.notes.push_back(fmt::format("Producing was limited to {} records/s.", load.throughput));
+    summary.notes.push_back(fmt::format("The producers were set to at most {} records/s.", load.throughput));
   if (rounds < 3) summary.notes.emplace_back("With fewer than 3 rounds, the ranges understate the noise.");
   return summary;
 }
