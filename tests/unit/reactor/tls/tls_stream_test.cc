@@ -369,7 +369,9 @@ INSTANTIATE_TEST_SUITE_P(Every, KernelTlsTest,
 
 TEST_P(KernelTlsTest, KeysThatAreUsedUpAreChangedOrEndTheConnection) {
   connect();
-  if (!server_.stream().session().offloaded()) GTEST_SKIP() << "no kernel TLS; tests/ktls_vm runs this test";
+  if (!server_.stream().session().offloaded()) {
+    GTEST_SKIP() << "impossible here: this kernel offers no TLS; tests/ktls_vm runs the test in a guest";
+  }
   int changes = 0;
   client_.count_key_updates(changes);
   // The ranges add up to 3.5 times the limit of one key.
