@@ -103,7 +103,9 @@ class PodmanContainer:
         return self._call("exec", "--interactive", self._name, *command, **options)
 
     def copy_in(self, source, target):
-        self._call("cp", source, f"{self._name}:{target}")
+        # Podman creates the file before it sets the mode, and the container may be waiting to run it.
+        self._call("cp", source, f"{self._name}:{target}.part")
+        self.execute("mv", f"{target}.part", target)
 
     def is_healthy(self):
         return self._call("healthcheck", "run", self._name, check=False).returncode == 0
