@@ -8,7 +8,7 @@
 #include "broker/core/request/controller_client.h"
 #include "broker/data/dead_letter/dead_letter_batch.h"
 #include "broker/data/dead_letter/dead_letter_topic.h"
-#include "broker/data/dead_letter/source_reader.h"
+#include "broker/data/partition_client/source_reader.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker::share {

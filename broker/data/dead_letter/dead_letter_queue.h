@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "broker/core/common/notices.h"
-#include "broker/data/dead_letter/batch_producer.h"
 #include "broker/data/dead_letter/dead_letter_sink.h"
+#include "broker/data/partition_client/batch_producer.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {

@@ -9,7 +9,7 @@
 #include <map>
 #include <vector>
 
-#include "broker/data/dead_letter/batch_producer.h"
+#include "broker/data/partition_client/batch_producer.h"
 #include "broker/data/remote_metadata/metadata_replay.h"
 #include "broker/replica/remote/remote_metadata.h"
 

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "broker/core/metadata/replica_key.h"
+#include "broker/data/partition_client/metadata_source.h"
 #include "broker/data/remote_metadata/catalog_freshness.h"
-#include "broker/data/remote_metadata/metadata_source.h"
 #include "storage/remote/remote_segments.h"
 
 namespace pelton::proto {

@@ -1,10 +1,10 @@
-#include "broker/data/remote_metadata/metadata_source.h"
+#include "broker/data/partition_client/metadata_source.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "broker/core/metadata/well_known.h"
-#include "broker/data/dead_letter/source_reader.h"
+#include "broker/data/partition_client/source_reader.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"

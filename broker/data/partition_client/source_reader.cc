@@ -1,4 +1,4 @@
-#include "broker/data/dead_letter/source_reader.h"
+#include "broker/data/partition_client/source_reader.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "broker/data/dead_letter/batch_producer.h"
+#include "broker/data/partition_client/batch_producer.h"
 
 #include <memory>
 #include <string>
