@@ -1,86 +1,62 @@
-sources = files(
-  'client_properties.cc',
-  'clients.cc',
-  'command.cc',
-  'confirm.cc',
-  'consume.cc',
-  'consume_share.cc',
-  'deliveries.cc',
-  'format.cc',
-  'json_record.cc',
-  'main.cc',
-  'password.cc',
-  'perf.cc',
-  'perf_clock.cc',
-  'perf_report.cc',
-  'produce.cc',
-  'record_printer.cc',
-  'results.cc',
-  'terminal.cc',
-  'times.cc',
+subdir('base')
+subdir('rules')
+subdir('connection')
+subdir('operations')
+subdir('records')
+subdir('admin')
+subdir('security')
+subdir('cluster')
+subdir('log')
+subdir('restore')
+subdir('perf')
+subdir('console')
+subdir('main')
+
+# Each library is one translation unit. The unit tests link the rules without the rest of the tool.
+sources = cli_rules_sources
+cli_rules_lib = static_library(
+  'cli_rules',
+  folder_units ? custom_target(input : sources, output : 'cli_rules.cc', kwargs : unit_of) : sources,
+  dependencies : client_uses,
+  override_options : cold,
 )
-# These commands move no records, so they are built with the cold options.
-admin_sources = files(
-  'acl.cc',
-  'acl_options.cc',
-  'completion.cc',
-  'config.cc',
-  'feature.cc',
-  'first_contact.cc',
-  'group.cc',
-  'group_reset.cc',
-  'help.cc',
-  'java_kerberos.cc',
-  'last_records.cc',
-  'profiles.cc',
-  'quota.cc',
-  'token.cc',
-  'topic.cc',
-  'topic_records.cc',
-  'topic_selection.cc',
-  'transaction.cc',
-  'transaction_hanging.cc',
-  'user.cc',
+
+# These folders handle every record, so they are built without the cold options.
+sources = cli_base_sources + cli_records_sources + cli_perf_sources
+cli_records_lib = static_library(
+  'cli_records',
+  folder_units ? custom_target(input : sources, output : 'cli_records.cc', kwargs : unit_of) : sources,
+  dependencies : client_dep,
 )
-# The log commands work on a broker's files. They form a unit of their own, because only they need the broker's code.
-log_sources = files(
-  'log_adopt.cc',
-  'log_backup.cc',
-  'log_catalog.cc',
-  'log_commands.cc',
-  'log_directory.cc',
-  'log_dump.cc',
-  'log_epochs.cc',
-  'log_identity.cc',
-  'log_indexes.cc',
-  'log_journal.cc',
-  'log_partition.cc',
-  'log_plan.cc',
-  'log_repair.cc',
-  'log_scan.cc',
-  'log_segment_bytes.cc',
-  'log_transactions.cc',
+sources = cli_log_sources
+cli_log_lib = static_library(
+  'cli_log',
+  folder_units ? custom_target(input : sources, output : 'cli_log.cc', kwargs : unit_of) : sources,
+  dependencies : [client_dep, broker_dep],
 )
-# `log restore` needs the broker's code too, and waits for the network.
-restore_sources = files(
-  'restore_bucket.cc',
-  'restore_command.cc',
-  'restore_files.cc',
-  'restore_plan.cc',
-  'restore_report.cc',
+
+sources = cli_operations_sources + cli_cluster_sources
+cli_cluster_lib = static_library(
+  'cli_cluster',
+  folder_units ? custom_target(input : sources, output : 'cli_cluster.cc', kwargs : unit_of) : sources,
+  dependencies : client_dep,
+  override_options : cold,
 )
-# The commands that operate a cluster form another unit.
-cluster_sources = files(
-  'broker_checks.cc',
-  'broker_log_dirs.cc',
-  'cluster_format.cc',
-  'cluster_reader.cc',
-  'cluster_status.cc',
-  'move_commands.cc',
-  'move_plan.cc',
-  'move_runner.cc',
-  'move_throttle.cc',
-  'partition_elect.cc',
+sources = cli_restore_sources
+cli_restore_lib = static_library(
+  'cli_restore',
+  folder_units ? custom_target(input : sources, output : 'cli_restore.cc', kwargs : unit_of) : sources,
+  dependencies : [client_dep, broker_dep],
+  override_options : cold,
 )
-# Their rules perform no I/O, and the unit tests link them without the rest of the tool.
-rules_sources = files('cluster_state.cc', 'replica_planner.cc')
+sources = cli_console_sources
+cli_console_lib = static_library(
+  'cli_console',
+  folder_units ? custom_target(input : sources, output : 'cli_console.cc', kwargs : unit_of) : sources,
+  console_assets,
+  dependencies : [client_dep, broker_dep],
+  override_options : cold,
+)
+
+cli_libs = [cli_cluster_lib, cli_console_lib, cli_log_lib, cli_records_lib, cli_restore_lib, cli_rules_lib]
+cli_sources = cli_connection_sources + cli_admin_sources + cli_security_sources + cli_main_sources

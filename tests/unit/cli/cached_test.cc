@@ -1,4 +1,4 @@
-#include "tools/console/cached.h"
+#include "tools/cli/console/cached.h"
 
 #include <gtest/gtest.h>
 

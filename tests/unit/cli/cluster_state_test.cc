@@ -1,4 +1,4 @@
-#include "tools/cli/cluster_state.h"
+#include "tools/cli/rules/cluster_state.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/cli/replica_planner.h"
+#include "tools/cli/rules/replica_planner.h"
 
 #include <gtest/gtest.h>
 

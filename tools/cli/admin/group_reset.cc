@@ -1,0 +1,264 @@
+// The command `group reset-offsets` plans new offsets for an inactive group, and commits them with --execute.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "reactor/base/printable.h"
+#include "tools/cli/base/format.h"
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/base/times.h"
+#include "tools/cli/connection/clients.h"
+#include "tools/cli/operations/topic_selection.h"
+
+namespace pelton::cli {
+namespace {
+
+using client::TopicPartition;
+using GroupCommits = std::map<TopicPartition, client::CommittedOffset>;
+
+struct ResetTarget {
+  enum Kind { kOffset, kShift, kTime };
+  Kind kind = kOffset;
+  int64_t value = 0;
+};
+
+struct PlannedReset {
+  TopicPartition partition;
+  std::optional<int64_t> current;
+  int64_t start = 0;
+  int64_t end = 0;
+  int64_t offset = 0;
+  bool clamped = false;
+};
+using ResetPlan = std::vector<PlannedReset>;
+
+ResetTarget read_reset_target(Arguments& arguments) {
+  arguments.exclusive({"--to-earliest", "--to-latest", "--to-offset", "--shift-by", "--to-datetime", "--by-duration"});
+  // The plan clamps these two offsets to the log's range.
+  if (arguments.has("--to-earliest")) return {ResetTarget::kOffset, 0};
+  if (arguments.has("--to-latest")) return {ResetTarget::kOffset, INT64_MAX};
+  if (auto offset = arguments.number("--to-offset", 0)) return {ResetTarget::kOffset, *offset};
+  if (arguments.has("--shift-by")) {
+    std::string text = arguments.text("--shift-by");
+    std::optional<int64_t> shift = parse_integer(text.starts_with('+') && !text.contains('-') ? text.substr(1) : text);
+    if (!shift) arguments.fail(fmt::format("--shift-by must be an integer, not '{}'", text));
+    return {ResetTarget::kShift, shift.value_or(0)};
+  }
+  if (arguments.has("--to-datetime")) {
+    int64_t time = parse_time(arguments.text("--to-datetime")).value_or(-1);
+    if (time < 0) arguments.fail(fmt::format("--to-datetime must be {}", kTimeForms));
+    return {ResetTarget::kTime, time};
+  }
+  if (arguments.has("--by-duration")) {
+    std::optional<int64_t> duration = parse_duration(arguments.text("--by-duration"));
+    if (!duration) arguments.fail("--by-duration must be a duration such as 15m, 1d12h or PT15M");
+    int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+    return {ResetTarget::kTime, std::max<int64_t>(now - duration.value_or(0), 0)};
+  }
+  arguments.fail(
+      "one of --to-earliest, --to-latest, --to-offset, --shift-by, --to-datetime and --by-duration is required");
+  return {};
+}
+
+Error group_is_active(const std::string& id, std::string_view detail) {
+  return {ErrorCode::kNonEmptyGroup,
+          fmt::format("group '{}' is active ({}); stop its consumers, and try again when it is Empty", id, detail)};
+}
+
+// Reads and writes the committed offsets of a group, or the start offsets of a share group.
+struct GroupOffsets {
+  client::Admin& admin;
+  std::string id;
+  bool share = false;
+
+  // A share group's offset is -1 for a partition that it has not read yet.
+  [[nodiscard]] Expected<GroupCommits> read() const {
+    if (!share) return admin.group_offsets(id);
+    auto starts = admin.share_group_offsets(id);
+    if (starts.error().code() == ErrorCode::kUnsupportedVersion) {
+      return Error(ErrorCode::kUnsupportedVersion,
+                   "the broker has share groups turned off or lacks them; they need the feature share.version");
+    }
+    if (!starts) return starts.error();
+    GroupCommits commits;
+    for (const auto& [partition, start] : *starts) commits[partition].offset = start.start_offset;
+    return commits;
+  }
+
+  [[nodiscard]] Error write(const ResetPlan& plan) const {
+    if (share) {
+      std::map<TopicPartition, int64_t> starts;
+      for (const PlannedReset& step : plan) starts[step.partition] = step.offset;
+      return admin.alter_share_group_offsets(id, starts);
+    }
+    GroupCommits commits;
+    for (const PlannedReset& step : plan) commits[step.partition].offset = step.offset;
+    return admin.alter_group_offsets(id, commits);
+  }
+};
+
+// `share` decides the type of a group that does not exist.
+Expected<GroupOffsets> open_inactive_group(client::Admin& admin, const std::string& id, bool share) {
+  auto group = admin.describe_group(id);
+  if (group.error().code() == ErrorCode::kGroupIdNotFound) {
+    report(fmt::format("warning: group '{}' does not exist", id));
+    return GroupOffsets{admin, id, share};
+  }
+  if (!group) return group.error();
+  if (share && group->type != "share") {
+    return Error(ErrorCode::kGroupIdNotFound, fmt::format("group '{}' is a {} group; remove --share", id, group->type));
+  }
+  size_t members = group->members.size();
+  if (members == 0) return GroupOffsets{admin, id, group->type == "share"};
+  return group_is_active(id, fmt::format("{}, with {} member{}", group->state, members, members == 1 ? "" : "s"));
+}
+
+Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPartition>& partitions,
+                               const GroupCommits& commits, ResetTarget target) {
+  auto starts = admin.beginning_offsets(partitions);
+  if (!starts) return starts.error();
+  // The ends are read before the time is looked up. Otherwise a record that arrives in between could be skipped.
+  auto ends = admin.end_offsets(partitions);
+  if (!ends) return ends.error();
+  auto timed = target.kind == ResetTarget::kTime ? admin.offsets_for_time(partitions, target.value) : ends;
+  if (!timed) return timed.error();
+
+  ResetPlan plan;
+  for (const TopicPartition& partition : partitions) {
+    PlannedReset step{.partition = partition, .start = (*starts)[partition], .end = (*ends)[partition]};
+    if (auto commit = commits.find(partition); commit != commits.end() && commit->second.offset >= 0) {
+      step.current = commit->second.offset;
+    }
+    int64_t wanted = target.value;
+    if (target.kind == ResetTarget::kTime) wanted = timed->contains(partition) ? timed->at(partition) : step.end;
+    if (target.kind == ResetTarget::kShift) {
+      if (!step.current) {
+        return Error(ErrorCode::kNoOffset, fmt::format("partition {} of topic '{}' has no committed offset to shift",
+                                                       partition.partition, partition.topic));
+      }
+      wanted = *step.current + std::min(target.value, INT64_MAX - *step.current);
+    }
+    step.offset = std::max(step.start, std::min(wanted, step.end));
+    step.clamped = step.offset != wanted;
+    plan.push_back(std::move(step));
+  }
+  return plan;
+}
+
+// The plan has absolute offsets, so a repeated commit cannot shift them twice.
+Error commit_reset(const GroupOffsets& group, const ResetPlan& plan) {
+  Error error = group.write(plan);
+  if (!error || error.code() < ErrorCode::kUnknownServerError) return error;
+  // A broker commits the partitions that it accepts even if it rejects others.
+  auto commits = group.read();
+  if (!commits) return error;
+  auto changed = std::ranges::count_if(plan, [&](const PlannedReset& step) {
+    return step.current != step.offset && (*commits)[step.partition].offset == step.offset;
+  });
+  if (changed == 0) return error;
+  return {error.code(), fmt::format("{} ({} of the {} partitions were reset)", error.message(), changed, plan.size())};
+}
+
+std::string reset_json(const ResetPlan& plan, bool executed) {
+  std::string json;
+  for (const PlannedReset& step : plan) {
+    json += JsonObject()
+                .bytes("topic", step.partition.topic)
+                .integer("partition", step.partition.partition)
+                .raw("current_offset", step.current ? std::to_string(*step.current) : "null")
+                .integer("new_offset", step.offset)
+                .integer("log_start_offset", step.start)
+                .integer("log_end_offset", step.end)
+                .raw("executed", executed ? "true" : "false")
+                .line();
+  }
+  return json;
+}
+
+std::string reset_text(const ResetPlan& plan, bool executed, const std::string& id) {
+  TableRows rows = {{"TOPIC", "PARTITION", "CURRENT-OFFSET", "NEW-OFFSET", "LOG-START-OFFSET", "LOG-END-OFFSET"}};
+  for (const PlannedReset& step : plan) {
+    rows.push_back({step.partition.topic, std::to_string(step.partition.partition),
+                    step.current ? std::to_string(*step.current) : "", std::to_string(step.offset),
+                    std::to_string(step.start), std::to_string(step.end)});
+  }
+  return table(std::move(rows)) + (executed ? fmt::format("\nReset the offsets of group {}.\n", printable(id))
+                                            : "\nNothing was changed. Add --execute to commit the new offsets.\n");
+}
+
+Error reset_group_offsets(Arguments& arguments) {
+  std::string id = arguments.required_text("--group");
+  arguments.exclusive({"--topic", "--all-topics"});
+  if (!arguments.has("--topic") && !arguments.has("--all-topics"))
+    arguments.fail("--topic or --all-topics is required");
+  std::vector<SelectedTopic> topics = read_selected_topics(arguments);
+  ResetTarget target = read_reset_target(arguments);
+  arguments.exclusive({"--execute", "--dry-run"});
+  auto admin = Clients(arguments).admin();
+  if (!admin) return admin.error();
+
+  auto group = open_inactive_group(*admin, id, arguments.has("--share"));
+  if (!group) return group.error();
+  auto commits = group->read();
+  if (!commits) return commits.error();
+  auto partitions = selected_partitions(*admin, topics);
+  if (!partitions) return partitions.error();
+  if (arguments.has("--all-topics")) {
+    for (const auto& entry : *commits) partitions->push_back(entry.first);
+  }
+  if (partitions->empty()) {
+    return {ErrorCode::kNoOffset, fmt::format("group '{}' has no committed offsets; name its topics with --topic", id)};
+  }
+  auto plan = plan_reset(*admin, *partitions, *commits, target);
+  if (!plan) return plan.error();
+  auto clamped = std::ranges::count(*plan, true, &PlannedReset::clamped);
+  if (clamped > 0 && (arguments.has("--to-offset") || arguments.has("--shift-by"))) {
+    report(fmt::format("warning: the offset is outside the log in {} of {} partitions, so the nearest end is used",
+                       clamped, plan->size()));
+  }
+  bool execute = arguments.has("--execute");
+  if (Error error = execute ? commit_reset(*group, *plan) : Error()) return error;
+  return print(arguments.has("--json") ? reset_json(*plan, execute) : reset_text(*plan, execute, id));
+}
+
+}  // namespace
+
+Command group_reset_offsets_command() {
+  return {
+      .name = "group reset-offsets",
+      .summary = "Move the offsets of a group that has no members.",
+      .positional = "--group",
+      .options =
+          {
+              {"--group", "GROUP", "The group whose offsets to reset."},
+              {"--topic", "TOPIC[:N,N...]", "Reset all partitions of this topic, or the listed ones.", true},
+              {"--all-topics", "", "Reset every partition for which the group has committed an offset."},
+              {"--to-earliest", "", "Move to the oldest record."},
+              {"--to-latest", "", "Move to the end of the log."},
+              {"--to-offset", "OFFSET", "Move to this offset."},
+              {"--shift-by", "N", "Add N, which may be negative, to the committed offset."},
+              {"--to-datetime", "TIME", "Move to the first record at or after a time, such as 1h or 2026-01-31."},
+              {"--by-duration", "DURATION",
+               "Move to the first record at or after now minus a duration, such as PT15M."},
+              {"--share", "", "If the group does not exist, create a share group instead of a consumer group."},
+              {"--execute", "", "Commit the new offsets."},
+              {"--dry-run", "", "Only show the new offsets. This is the default."},
+              {"--json", "", "Print each partition as a JSON object on one line."},
+          },
+      .notes =
+          "An offset outside the log becomes the log's start or end offset.\n\n"
+          "Example:\n  pelton-cli group reset-offsets billing --topic orders --to-earliest --execute",
+      .run =
+          [](Arguments& arguments) {
+            return explain_denial(reset_group_offsets(arguments), "Read on the group and on its topics");
+          },
+  };
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,10 @@
+cli_base_sources = files(
+  'command.cc',
+  'confirm.cc',
+  'format.cc',
+  'help.cc',
+  'password.cc',
+  'results.cc',
+  'terminal.cc',
+  'times.cc',
+)

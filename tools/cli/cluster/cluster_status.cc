@@ -1,0 +1,162 @@
+// The command cluster status.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "reactor/base/printable.h"
+#include "tools/cli/cluster/cluster_commands.h"
+#include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/cluster_reader.h"
+
+namespace pelton::cli {
+namespace {
+
+// A controller fetches twice per second, so it is down if it has not fetched for this long.
+constexpr int64_t kSilentControllerMs = 10'000;
+
+// Collects the text and the JSON of the report side by side.
+class StatusReport {
+ public:
+  explicit StatusReport(const ClusterState& cluster) : cluster_(cluster) { json_.bytes("cluster_id", cluster.id); }
+
+  void add_brokers() {
+    std::map<int32_t, int64_t> replicas, leaders;
+    for (const PartitionState& partition : cluster_.partitions) {
+      ++leaders[partition.leader];
+      for (int32_t id : partition.replicas) ++replicas[id];
+    }
+    TableRows rows = {{"BROKER", "STATE", "ADDRESS", "RACK", "REPLICAS", "LEADERS"}};
+    std::vector<std::string> objects;
+    for (const auto& [id, broker] : cluster_.brokers) {
+      const char* state = broker.up() ? "up" : "down";
+      if (!broker.up()) add_problem(fmt::format("Broker {} is down: {}.", id, broker.down_reason));
+      for (const client::LogDirDescription& directory : broker.log_dirs) {
+        if (!directory.online) add_problem(fmt::format("Directory {} of broker {} is offline.", directory.path, id));
+      }
+      rows.push_back({std::to_string(id), state, broker.address, broker.rack, std::to_string(replicas[id]),
+                      std::to_string(leaders[id])});
+      objects.push_back(JsonObject()
+                            .integer("id", id)
+                            .bytes("state", state)
+                            .bytes("address", broker.address)
+                            .bytes("rack", broker.rack)
+                            .integer("replicas", replicas[id])
+                            .integer("leaders", leaders[id])
+                            .text());
+    }
+    add_table(table(std::move(rows)));
+    json_.raw("brokers", json_array(objects));
+  }
+
+  void add_controllers(const client::QuorumDescription& quorum) {
+    int64_t now_ms = -1;
+    for (const client::QuorumVoter& voter : quorum.voters) now_ms = std::max(now_ms, voter.last_fetch_ms);
+    TableRows rows = {{"CONTROLLER", "STATE", "ADDRESS", "LAG"}};
+    std::vector<std::string> objects;
+    for (const client::QuorumVoter& voter : quorum.voters) {
+      const bool active = voter.id == quorum.leader;
+      const bool down = !active && voter.last_fetch_ms < now_ms - kSilentControllerMs;
+      if (down) add_problem(fmt::format("Controller {} is down: it does not fetch the metadata log.", voter.id));
+      const char* state = active ? "active" : down ? "down" : "standby";
+      const std::string address = address_text(voter.host, voter.port);
+      const int64_t lag = std::max<int64_t>(quorum.high_watermark - std::max<int64_t>(voter.log_end_offset, 0), 0);
+      rows.push_back({std::to_string(voter.id), state, address, std::to_string(lag)});
+      objects.push_back(JsonObject()
+                            .integer("id", voter.id)
+                            .bytes("state", state)
+                            .bytes("address", address)
+                            .integer("lag", lag)
+                            .text());
+    }
+    add_table(short_table(std::move(rows)));
+    json_.raw("controllers", json_array(objects));
+  }
+
+  void add_partitions() {
+    // Within a state, partitions with fewer in-sync replicas are worse.
+    std::multimap<std::pair<Health, size_t>, const PartitionState*> ranked;
+    std::map<Health, size_t> counts;
+    for (const PartitionState& partition : cluster_.partitions) {
+      const Health health = cluster_.health(partition);
+      ++counts[health];
+      if (health != Health::kHealthy)
+        ranked.emplace(std::pair(health, cluster_.live_isr(partition).size()), &partition);
+    }
+    PartitionList unhealthy;
+    for (const auto& entry : ranked) unhealthy.push_back(entry.second);
+    if (!unhealthy.empty()) {
+      add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} only under-replicated.",
+                              counts[Health::kOffline], counts[Health::kBelowMinIsr],
+                              counts[Health::kUnderReplicated]));
+    }
+    const int64_t reassigning = std::ranges::count_if(cluster_.partitions, &PartitionState::reassigning);
+    add_table(health_table(cluster_, unhealthy));
+    if (reassigning > 0) add_table(fmt::format("Reassignments in progress: {}\n", reassigning));
+    json_.integer("partitions", static_cast<int64_t>(cluster_.partitions.size()))
+        .integer("reassignments", reassigning)
+        .raw("unhealthy_partitions", health_json(cluster_, unhealthy));
+  }
+
+  void add_problem(const std::string& sentence) {
+    problems_text_ += printable(sentence) + '\n';
+    problems_json_.push_back(json_bytes(sentence));
+  }
+
+  Verdict finish(bool json) {
+    const bool healthy = problems_json_.empty();
+    json_.raw("healthy", fmt::to_string(healthy)).raw("problems", json_array(problems_json_));
+    if (json) return {healthy, json_.line()};
+    return {healthy, fmt::format("Cluster {} is {}healthy.\n{}{}", printable(cluster_.id), healthy ? "" : "not ",
+                                 problems_text_, tables_)};
+  }
+
+ private:
+  void add_table(const std::string& text) {
+    if (!text.empty()) tables_ += '\n' + text;
+  }
+
+  const ClusterState& cluster_;
+  JsonObject json_;
+  std::vector<std::string> problems_json_;
+  std::string problems_text_;
+  std::string tables_;
+};
+
+Error run_cluster_status(Arguments& arguments) {
+  return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
+    auto cluster = read_cluster(admin, kNoReplicas);
+    if (!cluster) return cluster.error();
+    auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
+    if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
+    // These requests come last, because one that waits for the controllers blocks the connection.
+    auto quorum = admin.describe_quorum();
+    // A cluster with ZooKeeper has no quorum. Its controller proves to be active by listing the reassignments.
+    if (quorum.error().code() == ErrorCode::kUnsupportedVersion) quorum = client::QuorumDescription();
+    const Error controllers = quorum ? read_reassignments(admin, *cluster) : quorum.error();
+    if (controllers && !controllers.retriable()) return controllers;
+    StatusReport status(*cluster);
+    if (controllers) status.add_problem(fmt::format("No active controller responds ({}).", controllers.message()));
+    status.add_brokers();
+    status.add_controllers(quorum ? *quorum : client::QuorumDescription());
+    status.add_partitions();
+    return status.finish(arguments.has("--json"));
+  });
+}
+
+}  // namespace
+
+Command cluster_status_command() {
+  return {
+      .name = "cluster status",
+      .summary = "Show the brokers, the controllers and the unhealthy partitions.",
+      .options = {kWaitOption, kJsonReportOption},
+      .notes = "The exit code is 4 if a node or a log directory is down, or if a replica is out of sync.",
+      .run = run_cluster_status,
+  };
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,248 @@
+#include "tools/cli/cluster/move_runner.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <set>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/cluster/move_throttle.h"
+#include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/cluster_reader.h"
+
+namespace pelton::cli {
+namespace {
+
+using MoveClock = std::chrono::steady_clock;
+using DirectoryRequests = std::map<int32_t, std::map<client::TopicPartition, std::string>>;
+
+// The metadata of a broker may be this far behind the controller's.
+constexpr std::chrono::seconds kMetadataDelay{10};
+// A command outlasts the restart of a node, but does not wait for one that stays down.
+constexpr std::chrono::seconds kMaxOutage{60};
+constexpr std::chrono::seconds kProgressInterval{5};
+constexpr int kMaxSlicesPerPoll = 10;
+
+// A topic may be deleted at any time, which ends its moves.
+Error first_failure(const Expected<client::PartitionErrors>& result, proto::ErrorCode harmless) {
+  if (!result) return result.error();
+  for (const auto& [partition, error] : *result) {
+    if (!has_code(error, harmless) && error.code() != ErrorCode::kUnknownTopicOrPartition) return error;
+  }
+  return {};
+}
+
+Error request_directories(client::Admin& admin, const DirectoryRequests& requests) {
+  for (const auto& [broker, paths] : requests) {
+    auto result = admin.alter_replica_log_dirs(broker, paths);
+    if (Error error = first_failure(result, proto::ErrorCode::kReplicaNotAvailable)) return error;
+  }
+  return {};
+}
+
+// Reads the present state of only the topics that have moves.
+Expected<ClusterState> read_moving(client::Admin& admin, std::span<const Move> moves) {
+  std::vector<client::TopicPartition> partitions;
+  std::set<std::string> topics;
+  for (const Move& move : moves) {
+    partitions.push_back(move.partition->id);
+    topics.insert(move.partition->id.topic);
+  }
+  auto cluster = read_brokers(admin, partitions);
+  if (!cluster) return cluster;
+  for (const std::string& name : topics) {
+    auto topic = admin.describe_topic(name);
+    if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) continue;
+    if (!topic) return topic.error();
+    for (const client::PartitionInfo& info : topic->partitions) {
+      cluster->partitions.push_back({{name, info.partition}, info.leader, info.replicas, info.in_sync_replicas});
+    }
+  }
+  if (Error error = read_reassignments(admin, *cluster)) return error;
+  return cluster;
+}
+
+// Returns why a move cannot advance.
+Error move_obstacle(const ClusterState& cluster, const PartitionState& partition, const Move& move) {
+  // The controller lowers a replication factor only when all remaining replicas are in sync.
+  const bool shrinks = move.to.size() < move.partition->original().size();
+  for (int32_t broker : shrinks ? move.to : move.copying()) {
+    if (Error error = check_up(cluster, broker)) return {ErrorCode::kNetwork, error.message()};
+  }
+  if (partition.leader >= 0 || move.added().empty()) return {};
+  return {ErrorCode::kLeaderNotAvailable, fmt::format("{} has no leader to copy from", partition_label(partition.id))};
+}
+
+Error superseded(const Move& move) {
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("the move of {} was cancelled, has failed, or was replaced by another",
+                      partition_label(move.partition->id))};
+}
+
+class MoveRunner {
+ public:
+  MoveRunner(client::Admin& admin, std::span<const Move> moves, MoveLimits limits)
+      : admin_(admin), moves_(moves), limits_(limits), total_bytes_(bytes_to_copy(moves)) {}
+
+  Error run() {
+    for (std::span<const Move> rest = moves_; !rest.empty();) {
+      size_t size = 0;
+      for (size_t copies = 0; size < std::min(rest.size(), kPartitionsPerRequest) && copies < limits_.batch_size;) {
+        copies += rest[size++].copying().empty() ? 0 : 1;
+      }
+      pending_.assign(rest.begin(), rest.begin() + static_cast<ptrdiff_t>(size));
+      rest = rest.subspan(size);
+      if (Error error = repeat(&MoveRunner::start_batch)) return error;
+      if (Error error = repeat(&MoveRunner::poll_batch)) return error;
+    }
+    return {};
+  }
+
+ private:
+  // Repeats a step until it returns true, or has failed for too long.
+  Error repeat(Expected<bool> (MoveRunner::*step)()) {
+    auto last_success = MoveClock::now();
+    for (int slices = 1; !interrupted(); slices = std::min(slices + 1, kMaxSlicesPerPoll)) {
+      const Expected<bool> done = (this->*step)();
+      if (done && *done) return {};
+      if (done) last_success = MoveClock::now();
+      if (!done && (!done.error().retriable() || MoveClock::now() > last_success + kMaxOutage)) return done.error();
+      show_progress(done.error());
+      for (int i = 0; i < slices && !interrupted(); ++i) std::this_thread::sleep_for(kWaitSlice);
+    }
+    return {ErrorCode::kAborted, "the command was interrupted"};
+  }
+
+  Expected<bool> start_batch() {
+    auto cluster = read_moving(admin_, pending_);
+    if (!cluster) return cluster.error();
+    client::ReassignmentChanges changes;
+    DirectoryRequests directories;
+    for (const Move& move : pending_) {
+      const PartitionState* now = cluster->find(move.partition->id);
+      if (now == nullptr) continue;
+      if (Error error = move_obstacle(*cluster, *now, move)) return error;
+      for (const auto& [broker, path] : move.log_dirs) directories[broker][now->id] = path;
+      if (now->target() == move.to) continue;
+      // The plan may be hours old, and must not undo what another operator has done since.
+      if (now->target() != move.partition->target() && now->replicas != move.partition->replicas)
+        return superseded(move);
+      changes[now->id] = move.to;
+    }
+    if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
+    // The directories come first, so that new replicas are created in them.
+    if (Error error = request_directories(admin_, directories)) return error;
+    if (Error error = first_failure(admin_.alter_reassignments(changes), proto::ErrorCode::kNone)) return error;
+    // Another command that has just ended may have removed the throttles, which no running move needed yet.
+    if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
+    idle_since_.clear();
+    return true;
+  }
+
+  Expected<bool> poll_batch() {
+    auto cluster = read_moving(admin_, pending_);
+    if (!cluster) return cluster.error();
+    const ReplicaLocations locations(*cluster);
+    std::vector<Move> unfinished;
+    std::vector<client::TopicPartition> elections;
+    Error obstacle;
+    for (const Move& move : pending_) {
+      const PartitionState* now = cluster->find(move.partition->id);
+      if (now == nullptr) continue;
+      bool running = now->reassigning(), arrived = now->replicas == move.to;
+      for (const auto& [broker, path] : move.log_dirs) {
+        const ReplicaLocations::Location location = locations.of(now->id, broker);
+        running |= !location.future_path.empty();
+        arrived &= location.path == path;
+      }
+      if (arrived && !running) {
+        const int32_t preferred = move.to.front();
+        const bool reassigned = move.to != move.partition->original();
+        if (reassigned && now->leader != preferred && has_id(cluster->live_isr(*now), preferred))
+          elections.push_back(now->id);
+        continue;
+      }
+      unfinished.push_back(move);
+      if (!obstacle) obstacle = move_obstacle(*cluster, *now, move);
+      if (running || obstacle) {
+        idle_since_.erase(now->id);
+      } else if (MoveClock::now() > idle_since_.emplace(now->id, MoveClock::now()).first->second + kMetadataDelay) {
+        return superseded(move);
+      }
+    }
+    // A partition whose election fails keeps a working leader, so only the failure of the request matters.
+    if (Error error = admin_.elect_leaders(client::ElectionType::kPreferred, elections).error()) return error;
+    finished_ += pending_.size() - unfinished.size();
+    finished_bytes_ += bytes_to_copy(pending_) - bytes_to_copy(unfinished);
+    pending_ = std::move(unfinished);
+    pending_bytes_ = 0;
+    for (const Move& move : pending_) pending_bytes_ += locations.copied_bytes(move);
+    if (obstacle) return obstacle;
+    return pending_.empty();
+  }
+
+  void show_progress(const Error& obstacle) {
+    if (MoveClock::now() < next_progress_) return;
+    next_progress_ = MoveClock::now() + kProgressInterval;
+    report(fmt::format("moved {} of {}, copied {} of {}{}{}", finished_, count_text(moves_.size(), "partition"),
+                       size_text(finished_bytes_ + pending_bytes_), size_text(total_bytes_),
+                       obstacle ? "; waiting because " : "", obstacle.message()));
+  }
+
+  client::Admin& admin_;
+  const std::span<const Move> moves_;
+  const MoveLimits limits_;
+  const uint64_t total_bytes_;
+  std::vector<Move> pending_;  // These moves of the present batch have not finished.
+  std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
+  size_t finished_ = 0;
+  uint64_t finished_bytes_ = 0;
+  uint64_t pending_bytes_ = 0;
+  MoveClock::time_point next_progress_;
+};
+
+}  // namespace
+
+Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits limits) {
+  // Moves that are running come first. Partitions without a leader are skipped, so that they block no others.
+  std::ranges::stable_partition(moves, [](const Move& move) { return move.partition->reassigning(); });
+  auto blocked = std::ranges::stable_partition(
+      moves, [](const Move& move) { return move.partition->leader >= 0 || move.added().empty(); });
+  catch_interrupts();
+  const Error error = MoveRunner(admin, {moves.begin(), blocked.begin()}, limits).run();
+  const Error cleanup = remove_idle_throttles(admin);
+  if (error || cleanup) {
+    report("any moves that have started continue; repeat the command to resume, or use --cancel instead of --execute");
+    return error ? error : cleanup;
+  }
+  if (blocked.empty()) return {};
+  return {ErrorCode::kLeaderNotAvailable,
+          fmt::format("{} without a leader could not be moved, such as {}", count_text(blocked.size(), "partition"),
+                      partition_label(blocked.front().partition->id))};
+}
+
+Error cancel_moves(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves) {
+  const ReplicaLocations locations(cluster);
+  DirectoryRequests directories;
+  client::ReassignmentChanges changes;
+  Error failure;
+  auto note = [&](const Error& error) { failure = failure ? failure : error; };
+  for (const Move& move : moves) {
+    const client::TopicPartition& id = move.partition->id;
+    for (const auto& [broker, path] : move.log_dirs) directories[broker][id] = locations.of(id, broker).path;
+    if (move.partition->reassigning()) changes[id] = std::nullopt;
+    if (changes.size() < kPartitionsPerRequest && &move != &moves.back()) continue;
+    note(first_failure(admin.alter_reassignments(changes), proto::ErrorCode::kNoReassignmentInProgress));
+    changes.clear();
+  }
+  note(request_directories(admin, directories));
+  note(remove_idle_throttles(admin));
+  return failure;
+}
+
+}  // namespace pelton::cli

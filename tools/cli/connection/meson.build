@@ -1,0 +1,7 @@
+cli_connection_sources = files(
+  'client_properties.cc',
+  'clients.cc',
+  'first_contact.cc',
+  'java_kerberos.cc',
+  'profiles.cc',
+)

@@ -1,0 +1,46 @@
+#include "tools/cli/console/client_pool.h"
+
+namespace pelton::cli::console {
+
+Error ClientPool::open(bool with_producer) {
+  clients_.set("allow.auto.create.topics", "false");
+  clients_.set("auto.offset.reset", "earliest");
+  // A scan reads only records that exist, and a waiting fetch would delay its next seek.
+  clients_.set("fetch.max.wait.ms", "10");
+  clients_.set_default("max.partition.fetch.bytes", "262144");
+  clients_.set_default("default.api.timeout.ms", "15000");
+  clients_.set_default("max.block.ms", "15000");
+  auto consumer = clients_.consumer();
+  if (!consumer) return consumer.error();
+  idle_.push_back(std::move(*consumer));
+  if (!with_producer) return {};
+  auto created = clients_.producer();
+  if (created) producer_ = std::move(*created);
+  return created.error();
+}
+
+ClientPool::~ClientPool() {
+  // The page has already reported any record that is still outstanding.
+  if (producer_) static_cast<void>(producer_->close({}));
+}
+
+Expected<client::Consumer> ClientPool::take() {
+  const std::lock_guard lock(mutex_);
+  if (idle_.empty()) return clients_.consumer();
+  client::Consumer consumer = std::move(idle_.back());
+  idle_.pop_back();
+  return consumer;
+}
+
+Expected<std::string> ClientPool::with_consumer(const std::function<Expected<std::string>(client::Consumer&)>& use) {
+  constexpr size_t kMaxIdle = 2;
+  auto consumer = take();
+  if (!consumer) return consumer.error();
+  auto result = use(*consumer);
+  const Error error = consumer->unsubscribe();
+  const std::lock_guard lock(mutex_);
+  if (!error && idle_.size() < kMaxIdle) idle_.push_back(std::move(*consumer));
+  return result;
+}
+
+}  // namespace pelton::cli::console

@@ -1,0 +1,36 @@
+// ClientPool keeps the console's producer and its idle consumers, so that a request needs no new login. After open(),
+// any thread may use it.
+#pragma once
+
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/cli/connection/clients.h"
+
+namespace pelton::cli::console {
+
+class ClientPool {
+ public:
+  explicit ClientPool(Clients clients) : clients_(std::move(clients)) {}
+  ~ClientPool();
+
+  // Creates the first clients, which checks their properties.
+  Error open(bool with_producer);
+  client::Producer& producer() { return *producer_; }
+  // Calls `use` with a consumer that has no group and no partitions.
+  Expected<std::string> with_consumer(const std::function<Expected<std::string>(client::Consumer&)>& use);
+
+ private:
+  Expected<client::Consumer> take();
+
+  std::optional<client::Producer> producer_;
+  std::mutex mutex_;
+  Clients clients_;
+  std::vector<client::Consumer> idle_;
+};
+
+}  // namespace pelton::cli::console

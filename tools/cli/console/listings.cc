@@ -1,0 +1,268 @@
+// The routes that list brokers, topics and groups. They filter, sort and page, so a response stays small.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/cli/console/routes.h"
+#include "tools/cli/operations/cluster_format.h"
+
+namespace pelton::cli::console {
+namespace {
+
+// The index is a Health.
+constexpr const char* kHealthNames[] = {"offline", "below min ISR", "under-replicated", "healthy"};
+
+template <class Number>
+std::string known(Number number) {
+  return number < 0 ? "null" : fmt::to_string(number);
+}
+
+// Collects the rows of a table, and encodes only those of the requested page.
+class Listing {
+ public:
+  // `orders` are the values that the parameter `sort` can have besides "name".
+  explicit Listing(Query& query, const std::vector<std::string_view>& orders = {})
+      : filter_(query), first_(query.numeric_cursor()), limit_(query.limit()) {
+    const std::string sort = query.text("sort").value_or("name");
+    order_ = std::ranges::find(orders, sort) - orders.begin();
+    if (order_ == orders.size() && sort != "name") query.reject("this listing cannot be sorted by " + sort);
+  }
+
+  // `ranks` has a number for each order. The highest comes first, and equal rows keep their order.
+  void add(std::string_view name, std::initializer_list<double> ranks, std::function<JsonObject()> encode) {
+    if (filter_.matches(name)) rows_.emplace(order_ < ranks.size() ? -ranks.begin()[order_] : 0, std::move(encode));
+  }
+
+  std::string page(JsonObject body = {}) const {
+    std::vector<std::string> items;
+    auto row = std::next(rows_.begin(), static_cast<ptrdiff_t>(std::min(first_, rows_.size())));
+    for (; row != rows_.end() && items.size() < limit_; ++row) items.push_back(row->second().text());
+    return body.raw("items", json_array(items))
+        .raw("next", row == rows_.end() ? "null" : known(first_ + limit_))
+        .line();
+  }
+
+ private:
+  broker::Filter filter_;
+  size_t first_, limit_, order_;
+  std::multimap<double, std::function<JsonObject()>> rows_;
+};
+
+Cached<ClusterSurvey>::Value checked_survey(Backend& backend, const Query& query) {
+  if (Error error = query.check()) return error;
+  return backend.cluster.get();
+}
+
+JsonObject topic_json(const TopicSurvey& topic, const ClusterState& state) {
+  return JsonObject()
+      .bytes("name", topic.name)
+      .raw("partitions", known(topic.partitions))
+      .raw("replicas", topic.partitions > 0 ? known(state.partitions[topic.first].replicas.size()) : "null")
+      .bytes("health", kHealthNames[std::to_underlying(topic.health)])
+      .raw("bytes", known(topic.bytes))
+      .raw("records", known(topic.records))
+      .raw("rate", known(topic.rate));
+}
+
+JsonObject broker_json(int32_t id, const ClusterState& state) {
+  const BrokerState& node = state.brokers.at(id);
+  double bytes = node.log_dirs.empty() ? -1 : 0;
+  for (const client::LogDirDescription& directory : node.log_dirs) {
+    for (const client::StoredReplica& replica : directory.replicas) add_known(bytes, replica.bytes);
+  }
+  auto is_replica = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
+  return JsonObject()
+      .integer("id", id)
+      .bytes("address", node.address)
+      .bytes("rack", node.rack)
+      .boolean("up", node.up())
+      .integer("leaders", std::ranges::count(state.partitions, id, &PartitionState::leader))
+      .integer("replicas", std::ranges::count_if(state.partitions, is_replica))
+      .raw("bytes", known(bytes));
+}
+
+JsonObject group_json(const GroupSurvey& group, double lag) {
+  return JsonObject()
+      .bytes("name", group.description.id)
+      .bytes("type", group.description.type)
+      .bytes("state", group.description.state)
+      .raw("members", group.error ? "null" : known(group.description.members.size()))
+      .raw("lag", known(lag))
+      .bytes("problem", group.error.message());
+}
+
+JsonObject member_json(const client::GroupMember& member) {
+  std::vector<std::string> assignment;
+  assignment.reserve(member.assignment.size());
+  for (const TopicPartition& partition : member.assignment) assignment.push_back(partition_object(partition).text());
+  return JsonObject()
+      .bytes("id", member.id)
+      .bytes("client_id", member.client_id)
+      .bytes("host", member.host)
+      .raw("assignment", json_array(assignment));
+}
+
+Error group_error(const Error& error, const std::string& id) {
+  if (error.code() != ErrorCode::kGroupIdNotFound) return error;
+  return {error.code(), fmt::format("group '{}' does not exist", id)};
+}
+
+}  // namespace
+
+Body session_route(Backend& backend, Query& query) {
+  if (Error error = query.check()) return error;
+  return JsonObject().boolean("writable", backend.writable).line();
+}
+
+Body overview_route(Backend& backend, Query& query) {
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const ClusterSurvey& survey = **cached;
+  double bytes = -1, rate = -1;
+  for (const TopicSurvey& topic : survey.topics) {
+    add_known(bytes, topic.bytes);
+    add_known(rate, topic.rate);
+  }
+  int64_t counts[std::size(kHealthNames)] = {};
+  for (const PartitionState& each : survey.state.partitions) ++counts[std::to_underlying(survey.state.health(each))];
+  JsonObject health;
+  for (size_t index = 0; index < std::size(counts); ++index) health.integer(kHealthNames[index], counts[index]);
+  std::vector<std::string> problems = survey.problems;
+  for (std::string& problem : problems) problem = json_bytes(problem);
+  return JsonObject()
+      .bytes("cluster_id", survey.state.id)
+      .raw("brokers", known(survey.state.brokers.size()))
+      .integer("brokers_up", std::ranges::count_if(survey.state.brokers, [](auto& each) { return each.second.up(); }))
+      .raw("topics", known(survey.topics.size()))
+      .raw("partitions", known(survey.state.partitions.size()))
+      .raw("health", health.text())
+      .raw("bytes", known(bytes))
+      .raw("rate", known(rate))
+      .raw("problems", json_array(problems))
+      .line();
+}
+
+Body brokers_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const ClusterState& state = (*cached)->state;
+  for (const auto& each : state.brokers) {
+    listing.add(each.second.address, {}, [&] { return broker_json(each.first, state); });
+  }
+  return listing.page();
+}
+
+Body topics_route(Backend& backend, Query& query) {
+  Listing listing(query, {"bytes", "records", "rate", "health"});
+  const bool internal = query.flag("internal", false);
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  for (const TopicSurvey& topic : (*cached)->topics) {
+    if (topic.internal && !internal) continue;
+    listing.add(topic.name, {topic.bytes, topic.records, topic.rate, -static_cast<double>(topic.health)},
+                [&] { return topic_json(topic, (*cached)->state); });
+  }
+  return listing.page();
+}
+
+Body partitions_route(Backend& backend, Query& query) {
+  Listing listing(query, {"bytes"});
+  const std::string name = query.required_text("topic");
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const ClusterSurvey& survey = **cached;
+  const auto topic = std::ranges::find(survey.topics, name, &TopicSurvey::name);
+  if (topic == survey.topics.end()) return no_such_topic(name);
+  for (const PartitionState& each : std::span(survey.state.partitions).subspan(topic->first, topic->partitions)) {
+    listing.add(name, {static_cast<double>(number_of(survey.sizes, each.id))}, [&] {
+      return partition_object(each.id)
+          .bytes("health", kHealthNames[std::to_underlying(survey.state.health(each))])
+          .raw("leader", known(each.leader))
+          .raw("replicas", ids_json(each.replicas))
+          .raw("isr", ids_json(each.isr))
+          .raw("start", known(number_of(survey.starts, each.id)))
+          .raw("end", known(number_of(survey.ends, each.id)))
+          .raw("bytes", known(number_of(survey.sizes, each.id)));
+    });
+  }
+  return listing.page(topic_json(*topic, survey.state));
+}
+
+Body config_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const std::string topic = query.required_text("topic");
+  if (Error error = query.check()) return error;
+  const auto entries = backend.admin.describe_configs({client::ConfigResourceType::kTopic, topic});
+  if (!entries) return topic_error(entries.error(), topic);
+  for (const bool own : {true, false}) {
+    for (const client::ConfigEntry& entry : *entries) {
+      if (own != (entry.source == client::ConfigSource::kTopic)) continue;
+      const char* source = own ? "topic" : entry.source == client::ConfigSource::kDefault ? "default" : "broker";
+      listing.add(entry.name, {}, [&entry, source] {
+        return JsonObject().bytes("name", entry.name).bytes("value", entry.value).bytes("source", source);
+      });
+    }
+  }
+  return listing.page();
+}
+
+// With the parameter `topic`, the route lists the groups of that topic with their lag in it.
+Body groups_route(Backend& backend, Query& query) {
+  Listing listing(query, {"lag"});
+  const auto topic = query.text("topic");
+  if (Error error = query.check()) return error;
+  const auto groups = backend.groups.get();
+  if (!groups) return groups.error();
+  bool incomplete = false;
+  for (const GroupSurvey& group : **groups) {
+    double lag = -1;
+    bool listed = !topic;
+    for (const auto& [partition, progress] : group.progress) {
+      if (topic && partition.topic != *topic) continue;
+      listed = true;
+      add_known(lag, progress.lag);
+    }
+    if (listed) listing.add(group.description.id, {lag}, [&group, lag] { return group_json(group, lag); });
+    incomplete |= !listed && group.error.retriable();
+  }
+  return listing.page(JsonObject().boolean("incomplete", incomplete));
+}
+
+Body members_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const std::string id = query.required_text("group");
+  if (Error error = query.check()) return error;
+  const auto group = backend.admin.describe_group(id);
+  if (!group) return group_error(group.error(), id);
+  for (const auto& member : group->members) listing.add(member.client_id, {}, [&] { return member_json(member); });
+  return listing.page();
+}
+
+Body offsets_route(Backend& backend, Query& query) {
+  Listing listing(query, {"lag"});
+  const std::string id = query.required_text("group");
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const GroupSurvey group = survey_group(backend.admin, **cached, id);
+  if (group.error) return group_error(group.error, id);
+  double lag = -1;
+  for (const auto& each : group.progress) {
+    add_known(lag, each.second.lag);
+    listing.add(each.first.topic, {static_cast<double>(each.second.lag)}, [&] {
+      return partition_object(each.first)
+          .raw("committed", known(each.second.committed))
+          .raw("end", known(each.second.end))
+          .raw("lag", known(each.second.lag));
+    });
+  }
+  return listing.page(group_json(group, lag));
+}
+
+}  // namespace pelton::cli::console

@@ -1,0 +1,65 @@
+// Reads the state that the console lists. A number is -1 if it is unknown, because a broker is down or the user lacks
+// a permission.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "pelton/admin.h"
+#include "tools/cli/base/command.h"
+#include "tools/cli/rules/cluster_state.h"
+
+namespace pelton::cli::console {
+
+using client::TopicPartition;
+using PartitionNumbers = std::map<TopicPartition, int64_t>;
+
+int64_t number_of(const PartitionNumbers& numbers, const TopicPartition& partition);
+
+// A total stays unknown until one of its parts is known.
+template <class Number>
+void add_known(double& total, Number part) {
+  if (part >= 0) total = std::max(total, 0.0) + static_cast<double>(part);
+}
+
+struct TopicSurvey {
+  std::string name;
+  bool internal = false;
+  size_t first = 0;  // It is the index of the topic's first partition in the ClusterState.
+  size_t partitions = 0;
+  Health health = Health::kHealthy;
+  double bytes = -1;  // Each partition counts with its largest replica.
+  double records = -1;
+  double rate = -1;  // It is the growth of the end offsets per second since the previous survey.
+};
+
+struct ClusterSurvey {
+  ClusterState state;
+  std::vector<TopicSurvey> topics;
+  PartitionNumbers starts, ends, sizes;
+  std::chrono::steady_clock::time_point ends_time;
+  std::vector<std::string> problems;
+};
+
+struct GroupProgress {
+  int64_t committed = -1;
+  int64_t end = -1;
+  int64_t lag = -1;
+};
+
+struct GroupSurvey {
+  client::GroupDescription description;
+  std::map<TopicPartition, GroupProgress> progress;  // It also has the assigned partitions that lack an offset.
+  Error error;
+};
+using GroupSurveys = std::vector<GroupSurvey>;
+
+Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey* previous);
+Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster);
+GroupSurvey survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id);
+
+}  // namespace pelton::cli::console

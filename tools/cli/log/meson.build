@@ -1,0 +1,18 @@
+cli_log_sources = files(
+  'log_adopt.cc',
+  'log_backup.cc',
+  'log_catalog.cc',
+  'log_commands.cc',
+  'log_directory.cc',
+  'log_dump.cc',
+  'log_epochs.cc',
+  'log_identity.cc',
+  'log_indexes.cc',
+  'log_journal.cc',
+  'log_partition.cc',
+  'log_plan.cc',
+  'log_repair.cc',
+  'log_scan.cc',
+  'log_segment_bytes.cc',
+  'log_transactions.cc',
+)

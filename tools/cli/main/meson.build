@@ -1,0 +1,4 @@
+cli_main_sources = files(
+  'completion.cc',
+  'main.cc',
+)

@@ -1,0 +1,38 @@
+// The text and JSON that the cluster commands share.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/cli/base/format.h"
+#include "tools/cli/rules/cluster_state.h"
+
+namespace pelton::cli {
+
+using PartitionList = std::vector<const PartitionState*>;
+
+// Keeps empty elements.
+std::vector<std::string> comma_separated(std::string_view text);
+std::string address_text(const std::string& host, int32_t port);
+std::string ids_text(const BrokerIds& ids);
+std::string ids_json(const BrokerIds& ids);
+// Returns a text such as "1.5 GiB".
+std::string size_text(uint64_t bytes);
+// Returns a text such as "1 replica" or "2 replicas".
+std::string count_text(size_t count, std::string_view noun);
+std::string partition_label(const client::TopicPartition& partition);
+// Returns an object with the fields topic and partition.
+JsonObject partition_object(const client::TopicPartition& partition);
+
+// Shows the heading and at most 50 rows. It returns nothing if there is only the heading.
+std::string short_table(TableRows rows);
+// Returns a line for each broker that is down.
+std::string down_brokers_text(const ClusterState& cluster);
+// The minimum ISR of these partitions must have been read.
+std::string health_table(const ClusterState& cluster, const PartitionList& partitions);
+std::string health_json(const ClusterState& cluster, const PartitionList& partitions);
+
+}  // namespace pelton::cli

@@ -1,0 +1,198 @@
+#include "tools/cli/operations/cluster_reader.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <thread>
+#include <utility>
+
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/operations/cluster_format.h"
+
+namespace pelton::cli {
+namespace {
+
+Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignments(client::Admin& admin) {
+  auto reassignments = admin.list_reassignments();
+  if (reassignments) return reassignments;
+  const Error& error = reassignments.error();
+  if (!error.retriable()) return explain_denial(error, "Describe on the cluster");
+  return Error(error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message()));
+}
+
+}  // namespace
+
+Expected<client::Admin> cluster_admin(Clients clients) {
+  clients.set_default("socket.connection.setup.timeout.ms", "3000");
+  clients.set_default("request.timeout.ms", "10000");
+  // The first contact has an even shorter timeout, which the next default would override.
+  if (auto first = clients.admin(); !first) return first;
+  clients.set_default("default.api.timeout.ms", "15000");
+  return clients.admin();
+}
+
+Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed) {
+  auto description = admin.describe_cluster();
+  if (!description) return description.error();
+  ClusterState cluster{.id = description->id};
+  BrokerIds unfenced;
+  for (const client::BrokerDescription& broker : description->brokers) {
+    cluster.brokers[broker.id] = {address_text(broker.host, broker.port), broker.rack,
+                                  broker.fenced ? "it is fenced" : ""};
+    if (!broker.fenced) unfenced.push_back(broker.id);
+  }
+  auto responses = admin.describe_log_dirs(unfenced, listed);
+  if (!responses) return responses.error();
+  for (auto& [id, log_dirs] : *responses) {
+    if (log_dirs) {
+      cluster.brokers[id].log_dirs = std::move(*log_dirs);
+    } else if (log_dirs.error().code() == ErrorCode::kClusterAuthorizationFailed) {
+      return explain_denial(log_dirs.error(), "Describe on the cluster");
+    } else {
+      cluster.brokers[id].down_reason = fmt::format("it does not respond ({})", log_dirs.error().message());
+    }
+  }
+  return cluster;
+}
+
+Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& listed) {
+  auto cluster = read_brokers(admin, listed);
+  if (!cluster) return cluster;
+  auto topics = admin.list_topics();
+  if (!topics) return topics.error();
+  for (client::TopicDescription& topic : *topics) {
+    for (client::PartitionInfo& info : topic.partitions) {
+      for (int32_t broker : info.replicas) cluster->brokers.try_emplace(broker);
+      cluster->partitions.push_back(
+          {{topic.name, info.partition}, info.leader, std::move(info.replicas), std::move(info.in_sync_replicas)});
+    }
+  }
+  for (const auto& [id, broker] : cluster->brokers) {
+    for (const client::LogDirDescription& directory : broker.log_dirs) {
+      for (const client::StoredReplica& replica : directory.replicas) {
+        PartitionState* partition = cluster->find(replica.partition);
+        if (partition != nullptr) partition->bytes = std::max(partition->bytes, static_cast<uint64_t>(replica.bytes));
+      }
+    }
+  }
+  return cluster;
+}
+
+Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
+  auto reassignments = list_reassignments(admin);
+  if (!reassignments) return reassignments.error();
+  for (auto& [id, reassignment] : *reassignments) {
+    PartitionState* partition = cluster.find(id);
+    if (partition == nullptr) continue;
+    for (int32_t broker : reassignment.replicas) cluster.brokers.try_emplace(broker);
+    partition->replicas = std::move(reassignment.replicas);
+    partition->adding = std::move(reassignment.adding);
+    partition->removing = std::move(reassignment.removing);
+  }
+  return {};
+}
+
+Expected<ClusterState> read_for_planning(client::Admin& admin) {
+  auto earlier = list_reassignments(admin);
+  if (!earlier) return earlier.error();
+  auto cluster = read_cluster(admin, kAllReplicas);
+  if (!cluster) return cluster;
+  // If a reassignment ends meanwhile, its old and new replicas together must not pass for the replication factor.
+  for (const auto& [id, reassignment] : *earlier) {
+    PartitionState* partition = cluster->find(id);
+    if (partition == nullptr || partition->replicas != reassignment.replicas) continue;
+    partition->replicas = without_ids(reassignment.replicas, reassignment.removing);
+  }
+  if (Error error = read_reassignments(admin, *cluster)) return error;
+  return cluster;
+}
+
+Error read_min_isr(client::Admin& admin, ClusterState& cluster,
+                   const std::function<bool(const PartitionState&)>& wanted) {
+  const std::string key = "min.insync.replicas";
+  std::vector<std::string> topics;
+  for (const PartitionState& partition : cluster.partitions) {
+    const std::string& topic = partition.id.topic;
+    if ((topics.empty() || topics.back() != topic) && wanted(partition)) topics.push_back(topic);
+  }
+  auto settings = admin.topic_settings(topics, {key});
+  if (!settings) return explain_denial(settings.error(), "DescribeConfigs on all topics");
+  for (PartitionState& partition : cluster.partitions) {
+    auto found = settings->find(partition.id.topic);
+    if (found == settings->end()) continue;
+    const int64_t value = parse_integer(found->second[key]).value_or(0);
+    if (value < 1) return {ErrorCode::kMalformedResponse, fmt::format("topic {} has no valid {}", found->first, key)};
+    partition.min_isr = static_cast<size_t>(value);
+  }
+  return {};
+}
+
+Error check_all_visible(client::Admin& admin, ClusterState& cluster, int32_t broker) {
+  if (!cluster.is_up(broker)) return {};
+  auto responses = admin.describe_log_dirs({broker});
+  if (!responses) return responses.error();
+  const auto& log_dirs = responses->at(broker);
+  if (!log_dirs) return log_dirs.error();
+  std::vector<std::string> unlisted;
+  for (const client::LogDirDescription& directory : *log_dirs) {
+    for (const client::StoredReplica& replica : directory.replicas) {
+      const std::string& topic = replica.partition.topic;
+      if (cluster.find({topic, 0}) == nullptr && (unlisted.empty() || unlisted.back() != topic)) {
+        unlisted.push_back(topic);
+      }
+    }
+  }
+  // A topic is also unlisted if it has just been created or deleted, so only a denial counts.
+  for (const std::string& topic : unlisted) {
+    const Error error = admin.describe_topic(topic).error();
+    if (error.code() == ErrorCode::kTopicAuthorizationFailed) return explain_denial(error, "Describe on all topics");
+  }
+  return {};
+}
+
+Error check_known(const ClusterState& cluster, int32_t broker) {
+  if (cluster.brokers.contains(broker)) return {};
+  return {ErrorCode::kInvalidArgument, fmt::format("broker {} is not registered", broker)};
+}
+
+Error check_up(const ClusterState& cluster, int32_t broker) {
+  if (Error error = check_known(cluster, broker)) return error;
+  if (cluster.is_up(broker)) return {};
+  return {ErrorCode::kNetwork, fmt::format("broker {} is down: {}", broker, cluster.brokers.at(broker).down_reason)};
+}
+
+BrokerIds broker_ids_option(Arguments& arguments, std::string_view option) {
+  BrokerIds ids;
+  for (const std::string& value : arguments.texts(option)) {
+    for (const std::string& word : comma_separated(value)) {
+      const int64_t id = parse_integer(word).value_or(-1);
+      if (id < 0 || id > INT32_MAX || has_id(ids, static_cast<int32_t>(id))) {
+        arguments.fail(fmt::format("{} needs distinct broker ids, not '{}'", option, value));
+        return {};
+      }
+      ids.push_back(static_cast<int32_t>(id));
+    }
+  }
+  return ids;
+}
+
+Error run_check(Arguments& arguments, const std::function<Expected<Verdict>(client::Admin&)>& check) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds kPause{500};
+  const auto deadline = Clock::now() + std::chrono::seconds(arguments.number("--wait", 0, INT32_MAX).value_or(0));
+  const Clients clients(arguments);
+  for (auto admin = cluster_admin(clients);;) {
+    const Expected<Verdict> verdict = admin ? check(*admin) : Expected<Verdict>(admin.error());
+    if ((verdict ? verdict->yes : !verdict.error().retriable()) || Clock::now() >= deadline) {
+      if (!verdict) return verdict.error();
+      if (Error error = print(verdict->output)) return error;
+      return verdict->yes ? Error() : check_failed();
+    }
+    std::this_thread::sleep_for(kPause);
+    if (!admin) admin = cluster_admin(clients);
+  }
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,58 @@
+// Connects to a cluster and fills in a ClusterState. A command reads only the parts that it needs.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pelton/admin.h"
+#include "proto/messages/error_code.h"
+#include "tools/cli/base/command.h"
+#include "tools/cli/connection/clients.h"
+#include "tools/cli/rules/cluster_state.h"
+
+namespace pelton::cli {
+
+// Selects the replicas that the brokers list in their log directories.
+using ListedReplicas = std::optional<std::vector<client::TopicPartition>>;
+inline const ListedReplicas kAllReplicas = std::nullopt;
+inline const ListedReplicas kNoReplicas = std::vector<client::TopicPartition>();
+
+// Tests for one of Kafka's codes that the library does not name.
+inline bool has_code(const Error& error, proto::ErrorCode code) { return error.code() == static_cast<ErrorCode>(code); }
+
+// Returns a client with short timeouts, so that a node that hangs delays a command only briefly.
+Expected<client::Admin> cluster_admin(Clients clients);
+
+// Contacts every unfenced broker. The result has no partitions.
+Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed);
+// Also reads the partitions, but neither their reassignments nor their minimum ISR.
+Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& listed);
+// This is the only part that needs the controllers.
+Error read_reassignments(client::Admin& admin, ClusterState& cluster);
+// Reads all that a plan needs: the partitions with their sizes, directories and reassignments.
+Expected<ClusterState> read_for_planning(client::Admin& admin);
+Error read_min_isr(client::Admin& admin, ClusterState& cluster,
+                   const std::function<bool(const PartitionState&)>& wanted);
+// Metadata omits the topics that the user may not describe. This fails if the broker stores any of them.
+Error check_all_visible(client::Admin& admin, ClusterState& cluster, int32_t broker);
+
+// Fails if the cluster does not know the broker.
+Error check_known(const ClusterState& cluster, int32_t broker);
+// Also fails if the broker is down.
+Error check_up(const ClusterState& cluster, int32_t broker);
+// Returns the distinct ids in all values of an option. A value may list several, separated by commas.
+BrokerIds broker_ids_option(Arguments& arguments, std::string_view option);
+
+struct Verdict {
+  bool yes = false;
+  std::string output;
+};
+
+// Runs a check once, or with --wait until it says yes, and prints its last output. The wait outlasts retriable errors.
+Error run_check(Arguments& arguments, const std::function<Expected<Verdict>(client::Admin&)>& check);
+
+}  // namespace pelton::cli

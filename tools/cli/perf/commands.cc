@@ -1,0 +1,140 @@
+#include "tools/cli/perf/commands.h"
+
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <fstream>
+#include <list>
+#include <utility>
+
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/perf/render.h"
+#include "tools/cli/perf/target.h"
+
+namespace pelton::cli::perf {
+namespace {
+
+class Comparison {
+ public:
+  explicit Comparison(Arguments& arguments) : arguments_(arguments), load_(arguments) {}
+
+  // Checks the side's properties and its connection, so that a mistake shows before any load. `options` must stay
+  // valid until run() returns.
+  Error add_side(const std::string& label, Arguments& options) {
+    if (arguments_.error()) return arguments_.error();
+    Clients& clients = clients_.emplace_back(options);
+    clients.set("auto.offset.reset", "earliest");
+    clients.set_default("security.protocol", "PLAINTEXT");
+    if (clients.get("acks") == "0") options.fail("this measurement needs acknowledgements, so acks must be 1 or all");
+    const std::string address = clients.get("bootstrap.servers");
+    if (auto producer = clients.producer(); !producer) return producer.error();
+    if (auto consumer = clients.consumer(); !consumer) return consumer.error();
+    auto admin = clients.admin_with_timeout(30'000);
+    if (!admin) return admin.error();
+    admins_.push_back(std::move(*admin));
+    sides_.push_back({label.empty() ? address : label, address, clients.get("security.protocol")});
+    return {};
+  }
+
+  Error run() {
+    if (Error error = write_page("", std::ios::app)) return error;
+    catch_interrupts();
+    PerfClock::calibrate();
+    Error failure = run_rounds();
+    const size_t complete = sides_.back().rounds.size();
+    if (interrupted()) report(fmt::format("interrupted after {} of {} rounds", complete, load_.rounds));
+    if (complete == 0) return failure;
+    for (Side& side : sides_) side.rounds.resize(complete);
+    Summary summary = summarize(load_, sides_);
+    if (failure) summary.notes.push_back("The run failed in " + failure.message());
+    Error written = write_page(render_html(summary), std::ios::trunc);
+    Error printed = print(arguments_.has("--json") ? render_json(summary, load_, sides_) : render_text(summary));
+    return failure ? failure : written ? written : printed;
+  }
+
+ private:
+  Error run_rounds() {
+    for (int64_t number = 1; number <= load_.rounds; ++number) {
+      for (size_t i = 0; i < sides_.size(); ++i) {
+        const std::string title = fmt::format("round {} of {}, {}", number, load_.rounds, sides_[i].label);
+        auto round = run_round(clients_[i], admins_[i], load_, title);
+        if (!round) return {round.error().code(), fmt::format("{}: {}", title, round.error().message())};
+        if (interrupted()) return {};
+        sides_[i].rounds.push_back(std::move(*round));
+      }
+    }
+    return {};
+  }
+
+  [[nodiscard]] Error write_page(std::string_view html, std::ios::openmode mode) const {
+    const std::string path = arguments_.text("--html");
+    if (path.empty() || std::ofstream(path, mode) << html << std::flush) return {};
+    return stream_error("write " + path, errno);
+  }
+
+  Arguments& arguments_;
+  Load load_;
+  std::vector<Side> sides_;  // The next two members have one element for each side.
+  std::vector<Clients> clients_;
+  std::vector<client::Admin> admins_;
+};
+
+Error run_single(Arguments& arguments) {
+  Comparison comparison(arguments);
+  if (Error error = comparison.add_side("", arguments)) return error;
+  return comparison.run();
+}
+
+Error run_compare(Arguments& arguments) {
+  if (arguments.texts("--target").size() < 2) arguments.fail("name at least two targets, or use 'perf run'");
+  if (arguments.has("--bootstrap-server")) arguments.fail("name each address as a target, without --bootstrap-server");
+  if (arguments.error()) return arguments.error();
+  std::list<Target> targets;
+  std::list<Arguments> options;
+  Comparison comparison(arguments);
+  for (const std::string& text : arguments.texts("--target")) {
+    const Target& target = targets.emplace_back(parse_target(arguments, text));
+    const std::vector<std::string_view> words(target.options.begin(), target.options.end());
+    if (Error error = comparison.add_side(target.label, options.emplace_back(Command{}, words))) {
+      const std::string message = fmt::format("{}: {}", target.label, error.message());
+      if (options.back().error()) arguments.fail(message);
+      return {error.code(), message};
+    }
+  }
+  return comparison.run();
+}
+
+std::vector<Option> with_load_options(std::vector<Option> options) {
+  for (const Option& option : Load::options()) options.push_back(option);
+  options.push_back({"--json", "", "Print the result as a JSON object."});
+  options.push_back({"--html", "FILE", "Also write the result as a self-contained page."});
+  return options;
+}
+
+}  // namespace
+
+Command run_command() {
+  return {
+      .name = "perf run",
+      .summary = "Measure throughput and end-to-end latency on temporary topics.",
+      .options = with_load_options({}),
+      .run = run_single,
+  };
+}
+
+Command compare_command() {
+  return {
+      .name = "perf compare",
+      .summary = "Compare listeners or clusters under the same load.",
+      .positional = "--target",
+      .options = with_load_options({{"--target", "TARGET", "An address, a profile or a properties file.", true}}),
+      .notes =
+          "A target is [PROTOCOL://]HOST:PORT, a profile, or a path with a slash. LABEL= before it names its "
+          "column.\n\n"
+          "Example:\n"
+          "  pelton-cli perf compare plain=broker:9092 tls=SSL://broker:9093 -X ssl.ca.location=ca.pem",
+      .run = run_compare,
+  };
+}
+
+}  // namespace pelton::cli::perf

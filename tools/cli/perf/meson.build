@@ -1,0 +1,15 @@
+cli_perf_sources = files(
+  'commands.cc',
+  'cpu_meter.cc',
+  'load.cc',
+  'perf.cc',
+  'perf_clock.cc',
+  'perf_report.cc',
+  'reader.cc',
+  'render.cc',
+  'round.cc',
+  'scratch_topic.cc',
+  'summary.cc',
+  'target.cc',
+  'writer.cc',
+)

@@ -1,0 +1,45 @@
+// Reduces the rounds of all sides to medians, ranges and notes.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/cli/base/format.h"
+#include "tools/cli/perf/round.h"
+
+namespace pelton::cli::perf {
+
+struct Side {
+  std::string label;
+  std::string address;
+  std::string protocol;
+  std::vector<Round> rounds{};
+};
+
+struct Spread {
+  double median = 0;
+  double min = 0;
+  double max = 0;
+  double ratio = 1;   // This divides the median by that of the first side.
+  bool equal = true;  // The range overlaps that of the first side.
+  std::string text{};
+};
+
+struct Figure {
+  std::string_view field;
+  std::string_view title;
+  std::vector<Spread> sides{};
+};
+
+struct Summary {
+  std::string load;
+  TableRows settings;  // The first row holds the labels.
+  std::vector<Figure> figures;
+  std::vector<std::string> notes;
+};
+
+// All sides must have the same number of rounds, and at least one.
+Summary summarize(const Load& load, const std::vector<Side>& sides);
+
+}  // namespace pelton::cli::perf

@@ -1,0 +1,131 @@
+// `pelton-cli log restore` rebuilds a single node from its object store.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/core/config/load_config.h"
+#include "tools/cli/base/results.h"
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/base/times.h"
+#include "tools/cli/log/log_commands.h"
+#include "tools/cli/restore/restore_files.h"
+#include "tools/cli/restore/restore_report.h"
+
+namespace pelton::cli {
+namespace logs {
+namespace {
+
+constexpr size_t kMaxServerConfigBytes = 16 << 20;
+
+Outcome<broker::BrokerConfig> load_server_config(const Arguments& arguments) {
+  broker::ConfigSources sources;
+  sources.overrides = arguments.texts("--override");
+  for (char** variable = environ; *variable != nullptr; ++variable) sources.environment.emplace_back(*variable);
+  if (arguments.has("--server-config")) {
+    sources.file_name = arguments.text("--server-config");
+    auto text = read_file(files(), sources.file_name, kMaxServerConfigBytes);
+    // The name is omitted, because it may be a secret that lacks its --override.
+    if (!text) return std::unexpected("cannot read the broker's configuration file: " + to_string(text.error()));
+    sources.file_text = std::move(*text);
+  }
+  std::vector<std::string> notices;
+  auto config = load_config(sources, notices);
+  if (!config) return std::unexpected(fmt::format("{}", fmt::join(config.error(), "; ")));
+  if (config->cluster.enabled) {
+    return std::unexpected("only a single node can be restored; a broker of a cluster copies from the other replicas");
+  }
+  if (!config->remote.enabled) {
+    return std::unexpected("the broker's configuration must have remote.log.storage.system.enable=true");
+  }
+  return std::move(*config);
+}
+
+std::string describe_backup(RestoreBucket& bucket, const std::string& id) {
+  const auto bytes = bucket.read_backup(id);
+  if (!bytes) return bytes.error();
+  const auto backup = storage::decode_backup(*bytes);
+  if (!backup) return backup.error();
+  size_t segments = 0;
+  for (const storage::BackupPartition& partition : backup->partitions) {
+    const auto listed = bucket.partitions().find({partition.topic_id, partition.index});
+    if (listed != bucket.partitions().end()) segments += listed->second.manifests.size();
+  }
+  return fmt::format("written {}, cluster {}, {} partitions, {} remote segments", format_time(backup->header.time_ms),
+                     backup->header.cluster_id, backup->partitions.size(), segments);
+}
+
+// The newest backup is not the default, because it may be that of a broker that was started on the empty disk.
+Outcome<std::vector<uint8_t>> read_chosen_backup(RestoreBucket& bucket, const Arguments& arguments) {
+  if (Outcome<> listed = bucket.list(); !listed) return std::unexpected(listed.error());
+  const std::vector<std::string>& ids = bucket.backup_ids();
+  if (ids.empty()) {
+    return std::unexpected(
+        "the store has no backup; check its location and rsm.config.key.prefix. A broker writes one only with "
+        "pelton.remote.backup.enable=true and a tiered topic");
+  }
+  const std::string chosen = arguments.text("--backup", ids.size() == 1 ? ids.front() : "");
+  if (std::ranges::count(ids, chosen) > 0) return bucket.read_backup(chosen);
+  for (const std::string& id : ids) report(fmt::format("backup {}: {}", id, describe_backup(bucket, id)));
+  return std::unexpected("choose one of these backups with --backup ID");
+}
+
+Error carry_out_restore(const Arguments& arguments, const RestorePlan& plan, const broker::BrokerConfig& config) {
+  auto is_damaged = [](const auto& entry) { return !entry.second.chain.damage.empty(); };
+  const bool refused = !arguments.has("--accept-loss") && std::ranges::any_of(plan.partitions, is_damaged);
+  const bool execute = arguments.has("--execute") && !refused;
+  const Outcome<> written = execute ? write_restored_node(plan, config) : Outcome<>();
+  if (!written) return {ErrorCode::kSystem, "the restore has failed: " + written.error()};
+  if (Error error = print_restore_report(arguments, plan, execute)) return error;
+  if (refused) {
+    return {ErrorCode::kCorruptMessage,
+            "objects are missing or damaged; put them back, or add --accept-loss. The restored broker may then delete "
+            "the dropped segments"};
+  }
+  if (!execute && !arguments.has("--json")) return print("Add --execute to restore the node.\n");
+  return {};
+}
+
+Error run_restore(Arguments& arguments) {
+  arguments.exclusive({"--dry-run", "--execute"});
+  if (arguments.error()) return arguments.error();
+  const Outcome<broker::BrokerConfig> config = load_server_config(arguments);
+  if (!config) return {ErrorCode::kInvalidProperty, config.error()};
+  const Outcome<> empty = arguments.has("--execute") ? check_directories_are_empty(*config) : Outcome<>();
+  if (!empty) return {ErrorCode::kSystem, empty.error()};
+  const auto backend = open_store(*config->remote.store);
+  if (!backend) return {ErrorCode::kSystem, backend.error()};
+  RestoreBucket bucket(**backend, config->remote.key_prefix);
+  const auto bytes = read_chosen_backup(bucket, arguments);
+  if (!bytes) return {ErrorCode::kSystem, bytes.error()};
+  auto backup = storage::decode_backup(*bytes);
+  if (!backup) return {ErrorCode::kCorruptMessage, "the backup cannot be used: " + backup.error()};
+  const Outcome<RestorePlan> plan = plan_restore(bucket, std::move(*backup), *config);
+  if (!plan) return {ErrorCode::kSystem, plan.error()};
+  return carry_out_restore(arguments, *plan, *config);
+}
+
+}  // namespace
+}  // namespace logs
+
+Command log_restore_command() {
+  return {.name = "log restore",
+          .summary = "Rebuild a single node from its object store.",
+          .positional = "--server-config",
+          .options = {{"--server-config", "FILE", "The broker's server.properties. KAFKA_* variables apply too."},
+                      {"--override", "KEY=VALUE", "Set a key of the broker.", true},
+                      {"--backup", "ID", "The backup to use if the store has several."},
+                      {"--dry-run", "", "Only print what would be restored and lost (default)."},
+                      {"--execute", "", "Fill the log directories, which must be empty."},
+                      {"--accept-loss", "", "Continue although objects are missing or damaged."},
+                      kJsonLinesOption},
+          .notes = "Run it as the broker's user. It changes no object. The exit code is 3 for damage.",
+          .run = logs::run_restore,
+          .offline = true};
+}
+
+}  // namespace pelton::cli

@@ -1,0 +1,57 @@
+#include "tools/cli/rules/cluster_state.h"
+
+#include <algorithm>
+
+namespace pelton::cli {
+
+bool has_id(const BrokerIds& ids, int32_t id) { return std::ranges::find(ids, id) != ids.end(); }
+
+BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed) {
+  std::erase_if(ids, [&](int32_t id) { return has_id(removed, id); });
+  return ids;
+}
+
+bool ClusterState::is_up(int32_t broker) const {
+  auto found = brokers.find(broker);
+  return found != brokers.end() && found->second.up();
+}
+
+PartitionState* ClusterState::find(const client::TopicPartition& partition) {
+  auto found = std::ranges::partition_point(partitions, [&](const auto& each) { return each.id < partition; });
+  return found != partitions.end() && found->id == partition ? &*found : nullptr;
+}
+
+BrokerIds ClusterState::live_isr(const PartitionState& partition) const {
+  BrokerIds ids = partition.isr;
+  std::erase_if(ids, [&](int32_t broker) { return !is_up(broker); });
+  return ids;
+}
+
+Health ClusterState::health(const PartitionState& partition) const {
+  if (!is_up(partition.leader)) return Health::kOffline;
+  const size_t in_sync = live_isr(partition).size();
+  if (in_sync >= partition.original().size()) return Health::kHealthy;
+  return in_sync < partition.min_isr ? Health::kBelowMinIsr : Health::kUnderReplicated;
+}
+
+StopEffect ClusterState::stop_effect(const PartitionState& partition, int32_t broker) const {
+  if (partition.leader < 0 || !has_id(partition.isr, broker)) return StopEffect::kNone;
+  const size_t remaining = without_ids(live_isr(partition), {broker}).size();
+  if (remaining >= partition.min_isr) return StopEffect::kNone;
+  const size_t possible = without_ids(partition.original(), {broker}).size();
+  return remaining < possible ? StopEffect::kHarmful : StopEffect::kUnavoidable;
+}
+
+bool ClusterState::needs_adding_replicas(const PartitionState& partition) const {
+  const BrokerIds live = live_isr(partition);
+  const size_t needed = std::min({partition.min_isr, live.size(), partition.original().size()});
+  return without_ids(live, partition.adding).size() < needed ||
+         (!partition.isr.empty() && without_ids(partition.isr, partition.adding).empty());
+}
+
+bool replica_lags(const PartitionState& partition, int32_t broker) {
+  return partition.leader >= 0 && has_id(partition.replicas, broker) && !has_id(partition.isr, broker) &&
+         !has_id(partition.adding, broker);
+}
+
+}  // namespace pelton::cli

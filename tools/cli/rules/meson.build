@@ -1,0 +1,4 @@
+cli_rules_sources = files(
+  'cluster_state.cc',
+  'replica_planner.cc',
+)
