@@ -19,6 +19,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/core/shard/metadata_listener.h"
+#include "broker/core/shard/shard_calls.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/log/shard_storage.h"
@@ -57,6 +58,7 @@ struct ShardCounters {
 
 struct BrokerShard {
   Shard& shard;
+  ShardCalls calls{shard};  // It outlives every member that can hold a CallReply.
   // This shard's own copy of the newest configuration; changes in use_catalog(), between two turns' work.
   const BrokerConfig& config;
   const storage::LogDirs& log_dirs;

@@ -1,3 +1,4 @@
 sources = files(
   'broker_shard.cc',
+  'shard_calls.cc',
 )

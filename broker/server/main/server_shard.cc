@@ -186,6 +186,7 @@ void ServerShard::stop_tiering() {
 }
 
 ServerShard::~ServerShard() {
+  calls.close();
   channel_->close();
   share_router_->close();
 }
