@@ -11,6 +11,7 @@
 #include "client/config/librdkafka_properties.h"
 #include "client/config/tls_config.h"
 #include "client/config/tls_renewal.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/java_values.h"
 #include "reactor/base/printable.h"
@@ -152,10 +153,9 @@ ClientConfig read_client_config(PropertyReader& reader, std::string_view kind, L
 
 uint64_t backoff_ns(int64_t initial_ms, int64_t max_ms, int32_t attempts, uint64_t random) {
   uint64_t max = ns_of_ms(max_ms);
-  uint64_t delay = ns_of_ms(initial_ms);
-  if (delay >= max) return max;
-  for (int32_t i = 0; i < attempts && delay != 0 && delay < max; ++i) delay *= 2;
-  delay = std::min(delay, max);
+  uint64_t first = ns_of_ms(initial_ms);
+  if (first >= max) return max;
+  uint64_t delay = backoff_after(attempts, first, max);
   return std::min(max, delay - delay / 5 + random % (2 * (delay / 5) + 1));
 }
 

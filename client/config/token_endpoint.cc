@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "client/config/tls_config.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/base64.h"
 #include "reactor/http/http_get.h"
 
@@ -20,6 +21,8 @@ namespace {
 
 constexpr size_t kMaxTokenResponseBytes = 256 * 1024;
 constexpr int kMaxTokenAttempts = 4;
+constexpr std::chrono::milliseconds kFirstTokenPause{100};
+constexpr std::chrono::milliseconds kMaxTokenPause{400};
 
 std::string form_encoded(std::string_view text) {
   std::string encoded;
@@ -73,8 +76,8 @@ std::string describe_rejection(const HttpReply& reply) {
 Result<HttpReply, std::string> post_with_retries(HttpRequest request) {
   using std::chrono::steady_clock;
   const auto deadline = steady_clock::now() + request.timeout;
-  std::chrono::milliseconds pause(100);
-  for (int attempt = 1;; ++attempt, pause *= 2) {
+  for (int attempt = 1;; ++attempt) {
+    const auto pause = backoff_after(attempt - 1, kFirstTokenPause, kMaxTokenPause);
     auto reply = http_exchange(request, {});
     bool is_transient = !reply || reply->status >= 500 || reply->status == 429;
     request.timeout = std::chrono::floor<std::chrono::milliseconds>(deadline - steady_clock::now()) - pause;

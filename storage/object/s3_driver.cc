@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "reactor/base/backoff.h"
 #include "reactor/base/base64.h"
 #include "storage/object/credentials.h"
 
@@ -90,6 +91,8 @@ class S3Driver final : public StoreDriver {
 
   StoreResult<void> run(StoreOperation& operation) override {
     constexpr int kMaxAttempts = 4;
+    constexpr int kFirstSteps = 2;
+    constexpr int kMaxSteps = 8;
     auto request = request_for(operation);
     if (!request) return std::unexpected(request.error());
     for (int attempts = 1;; ++attempts) {
@@ -97,7 +100,7 @@ class S3Driver final : public StoreDriver {
       if (result || result.error().kind != kUnavailable || attempts == kMaxAttempts) return result;
       // The backoff is 100 to 200 ms at first, and then doubles.
       std::chrono::milliseconds step(50 + std::random_device()() % 50);
-      for (int steps = 1 << attempts; steps > 0; --steps) {
+      for (int steps = backoff_after(attempts - 1, kFirstSteps, kMaxSteps); steps > 0; --steps) {
         if (!operation.heartbeat()) return result;
         std::this_thread::sleep_for(step);
       }

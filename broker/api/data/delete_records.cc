@@ -24,6 +24,7 @@
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "storage/dir/log_starts.h"
 
@@ -104,7 +105,7 @@ bool poll_replicas(BrokerShard& here, RecordsSlot& slot) {
     return true;
   }
   loop.timers().start(slot.poll, std::min(loop.now_ns() + slot.poll_ns, slot.deadline_ns));
-  slot.poll_ns = std::min(2 * slot.poll_ns, kMaxPollNs);
+  slot.poll_ns = next_backoff(slot.poll_ns, kFirstPollNs, kMaxPollNs);
   return false;
 }
 

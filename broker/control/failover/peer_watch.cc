@@ -8,6 +8,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "proto/messages/api_versions.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
@@ -97,7 +98,7 @@ void PeerWatch::on_probed(int32_t result) {
 
 void PeerWatch::probe_later() {
   loop_.timers().start(probe_timer_, loop_.now_ns() + ns_of_ms(probe_delay_ms_));
-  probe_delay_ms_ = std::clamp(2 * probe_delay_ms_, kMinWatchProbeDelayMs, kMaxWatchProbeDelayMs);
+  probe_delay_ms_ = next_backoff(probe_delay_ms_, kMinWatchProbeDelayMs, kMaxWatchProbeDelayMs);
 }
 
 void PeerWatch::ping() {

@@ -8,6 +8,7 @@
 #include "broker/coordinator/runtime/partition_log.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 
@@ -251,7 +252,7 @@ void CoordinatorShard::report_load(const CoordinatorPartition& partition) {
   }
   if (failed) {
     if (!retry_.active()) {
-      retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kFirstLoadRetryNs, kMaxLoadRetryNs);
+      retry_delay_ns_ = next_backoff(retry_delay_ns_, kFirstLoadRetryNs, kMaxLoadRetryNs);
       environment_.timers().start(retry_, environment_.now_ns() + retry_delay_ns_);
     }
     if (std::exchange(logged_failures_[index], partition.failure()) == partition.failure()) return;

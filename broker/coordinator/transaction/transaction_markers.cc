@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "broker/coordinator/transaction/transaction_coordinator.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::transaction {
@@ -75,7 +76,7 @@ void TransactionCoordinator::on_markers(Entry& entry, const std::vector<ErrorCod
 }
 
 void TransactionCoordinator::retry_markers(Entry& entry) {
-  start_timer(entry.timer, std::min(kFirstMarkerRetryMs << entry.marker_attempts, kMaxMarkerRetryMs));
+  start_timer(entry.timer, backoff_after(entry.marker_attempts, kFirstMarkerRetryMs, kMaxMarkerRetryMs));
   entry.marker_attempts = std::min(entry.marker_attempts, kSilentMarkerAttempts) + 1;
 }
 

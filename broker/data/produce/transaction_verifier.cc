@@ -1,6 +1,5 @@
 #include "broker/data/produce/transaction_verifier.h"
 
-#include <algorithm>
 #include <boost/container_hash/hash.hpp>
 #include <string>
 
@@ -10,6 +9,7 @@
 #include "broker/data/produce/produce_append.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/backoff.h"
 
 namespace pelton::broker {
 namespace {
@@ -154,7 +154,7 @@ void TransactionVerifier::on_response(Verification& verification, ErrorCode erro
   bool may_retry = loop.now_ns() < verification.retry_until_ns;
   if (error == ErrorCode::kConcurrentTransactions && adds_partition(slot) && may_retry) {
     loop.timers().start(verification.retry, loop.now_ns() + verification.retry_delay_ns);
-    verification.retry_delay_ns = std::min(2 * verification.retry_delay_ns, kMaxAddRetryNs);
+    verification.retry_delay_ns = next_backoff(verification.retry_delay_ns, kFirstAddRetryNs, kMaxAddRetryNs);
     return;
   }
   if (error == ErrorCode::kNone && verification.voided) {

@@ -11,6 +11,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
@@ -24,7 +25,7 @@ constexpr int64_t kShortageGraceMs = 2'000;
 constexpr int64_t kProbeIntervalMs = 1'000;
 // A probe does not prove that the next request succeeds, so each relapse doubles the time until the first one.
 constexpr int64_t kFirstAbsenceMs = 2'000;
-constexpr int kMaxDoublings = 3;
+constexpr int64_t kMaxAbsenceMs = 16'000;
 constexpr int64_t kForgetTroubleMs = 120'000;
 constexpr int64_t kFullReportIntervalMs = 2'000;
 constexpr size_t kMaxProbesPerJob = 64;
@@ -81,7 +82,7 @@ void ReplicaHealth::on_impaired(Partition& partition, Impairment cause) {
     return;
   }
   const bool has_grace = trouble.episodes == 0 && cause == Impairment::kNoResources;
-  const int64_t absence_ms = kFirstAbsenceMs << std::min(trouble.episodes++, kMaxDoublings);
+  const int64_t absence_ms = backoff_after(trouble.episodes++, kFirstAbsenceMs, kMaxAbsenceMs);
   trouble.cause = cause;
   trouble.confirm_ns = loop.now_ns() + (has_grace ? ns_of_ms(kShortageGraceMs) : 0);
   trouble.next_ns = loop.now_ns() + ns_of_ms(has_grace ? kProbeIntervalMs : absence_ms);

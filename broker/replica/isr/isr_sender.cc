@@ -8,6 +8,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/event_log.h"
 
 namespace pelton::broker {
@@ -106,7 +107,7 @@ void IsrSender::on_response(const PeerResult<AlterPartitionResponse>& result) {
   const bool failed = result.error || !sent_.empty();
   for (const auto& [key, sent] : std::exchange(sent_, {})) queued_.insert(key);
   calling_ = false;
-  backoff_ns_ = failed ? std::clamp(2 * backoff_ns_, kMinBackoffNs, kMaxBackoffNs) : 0;
+  backoff_ns_ = failed ? next_backoff(backoff_ns_, kMinBackoffNs, kMaxBackoffNs) : 0;
   if (!failed) return send();
   here_.start_timer(retry_, backoff_ns_);
 }

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
 #include "storage/log/log_deletion.h"
@@ -173,7 +174,7 @@ void DiskSpace::end_jobs() {
   if (step_ == Step::kRefill) {
     const uint64_t now_ns = here_.shard.loop().now_ns();
     urgent_ = std::ranges::any_of(disks_, [&](const Disk& disk) { return now_ns < disk.urgent_until_ns; });
-    urgent_delay_ns_ = std::clamp(2 * urgent_delay_ns_, kFirstUrgentCheckNs, kUrgentCheckNs);
+    urgent_delay_ns_ = next_backoff(urgent_delay_ns_, kFirstUrgentCheckNs, kUrgentCheckNs);
     schedule_refill(urgent_ ? urgent_delay_ns_ : kReserveCheckNs);
     start_tour(Step::kReclaim);
     notify_returning();

@@ -9,6 +9,7 @@
 #include "broker/core/common/shutdown_progress.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/file/drain.h"
 #include "storage/file/lookup_files.h"
@@ -96,7 +97,7 @@ void LogReloader::stop() {
 }
 
 void LogReloader::enqueue(Entry entry) {
-  entry.delay_ns = std::clamp(2 * entry.delay_ns, kFirstInspectionNs, kMaxInspectionNs);
+  entry.delay_ns = next_backoff(entry.delay_ns, kFirstInspectionNs, kMaxInspectionNs);
   const uint64_t due_ns = here_.shard.io().now_ns() + entry.delay_ns;
   queue_.emplace(due_ns, std::move(entry));
 }

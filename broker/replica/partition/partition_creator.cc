@@ -5,6 +5,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/disk_threads.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 
@@ -120,7 +121,7 @@ void PartitionCreator::on_creation_overdue() {
 }
 
 void PartitionCreator::start_retry(uint64_t delay_ns) {
-  retry_delay_ns_ = std::min(delay_ns, kLastRetryNs);
+  retry_delay_ns_ = delay_ns;
   here_.start_timer(retry_, retry_delay_ns_);
 }
 
@@ -148,7 +149,7 @@ void PartitionCreator::on_retry() {
   bool repeated = first_failure_ == logged_failure_;
   logged_failure_ = std::exchange(first_failure_, {});
   if (uncreated_ == 0) return log_info("All pending partitions have been created");
-  start_retry(2 * retry_delay_ns_);
+  start_retry(next_backoff(retry_delay_ns_, kFirstRetryNs, kLastRetryNs));
   if (!repeated) log_error("{}; retrying every few seconds", logged_failure_);
 }
 

@@ -19,6 +19,7 @@
 #include "broker/replica/remote/remote_tier.h"
 #include "broker/replica/tiering/job_slots.h"
 #include "broker/replica/tiering/log_start_sync.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
@@ -33,7 +34,7 @@ struct TieringContext {
   [[nodiscard]] int64_t settle_ms() const { return 120 * std::min<int64_t>(config().task_interval_ms, 30'000); }
   [[nodiscard]] uint64_t backoff_ns(int failures) const {
     const int64_t first_ms = std::clamp<int64_t>(config().retry_backoff_ms, 1, INT32_MAX);
-    return ns_of_ms(std::min(first_ms << std::clamp(failures - 1, 0, 20), config().retry_backoff_max_ms));
+    return ns_of_ms(backoff_after(failures - 1, first_ms, config().retry_backoff_max_ms));
   }
 
   // Returns a callback that does nothing after shutdown has begun. Until then, its object has to wait for it.

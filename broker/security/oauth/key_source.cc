@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <system_error>
 
+#include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker::oauth {
@@ -60,7 +61,7 @@ void KeySource::run(const std::stop_token& stop) {
   pthread_setname_np(pthread_self(), "pelton-jwks");
   Clock::time_point due = Clock::now();
   std::optional<Clock::time_point> failure_logged;  // It has a value while loads fail.
-  std::chrono::milliseconds backoff = options_.backoff;
+  std::chrono::milliseconds backoff{0};
   while (true) {
     wait_for_next_load(stop, due);
     if (stop.stop_requested()) return;
@@ -69,7 +70,7 @@ void KeySource::run(const std::stop_token& stop) {
     ++loads_finished_;
     if (loaded) {
       if (std::exchange(failure_logged, std::nullopt)) log_info("The key set {} is available again", options_.name);
-      backoff = options_.backoff;
+      backoff = {};
       due = Clock::now() + options_.refresh;
       continue;
     }
@@ -78,9 +79,8 @@ void KeySource::run(const std::stop_token& stop) {
                text_ ? "The previous keys stay in use" : "Every OAUTHBEARER login fails");
       failure_logged = Clock::now();
     }
-    backoff = std::min(backoff, options_.max_backoff);
+    backoff = next_backoff(backoff, options_.backoff, options_.max_backoff);
     due = Clock::now() + backoff;
-    backoff *= 2;
   }
 }
 

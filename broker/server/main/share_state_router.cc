@@ -1,6 +1,5 @@
 #include "broker/server/main/share_state_router.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/request/controller_client.h"
 #include "broker/core/shard/broker_shard.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
@@ -102,7 +102,7 @@ void ShareStateRouter::fail(Call& call, proto::ErrorCode error) {
 void ShareStateRouter::finish_attempt(Call& call) {
   if (should_retry(call)) {
     here_.start_timer(call.backoff, call.backoff_ns);
-    call.backoff_ns = std::min(2 * call.backoff_ns, kShareStateMaxBackoffNs);
+    call.backoff_ns = next_backoff(call.backoff_ns, kShareStateFirstBackoffNs, kShareStateMaxBackoffNs);
     return;
   }
   const std::unique_ptr<Call> finished(&call);

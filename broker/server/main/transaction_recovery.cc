@@ -10,6 +10,7 @@
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/local_transaction_channel.h"
+#include "reactor/base/backoff.h"
 
 namespace pelton::broker {
 namespace {
@@ -145,7 +146,7 @@ void TransactionRecovery::finish_one() {
     retry_delay_ns_ = 0;
     return;
   }
-  retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kFirstRecoveryRetryNs, kMaxRecoveryRetryNs);
+  retry_delay_ns_ = next_backoff(retry_delay_ns_, kFirstRecoveryRetryNs, kMaxRecoveryRetryNs);
   schedule(retry_delay_ns_);
 }
 
