@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "reactor/base/printable.h"
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"

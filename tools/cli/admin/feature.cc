@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/connection/clients.h"

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/results.h"

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "reactor/base/printable.h"
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/results.h"

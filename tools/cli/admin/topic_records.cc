@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/times.h"

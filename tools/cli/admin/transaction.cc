@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/admin/transaction_hanging.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"

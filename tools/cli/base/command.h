@@ -42,47 +42,6 @@ struct Command {
 constexpr auto kCheckFailed = static_cast<ErrorCode>(-1000);
 inline Error check_failed(std::string reason = {}) { return {kCheckFailed, std::move(reason)}; }
 
-Command produce_command();
-Command consume_command();
-Command topic_list_command();
-Command topic_create_command();
-Command topic_describe_command();
-Command topic_add_partitions_command();
-Command topic_delete_records_command();
-Command topic_delete_command();
-Command group_list_command();
-Command group_describe_command();
-Command group_delete_offsets_command();
-Command group_delete_command();
-Command group_reset_offsets_command();
-Command config_get_command();
-Command config_set_command();
-Command user_list_command();
-Command user_create_command();
-Command user_set_command();
-Command user_delete_command();
-Command token_list_command();
-Command token_create_command();
-Command token_renew_command();
-Command token_expire_command();
-Command acl_list_command();
-Command acl_add_command();
-Command acl_delete_command();
-Command quota_list_command();
-Command quota_set_command();
-Command quota_delete_command();
-Command feature_list_command();
-Command feature_upgrade_command();
-Command feature_downgrade_command();
-Command transaction_list_command();
-Command transaction_describe_command();
-Command transaction_producers_command();
-Command transaction_find_hanging_command();
-Command transaction_abort_command();
-Command perf_produce_command();
-Command perf_consume_command();
-Command perf_latency_command();
-
 // Both functions include the shared options. `name` may be a short flag.
 const Option* find_option(const Command& command, std::string_view name);
 std::vector<std::string_view> option_names(const Command& command);

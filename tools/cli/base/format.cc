@@ -39,6 +39,17 @@ JsonObject& JsonObject::real(std::string_view name, double value) {
   return raw(name, std::isfinite(value) ? fmt::format("{:.10g}", value) : "null");
 }
 
+std::vector<std::string> comma_separated(std::string_view text) {
+  std::vector<std::string> words;
+  for (size_t start = 0, end = 0; start <= text.size(); start = end + 1) {
+    end = std::min(text.find(',', start), text.size());
+    std::string& word = words.emplace_back(text.substr(start, end - start));
+    word.erase(word.find_last_not_of(" \t") + 1);
+    word.erase(0, word.find_first_not_of(" \t"));
+  }
+  return words;
+}
+
 std::string table(TableRows rows) {
   std::vector<size_t> widths;
   for (auto& row : rows) {

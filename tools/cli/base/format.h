@@ -1,4 +1,4 @@
-// JSON and tables. Both are safe for arbitrary bytes.
+// JSON, lists and tables. All are safe for arbitrary bytes.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +33,9 @@ class JsonObject {
 
 // Starts an object in an output that has several types of them.
 inline JsonObject typed_json(std::string_view type) { return JsonObject().bytes("type", type); }
+
+// Keeps empty elements.
+std::vector<std::string> comma_separated(std::string_view text);
 
 using TableRows = std::vector<std::vector<std::string>>;
 

@@ -9,8 +9,8 @@
 #include <thread>
 #include <utility>
 
+#include "tools/cli/base/format.h"
 #include "tools/cli/connection/client_properties.h"
-#include "tools/cli/operations/cluster_format.h"
 
 namespace pelton::cli {
 namespace {

@@ -9,6 +9,5 @@ Command log_dump_command();
 Command log_verify_command();
 Command log_repair_command();
 Command log_adopt_command();
-Command log_restore_command();
 
 }  // namespace pelton::cli

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/server/service/version.h"
+#include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/base/command.h"
 #include "tools/cli/base/help.h"
 #include "tools/cli/base/terminal.h"
@@ -17,6 +18,9 @@
 #include "tools/cli/log/log_commands.h"
 #include "tools/cli/main/completion.h"
 #include "tools/cli/perf/commands.h"
+#include "tools/cli/records/records_commands.h"
+#include "tools/cli/restore/restore_commands.h"
+#include "tools/cli/security/security_commands.h"
 
 namespace pelton::cli {
 namespace {

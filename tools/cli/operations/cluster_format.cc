@@ -19,17 +19,6 @@ const char* health_name(Health health) {
 
 }  // namespace
 
-std::vector<std::string> comma_separated(std::string_view text) {
-  std::vector<std::string> words;
-  for (size_t start = 0, end = 0; start <= text.size(); start = end + 1) {
-    end = std::min(text.find(',', start), text.size());
-    std::string& word = words.emplace_back(text.substr(start, end - start));
-    word.erase(word.find_last_not_of(" \t") + 1);
-    word.erase(0, word.find_first_not_of(" \t"));
-  }
-  return words;
-}
-
 std::string address_text(const std::string& host, int32_t port) {
   if (host.empty()) return {};
   return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);

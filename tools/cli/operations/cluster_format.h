@@ -14,8 +14,6 @@ namespace pelton::cli {
 
 using PartitionList = std::vector<const PartitionState*>;
 
-// Keeps empty elements.
-std::vector<std::string> comma_separated(std::string_view text);
 std::string address_text(const std::string& host, int32_t port);
 std::string ids_text(const BrokerIds& ids);
 std::string ids_json(const BrokerIds& ids);

@@ -11,6 +11,7 @@
 
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/perf/commands.h"
 #include "tools/cli/perf/payloads.h"
 #include "tools/cli/perf/perf_report.h"
 #include "tools/cli/records/deliveries.h"

@@ -18,6 +18,7 @@
 #include "tools/cli/records/consume_share.h"
 #include "tools/cli/records/last_records.h"
 #include "tools/cli/records/record_printer.h"
+#include "tools/cli/records/records_commands.h"
 #include "tools/cli/records/stall_guard.h"
 
 namespace pelton::cli {

@@ -17,6 +17,7 @@
 #include "tools/cli/connection/clients.h"
 #include "tools/cli/records/deliveries.h"
 #include "tools/cli/records/json_record.h"
+#include "tools/cli/records/records_commands.h"
 
 namespace pelton::cli {
 namespace {

@@ -12,7 +12,7 @@
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/base/times.h"
-#include "tools/cli/log/log_commands.h"
+#include "tools/cli/restore/restore_commands.h"
 #include "tools/cli/restore/restore_files.h"
 #include "tools/cli/restore/restore_report.h"
 

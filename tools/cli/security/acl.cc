@@ -15,6 +15,7 @@
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
 #include "tools/cli/security/acl_options.h"
+#include "tools/cli/security/security_commands.h"
 
 namespace pelton::cli {
 namespace {

@@ -11,6 +11,7 @@
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/security/security_commands.h"
 
 namespace pelton::cli {
 namespace {

@@ -14,6 +14,7 @@
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/base/times.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/security/security_commands.h"
 
 namespace pelton::cli {
 namespace {
