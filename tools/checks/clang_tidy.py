@@ -27,7 +27,7 @@ _FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", "-Iclien
 _ENVIRONMENT = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ}
 _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
-_MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage)(/|$)")
+_MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage|tools)(/|$)")
 _SMALL_FOLDER_FILES = 20
 _KEPT_VERSIONS = 4
 _ENTRY_POINT = re.compile(rb'^(?:extern "C" )?int (?:main|LLVMFuzzerTestOneInput)\(', re.MULTILINE)
