@@ -1,53 +1,36 @@
 #include "broker/control/publication/publication.h"
 
+#include <algorithm>
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include "broker/replica/partition/partition_set.h"
 
 namespace pelton::broker {
 
-Publication::Publication(BrokerShard& here, void* owner, Done done)
-    : here_(here), owner_(owner), done_(done) {
-  for (ShardId shard = 0; shard < here.shard.count(); ++shard)
-    parts_.push_back(std::make_unique<Part>(*this, shard));
-}
+Publication::Publication(BrokerShard& here, void* owner, Done done) : here_(here), owner_(owner), done_(done) {}
 
 void Publication::start(std::shared_ptr<const CatalogSnapshot> snapshot) {
-  failed_ = false;
-  for (auto& part : parts_) part->snapshot = snapshot;
-  send_all(&Part::open);
-}
-
-void Publication::send_all(Message Part::*message) {
-  missing_ = parts_.size();
-  for (auto& part : parts_) here_.shard.send(part->shard, (*part).*message);
-}
-
-void Publication::Part::on_open(Shard& there) {
-  broker = &there.context<BrokerShard>();
-  broker->partitions->open(snapshot, this, [](void* self, Result<void, std::string> outcome) {
-    auto& part = *static_cast<Part*>(self);
-    part.failed = !outcome;
-    if (part.failed) part.broker->notices.cannot_open.tell("shard {}: {}", part.shard, outcome.error());
-    part.broker->shard.send(kCatalogShard, part.opened);
+  auto open = [snapshot](BrokerShard& there, CallReply<bool> reply) {
+    there.partitions->open(snapshot, [&there, reply](const Result<void, std::string>& outcome) {
+      if (!outcome) there.notices.cannot_open.tell("shard {}: {}", there.shard.id(), outcome.error());
+      reply(outcome.has_value());
+    });
+  };
+  here_.calls.call_all<bool>(open, [this, snapshot = std::move(snapshot)](const std::vector<bool>& opened) {
+    show(snapshot, std::ranges::count(opened, false) > 0);
   });
 }
 
-void Publication::Part::on_opened(Shard&) {
-  all.failed_ = all.failed_ || failed;
-  if (--all.missing_ == 0) all.send_all(&Part::show);
-}
-
-void Publication::Part::on_show(Shard& there) {
-  broker->use_catalog(std::move(snapshot));
-  broker->partitions->take_over(broker->catalog);
-  broker->notify_catalog_applied();
-  there.send(kCatalogShard, shown);
-}
-
-void Publication::Part::on_shown(Shard&) {
-  if (--all.missing_ > 0) return;
-  all.done_(all.owner_, all.failed_);
+void Publication::show(const std::shared_ptr<const CatalogSnapshot>& snapshot, bool failed) {
+  auto take_over = [snapshot](BrokerShard& there, CallReply<std::monostate> reply) {
+    there.use_catalog(snapshot);
+    there.partitions->take_over(there.catalog);
+    there.notify_catalog_applied();
+    reply({});
+  };
+  here_.calls.call_all<std::monostate>(take_over, [this, failed](const auto&) { done_(owner_, failed); });
 }
 
 }  // namespace pelton::broker

@@ -49,13 +49,13 @@ void PartitionCreator::load(const CatalogSnapshot& first) {
   log_error("{}; retrying every few seconds", logged_failure_);
 }
 
-void PartitionCreator::open(const CatalogSnapshot& next, void* owner, Opened done) {
+void PartitionCreator::open(const CatalogSnapshot& next, Opened done) {
   CHECK(!opening_, "one catalog after the other");
   here_.shard.loop().timers().cancel(retry_);
   retry_failures_ = 0;
   created_.clear();
   first_failure_.clear();
-  opening_ = Opening{{}, 0, owner, done, {}};
+  opening_ = Opening{{}, 0, std::move(done), {}};
   for_each_new(
       next, [&](const TopicInfo& topic, const PartitionInfo& info) { opening_->missing.emplace_back(&topic, &info); });
   here_.shard.send(here_.shard.id(), open_more_);
@@ -78,7 +78,7 @@ void PartitionCreator::open_some(Shard&) {
   Opening ended = std::move(*opening_);
   opening_.reset();
   uncreated_ = ended.failures;
-  ended.done(ended.owner, std::move(ended.outcome));
+  ended.done(ended.outcome);
 }
 
 void PartitionCreator::note_failure(Uuid topic_id, int32_t index, std::string error) {

@@ -6,6 +6,7 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,14 +23,14 @@ class PartitionSet;
 
 class PartitionCreator {
  public:
-  using Opened = void (*)(void* owner, Result<void, std::string> outcome);
+  using Opened = std::function<void(const Result<void, std::string>& outcome)>;
 
   PartitionCreator(BrokerShard& here, PartitionSet& set, PartitionFactory& factory, const PartitionRemover& remover)
       : here_(here), set_(set), factory_(factory), remover_(remover) {}
 
   // These implement PartitionSet's methods of the same names. `next` must live until `done` is called.
   void load(const CatalogSnapshot& first);
-  void open(const CatalogSnapshot& next, void* owner, Opened done);
+  void open(const CatalogSnapshot& next, Opened done);
   // Continues the work that open() has paused. Call it when the set has taken that catalog over.
   void resume();
   void free_name(const storage::TopicPartition& id);
@@ -44,7 +45,6 @@ class PartitionCreator {
   struct Opening {
     std::vector<std::pair<const TopicInfo*, const PartitionInfo*>> missing;
     size_t at;
-    void* owner;
     Opened done;
     Result<void, std::string> outcome;
     size_t failures = 0;

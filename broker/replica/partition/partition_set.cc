@@ -35,9 +35,9 @@ void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
   opener().start();
 }
 
-void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, void* owner, PartitionCreator::Opened done) {
+void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done) {
   next_ = std::move(next);
-  creator_.open(*next_, owner, done);
+  creator_.open(*next_, std::move(done));
 }
 
 bool PartitionSet::is_leaving(Uuid topic_id, int32_t index) const {

@@ -50,7 +50,7 @@ class PartitionSet final : private PartitionOwner {
   // turn): they are usable, though the catalog does not show them yet. The error is the first one; the
   // others were created all the same, and what is missing is tried again: by the next open(), whose error it is not,
   // and by itself. One at a time. Of very many only the first have their files by then (storage/log/log_creation.h).
-  void open(std::shared_ptr<const CatalogSnapshot> next, void* owner, PartitionCreator::Opened done);
+  void open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done);
   // After open(next): retires the partitions that are not in `next`, hands on changed configs.
   void take_over(std::shared_ptr<const CatalogSnapshot> next);
 
