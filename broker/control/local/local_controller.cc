@@ -164,35 +164,24 @@ void LocalController::create_topics(Request& request, TopicCreation& topics, Req
 }
 
 void LocalController::create_own_topic(OwnTopic topic) {
-  if (own_topic_) return;
-  own_topic_ = std::move(topic);
-  here_.shard.send(kCatalogShard, submit_topic_);
-}
-
-void LocalController::submit_own_topic(Shard& shard) {
-  auto& there = shard.context<BrokerShard>();
-  if (there.stopping) return;
-  planner_->run(std::make_unique<OwnTopicChange>(there, *planner_, *own_topic_), false);
-  shard.send(here_.shard.id(), topic_submitted_);
+  if (std::exchange(submitting_topic_, true)) return;
+  auto create = [this, topic = std::move(topic)](BrokerShard& there) {
+    if (!there.stopping) planner_->run(std::make_unique<OwnTopicChange>(there, *planner_, topic), false);
+  };
+  here_.calls.post(kCatalogShard, std::move(create), [this] { submitting_topic_ = false; });
 }
 
 void LocalController::assign_directories(std::vector<DirectoryAssignment> assignments, std::function<void()> done) {
-  assignments_ = std::move(assignments);
-  assigned_ = std::move(done);
-  here_.shard.send(kCatalogShard, submit_);
+  auto assign = [this, assignments = std::move(assignments)](BrokerShard& there, CallReply<> reply) mutable {
+    if (there.stopping) return;
+    CatalogWriter& writer = planner_->writer();
+    std::ignore = writer.submit(std::make_unique<DirectoryChange>(std::move(assignments)));
+    // A partition has a leader only if its directory is online.
+    if (has_offline_directory(there.log_dirs)) std::ignore = writer.submit(std::make_unique<LostLogDirChange>(there));
+    reply();
+  };
+  here_.calls.call<>(kCatalogShard, std::move(assign), std::move(done));
 }
-
-void LocalController::submit_assignments(Shard& shard) {
-  auto& there = shard.context<BrokerShard>();
-  if (there.stopping) return;
-  CatalogWriter& writer = planner_->writer();
-  std::ignore = writer.submit(std::make_unique<DirectoryChange>(std::move(assignments_)));
-  // A partition has a leader only if its directory is online.
-  if (has_offline_directory(there.log_dirs)) std::ignore = writer.submit(std::make_unique<LostLogDirChange>(there));
-  shard.send(here_.shard.id(), submitted_);
-}
-
-void LocalController::on_assignments_submitted(Shard& /*shard*/) { std::exchange(assigned_, nullptr)(); }
 
 bool LocalController::report_failed_directories() {
   return planner_->writer().submit(std::make_unique<LostLogDirChange>(here_)) == nullptr;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <vector>
 
 #include "broker/control/controller/producer_id_allocator.h"
@@ -29,21 +28,10 @@ class LocalController final : public ControllerClient {
   void next_producer_id(ProducerIdWaiter& waiter) override { producer_ids_->next_producer_id(waiter); }
 
  private:
-  void submit_own_topic(Shard& shard);
-  void on_own_topic_submitted(Shard& /*shard*/) { own_topic_.reset(); }
-  void submit_assignments(Shard& shard);
-  void on_assignments_submitted(Shard& shard);
-
   BrokerShard& here_;
   ChangePlanner* planner_ = nullptr;
   ProducerIdAllocator* producer_ids_ = nullptr;
-  std::optional<OwnTopic> own_topic_;  // It has a value while one of the next two messages is in flight.
-  Message submit_topic_ = Message::bind<&LocalController::submit_own_topic>(this);
-  Message topic_submitted_ = Message::bind<&LocalController::on_own_topic_submitted>(this);
-  std::vector<DirectoryAssignment> assignments_;
-  std::function<void()> assigned_;
-  Message submit_ = Message::bind<&LocalController::submit_assignments>(this);
-  Message submitted_ = Message::bind<&LocalController::on_assignments_submitted>(this);
+  bool submitting_topic_ = false;
 };
 
 }  // namespace pelton::broker
