@@ -60,17 +60,8 @@ void ShareShard::undo(ShardId owner, std::shared_ptr<const ShareSession> session
 
 void ShareShard::run_on(ShardId shard, Task task) {
   if (shard == here_.shard.id()) return task(*this);
-  auto place = remote_tasks_.emplace(remote_tasks_.end(), *this, std::move(task));
-  place->place = place;
-  here_.shard.send(shard, place->outbound);
+  here_.calls.post(shard, [&target = all_[shard], task = std::move(task)](BrokerShard&) { task(target); });
 }
-
-void ShareShard::RemoteTask::run(Shard& there) {
-  task(sender.all_[there.id()]);
-  there.send(sender.here_.shard.id(), inbound);
-}
-
-void ShareShard::RemoteTask::finish(Shard&) { sender.remote_tasks_.erase(place); }
 
 void ShareShard::warn(const ShareKey& key, std::string_view problem, proto::ErrorCode error) {
   uint64_t suppressed = 0;

@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -75,17 +74,6 @@ class ShareShard {
  private:
   using Key = std::tuple<std::string_view, PartitionId>;  // The view points into the share partition.
   using Task = std::function<void(ShareShard& there)>;
-  // A task for another shard. It returns to its sender, which owns it.
-  struct RemoteTask {
-    void run(Shard& there);
-    void finish(Shard& home);
-
-    ShareShard& sender;
-    Task task;
-    std::list<RemoteTask>::iterator place = {};
-    Message outbound = Message::bind<&RemoteTask::run>(this);
-    Message inbound = Message::bind<&RemoteTask::finish>(this);
-  };
 
   void run_on(ShardId shard, Task task);
 
@@ -102,7 +90,6 @@ class ShareShard {
   std::map<Key, std::unique_ptr<SharePartition>> partitions_;
   size_t loads_in_flight_ = 0;
   BatchScan scan_;
-  std::list<RemoteTask> remote_tasks_;
   LogLimiter warnings_;
 };
 
