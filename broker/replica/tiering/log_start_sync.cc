@@ -14,24 +14,23 @@ void LogStartSync::wait(Done done) {
 
 void LogStartSync::begin() {
   covered_ = std::exchange(waiting_, {});
-  if (!covered_.empty()) shard_.send(kCatalogShard, write_);
+  if (covered_.empty()) return;
+  auto written = [this](Status outcome) {
+    for (const Done& done : covered_) done(outcome);
+    begin();
+  };
+  calls_.call<Status>(kCatalogShard, [this](BrokerShard&, CallReply<Status> reply) { write(reply); }, written);
 }
 
-void LogStartSync::write(Shard& writer) {
-  writer_ = &writer;
+void LogStartSync::write(CallReply<Status> reply) {
+  reply_ = reply;
   waiter_.owner = this;
   waiter_.done = [](void* owner, Status outcome) {
     auto& self = *static_cast<LogStartSync*>(owner);
     // LogStarts skips an offline directory without an error.
-    self.outcome_ = self.directory_->offline() ? Status(sys_error(EIO)) : outcome;
-    self.writer_->send(self.shard_.id(), self.written_);
+    (*self.reply_)(self.directory_->offline() ? Status(sys_error(EIO)) : outcome);
   };
   log_starts_.wait(waiter_, {directory_});
-}
-
-void LogStartSync::on_written(Shard&) {
-  for (const Done& done : covered_) done(outcome_);
-  begin();
 }
 
 }  // namespace pelton::broker

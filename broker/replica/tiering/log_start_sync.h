@@ -4,9 +4,10 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <vector>
 
-#include "reactor/core/shard.h"
+#include "broker/core/shard/shard_calls.h"
 #include "storage/dir/log_starts.h"
 
 namespace pelton::broker {
@@ -15,27 +16,23 @@ class LogStartSync {
  public:
   using Done = std::function<void(Status)>;
 
-  LogStartSync(Shard& shard, storage::LogStarts& log_starts, const storage::LogDir* directory)
-      : shard_(shard), log_starts_(log_starts), directory_(directory) {}
+  LogStartSync(ShardCalls& calls, storage::LogStarts& log_starts, const storage::LogDir* directory)
+      : calls_(calls), log_starts_(log_starts), directory_(directory) {}
 
   void wait(Done done);
 
  private:
   void begin();
-  void write(Shard& writer);
-  void on_written(Shard& shard);
+  void write(CallReply<Status> reply);
 
-  Shard& shard_;
+  ShardCalls& calls_;
   storage::LogStarts& log_starts_;
   const storage::LogDir* directory_;
   std::vector<Done> waiting_;
   std::vector<Done> covered_;  // The write in flight serves these callers.
-  // The catalog's shard owns these three between the two messages.
-  Shard* writer_ = nullptr;
+  // Only the catalog's shard uses these two.
   storage::LogStartWaiter waiter_;
-  Status outcome_;
-  Message write_ = Message::bind<&LogStartSync::write>(this);
-  Message written_ = Message::bind<&LogStartSync::on_written>(this);
+  std::optional<CallReply<Status>> reply_;
 };
 
 }  // namespace pelton::broker

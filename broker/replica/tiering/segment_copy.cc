@@ -29,7 +29,7 @@ SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage
   copy.size_bytes = static_cast<uint32_t>(source.size);
   copy.broker_id = context.here.config.node_id;
   copy.event_timestamp_ms = context.now_ms();
-  log.prepare_upload(source, context.guard([this](auto upload) { on_prepared(std::move(upload)); }));
+  log.prepare_upload(source, context.lifetime.guard([this](auto upload) { on_prepared(std::move(upload)); }));
 }
 
 void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
@@ -70,10 +70,10 @@ void SegmentCopy::next_step() {
 }
 
 void SegmentCopy::run_step() {
-  if (!target_.context.running) return;
+  if (target_.context.lifetime.ended()) return;
   const RemoteTier& tier = target_.context.tier;
   const auto key = [&](storage::ObjectKind kind) { return object_key(tier.key_prefix, target_.id, segment(), kind); };
-  const auto written = target_.context.guard([this, file = file_](const storage::StoreResult<void>& result) {
+  const auto written = target_.context.lifetime.guard([this, file = file_](const storage::StoreResult<void>& result) {
     result ? next_step() : retry(result.error().message);
   });
   switch (step_) {
@@ -96,7 +96,8 @@ void SegmentCopy::run_step() {
 void SegmentCopy::publish(storage::RemoteState state) {
   manifest_.segment.state = state;
   const TieringContext& context = target_.context;
-  context.tier.metadata.publish(target_.id, segment(), context.guard([this](auto error) { on_published(error); }));
+  context.tier.metadata.publish(target_.id, segment(),
+                                context.lifetime.guard([this](auto error) { on_published(error); }));
 }
 
 // The replica may have left this broker, so false is no proof of a deletion.

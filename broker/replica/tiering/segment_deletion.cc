@@ -24,10 +24,11 @@ SegmentDeletion::SegmentDeletion(TieringTarget& target, storage::RemoteSegment s
   }
   if (options.orphans_below > 0) {
     // Keys ascend by offset, so the first page has the orphans. Deletions do not depend on the right to list.
-    tier.store.list(partition_key_prefix(tier.key_prefix, target.id), "", target.context.guard([this](auto page) {
-      if (page) listed_ = std::move(*page);
-      record_start();
-    }));
+    tier.store.list(partition_key_prefix(tier.key_prefix, target.id), "",
+                    target.context.lifetime.guard([this](auto page) {
+                      if (page) listed_ = std::move(*page);
+                      record_start();
+                    }));
   } else {
     record_start();
   }
@@ -45,8 +46,8 @@ void SegmentDeletion::record_start() {
   if (recorded_ && listed_.objects.empty()) return remove_next();
   storage::RemoteSegment change = segment_;
   change.state = storage::RemoteState::kDeleteStarted;
-  target_.context.tier.metadata.publish(target_.id, std::move(change),
-                                        target_.context.guard([this](auto error) { on_start_recorded(error); }));
+  target_.context.tier.metadata.publish(
+      target_.id, std::move(change), target_.context.lifetime.guard([this](auto error) { on_start_recorded(error); }));
 }
 
 void SegmentDeletion::on_start_recorded(proto::ErrorCode error) {
@@ -70,7 +71,7 @@ void SegmentDeletion::add_orphans() {
 void SegmentDeletion::remove_next() {
   if (keys_.empty()) return record_end();
   const TieringContext& context = target_.context;
-  context.tier.store.remove(keys_.back(), context.guard([this](const storage::StoreResult<void>& removed) {
+  context.tier.store.remove(keys_.back(), context.lifetime.guard([this](const storage::StoreResult<void>& removed) {
     if (!removed) return fail(removed.error().message);
     if (keys_.size() > storage::kObjectKinds.size()) ++target_.context.tier.health.counters().deleted_orphans;
     keys_.pop_back();
@@ -92,7 +93,7 @@ void SegmentDeletion::record_end() {
   }
   if (!settled_) return end(Outcome::kEmptied);
   segment_.state = storage::RemoteState::kDeleteFinished;
-  context.tier.metadata.publish(target_.id, segment_, context.guard([this](proto::ErrorCode error) {
+  context.tier.metadata.publish(target_.id, segment_, context.lifetime.guard([this](proto::ErrorCode error) {
     error == proto::ErrorCode::kNone ? end(Outcome::kDeleted) : fail(unrecorded_cause(error));
   }));
 }

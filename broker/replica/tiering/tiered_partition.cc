@@ -174,8 +174,8 @@ void TieredPartition::sync_log_start(Partition& partition) {
   syncing_ = true;
   storage::LogDir* home = partition.log().home();
   home->note_log_start(checkpoint_of(partition));
-  LogStartSync& sync = context.syncs.try_emplace(home, context.here.shard, context.log_starts, home).first->second;
-  sync.wait(context.guard([this, start, term = term_->id](Status synced) {
+  LogStartSync& sync = context.syncs.try_emplace(home, context.here.calls, context.log_starts, home).first->second;
+  sync.wait(context.lifetime.guard([this, start, term = term_->id](Status synced) {
     syncing_ = false;
     if (!synced) return target_.report_error(RemoteActivity::kDelete, "save the log start", to_string(synced.error()));
     if (term_ && term_->id == term) term_->durable_start = start;

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -37,20 +36,12 @@ struct TieringContext {
     return ns_of_ms(backoff_after(failures - 1, first_ms, config().retry_backoff_max_ms));
   }
 
-  // Returns a callback that does nothing after shutdown has begun. Until then, its object has to wait for it.
-  template <class Callback>
-  auto guard(Callback callback) const {
-    return [callback = std::move(callback), token = std::weak_ptr(running)](auto result) {
-      if (!token.expired()) callback(std::move(result));
-    };
-  }
-
   BrokerShard& here;
   RemoteTier& tier;
   storage::LogStarts& log_starts;
   std::map<const storage::LogDir*, LogStartSync> syncs;
   std::function<void(ReplicaKey)> wake;  // It has the partition updated soon, but not inside the call.
-  std::shared_ptr<bool> running = std::make_shared<bool>();
+  Lifetime lifetime;  // It ends when shutdown begins. Until then, an object has to wait for its callbacks.
   uint64_t round = 0;
   uint64_t catalog_lease_ns = 0;
   JobSlots copies{tier.budgets.copies, here.shard.id(), here.shard.count()};

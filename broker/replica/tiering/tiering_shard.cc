@@ -43,7 +43,7 @@ TieringShard::~TieringShard() { stop(); }
 
 void TieringShard::start() { here_.start_timer(round_, 0); }
 
-void TieringShard::stop() { context_->running.reset(); }
+void TieringShard::stop() { context_->lifetime.end(); }
 
 // Disabling does not wait for the next round, because the topic may have enabled tiering again by then.
 void TieringShard::on_catalog_applied(BrokerShard&) {
@@ -64,18 +64,15 @@ void TieringShard::on_catalog_applied(BrokerShard&) {
 void TieringShard::on_remote_segments_changed(ReplicaKey key) { wake(key); }
 
 void TieringShard::request_lease() {
-  if (context_->running) here_.shard.send(kCatalogShard, read_lease_);
+  if (context_->lifetime.ended()) return;
+  auto read = [this](BrokerShard&, CallReply<uint64_t> reply) { reply(catalog_lease_()); };
+  here_.calls.call<uint64_t>(kCatalogShard, read, [this](uint64_t lease_ns) { begin_round(lease_ns); });
 }
 
-void TieringShard::read_lease(Shard& catalog_shard) {
-  read_lease_ns_ = catalog_lease_();
-  catalog_shard.send(here_.shard.id(), begin_round_);
-}
-
-void TieringShard::begin_round(Shard&) {
-  if (!context_->running) return;
+void TieringShard::begin_round(uint64_t lease_ns) {
+  if (context_->lifetime.ended()) return;
   std::erase_if(context_->late_deletions_until_ns, [&](const auto& each) { return each.second <= context_->now_ns(); });
-  context_->catalog_lease_ns = std::max(context_->catalog_lease_ns, read_lease_ns_);
+  context_->catalog_lease_ns = std::max(context_->catalog_lease_ns, lease_ns);
   const int64_t interval_ms = context_->config().task_interval_ms;
   here_.start_timer(round_,
                     ns_of_ms(context_->catalog_is_fresh() ? interval_ms : std::min(interval_ms, kStaleRoundMs)));
@@ -112,7 +109,7 @@ TieredPartition* TieringShard::find(ReplicaKey key) const {
 }
 
 void TieringShard::wake(ReplicaKey key) {
-  if (!context_->running) return;
+  if (context_->lifetime.ended()) return;
   to_update_.push(key);
   run_within(0);
 }
@@ -122,7 +119,7 @@ void TieringShard::run_within(uint64_t delay_ns) {
 }
 
 void TieringShard::run() {
-  if (!context_->running || here_.stopping) return;
+  if (context_->lifetime.ended() || here_.stopping) return;
   walk_.step(here_, kTieringWalkStep, [this](Partition& partition) { track(partition); });
   for (size_t step = 0; step < kTieringStepsPerRun; ++step) {
     if (!to_update_.empty()) update(to_update_.pop());

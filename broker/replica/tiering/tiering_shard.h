@@ -2,7 +2,7 @@
 //
 // A round visits every tiered partition once per remote.log.manager.task.interval.ms. In between, a partition is
 // visited when its segments change or one of its jobs ends. Partitions get the free job slots in turn. The object
-// exchanges messages with the catalog's shard, so it must live until all event loops have stopped.
+// calls the catalog's shard, so it must live until all event loops have stopped.
 #pragma once
 
 #include <cstdint>
@@ -61,8 +61,7 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   void on_catalog_applied(BrokerShard& here) override;
   void on_remote_segments_changed(ReplicaKey key) override;
   void request_lease();
-  void read_lease(Shard& catalog_shard);
-  void begin_round(Shard& shard);
+  void begin_round(uint64_t lease_ns);
   void track(Partition& partition);
   TieredPartition& track(const storage::RemotePartition& id);
   [[nodiscard]] TieredPartition* find(ReplicaKey key) const;
@@ -78,7 +77,6 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   BrokerShard& here_;
   std::unique_ptr<TieringContext> context_;
   std::function<uint64_t()> catalog_lease_;
-  uint64_t read_lease_ns_ = 0;  // The catalog's shard owns it between the two messages.
   std::shared_ptr<const CatalogSnapshot> catalog_;
   std::map<ReplicaKey, std::unique_ptr<TieredPartition>> partitions_;
   PartitionWalk walk_;
@@ -87,8 +85,6 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   Queue to_delete_;
   Timer round_ = Timer::bind<&TieringShard::request_lease>(this);
   Timer run_ = Timer::bind<&TieringShard::run>(this);
-  Message read_lease_ = Message::bind<&TieringShard::read_lease>(this);
-  Message begin_round_ = Message::bind<&TieringShard::begin_round>(this);
 };
 
 }  // namespace pelton::broker
