@@ -33,8 +33,6 @@ Listening::Listening(BrokerShard& here, const Sharded<ConnectionSet>& connection
       connections_(connections),
       sasl_(sasl),
       tls_watch_(tls_watch),
-      there_(Message::bind<&Listening::on_there>(this)),
-      back_(Message::bind<&Listening::on_back>(this)),
       timer_(Timer::bind<&Listening::try_again>(this)),
       job_(HelperJob::bind<&Listening::load_tls, &Listening::on_tls_loaded>(this)) {}
 
@@ -172,13 +170,14 @@ void Listening::on_tls_loaded(Shard&) {
   send_errand();
 }
 
-void Listening::on_there(Shard& there) {
-  auto& broker = there.context<BrokerShard>();
-  if (!broker.stopping) errand_->run(there.id(), connections_[there.id()]);
-  there.send(kCatalogShard, back_);
+void Listening::send_errand() {
+  auto run = [this](BrokerShard& there) {
+    if (!there.stopping) errand_->run(there.shard.id(), connections_[there.shard.id()]);
+  };
+  here_.calls.post(errand_->shard, run, [this] { on_back(); });
 }
 
-void Listening::on_back(Shard&) {
+void Listening::on_back() {
   if (here_.stopping) return;
   Errand& errand = *errand_;
   if (errand.opens && !errand.fault.empty()) {

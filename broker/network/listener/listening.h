@@ -58,9 +58,8 @@ class Listening final : public MetadataListener {
   void try_again();
   void load_tls(HelperContext&);
   void on_tls_loaded(Shard&);
-  void send_errand() { here_.shard.send(errand_->shard, there_); }
-  void on_there(Shard& there);
-  void on_back(Shard&);
+  void send_errand();
+  void on_back();
   void finish();
   void note_open(const Errand& done);
 
@@ -76,8 +75,6 @@ class Listening final : public MetadataListener {
   std::map<std::string, std::string> told_;  // faults, by name
   std::optional<SslTexts> texts_;            // between submit and done the helper's, as loaded_
   std::optional<Result<ListenerTls, TlsFault>> loaded_;
-  Message there_;
-  Message back_;
   Timer timer_;
   HelperJob job_;
 };
