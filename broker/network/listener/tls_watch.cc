@@ -15,19 +15,6 @@ namespace {
 
 constexpr uint64_t kPeriodNs = 1'000'000'000;
 
-// A context on its way to a shard.
-struct Delivery {
-  TlsContexts& contexts;
-  std::string listener;
-  ListenerTls tls;
-  Message message = Message::bind<&Delivery::arrived>(this);
-
-  void arrived(Shard&) {
-    contexts.set(listener, tls.context, tls.principals);
-    delete this;
-  }
-};
-
 std::string with_place(const BrokerConfig& config, const TlsFault& fault, const std::string& listener) {
   auto place = config.places.find(fault.name);
   if (place != config.places.end()) return fmt::format("{}: {}", place->second, fault.why);
@@ -179,8 +166,10 @@ void TlsWatch::warn_of_end(Watched& watched) {
 }
 
 void TlsWatch::publish(const Watched& watched) {
-  for (ShardId id = 0; id < here_.shard.count(); ++id)
-    here_.shard.send(id, (new Delivery{connections_[id].tls_contexts(), watched.listener, watched.tls})->message);
+  auto install = [this, listener = watched.listener, tls = watched.tls](BrokerShard& there) {
+    connections_[there.shard.id()].tls_contexts().set(listener, tls.context, tls.principals);
+  };
+  for (ShardId id = 0; id < here_.shard.count(); ++id) here_.calls.post(id, install);
 }
 
 std::vector<TlsWatch::Facts> TlsWatch::facts() const {
