@@ -57,18 +57,6 @@ class PeerSecurity::Watch {
   }
 
  private:
-  struct Update {
-    void arrive(Shard& /*there*/) {
-      target.use(listener, std::move(settings));
-      delete this;
-    }
-
-    PeerSecurity& target;
-    PeerListener listener;
-    std::shared_ptr<const PeerSettings> settings;
-    Message message = Message::bind<&Update::arrive>(this);
-  };
-
   void wait() { here_.start_timer(timer_, ns_of_ms(1'000)); }
 
   void submit() {
@@ -99,8 +87,10 @@ class PeerSecurity::Watch {
     if (!loaded_) return log_error("Keeping the previous security settings for {}", printable(loaded_.error()));
     if (*loaded_ == nullptr) return;
     in_use_ = *loaded_;
-    for (ShardId id = 0; id < shard.count(); ++id)
-      shard.send(id, (new Update{owner_.all_[id].security(), listener_, in_use_})->message);
+    auto install = [&all = owner_.all_, listener = listener_, settings = in_use_](BrokerShard& there) {
+      all[there.shard.id()].security().use(listener, settings);
+    };
+    for (ShardId id = 0; id < shard.count(); ++id) here_.calls.post(id, install);
     log_info("Loaded new security settings for connections to listener {} of other nodes", in_use_->source.listener);
   }
 
