@@ -232,7 +232,6 @@ size_t ConnectionSet::shed(size_t count, const ShedFilter& filter) {
 // ---------------------------------------------------------------- moving
 
 struct ConnectionSet::HandOver {
-  ShardId from;
   SocketFd socket;
   std::unique_ptr<TlsSession> tls;
   std::vector<uint8_t> unread;
@@ -246,26 +245,7 @@ struct ConnectionSet::HandOver {
   ShardAffinity::Transfer affinity;
   std::unique_ptr<GrownBuffer> grown_buffer;
   const Sharded<ConnectionSet>& sets;
-  bool taken = false;
-  Message offer = Message::bind<&HandOver::offered>(this);
-  Message answer = Message::bind<&HandOver::answered>(this);
 
-  // A shard that stops may have said already that it has no connections; the one that offers waits for the answer.
-  void offered(Shard& there) {
-    auto& broker = there.context<BrokerShard>();
-    taken = !broker.stopping;
-    if (taken) {
-      ++broker.counters.connections_moved_here;
-      go_on(broker);
-    }
-    there.send(from, answer);
-  }
-  void answered(Shard& home) {
-    auto& broker = home.context<BrokerShard>();
-    --sets[from].handed_over_;
-    if (!taken) go_on(broker);
-    delete this;
-  }
   void go_on(BrokerShard& broker) {
     ConnectionSet& set = sets[broker.shard.id()];
     set.sessions_.put(std::move(session), broker.shard.loop().now_ns());
@@ -299,12 +279,22 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
                               Admission& admission) {
   if (connection.attachment()) connection.attachment()->on_leave(here_);
   if (connection.grown_buffer()) connection.grown_buffer()->detach();
-  auto* travelling = new HandOver{here_.shard.id(), socket, std::move(tls), {unread.begin(), unread.end()},
-                                  connection.info(), connection.details(), sessions_.take(session_id), sasl,
-                                  admission, std::move(connection.quota()), std::move(connection.attachment()),
-                                  connection.affinity().depart(), std::move(connection.grown_buffer()), all_sets_};
+  HandOver travelling{socket, std::move(tls), {unread.begin(), unread.end()},
+                      connection.info(), connection.details(), sessions_.take(session_id), sasl,
+                      admission, std::move(connection.quota()), std::move(connection.attachment()),
+                      connection.affinity().depart(), std::move(connection.grown_buffer()), all_sets_};
+  // A shard that stops may have said already that it has no connections; the one that offers waits for the answer.
+  auto offer = [travelling = std::move(travelling)](BrokerShard& there, CallReply<HandOver*> reply) mutable {
+    if (there.stopping) return reply(&travelling);
+    ++there.counters.connections_moved_here;
+    travelling.go_on(there);
+    reply(nullptr);
+  };
   ++handed_over_;
-  here_.shard.send(to, travelling->offer);
+  here_.calls.call<HandOver*>(to, std::move(offer), [this](HandOver* refused) {
+    --handed_over_;
+    if (refused != nullptr) refused->go_on(here_);
+  });
 }
 
 // ---------------------------------------------------------------- ending
