@@ -2,9 +2,10 @@
 // the text.
 //
 // Owner shard: the one it was made on (home); while a shard's visit is there, that shard alone touches the
-// visit. Lifetime: until done() was told; its owner checks running() before it goes.
+// sampler. Lifetime: until done() was told; its owner checks running() before it goes.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
@@ -21,8 +22,7 @@ class Scrape {
   using Page = std::shared_ptr<const std::string>;
   using Done = void (*)(void* owner, Page page);  // on the home shard
 
-  // `shards`: all of them, by id.
-  Scrape(std::vector<BrokerShard*> shards, ShardId home, ProcessFacts facts, void* owner, Done done);
+  Scrape(BrokerShard& home, ProcessFacts facts, void* owner, Done done);
   ~Scrape();
 
   bool running() const { return running_; }
@@ -30,32 +30,17 @@ class Scrape {
   void start(const SampleLimits& limits);
 
  private:
-  struct Visit {
-    Visit(Scrape& its_scrape, BrokerShard& its_shard, const SampleLimits& limits);
-    void arrived(Shard& there);
-    void slice(int32_t);
-    void back(Shard&);
-
-    Scrape& scrape;
-    BrokerShard& here;
-    ShardSampler sampler;
-    Message go;
-    Message come;
-    Completion next_slice;
-  };
-
   void one_is_back();
   void write_text();
   void render(HelperContext&);
   void rendered(Shard&);
 
-  std::vector<BrokerShard*> shards_;
-  ShardId home_;
+  BrokerShard& home_;
   ProcessFacts facts_;
   void* owner_;
   Done done_;
   bool running_ = false;
-  std::vector<std::unique_ptr<Visit>> visits_;
+  std::deque<ShardSampler> samplers_;
   size_t away_ = 0;  // It counts the visits and the disk measurement.
   DiskSampler disk_sampler_;
   std::vector<DiskSample> disks_;
