@@ -224,7 +224,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   Hooks hooks_;
   MembershipStatus status_;
   PeerAddress controller_;
-  ShardProbes probes_{here_.shard, peers_};
+  ShardProbes probes_{here_, peers_};
   MetadataObserver observer_{here_, peers_[kCatalogShard], status_, *this};
   BrokerLifecycle lifecycle_{here_, peers_[kCatalogShard], status_, probes_, *this};
   Publication publication_{here_, this, [](void* self, bool) { static_cast<Member*>(self)->on_published(); }};

@@ -4,9 +4,8 @@
 
 namespace pelton::broker {
 
-ShardProbes::ShardProbes(Shard& shard, const Sharded<PeerShard>& peers) : shard_(shard), peers_(peers) {
-  for (ShardId id = 0; id < shard.count(); ++id) probes_.push_back(std::make_unique<Probe>(*this, id));
-}
+ShardProbes::ShardProbes(BrokerShard& here, const Sharded<PeerShard>& peers)
+    : here_(here), peers_(peers), sent_ns_(here.shard.count()) {}
 
 void ShardProbes::set_controller(const PeerAddress& address) {
   if (controller_ == address) return;
@@ -15,34 +14,28 @@ void ShardProbes::set_controller(const PeerAddress& address) {
 }
 
 void ShardProbes::send() {
-  for (auto& probe : probes_) {
-    if (!probe->sent_ns) probe->send();
+  for (ShardId id = 0; id < here_.shard.count(); ++id) {
+    if (!sent_ns_[id]) probe(id);
   }
 }
 
 std::optional<ShardId> ShardProbes::stalled(uint64_t limit_ns) const {
-  uint64_t now_ns = shard_.loop().now_ns();
-  for (const auto& probe : probes_) {
-    if (now_ns - probe->sent_ns.value_or(now_ns) >= limit_ns) return probe->target;
+  uint64_t now_ns = here_.shard.loop().now_ns();
+  for (ShardId id = 0; id < here_.shard.count(); ++id) {
+    if (now_ns - sent_ns_[id].value_or(now_ns) >= limit_ns) return id;
   }
   return std::nullopt;
 }
 
-void ShardProbes::Probe::send() {
-  controller = owner.controller_;
-  sent_ns = owner.shard_.loop().now_ns();
-  owner.shard_.send(target, arrive);
-}
-
-void ShardProbes::Probe::on_arrived(Shard& there) {
-  PeerShard& peers = owner.peers_[target];
-  if (peers.controller() != controller) peers.set_controller(controller);
-  there.send(kCatalogShard, come_back);
-}
-
-void ShardProbes::Probe::on_returned(Shard& /*origin*/) {
-  sent_ns.reset();
-  if (controller != owner.controller_) send();
+void ShardProbes::probe(ShardId target) {
+  sent_ns_[target] = here_.shard.loop().now_ns();
+  auto update = [&peers = peers_[target], sent = controller_](BrokerShard&) {
+    if (peers.controller() != sent) peers.set_controller(sent);
+  };
+  here_.calls.post(target, std::move(update), [this, target, sent = controller_] {
+    sent_ns_[target].reset();
+    if (sent != controller_) probe(target);
+  });
 }
 
 }  // namespace pelton::broker

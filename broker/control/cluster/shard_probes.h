@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -17,7 +16,7 @@ namespace pelton::broker {
 
 class ShardProbes {
  public:
-  ShardProbes(Shard& shard, const Sharded<PeerShard>& peers);
+  ShardProbes(BrokerShard& here, const Sharded<PeerShard>& peers);
 
   void set_controller(const PeerAddress& address);
   // Probes every shard whose last probe has returned.
@@ -26,24 +25,12 @@ class ShardProbes {
   [[nodiscard]] std::optional<ShardId> stalled(uint64_t limit_ns) const;
 
  private:
-  struct Probe {
-    Probe(ShardProbes& its_owner, ShardId its_target) : owner(its_owner), target(its_target) {}
-    void send();
-    void on_arrived(Shard& there);
-    void on_returned(Shard& origin);
+  void probe(ShardId target);
 
-    ShardProbes& owner;
-    ShardId target;
-    std::optional<PeerAddress> controller;
-    std::optional<uint64_t> sent_ns;  // It is set while the probe is in flight.
-    Message arrive = Message::bind<&Probe::on_arrived>(this);
-    Message come_back = Message::bind<&Probe::on_returned>(this);
-  };
-
-  Shard& shard_;
+  BrokerShard& here_;
   const Sharded<PeerShard>& peers_;
   std::optional<PeerAddress> controller_;
-  std::vector<std::unique_ptr<Probe>> probes_;
+  std::vector<std::optional<uint64_t>> sent_ns_;  // A shard's entry is set while its probe is in flight.
 };
 
 }  // namespace pelton::broker
