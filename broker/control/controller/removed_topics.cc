@@ -4,6 +4,7 @@
 #include <deque>
 #include <iterator>
 #include <utility>
+#include <variant>
 
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/core/shard/disk_threads.h"
@@ -33,7 +34,7 @@ class RemovedTopics::Removal {
   }
 
   void start() {
-    here_.shard.send(0, visit_);
+    await_renames();
     if (!here_.log_dirs.several()) return;
     const bool short_of_space = std::ranges::any_of(directories_, &storage::LogDir::short_of_space);
     here_.start_timer(overdue_, disk_wait_limit_ns(short_of_space));
@@ -61,8 +62,7 @@ class RemovedTopics::Removal {
     storage::SyncWaiter synced;
   };
 
-  void visit(Shard& shard);
-  void await_renames(BrokerShard& there);
+  void await_renames();
   void rewrite_checkpoints();
   void leave(Status outcome);
   void on_overdue() {
@@ -80,27 +80,16 @@ class RemovedTopics::Removal {
   size_t pending_ = 0;
   bool is_overdue_ = false;
   Status outcome_;
-  ShardId visited_ = 0;  // Counts the shards that visit_ has reached.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // The shards' storage outlives this object.
-  Message visit_ = Message::bind<&Removal::visit>(this);
+  Lifetime lifetime_;  // The shards' storage outlives this object.
   Timer overdue_ = Timer::bind<&Removal::on_overdue>(this);
 };
 
-// The message visits every shard and then returns.
-void RemovedTopics::Removal::visit(Shard& shard) {
-  auto& there = shard.context<BrokerShard>();
-  if (visited_ == shard.count()) return rewrite_checkpoints();
-  there.partitions->remover().after_departures(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) await_renames(there);
-  });
-}
-
-void RemovedTopics::Removal::await_renames(BrokerShard& there) {
-  there.storage.deletions->after_renames(topics_, [this, &there, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
-    ++visited_;
-    there.shard.send(visited_ == there.shard.count() ? kCatalogShard : visited_, visit_);
-  });
+void RemovedTopics::Removal::await_renames() {
+  auto wait = [this](BrokerShard& there, CallReply<std::monostate> reply) {
+    auto departed = [this, &there, reply] { there.storage.deletions->after_renames(topics_, [reply] { reply({}); }); };
+    there.partitions->remover().after_departures(topics_, lifetime_.guard(departed));
+  };
+  here_.calls.call_all<std::monostate>(wait, [this](const auto&) { rewrite_checkpoints(); });
 }
 
 void RemovedTopics::Removal::rewrite_checkpoints() {
