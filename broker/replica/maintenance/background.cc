@@ -60,8 +60,6 @@ Background::Background(BrokerShard& here, storage::LogStarts& log_starts, const 
                  begin_retention();
                }),
       checkpoint_(Timer::bind<&Background::on_checkpoint>(this)),
-      collect_(Message::bind<&Background::collect>(this)),
-      collected_(Message::bind<&Background::collected>(this)),
       producer_expiry_(here) {
   for (storage::LogDir* directory : here.log_dirs.online()) disks_.emplace_back(*this, *directory);
 }
@@ -172,7 +170,11 @@ void Background::go_on() {
 void Background::on_checkpoint() {
   if (here_.stopping) return;
   pending_ = all_.size();
-  for (Background* each : all_) here_.shard.send(each->here_.shard.id(), each->collect_);
+  for (Background* each : all_) {
+    here_.calls.visit(each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); }, [this, each] {
+      if (!here_.stopping && !each->interrupted_ && --pending_ == 0) write();
+    });
+  }
 }
 
 // An idle shard skips the additional rounds of a cluster. A high watermark follows its write, so the shard still joins
@@ -190,9 +192,10 @@ bool Background::joins_round() {
 
 // The owner passes its entries on at once. An entry that travelled could arrive after its log has been truncated or
 // removed, and its recovery point would make that log or its successor look damaged.
-void Background::collect(Shard& shard) {
+bool Background::collect() {
   // The shutdown writes the final checkpoints itself.
-  if (here_.stopping) return;
+  interrupted_ = here_.stopping;
+  if (interrupted_) return true;
   if (checkpoint_walk_.finished()) {
     in_round_ = joins_round();
     if (in_round_) checkpoint_walk_.start(here_);
@@ -201,13 +204,7 @@ void Background::collect(Shard& shard) {
   checkpoint_walk_.step(here_, kCheckpointsPerBatch,
                         [&](Partition& partition) { lines.push_back(checkpoint_of(partition)); });
   for (storage::LogDir* directory : here_.log_dirs.online()) directory->update_checkpoints(lines);
-  if (!checkpoint_walk_.finished()) return shard.send(shard.id(), collect_);
-  shard.send(kCatalogShard, collected_);
-}
-
-void Background::collected(Shard&) {
-  Background& leader = *all_[kCatalogShard];
-  if (!leader.here_.stopping && --leader.pending_ == 0) leader.write();
+  return checkpoint_walk_.finished();
 }
 
 void Background::write() {

@@ -67,8 +67,7 @@ class Background {
   void start_retention_timer(int64_t delay_ms);
   void on_checkpoint();
   bool joins_round();
-  void collect(Shard&);    // on each shard: copies the next batch of its entries
-  void collected(Shard&);  // back on the catalog's shard
+  bool collect();  // Copies the next batch of this shard's entries, and returns whether it has finished.
   void write();
   void start_checkpoint_timer(int64_t delay_ms);
 
@@ -88,10 +87,9 @@ class Background {
   Timer continue_retention_ = Timer::bind<&Background::continue_retention>(this);
   storage::DiskLookups lookups_;
   Timer checkpoint_;
-  Message collect_;
-  Message collected_;
   PartitionWalk checkpoint_walk_;
   bool in_round_ = false;  // The catalog's shard reads it at the end of a round.
+  bool interrupted_ = false;  // The shard has begun to stop, so its entries may be incomplete.
   bool wrote_before_ = false;
   uint64_t writes_seen_ = 0;
   uint64_t may_skip_until_ns_ = 0;
