@@ -66,6 +66,7 @@ struct CatalogBackup::Round {
   SnapshotRecords records;
   storage::BackupEncoder encoder;
   Cursor at;
+  bool interrupted = false;
   size_t coordinators = 0;  // It counts those whose offsets are complete.
 };
 
@@ -86,17 +87,15 @@ void CatalogBackup::begin() {
   if (writer_.snapshot()->find(kRemoteMetadataTopic) == nullptr) return schedule(kBackupPostponementMs);
   round_ = std::make_unique<Round>(
       writer_, storage::BackupHeader{home_.log_dirs.cluster_id(), home_.config.node_id, home_.shard.loop().wall_ms()});
-  home_.shard.send(kCatalogShard, step_);
+  home_.calls.visit_each([this](BrokerShard& here) { return step(here); }, [this] { upload(); });
 }
 
-void CatalogBackup::step(Shard& shard) {
-  auto& here = shard.context<BrokerShard>();
-  if (here.stopping) return;
-  if (round_->encoder.size() > storage::kMaxBackupBytes) return shard.send(kCatalogShard, upload_);
-  if (add_metadata() || add_partitions(here) || add_offsets(here)) return shard.send(shard.id(), step_);
-  if (shard.id() + 1 == shard.count()) return shard.send(kCatalogShard, upload_);
+bool CatalogBackup::step(BrokerShard& here) {
+  if (here.stopping) round_->interrupted = true;
+  if (round_->interrupted || round_->encoder.size() > storage::kMaxBackupBytes) return true;
+  if (add_metadata() || add_partitions(here) || add_offsets(here)) return false;
   round_->rewind();
-  shard.send(static_cast<ShardId>(shard.id() + 1), step_);
+  return true;
 }
 
 bool CatalogBackup::add_metadata() {
@@ -146,9 +145,9 @@ bool CatalogBackup::add_offsets(BrokerShard& here) {
   return true;
 }
 
-void CatalogBackup::upload(Shard& /*shard*/) {
+void CatalogBackup::upload() {
   const std::unique_ptr<Round> round = std::move(round_);
-  if (home_.stopping) return;
+  if (home_.stopping || round->interrupted) return;
   if (round->encoder.size() > storage::kMaxBackupBytes) return fail("it is larger than 1 GiB");
   // A backup that lacks groups must not replace a complete one. After startup, their coordinators are still loading.
   const TopicInfo* offsets = round->catalog->find(kOffsetsTopic);

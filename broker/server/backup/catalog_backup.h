@@ -3,8 +3,8 @@
 // The object is named after the id of __remote_log_metadata. A broker that starts on an empty disk gives that topic
 // another id, so it cannot replace the backup of the lost disk.
 //
-// It belongs to kCatalogShard. While it collects, it travels from shard to shard as a message and does a bounded amount
-// of work per delivery. Destroy it after the event loops have ended.
+// It belongs to kCatalogShard. While it collects, it visits one shard after another and does a bounded amount of work
+// per iteration. Destroy it after the event loops have ended.
 #pragma once
 
 #include <cstdint>
@@ -27,12 +27,12 @@ class CatalogBackup {
   struct Round;
 
   void begin();
-  void step(Shard& shard);
+  bool step(BrokerShard& here);
   // Each of these adds a piece to the round, and returns whether more is left.
   bool add_metadata();
   bool add_partitions(BrokerShard& here);
   bool add_offsets(BrokerShard& here);
-  void upload(Shard& shard);
+  void upload();
   void fail(const std::string& reason);
   void schedule(int64_t max_delay_ms);
 
@@ -43,8 +43,6 @@ class CatalogBackup {
   bool uploaded_ = false;
   int postponements_ = 0;
   Timer timer_ = Timer::bind<&CatalogBackup::begin>(this);
-  Message step_ = Message::bind<&CatalogBackup::step>(this);
-  Message upload_ = Message::bind<&CatalogBackup::upload>(this);
 };
 
 }  // namespace pelton::broker
