@@ -8,6 +8,8 @@
 #include "broker/coordinator/transaction/transaction_metadata.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/leader_location.h"
+#include "broker/server/main/marker_results.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
@@ -19,29 +21,6 @@ namespace {
 
 // The sender's other markers wait for the response, so a stuck partition must not delay it for long.
 constexpr uint64_t kServedMarkerTimeoutNs = ns_of_ms(5'000);
-
-// Collects the results of one call. The callbacks of its markers own it.
-class MarkerResults {
- public:
-  MarkerResults(size_t count, coordinator::TransactionChannel::MarkersCallback done)
-      : errors_(count, ErrorCode::kRequestTimedOut), pending_(count), done_(std::move(done)) {}
-
-  void set(size_t position, ErrorCode error) {
-    errors_[position] = error;
-    if (--pending_ == 0) report();
-  }
-  void report_after(Loop& loop, uint64_t delay_ns) { loop.timers().start(timeout_, loop.now_ns() + delay_ns); }
-
- private:
-  void report() {
-    if (done_) std::exchange(done_, nullptr)(errors_);
-  }
-
-  std::vector<ErrorCode> errors_;
-  size_t pending_;
-  coordinator::TransactionChannel::MarkersCallback done_;
-  Timer timeout_ = Timer::bind<&MarkerResults::report>(this);
-};
 
 // Apache Kafka's coordinator abandons all markers of a response that has an error which it does not expect.
 ErrorCode expected_marker_error(ErrorCode error) {
@@ -64,7 +43,7 @@ ErrorCode expected_marker_error(ErrorCode error) {
 
 transaction::RemoteSender* ClusterTransactionChannel::sender_for(const TransactionPartition& route, Kind kind) {
   const PartitionInfo* info = broker().catalog->find_partition(route.topic, route.index);
-  if (closed() || info == nullptr || info->leader < 0 || info->leader == broker().config.node_id) return nullptr;
+  if (closed() || info == nullptr || locate_leader(broker(), *info) != LeaderLocation::kOtherBroker) return nullptr;
   return &senders_.try_emplace({info->leader, kind}, broker(), peers_, info->leader, kind).first->second;
 }
 

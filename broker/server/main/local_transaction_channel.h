@@ -1,18 +1,14 @@
 // The TransactionChannel between the shards of one broker.
 //
-// A call travels to its target shard as a message and returns the same way. The calling shard's channel owns it
-// throughout. Each call belongs to a request or to a transaction, whose memory limits therefore bound the calls.
+// Each call belongs to a request or to a transaction, whose memory limits therefore bound the calls.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <vector>
 
 #include "broker/core/shard/transaction_channel.h"
 #include "broker/replica/partition/partition.h"
-#include "reactor/base/intrusive_list.h"
-#include "reactor/core/shard.h"
 
 namespace pelton::broker {
 
@@ -20,8 +16,8 @@ struct BrokerShard;
 
 class LocalTransactionChannel : public coordinator::TransactionChannel {
  public:
-  explicit LocalTransactionChannel(BrokerShard& here);
-  virtual ~LocalTransactionChannel();
+  explicit LocalTransactionChannel(BrokerShard& here) : here_(here) {}
+  virtual ~LocalTransactionChannel() = default;
 
   void add_partition(coordinator::AddPartition call, coordinator::ErrorCallback done) override;
   void write_markers(const coordinator::Marker& marker, std::vector<coordinator::TransactionPartition> partitions,
@@ -29,7 +25,7 @@ class LocalTransactionChannel : public coordinator::TransactionChannel {
   void find_transactions(std::vector<int64_t> producer_ids, StatusCallback done) override;
   void next_producer_id(ProducerIdCallback done) override;
 
-  // Call this when the event loops have ended. No message is sent afterwards, because its shard may be gone.
+  // Call this when the event loops have ended. No request is queued for another broker afterwards.
   void close() { closed_ = true; }
 
  protected:
@@ -37,18 +33,7 @@ class LocalTransactionChannel : public coordinator::TransactionChannel {
   [[nodiscard]] bool closed() const { return closed_; }
 
  private:
-  struct Call;
-  struct AddCall;
-  struct MarkersCall;
-  struct StatusCall;
-  struct ProducerIdCall;
-
-  void send(ShardId to, std::unique_ptr<Call> call);
-  // Returns a call that has been served on this shard to its origin.
-  void reply(Call& call);
-
   BrokerShard& here_;
-  IntrusiveList<Call, LocalTransactionChannel> calls_;  // The list owns its elements.
   bool closed_ = false;
 };
 
