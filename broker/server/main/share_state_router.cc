@@ -9,6 +9,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/request/controller_client.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/leader_location.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 
@@ -23,23 +24,14 @@ constexpr uint64_t kShareStateMaxBackoffNs = ns_of_ms(250);
 }  // namespace
 
 struct ShareStateRouter::Call : ListHook<ShareStateRouter> {
-  void on_arrival(Shard& shard) {
-    static_cast<ShareStateRouter&>(shard.context<BrokerShard>().services->share_state_channel).submit(*this);
-  }
-  void on_return(Shard& /*shard*/) { router->finish_attempt(*this); }
   void on_backoff() { router->route(*this); }
 
   ShareStateRouter* router = nullptr;
-  ShardId origin = 0;
   share::StateCall body;
   Callback done;
   bool from_peer = false;
-  coordinator::Place place;
-  share::StateResult result;
   uint64_t deadline_ns = 0;
   uint64_t backoff_ns = kShareStateFirstBackoffNs;
-  Message outbound = Message::bind<&Call::on_arrival>(this);
-  Message inbound = Message::bind<&Call::on_return>(this);
   Timer backoff = Timer::bind<&Call::on_backoff>(this);
 };
 
@@ -56,7 +48,6 @@ void ShareStateRouter::start(share::StateCall call, Callback done, bool from_pee
   calls_.push_back(*new Call());
   Call& started = calls_.back();
   started.router = this;
-  started.origin = here_.shard.id();
   started.body = std::move(call);
   started.done = std::move(done);
   started.from_peer = from_peer;
@@ -68,50 +59,47 @@ void ShareStateRouter::route(Call& call) {
   const std::optional<coordinator::Place> place = share_state::place_of(*here_.catalog, call.body.key);
   if (!place) {
     if (!call.from_peer) create_topic();
-    return fail(call, proto::ErrorCode::kNotCoordinator);
+    return finish_later(call, {proto::ErrorCode::kNotCoordinator});
   }
-  call.place = *place;
-  const int32_t leader = here_.catalog->find(place->topic_id)->partition(place->partition)->leader;
-  if (!here_.config.cluster.has_other_brokers() || call.from_peer || leader < 0 || leader == here_.config.node_id) {
-    return place->shard == call.origin ? submit(call) : here_.shard.send(place->shard, call.outbound);
-  }
+  const PartitionInfo& partition = *here_.catalog->find(place->topic_id)->partition(place->partition);
+  if (call.from_peer || locate_leader(here_, partition) != LeaderLocation::kOtherBroker) return submit(call, *place);
   // An invalid call must not spoil a request that other calls share.
-  call.result = share_state::check_call(call.body);
-  if (call.result.error != proto::ErrorCode::kNone) return here_.shard.send(call.origin, call.inbound);
-  auto on_response = [this, &call](share::StateResult result) {
-    call.result = std::move(result);
-    finish_attempt(call);
-  };
-  share_state::StateSender& sender = senders_.try_emplace(leader, here_, peers_, leader).first->second;
-  if (!sender.send(call.body, on_response)) fail(call, proto::ErrorCode::kCoordinatorNotAvailable);
+  share::StateResult checked = share_state::check_call(call.body);
+  if (checked.error != proto::ErrorCode::kNone) return finish_later(call, std::move(checked));
+  auto on_response = [this, &call](share::StateResult result) { finish_attempt(call, std::move(result)); };
+  auto& sender = senders_.try_emplace(partition.leader, here_, peers_, partition.leader).first->second;
+  if (!sender.send(call.body, on_response)) finish_later(call, {proto::ErrorCode::kCoordinatorNotAvailable});
 }
 
-void ShareStateRouter::submit(Call& call) {
-  here_.services->share_states.submit(call.place, call.body, [this, &call](share::StateResult result) {
-    if (closed_) return;
-    call.result = std::move(result);
-    here_.shard.send(call.origin, call.inbound);
+void ShareStateRouter::submit(Call& call, const coordinator::Place& place) {
+  if (place.shard == here_.shard.id()) {
+    auto done = [this, &call](share::StateResult result) { finish_later(call, std::move(result)); };
+    return here_.services->share_states.submit(place, call.body, done);
+  }
+  here_.calls.call<share::StateResult>(
+      place.shard,
+      [place, &call](BrokerShard& there, auto reply) { there.services->share_states.submit(place, call.body, reply); },
+      [this, &call](share::StateResult result) { finish_attempt(call, std::move(result)); });
+}
+
+void ShareStateRouter::finish_later(Call& call, share::StateResult result) {
+  here_.calls.post(here_.shard.id(), [this, &call, result = std::move(result)](BrokerShard&) mutable {
+    finish_attempt(call, std::move(result));
   });
 }
 
-void ShareStateRouter::fail(Call& call, proto::ErrorCode error) {
-  call.result = {error};
-  here_.shard.send(call.origin, call.inbound);
-}
-
-void ShareStateRouter::finish_attempt(Call& call) {
-  if (should_retry(call)) {
+void ShareStateRouter::finish_attempt(Call& call, share::StateResult result) {
+  if (should_retry(call, result.error)) {
     here_.start_timer(call.backoff, call.backoff_ns);
     call.backoff_ns = next_backoff(call.backoff_ns, kShareStateFirstBackoffNs, kShareStateMaxBackoffNs);
     return;
   }
   const std::unique_ptr<Call> finished(&call);
-  call.done(std::move(call.result));
+  call.done(std::move(result));
 }
 
-bool ShareStateRouter::should_retry(const Call& call) const {
+bool ShareStateRouter::should_retry(const Call& call, proto::ErrorCode error) const {
   using enum proto::ErrorCode;
-  const proto::ErrorCode error = call.result.error;
   if (call.from_peer || here_.stopping || here_.shard.loop().now_ns() >= call.deadline_ns) return false;
   if (error == kUnknownTopicOrPartition) {
     // The coordinator's catalog may not have the partition yet.

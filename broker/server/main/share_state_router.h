@@ -1,6 +1,6 @@
 // The ShareStateChannel of one shard, on a single node and in a cluster.
 //
-// A call travels to a coordinator of this broker as a cross-shard message, and to another broker in a request. The
+// A call travels to a coordinator of this broker through ShardCalls, and to another broker in a request. The
 // calling shard's router owns it throughout. Each call belongs to a request, a group or a share partition, whose
 // memory limits therefore bound the calls. The router must outlive the shard's share coordinators and its callers.
 #pragma once
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 
+#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/share_state/state_sender.h"
 #include "broker/core/shard/share_state_channel.h"
 #include "reactor/base/intrusive_list.h"
@@ -24,7 +25,7 @@ class ShareStateRouter final : public share::ShareStateChannel {
   void call(share::StateCall call, Callback done) override;
   void serve(share::StateCall call, Callback done) override;
 
-  // Call this when the event loops have ended. No message is sent afterwards, because its shard may be gone.
+  // Call this when the event loops have ended. Later calls are dropped, because the coordinators may be gone.
   void close() { closed_ = true; }
 
  private:
@@ -32,11 +33,11 @@ class ShareStateRouter final : public share::ShareStateChannel {
 
   void start(share::StateCall call, Callback done, bool from_peer);
   void route(Call& call);
-  // Runs on the coordinator's shard.
-  void submit(Call& call);
-  void fail(Call& call, proto::ErrorCode error);
-  void finish_attempt(Call& call);
-  [[nodiscard]] bool should_retry(const Call& call) const;
+  void submit(Call& call, const coordinator::Place& place);
+  // Ends the attempt from the event loop, so that no callback runs inside call() or inside a coordinator.
+  void finish_later(Call& call, share::StateResult result);
+  void finish_attempt(Call& call, share::StateResult result);
+  [[nodiscard]] bool should_retry(const Call& call, proto::ErrorCode error) const;
   void create_topic();
 
   BrokerShard& here_;
