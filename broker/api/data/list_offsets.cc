@@ -120,9 +120,8 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
   slot.end = (slot.read_committed ? partition->last_stable() : partition->high_watermark()).offset;
   if (slot.replica_id != kConsumer) {
     slot.end = log.written_end().offset;
-  } else if (partition->is_replicated()) {
-    // The previous leader may have reported any offset up to the start of this epoch (KIP-207).
-    slot.end_uncertain = partition->high_watermark().offset < partition->replica()->isr_state()->epoch_start();
+  } else {
+    slot.end_uncertain = is_end_uncertain(*partition);
   }
   switch (slot.timestamp) {
     case kLatest:

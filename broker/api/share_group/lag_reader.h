@@ -13,17 +13,10 @@
 #include <string>
 #include <vector>
 
+#include "broker/core/shard/share_state_channel.h"
+#include "broker/data/partition_client/partition_client.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
-
-namespace pelton::broker {
-struct BrokerShard;
-class Peer;
-class PeerShard;
-namespace share {
-class ShareStateChannel;
-}
-}  // namespace pelton::broker
 
 namespace pelton::broker::share_group {
 
@@ -43,7 +36,8 @@ class LagReader {
  public:
   using Callback = std::move_only_function<void(std::vector<PartitionLag> partitions)>;
 
-  LagReader(BrokerShard& here, share::ShareStateChannel& channel, PeerShard& peers);
+  LagReader(BrokerShard& here, share::ShareStateChannel& channel, PeerShard& peers,
+            const Sharded<LocalLeader>& leaders);
   ~LagReader();
 
   // `done` receives the partitions in the same order, on this shard and within a bounded time. It runs inside the call
@@ -53,13 +47,10 @@ class LagReader {
  private:
   class Read;
 
-  Peer& peer_of(int32_t broker);
-
   BrokerShard& here_;
   share::ShareStateChannel& channel_;
-  PeerShard& peers_;
   std::map<const Read*, std::unique_ptr<Read>> reads_;
-  std::map<int32_t, std::unique_ptr<Peer>> brokers_;
+  PartitionClient client_;
 };
 
 }  // namespace pelton::broker::share_group

@@ -54,11 +54,11 @@ struct DeadLetterQueue::Lane {
 };
 
 DeadLetterQueue::DeadLetterQueue(BrokerShard& here, ControllerClient& controller, PeerShard& peers,
-                                 const Sharded<BatchProducer>& producers, RemoteReader* remote)
+                                 const Sharded<LocalLeader>& leaders, RemoteReader* remote)
     : here_(here),
       controller_(controller),
       remote_(remote),
-      producer_(here, peers, producers),
+      producer_(here, peers, leaders),
       blocked_(here.shard.loop(), LogLevel::kWarn, "failures to write dead letters") {}
 
 DeadLetterQueue::~DeadLetterQueue() = default;
@@ -158,9 +158,9 @@ void DeadLetterQueue::produce(Lane& lane) {
   const size_t bytes = lane.batch.bytes.size();
   bytes_in_flight_ += bytes;
   producer_.produce(*target, target->partitions[static_cast<size_t>(lane.key.partition) % target->partitions.size()],
-                    std::move(lane.batch.bytes), [this, &lane, bytes](proto::ErrorCode error) {
+                    std::move(lane.batch.bytes), [this, &lane, bytes](const PartitionClient::Outcome& outcome) {
                       bytes_in_flight_ -= bytes;
-                      finish_round(lane, error);
+                      finish_round(lane, outcome.error);
                     });
 }
 

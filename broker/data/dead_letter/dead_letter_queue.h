@@ -15,7 +15,7 @@
 
 #include "broker/core/common/notices.h"
 #include "broker/data/dead_letter/dead_letter_sink.h"
-#include "broker/data/partition_client/batch_producer.h"
+#include "broker/data/partition_client/partition_client.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {
@@ -27,12 +27,10 @@ namespace pelton::broker::share {
 
 class DeadLetterQueue final : public DeadLetterSink {
  public:
-  // `producers` must get the producer() of every shard.
   DeadLetterQueue(BrokerShard& here, ControllerClient& controller, PeerShard& peers,
-                  const Sharded<BatchProducer>& producers, RemoteReader* remote = nullptr);
+                  const Sharded<LocalLeader>& leaders, RemoteReader* remote = nullptr);
   ~DeadLetterQueue();
 
-  BatchProducer& producer() { return producer_; }
   void send(DeadLetters letters, Callback done) override;
 
  private:
@@ -50,7 +48,7 @@ class DeadLetterQueue final : public DeadLetterSink {
   BrokerShard& here_;
   ControllerClient& controller_;
   RemoteReader* remote_;  // It is null without tiered storage.
-  BatchProducer producer_;
+  PartitionClient producer_;
   std::map<ShareKey, std::unique_ptr<Lane>> lanes_;
   std::list<Lane*> ready_;  // These lanes wait to start a round.
   size_t letters_ = 0;

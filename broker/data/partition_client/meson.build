@@ -1,5 +1,5 @@
 sources = files(
-  'batch_producer.cc',
-  'metadata_source.cc',
+  'local_leader.cc',
+  'partition_client.cc',
   'source_reader.cc',
 )

@@ -7,7 +7,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 
-namespace pelton::broker::share {
+namespace pelton::broker {
 
 SourceReader::~SourceReader() {
   if (!queue_.empty()) here_.storage.files->work().cancel(queue_, this);
@@ -63,4 +63,4 @@ Result<storage::FileSlice, proto::ErrorCode> SourceReader::find_slice(Partition&
 
 void SourceReader::finish(proto::ErrorCode error) { std::exchange(done_, nullptr)(error, std::exchange(batches_, {})); }
 
-}  // namespace pelton::broker::share
+}  // namespace pelton::broker

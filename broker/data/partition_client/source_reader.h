@@ -14,7 +14,7 @@
 #include "proto/messages/error_code.h"
 #include "storage/log/cold_read.h"
 
-namespace pelton::broker::share {
+namespace pelton::broker {
 
 class SourceReader {
  public:
@@ -49,4 +49,4 @@ class SourceReader {
   std::unique_ptr<storage::ColdRead> cold_;
 };
 
-}  // namespace pelton::broker::share
+}  // namespace pelton::broker

@@ -15,7 +15,7 @@ constexpr int64_t kPublishTimeoutMs = 30'000;
 
 }  // namespace
 
-MetadataPublisher::MetadataPublisher(const MetadataReplay::Context& context, share::BatchProducer& producer,
+MetadataPublisher::MetadataPublisher(const MetadataReplay::Context& context, PartitionClient& producer,
                                      std::function<uint64_t(int32_t)> catch_up)
     : context_(context), producer_(producer), catch_up_(std::move(catch_up)) {}
 
@@ -46,16 +46,16 @@ void MetadataPublisher::send(uint64_t id, Pending& pending) {
   if (topic == nullptr || context_.here.stopping) return;
   pending.stage = Stage::kSent;
   pending.index = storage::remote_metadata_partition(pending.key.topic_id, pending.key.index, context_.used_partitions);
-  producer_.produce(*topic, *topic->partition(pending.index), pending.batch, [this, id](proto::ErrorCode error) {
+  producer_.produce(*topic, *topic->partition(pending.index), pending.batch, [this, id](const auto& outcome) {
     const auto found = pending_.find(id);
     if (found == pending_.end() || found->second.stage != Stage::kSent) return;
     Pending& sent = found->second;
-    if (error == proto::ErrorCode::kNone) {
+    if (outcome.error == proto::ErrorCode::kNone) {
       sent.stage = Stage::kCommitted;
       sent.round = catch_up_(sent.index);
     } else {
       sent.stage = Stage::kUnsent;
-      sent.error = error;
+      sent.error = outcome.error;
     }
   });
 }

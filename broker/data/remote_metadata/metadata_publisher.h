@@ -9,7 +9,7 @@
 #include <map>
 #include <vector>
 
-#include "broker/data/partition_client/batch_producer.h"
+#include "broker/data/partition_client/partition_client.h"
 #include "broker/data/remote_metadata/metadata_replay.h"
 #include "broker/replica/remote/remote_metadata.h"
 
@@ -18,7 +18,7 @@ namespace pelton::broker {
 class MetadataPublisher {
  public:
   // `catch_up` calls MetadataReplay::catch_up() for a partition of the metadata topic.
-  MetadataPublisher(const MetadataReplay::Context& context, share::BatchProducer& producer,
+  MetadataPublisher(const MetadataReplay::Context& context, PartitionClient& producer,
                     std::function<uint64_t(int32_t index)> catch_up);
 
   void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment,
@@ -44,7 +44,7 @@ class MetadataPublisher {
   void send(uint64_t id, Pending& pending);
 
   const MetadataReplay::Context& context_;
-  share::BatchProducer& producer_;
+  PartitionClient& producer_;
   std::function<uint64_t(int32_t)> catch_up_;
   std::map<uint64_t, Pending> pending_;
   uint64_t last_id_ = 0;

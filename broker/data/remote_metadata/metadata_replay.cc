@@ -8,6 +8,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/produce/prepare.h"
+#include "broker/network/peer/leader_location.h"
 #include "broker/replica/partition/partition_set.h"
 #include "proto/records/batch.h"
 #include "reactor/base/duration.h"
@@ -18,6 +19,8 @@ namespace {
 
 // Rounds fail during every election, which is not worth a report.
 constexpr int64_t kReplayPatienceMs = 15'000;
+// The shard replays the result of a read at once. This is about 200 records.
+constexpr int32_t kMetadataReadBytes = 32 << 10;
 
 const PartitionInfo* partition_in(const CatalogSnapshot& catalog, ReplicaKey key) {
   const TopicInfo* topic = catalog.find(key.topic_id);
@@ -25,7 +28,7 @@ const PartitionInfo* partition_in(const CatalogSnapshot& catalog, ReplicaKey key
 }
 
 bool is_led_by_this_broker(const BrokerShard& here, const PartitionInfo& partition) {
-  return !here.config.cluster.has_other_brokers() || partition.leader == here.config.node_id;
+  return locate_leader(here, partition) == LeaderLocation::kThisBroker;
 }
 
 }  // namespace
@@ -140,22 +143,25 @@ void MetadataReplay::begin_round() {
   ++started_;
   repeat_ = false;
   round_ = std::make_shared<Round>(context_.catalog);
-  query(MetadataSource::kHighWatermark, &MetadataReplay::on_high_watermark);
+  list_offset(PartitionClient::Position::kHighWatermark, &MetadataReplay::on_high_watermark);
 }
 
-void MetadataReplay::query(int64_t offset, Step next) {
+void MetadataReplay::list_offset(PartitionClient::Position position, Step next) {
   if (context_.here.stopping) return;
-  auto done = [this, offset, next, round = std::weak_ptr(round_)](const MetadataSource::Outcome& outcome) {
+  context_.source.list_offset(*context_.topic, partition(), {position, partition().leader_epoch}, continue_with(next));
+}
+
+PartitionClient::Callback MetadataReplay::continue_with(Step next) {
+  return [this, next, round = std::weak_ptr(round_)](const PartitionClient::Outcome& outcome) {
     if (round.expired() || context_.here.stopping) return;
-    if (outcome.error == proto::ErrorCode::kOffsetOutOfRange && offset >= 0)
-      return query(MetadataSource::kLogStart, &MetadataReplay::on_log_start);
+    if (outcome.error == proto::ErrorCode::kOffsetOutOfRange && next == &MetadataReplay::on_batches)
+      return list_offset(PartitionClient::Position::kLogStart, &MetadataReplay::on_log_start);
     if (outcome.error != proto::ErrorCode::kNone) return fail_round(proto::name(outcome.error));
     (this->*next)(outcome);
   };
-  context_.source.query(context_.topic->id, partition(), offset, std::move(done));
 }
 
-void MetadataReplay::on_high_watermark(const MetadataSource::Outcome& outcome) {
+void MetadataReplay::on_high_watermark(const PartitionClient::Outcome& outcome) {
   if (outcome.offset < position_) {
     report(fmt::format("has lost its records from offset {} on, and is replayed again", outcome.offset));
     position_ = 0;
@@ -168,7 +174,7 @@ void MetadataReplay::on_high_watermark(const MetadataSource::Outcome& outcome) {
   continue_round();
 }
 
-void MetadataReplay::on_log_start(const MetadataSource::Outcome& outcome) {
+void MetadataReplay::on_log_start(const PartitionClient::Outcome& outcome) {
   if (outcome.offset <= position_) return fail_round("its log has been truncated");
   if (context_.here.config.remote.metadata_retention_ms < 0)
     report(fmt::format("has lost its records below offset {}, so remote segments may be unknown", outcome.offset));
@@ -176,7 +182,7 @@ void MetadataReplay::on_log_start(const MetadataSource::Outcome& outcome) {
   continue_round();
 }
 
-void MetadataReplay::on_batches(const MetadataSource::Outcome& outcome) {
+void MetadataReplay::on_batches(const PartitionClient::Outcome& outcome) {
   const int64_t before = position_;
   for (Bytes rest = outcome.batches; rest.size() >= proto::kBatchHeaderSize;) {
     const auto size = proto::peek_batch_size(rest);
@@ -229,7 +235,9 @@ void MetadataReplay::apply(int64_t offset, Bytes value) {
 }
 
 void MetadataReplay::continue_round() {
-  if (position_ < round_->end_offset) return query(position_, &MetadataReplay::on_batches);
+  if (position_ < round_->end_offset)
+    return context_.source.read(*context_.topic, partition(), position_, kMetadataReadBytes,
+                                continue_with(&MetadataReplay::on_batches));
   completed_catalog_ = std::exchange(round_, nullptr)->catalog;
   completed_ = started_;
   failing_since_ns_.reset();

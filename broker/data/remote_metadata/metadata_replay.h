@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "broker/core/metadata/replica_key.h"
-#include "broker/data/partition_client/metadata_source.h"
+#include "broker/data/partition_client/partition_client.h"
 #include "broker/data/remote_metadata/catalog_freshness.h"
 #include "storage/remote/remote_segments.h"
 
@@ -31,7 +31,7 @@ class MetadataReplay {
   // All replays of a shard share this.
   struct Context {
     BrokerShard& here;
-    MetadataSource& source;
+    PartitionClient& source;
     const CatalogFreshness& freshness;
     std::function<void(int32_t index, const std::set<ReplicaKey>& changed)> on_round_ended;
     std::function<void(const std::string& problem)> report;
@@ -78,7 +78,7 @@ class MetadataReplay {
     std::shared_ptr<const CatalogSnapshot> catalog;
     int64_t end_offset = 0;
   };
-  using Step = void (MetadataReplay::*)(const MetadataSource::Outcome&);
+  using Step = void (MetadataReplay::*)(const PartitionClient::Outcome&);
 
   [[nodiscard]] const PartitionInfo& partition() const { return *context_.topic->partition(index_); }
   [[nodiscard]] bool leads() const;
@@ -88,10 +88,12 @@ class MetadataReplay {
   [[nodiscard]] bool settle(ReplicaKey key, Entry& entry);
 
   void begin_round();
-  void query(int64_t offset, Step next);
-  void on_high_watermark(const MetadataSource::Outcome& outcome);
-  void on_log_start(const MetadataSource::Outcome& outcome);
-  void on_batches(const MetadataSource::Outcome& outcome);
+  void list_offset(PartitionClient::Position position, Step next);
+  // The callback runs `next` if the call has succeeded and its round is still in progress.
+  PartitionClient::Callback continue_with(Step next);
+  void on_high_watermark(const PartitionClient::Outcome& outcome);
+  void on_log_start(const PartitionClient::Outcome& outcome);
+  void on_batches(const PartitionClient::Outcome& outcome);
   void continue_round();
   void fail_round(std::string_view reason);
   [[nodiscard]] bool apply(const proto::BatchView& batch);

@@ -28,19 +28,18 @@ int32_t count_used_partitions(const BrokerConfig& config, const TopicInfo& topic
 }  // namespace
 
 TopicRemoteMetadata::TopicRemoteMetadata(BrokerShard& here, PeerShard& peers,
-                                         const Sharded<ControllerClient>& controllers, RemoteHealth& health,
-                                         Links& links)
+                                         const Sharded<ControllerClient>& controllers,
+                                         const Sharded<LocalLeader>& leaders, RemoteHealth& health,
+                                         const CatalogFreshness& freshness)
     : here_(here),
       controllers_(controllers),
-      source_(here, peers, links.sources),
-      producer_(here, peers, links.producers),
-      context_{here, source_, links.freshness},
+      source_(here, peers, leaders),
+      producer_(here, peers, leaders),
+      context_{here, source_, freshness},
       publisher_(context_, producer_,
                  [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
   context_.on_round_ended = [this](int32_t index, const auto& changed) { on_round_ended(index, changed); };
   context_.report = [&health](const std::string& problem) { health.report_error(RemoteActivity::kMetadata, problem); };
-  links.sources.add(source_);
-  links.producers.add(producer_);
 }
 
 MetadataReplay& TopicRemoteMetadata::replay_of(ReplicaKey key) const {

@@ -21,16 +21,9 @@ class RemoteHealth;
 
 class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener {
  public:
-  // The shards of a broker share this. Each adds its own parts.
-  struct Links {
-    Sharded<MetadataSource> sources;
-    Sharded<share::BatchProducer> producers;
-    CatalogFreshness freshness;
-  };
-
   // `controllers` may be completed later, before the first catalog.
   TopicRemoteMetadata(BrokerShard& here, PeerShard& peers, const Sharded<ControllerClient>& controllers,
-                      RemoteHealth& health, Links& links);
+                      const Sharded<LocalLeader>& leaders, RemoteHealth& health, const CatalogFreshness& freshness);
 
   [[nodiscard]] const storage::RemoteSegments* segments(ReplicaKey key) const override;
   [[nodiscard]] bool is_current(ReplicaKey key) const override;
@@ -51,8 +44,8 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
 
   BrokerShard& here_;
   const Sharded<ControllerClient>& controllers_;
-  MetadataSource source_;
-  share::BatchProducer producer_;
+  PartitionClient source_;
+  PartitionClient producer_;  // It has its own connections, so that a write which waits delays no read.
   MetadataReplay::Context context_;
   MetadataPublisher publisher_;
   std::vector<std::unique_ptr<MetadataReplay>> replays_;  // There is one for each partition of the metadata topic.

@@ -5,6 +5,7 @@
 
 #include "broker/core/common/leader_epoch.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/partition/replica.h"
 
 namespace pelton::broker {
 
@@ -19,6 +20,12 @@ inline proto::ErrorCode check_leader(Partition* partition, int32_t leader_epoch 
   const proto::ErrorCode error = check_replica(partition, leader_epoch);
   if (error != proto::ErrorCode::kNone || partition->is_leader()) return error;
   return proto::ErrorCode::kNotLeaderOrFollower;
+}
+
+// Returns whether a leader must withhold its end offset. The previous leader may have reported any offset up to the
+// start of this epoch (KIP-207).
+inline bool is_end_uncertain(const Partition& leader) {
+  return leader.is_replicated() && leader.high_watermark().offset < leader.replica()->isr_state()->epoch_start();
 }
 
 }  // namespace pelton::broker

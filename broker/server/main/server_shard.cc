@@ -16,6 +16,7 @@
 #include "broker/data/dead_letter/dead_letter_queue.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/data/partition_client/local_leader.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/data/share/share_shard.h"
 #include "broker/network/net/connection_set.h"
@@ -112,11 +113,13 @@ void ServerShard::create_replication(ShardLinks& links) {
   links.peers.add(*peer_shard_);
   partitions_ = std::make_unique<PartitionSet>(*this);
   partitions = partitions_.get();
+  local_leader_ = std::make_unique<LocalLeader>(*this);
+  links.leaders.add(*local_leader_);
   isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock));
   followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
                                                ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
   if (links.tiered) {
-    tiered_ = std::make_unique<TieredShard>(*this, *peer_shard_, links.controllers, *links.tiered);
+    tiered_ = std::make_unique<TieredShard>(*this, *peer_shard_, links.controllers, links.leaders, *links.tiered);
     followers_->set_remote(&tiered_->tier());
   }
   if (config.cluster.enabled) {
@@ -160,10 +163,9 @@ void ServerShard::create_share_services(ShardLinks& links) {
   share_router_ = std::make_unique<ShareStateRouter>(*this, *peer_shard_);
   share_states_ = std::make_unique<share_state::ShareStateShard>(*this);
   metadata_listeners.push_back(share_states_.get());
-  share_lag_ = std::make_unique<share_group::LagReader>(*this, *share_router_, *peer_shard_);
-  dead_letters_ = std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.batch_producers,
-                                                           remote_reader());
-  links.batch_producers.add(dead_letters_->producer());
+  share_lag_ = std::make_unique<share_group::LagReader>(*this, *share_router_, *peer_shard_, links.leaders);
+  dead_letters_ =
+      std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.leaders, remote_reader());
   shares_ = std::make_unique<share::ShareShard>(*this, links.shares, *share_router_, *dead_letters_, *produce_,
                                                 connections_->send_options(), remote_reader());
   links.shares.add(*shares_);

@@ -14,12 +14,12 @@
 namespace pelton::broker {
 
 class ClusterService;
+class LocalLeader;
 class LocalTransactionChannel;
 class PeerShard;
 class ShareStateRouter;
 class TransactionRecovery;
 namespace share {
-class BatchProducer;
 class DeadLetterQueue;
 }  // namespace share
 
@@ -31,7 +31,7 @@ struct ShardLinks {
   Sharded<ControllerClient> controllers;
   Sharded<const FetchShard> fetch;
   Sharded<ProduceShard> produce;
-  Sharded<share::BatchProducer> batch_producers;
+  Sharded<LocalLeader> leaders;
   Sharded<share::ShareShard> shares;
   ThrottleClock leader_clock;
   ThrottleClock follower_clock;
@@ -76,6 +76,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<ShareStateRouter> share_router_;
   std::unique_ptr<quota::QuotaShard> quotas_;
   std::unique_ptr<PartitionSet> partitions_;
+  std::unique_ptr<LocalLeader> local_leader_;
   std::unique_ptr<TieredShard> tiered_;
   std::unique_ptr<IsrShard> isr_;
   std::unique_ptr<FollowerShard> followers_;

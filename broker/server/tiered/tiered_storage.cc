@@ -23,7 +23,7 @@ struct TieredStorage {
   RemoteQuotas quotas;
   RemoteBudgets budgets;
   std::atomic<uint64_t> in_contact_until_ns{UINT64_MAX};
-  TopicRemoteMetadata::Links links;
+  CatalogFreshness freshness;
 };
 
 Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config, size_t shards,
@@ -38,11 +38,11 @@ Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const Re
 }
 
 TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<ControllerClient>& controllers,
-                         TieredStorage& shared)
+                         const Sharded<LocalLeader>& leaders, TieredStorage& shared)
     : here_(here),
       shared_(shared),
       health_(here.shard.loop(), shared.in_contact_until_ns),
-      metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, health_, shared.links)),
+      metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, leaders, health_, shared.freshness)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
   here.metadata_listeners.push_back(metadata_.get());
   tier_.emplace(*store_, *metadata_, health_, shared.quotas, shared.budgets, here.config.remote.key_prefix);
@@ -74,7 +74,7 @@ void TieredShard::observe_membership() {
   shared_.in_contact_until_ns = membership_->last_fetch_ns + ns_of_ms(here_.config.cluster.session_timeout_ms);
   // A catalog that has skipped a record may lack a topic for good.
   if (membership_->skipped_records > 0) return;
-  shared_.links.freshness.observe(membership_->high_watermark, membership_->applied_end);
+  shared_.freshness.observe(membership_->high_watermark, membership_->applied_end);
 }
 
 }  // namespace pelton::broker

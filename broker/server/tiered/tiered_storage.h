@@ -18,6 +18,7 @@ class LogStarts;
 namespace pelton::broker {
 
 class ControllerClient;
+class LocalLeader;
 class PeerShard;
 class RemoteReader;
 class TieringShard;
@@ -35,7 +36,8 @@ Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const Re
 // It must be destroyed after the users of tier() and reader(), and before the shard's partitions and peers.
 class TieredShard {
  public:
-  TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<ControllerClient>& controllers, TieredStorage& shared);
+  TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<ControllerClient>& controllers,
+              const Sharded<LocalLeader>& leaders, TieredStorage& shared);
   ~TieredShard();
 
   // Starts the background work once the partitions are loaded. Both arguments belong to kCatalogShard.

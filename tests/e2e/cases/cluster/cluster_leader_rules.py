@@ -8,6 +8,7 @@ from tests.support import kafka_codec, metrics, page_cache
 from tests.support.cluster import BROKER, TOPIC, own_cluster
 from tests.support.connection import batches
 from tests.support.scripted_follower import SESSION_MS, ScriptedFollower
+from tests.support.share_member import ACCEPT, FROM_THE_START, QUICK_ASSIGNMENT, ShareMember, configure_group, lag
 
 _OUT_OF_RANGE, _NOT_LEADER, _TIMED_OUT, _NOT_ENOUGH_REPLICAS = 1, 6, 7, 19
 _FENCED_EPOCH, _UNKNOWN_EPOCH, _OFFSET_NOT_AVAILABLE = 74, 75, 78
@@ -321,3 +322,41 @@ def shutdown_ends_waits(context):
     stage.await_offset(1, replica=2)
     stage.leader.stop()
     expect_equal(_produced(waiting)["ErrorCode"], _NOT_LEADER, "the waiting write")
+
+
+@case(long=True)
+def share_lag_at_a_new_leader(context):
+    """A group's coordinator reports no lag from its own high watermark while ListOffsets withholds that offset."""
+    unreplicated = {
+        "offsets.topic.replication.factor": 1,
+        "share.coordinator.state.topic.replication.factor": 1,
+        "share.coordinator.state.topic.min.isr": 1,
+    }
+    stage, group = _Stage(context, QUICK_ASSIGNMENT | unreplicated), "workers"
+    stage.new_topic(configs={"min.insync.replicas": 1})
+    for follower in (stage.two, stage.three):
+        follower.set_fenced(True)  # The internal topics must be created on the real broker.
+    stage.cluster.await_isr(stage.topic, {1})
+    stage.cluster.produce(stage.topic, [b"accepted", b"unfinished"])
+    with stage.leader.connect() as connection:
+        configure_group(connection, group, FROM_THE_START)
+        member = ShareMember(connection, group).join(stage.topic)
+        member.receive(stage.id, 2)
+        expect_equal(member.acknowledge(stage.id, [(0, 0, ACCEPT)]), 0, "acknowledgement")
+        expect_equal(lag(connection, group, stage.topic), 1, "lag before the elections")
+
+        stage.two.set_fenced(False)
+        stage.fetch_until_isr(lambda: stage.two.fetch(stage.id, 2), {1, 2})
+        stage.append()
+        stage.elect([2, 1])
+        epoch = stage.elect([1, 2])["LeaderEpoch"]
+        stage.await_offset(3, replica=2)
+        expect_equal(stage.list_offset()[0], _OFFSET_NOT_AVAILABLE, "ListOffsets in the new epoch")
+        groups = [{"GroupId": group, "Topics": [{"TopicName": stage.topic, "Partitions": [0]}]}]
+        response = connection.call("DescribeShareGroupOffsets", 1, {"Groups": groups})
+        row = response["Groups"][0]["Topics"][0]["Partitions"][0]
+        expect_equal((row["ErrorCode"], row["Lag"]), (_OFFSET_NOT_AVAILABLE, -1), "error and lag in the new epoch")
+
+        stage.two.fetch(stage.id, 3, CurrentLeaderEpoch=epoch, LastFetchedEpoch=0)
+        stage.await_offset(3)
+        expect_equal(lag(connection, group, stage.topic), 2, "lag after the follower has caught up")
