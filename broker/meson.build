@@ -12,7 +12,7 @@ broker_units = {
     ['data/share', 'data/dead_letter', 'data/partition_client'],
     ['coordinator/runtime', 'coordinator/transaction', 'coordinator/assignor'],
     ['coordinator/group_type', 'coordinator/classic', 'coordinator/group'],
-    ['coordinator/consumer'],
+    ['coordinator/consumer', 'coordinator/modern'],
     ['coordinator/share_state', 'api/share_state'],
     ['api/services', 'api/data', 'api/dispatch'],
     ['api/group', 'api/transaction', 'api/share'],

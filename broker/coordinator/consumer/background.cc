@@ -14,13 +14,6 @@ namespace pelton::broker::consumer_group {
 namespace {
 
 constexpr uint64_t kMinResolutionIntervalNs = ns_of_ms(1000);
-constexpr uint64_t kOversizedRetryNs = ns_of_ms(10'000);
-
-bool same_target(const assignor::SharedAssignment& left, const assignor::SharedAssignment& right) {
-  if (left == right) return true;
-  if (left && right) return *left == *right;
-  return (left ? left : right)->empty();
-}
 
 }  // namespace
 
@@ -30,15 +23,8 @@ assignor::Kind ConsumerGroups::assignor_of(const Group& group) const {
   return kind.value_or(assignor::Kind::kUniform);
 }
 
-template <class Job>
-bool ConsumerGroups::offload(Group& group, std::shared_ptr<Job> job,
-                             void (ConsumerGroups::*store)(Group&, const Job&)) {
-  auto done = [self = std::weak_ptr(self_), id = group.id(), incarnation = group.transient.incarnation, job, store] {
-    std::shared_ptr<ConsumerGroups*> groups = self.lock();
-    Group* found = groups ? (*groups)->find(id) : nullptr;
-    if (found != nullptr && found->transient.incarnation == incarnation) ((*groups)->*store)(*found, *job);
-  };
-  return environment_.offload([job = std::move(job)] { job->run(); }, std::move(done));
+std::string_view ConsumerGroups::assignor_name(const Group& group) const {
+  return assignor::name_of(assignor_of(group));
 }
 
 void ConsumerGroups::update_target(Group& group) {
@@ -51,44 +37,11 @@ void ConsumerGroups::update_target(Group& group) {
     settings.assignment_interval_ms = 0;
     settings.offload_assignor = false;
   }
-  if (is_within_interval(group.target_timestamp_ms(), settings.assignment_interval_ms, environment_.wall_ms())) return;
+  if (modern::is_within_interval(group.target_timestamp_ms(), settings.assignment_interval_ms, environment_.wall_ms()))
+    return;
 
   auto computation = std::make_shared<TargetComputation>(group, host_.catalog(), assignor_of(group));
-  if (settings.offload_assignor && computation->is_large()) {
-    group.transient.assigning = offload(group, std::move(computation), &ConsumerGroups::store_target);
-    return;
-  }
-  computation->run();
-  store_target(group, *computation);
-}
-
-// Members may have come and gone during the computation. The result is still a valid target for its epoch, and the
-// group epoch is then ahead of it, so a group with constant changes keeps making progress.
-void ConsumerGroups::store_target(Group& group, const TargetComputation& computation) {
-  group.transient.assigning = false;
-  if (group.target_epoch() >= computation.epoch()) return;
-  RecordBuffer records;
-  for (size_t i = 0; i < computation.members().size(); ++i) {
-    const assignor::Member& input = computation.members()[i];
-    // The replacement of a static member takes over its target without a new group epoch.
-    const Member* member = group.find(input.id);
-    if (member == nullptr && input.instance_id) member = group.find_static(*input.instance_id);
-    if (member == nullptr) continue;
-    const assignor::SharedAssignment& target = computation.targets()[i];
-    auto stored = group.targets().find(member->id);
-    if (stored == group.targets().end() || !same_target(stored->second, target))
-      add_member_target(records, group.id(), member->id, target.get());
-  }
-  // The records may need several batches. The epoch goes last, so the target is computed again after a crash.
-  if (!writer_.write_each(records)) {
-    log_warn("The assignment of a member of consumer group {} exceeds max.message.bytes of __consumer_offsets",
-             group.id());
-    group.transient.assign_after_ns = environment_.now_ns() + kOversizedRetryNs;
-    return;
-  }
-  records.clear();
-  add_target_epoch(records, group.id(), computation.epoch(), environment_.wall_ms());
-  write(records);
+  compute_target(group, computation, settings.offload_assignor);
 }
 
 void ConsumerGroups::resolve_regexes(Group& group, const Client& client) {
@@ -101,7 +54,7 @@ void ConsumerGroups::resolve_regexes(Group& group, const Client& client) {
   if (!is_outdated || now_ns < state.resolve_after_ns) return;
   TopicFilter filter = client.make_topic_filter ? client.make_topic_filter() : nullptr;
   auto job = std::make_shared<RegexResolution>(group, host_.catalog(), std::move(filter), environment_.wall_ms());
-  if (!offload(group, std::move(job), &ConsumerGroups::store_regexes)) return;
+  if (!offload(group, job, [this, &group, job] { store_regexes(group, *job); })) return;
   state.resolving = true;
   state.resolved_ns = now_ns;
   state.resolve_after_ns = now_ns + kMinResolutionIntervalNs;
@@ -110,6 +63,11 @@ void ConsumerGroups::resolve_regexes(Group& group, const Client& client) {
 
 void ConsumerGroups::store_regexes(Group& group, const RegexResolution& resolution) {
   group.transient.resolving = false;
+  // Records that cannot be committed would make all heartbeats wait for them. A later heartbeat resolves again.
+  if (!accepts_writes()) {
+    group.transient.resolved_topics = 0;
+    return;
+  }
   std::span entries = resolution.entries();
   bool is_complete = std::ranges::all_of(entries, [](const auto& entry) { return entry.resolved.has_value(); });
   if (!write_regexes(group, entries)) {
@@ -119,13 +77,13 @@ void ConsumerGroups::store_regexes(Group& group, const RegexResolution& resoluti
   }
   if (is_complete) return;
   group.transient.resolved_topics = 0;
-  group.transient.resolve_after_ns = environment_.now_ns() + kOversizedRetryNs;
+  group.transient.resolve_after_ns = environment_.now_ns() + modern::kOversizedRetryNs;
   uint64_t suppressed = 0;
   if (regex_log_.allow(environment_.now_ns(), suppressed)) {
     log_warn(
         "The topics that match the regular expressions of consumer group {} are not up to date: they exceed a size "
         "limit or pelton.groups.max.bytes. Use narrower expressions ({} similar messages suppressed)",
-        group.id(), suppressed);
+        printable(group.id()), suppressed);
   }
 }
 

@@ -1,8 +1,4 @@
 // The consumer groups (KIP-848) of one partition of __consumer_offsets.
-//
-// The group coordinator owns it, on one shard. Every step writes its records and replays them before it returns, so
-// the next step sees the new state. The caller responds when the group's records are committed. The log is a
-// valid state after each step, so a crash between two steps is harmless.
 #pragma once
 
 #include <cstdint>
@@ -18,9 +14,7 @@
 #include "broker/coordinator/consumer/reconciliation.h"
 #include "broker/coordinator/consumer/records.h"
 #include "broker/coordinator/consumer/regex_resolution.h"
-#include "broker/coordinator/group_type/group_events.h"
-#include "broker/coordinator/group_type/group_map.h"
-#include "broker/coordinator/group_type/group_protocol.h"
+#include "broker/coordinator/modern/protocol.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "broker/core/metadata/snapshot.h"
 #include "proto/messages/consumer_group_heartbeat.h"
@@ -29,6 +23,9 @@
 namespace pelton::broker::consumer_group {
 
 using group::RebalanceCause;
+using modern::next_epoch;
+using modern::records_too_large;
+using modern::Status;
 
 // What consumer groups need from the coordinator that contains them.
 class Host {
@@ -71,27 +68,17 @@ bool is_enabled(const CatalogSnapshot& catalog);
 using TopicDelta = std::map<std::string_view, int64_t>;
 void count_topics(TopicDelta& delta, const std::vector<std::string>& topics, int64_t change);
 
-class TargetComputation;
-
-class ConsumerGroups final : public group::GroupProtocol, private GroupListener {
+class ConsumerGroups final : public modern::ModernProtocol<Traits> {
  public:
   // All arguments outlive it.
   ConsumerGroups(Host& host, coordinator::Environment& environment, coordinator::RecordWriter& writer,
                  MemoryGauge& memory, group::GroupMap& groups);
-
-  Group* find(std::string_view group_id) const { return group::group_cast<Group>(groups_.find(group_id)); }
-  auto all() const { return groups_.all<Group>(); }
-
-  // Returns the error for a group id that find() does not know.
-  Status group_not_found(std::string_view group_id) const;
 
   // The request has passed validate_heartbeat().
   HeartbeatResult heartbeat(const proto::ConsumerGroupHeartbeatRequest& request, const Client& client);
 
   // --- The steps of a heartbeat, which also serve classic members ---
 
-  // Returns GROUP_MAX_SIZE_REACHED if the member is new and the group is full.
-  Status check_size(const Group& group, std::string_view member_id, std::optional<std::string_view> instance_id) const;
   // Adds or updates the member, and bumps the group epoch if its subscription or the subscribed topics have changed.
   // With `replaced`, the new member takes over the partitions of that static member at epoch 0, and `replaced` is
   // destroyed. Nothing changes if the memory limit or the batch size rejects the member.
@@ -107,8 +94,6 @@ class ConsumerGroups final : public group::GroupProtocol, private GroupListener 
 
   // Uses the member's own timeout if it is classic, and the group's otherwise.
   void restart_session(Member& member);
-  void start_timeout(Member& member, Timeout timeout, int32_t delay_ms);
-  void cancel_timeout(Member& member, Timeout timeout);
   // Returns the hash of these topics in the current catalog.
   int64_t metadata_hash(const NameCounts& topics) const;
 
@@ -116,7 +101,6 @@ class ConsumerGroups final : public group::GroupProtocol, private GroupListener 
   bool owns_record(int16_t type) const override;
   bool replay(const coordinator::ReplayedRecord& record, int16_t type) override;
   void loaded() override;
-  void unloaded(proto::ErrorCode) override { groups_by_topic_.clear(); }
   void topics_changed(const TopicChanges& changes) override;
 
  private:
@@ -136,47 +120,25 @@ class ConsumerGroups final : public group::GroupProtocol, private GroupListener 
   size_t bytes_of_new_topics(const Group& group, const TopicDelta& delta) const;
   void add_epoch_records(RecordBuffer& records, const Group& group, const TopicDelta& delta, bool bump) const;
   void refresh_hash(Group& group);
-  // Logs that the group gets the new epoch `epoch`.
-  void note_rebalance(Group& group, int32_t epoch, const RebalanceCause& cause);
-  // Logs the completion of a rebalance if the group has become stable or empty.
-  void note_progress(Group& group);
 
   // background.cc
   assignor::Kind assignor_of(const Group& group) const;
-  void store_target(Group& group, const TargetComputation& computation);
   void resolve_regexes(Group& group, const Client& client);
   void store_regexes(Group& group, const RegexResolution& resolution);
   // Writes the changed entries as one batch. Returns false, and changes nothing, if they are too large.
   bool write_regexes(Group& group, std::span<const RegexResolution::Entry> entries);
-  // Runs job->run() on a worker thread, and then `store` on the shard if the group still exists.
-  template <class Job>
-  bool offload(Group& group, std::shared_ptr<Job> job, void (ConsumerGroups::*store)(Group&, const Job&));
 
-  // replay.cc
-  template <class Key, class Value>
-  bool replay_as(const coordinator::ReplayedRecord& record);
-  Group& find_or_add(std::string_view group_id);
+  // --- modern::ModernProtocol ---
+  const CatalogSnapshot& catalog() const override { return *host_.catalog(); }
+  int32_t max_size() const override { return catalog().broker_config()->consumer_groups.max_size; }
+  std::string_view assignor_name(const Group& group) const override;
+  void remove_member(Member& member, std::string_view reason) override;
 
-  // consumer_groups.cc
-  const CatalogSnapshot& catalog() const { return *host_.catalog(); }
   const ConsumerGroupConfig& config() const { return catalog().broker_config()->consumer_groups; }
-  // Writes and replays the records as one batch. Returns false, and changes nothing, if they are too large.
-  bool write(const RecordBuffer& records);
-  void timed_out(Member& member, Timeout timeout) override;
-  void subscription_changed(Group& group, const std::string& topic, bool subscribed) override;
 
   Host& host_;
-  coordinator::Environment& environment_;
-  coordinator::RecordWriter& writer_;
-  MemoryGauge& memory_;
-  group::GroupMap& groups_;
-  TopicIndex<Group> groups_by_topic_;
-  uint64_t last_incarnation_ = 0;
   uint64_t topics_version_ = 1;  // It counts the catalogs that changed a topic.
-  uint64_t replayed_records_ = 0;
   LogLimiter regex_log_;
-  // The callbacks of worker jobs hold it weakly, because they can outlive this object.
-  std::shared_ptr<ConsumerGroups*> self_ = std::make_shared<ConsumerGroups*>(this);
 };
 
 }  // namespace pelton::broker::consumer_group

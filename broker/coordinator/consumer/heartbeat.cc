@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
 #include "broker/coordinator/consumer/group_settings.h"
@@ -110,9 +109,7 @@ HeartbeatResult ConsumerGroups::heartbeat(const Request& request, const Client& 
 
 Status ConsumerGroups::keep_alive(const Request& request, const Client& client, ErrorCode refusal) {
   if (request.member_epoch <= kJoinEpoch) return {.error = refusal};
-  Group* group = find(request.group_id);
-  if (group == nullptr) return group_not_found(request.group_id);
-  auto found = find_sender(*group, request);
+  auto found = find_sender(request);
   if (!found) return found.error();
   Member& member = **found;
   if (Status status = check_epoch(member, request); !status.ok()) return status;
@@ -165,7 +162,7 @@ Status ConsumerGroups::refresh(const Request& request, const Client& client, boo
   Group* group = find(request.group_id);
   if (group == nullptr) return group_not_found(request.group_id);
   if (Status status = check_size(*group, request.member_id, request.instance_id); !status.ok()) return status;
-  auto member = find_sender(*group, request);
+  auto member = find_sender(request);
   if (!member) return member.error();
   if (Status status = check_epoch(**member, request); !status.ok()) return status;
   if (!may_change((*member)->metadata, request, client)) {
@@ -186,14 +183,11 @@ Status ConsumerGroups::apply_request(Group& group, std::string_view member_id, M
 }
 
 Status ConsumerGroups::leave(const Request& request) {
-  Group* group = find(request.group_id);
-  if (group == nullptr) return group_not_found(request.group_id);
-  auto found = find_sender(*group, request);
+  auto found = find_sender(request);
   if (!found) return found.error();
   Member& member = **found;
   if (request.member_epoch == kLeaveEpoch) {
-    remove_members(*group, std::array{&member},
-                   {"member_left", member.id, member.metadata.client_id, member.metadata.client_host});
+    remove_member(member, "member_left");
     return {};
   }
   // The member's session keeps running. Its replacement starts at epoch 0, so the assignment epochs become 0 too.
@@ -201,16 +195,7 @@ Status ConsumerGroups::leave(const Request& request) {
   current.epoch = kStaticLeaveEpoch;
   current.revoking.clear();
   for (OwnedTopic& topic : current.assigned) std::ranges::fill(topic.epochs, 0);
-  RecordBuffer records;
-  add_current_assignment(records, group->id(), member.id, current);
-  if (!write(records)) return {.error = ErrorCode::kUnknownServerError};
-  cancel_timeout(member, Timeout::kRebalance);
-  return {};
-}
-
-Status ConsumerGroups::group_not_found(std::string_view group_id) const {
-  std::string_view problem = groups_.find(group_id) != nullptr ? "is not a consumer group" : "not found";
-  return {ErrorCode::kGroupIdNotFound, fmt::format("Group {:.256} {}.", group_id, problem)};
+  return store_assignment(member, current);
 }
 
 }  // namespace pelton::broker::consumer_group

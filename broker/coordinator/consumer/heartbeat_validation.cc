@@ -9,6 +9,8 @@
 namespace pelton::broker::consumer_group {
 namespace {
 
+using modern::is_blank;
+
 constexpr int16_t kClientGeneratedMemberIdFrom = 1;
 // It bounds the time that the shard takes to sort and copy a subscription.
 constexpr size_t kMaxSubscribedTopics = 100'000;

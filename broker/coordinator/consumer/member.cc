@@ -4,18 +4,6 @@
 
 namespace pelton::broker::consumer_group {
 
-size_t memory_bytes(const std::vector<std::string>& names) {
-  size_t bytes = 0;
-  for (const std::string& name : names) bytes += sizeof(std::string) + name.size();
-  return bytes;
-}
-
-std::vector<std::string> sorted_names(std::span<const std::string_view> names) {
-  std::vector<std::string_view> views(names.begin(), names.end());
-  std::ranges::sort(views);
-  return {views.begin(), std::ranges::unique(views).begin()};
-}
-
 size_t MemberMetadata::memory_bytes() const {
   size_t bytes = client_id.size() + client_host.size() + regex.size() + consumer_group::memory_bytes(topic_names);
   if (instance_id) bytes += 2 * instance_id->size() + kNodeBytes;
@@ -57,18 +45,8 @@ OwnedTopics with_epoch(const assignor::Assignment& assignment, int32_t epoch) {
   return topics;
 }
 
-Timer& Member::timer(Timeout timeout) {
-  switch (timeout) {
-    case Timeout::kRebalance:
-      return rebalance_timer_;
-    case Timeout::kClassicJoin:
-      return join_timer_;
-    case Timeout::kClassicSync:
-      return sync_timer_;
-    case Timeout::kSession:
-      break;
-  }
-  return session_timer_;
+void Member::update_charge() {
+  charge.set(sizeof(Member) + 2 * kNodeBytes + id.size() + metadata.memory_bytes() + current.memory_bytes());
 }
 
 }  // namespace pelton::broker::consumer_group

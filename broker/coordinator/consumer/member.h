@@ -4,27 +4,26 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "broker/coordinator/assignor/assignor.h"
-#include "broker/coordinator/runtime/memory_gauge.h"
+#include "broker/coordinator/modern/subscribing_group.h"
+#include "proto/messages/consumer_group_records.h"
 #include "reactor/base/uuid.h"
-#include "reactor/core/timer_wheel.h"
 
 namespace pelton::broker::consumer_group {
 
-inline constexpr int32_t kJoinEpoch = 0;
-inline constexpr int32_t kLeaveEpoch = -1;
-inline constexpr int32_t kStaticLeaveEpoch = -2;  // A static member has left and keeps its partitions until it returns.
-
-// Returns the approximate memory that the names take.
-size_t memory_bytes(const std::vector<std::string>& names);
-// Returns sorted copies without duplicates.
-std::vector<std::string> sorted_names(std::span<const std::string_view> names);
+using modern::kJoinEpoch;
+using modern::kLeaveEpoch;
+using modern::kStaticLeaveEpoch;
+using modern::memory_bytes;
+using modern::NameCounts;
+using modern::SharedSubscription;
+using modern::sorted_names;
+using modern::Subscription;
+using modern::Timeout;
 
 struct ClassicProtocol {
   std::string name;
@@ -53,6 +52,7 @@ struct MemberMetadata {
   std::optional<ClassicMetadata> classic;  // It is set for a member that uses JoinGroup and SyncGroup.
 
   size_t memory_bytes() const;
+  Subscription subscription() const { return {topic_names, regex}; }
   friend bool operator==(const MemberMetadata&, const MemberMetadata&) = default;
 };
 
@@ -85,58 +85,42 @@ struct CurrentAssignment {
   OwnedTopics revoking;  // The member has been told to release these and has not confirmed it yet.
 
   size_t memory_bytes() const;
+  bool is_stable() const { return state == MemberState::kStable; }
+  bool is_revoking() const { return state == MemberState::kUnrevokedPartitions && epoch != kStaticLeaveEpoch; }
   friend bool operator==(const CurrentAssignment&, const CurrentAssignment&) = default;
 };
-
-// The part of the metadata that the assignor needs. The members of a group that subscribe alike share one object.
-struct Subscription {
-  std::vector<std::string> topic_names;
-  std::string regex;
-
-  friend auto operator<=>(const Subscription&, const Subscription&) = default;
-};
-using SharedSubscription = std::shared_ptr<const Subscription>;
 
 class Group;
 struct Member;
 
-// A member is removed from its group when one of its timeouts expires.
-enum class Timeout : uint8_t { kSession, kRebalance, kClassicJoin, kClassicSync };
+// modern/group.h describes these.
+struct Traits {
+  using Group = consumer_group::Group;
+  using Member = consumer_group::Member;
+  using Metadata = MemberMetadata;
+  using Current = CurrentAssignment;
+  using Target = assignor::Assignment;
+  using GroupKey = proto::ConsumerGroupMetadataKey;
+  using MemberKey = proto::ConsumerGroupMemberMetadataKey;
+  using CurrentKey = proto::ConsumerGroupCurrentMemberAssignmentKey;
+  using TargetKey = proto::ConsumerGroupTargetAssignmentMemberKey;
+  using TargetEpochKey = proto::ConsumerGroupTargetAssignmentMetadataKey;
+  using TargetEpochValue = proto::ConsumerGroupTargetAssignmentMetadataValue;
 
-class TimeoutListener {
- public:
-  // The call may destroy the member and its group.
-  virtual void timed_out(Member& member, Timeout timeout) = 0;
+  static constexpr group::GroupType kType = group::GroupType::kConsumer;
+  static constexpr bool kExclusive = true;
+  static inline const std::shared_ptr<const Target> kEmptyTarget;
 
- protected:
-  ~TimeoutListener() = default;
+  static void add_member_target(coordinator::RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                                const Target* target);
 };
 
-struct Member {
-  Member(Group& its_group, std::string its_id, TimeoutListener& listener, MemoryGauge& memory)
-      : group(its_group), id(std::move(its_id)), charge(memory), listener_(listener) {}
+struct Member : modern::ModernMember<Traits> {
+  using ModernMember::ModernMember;
 
-  bool is_classic() const { return metadata.classic.has_value(); }
-  Timer& timer(Timeout timeout);
+  void update_charge();
 
-  Group& group;
-  const std::string id;
-  MemberMetadata metadata;
-  SharedSubscription subscription;
-  CurrentAssignment current;
-  MemoryCharge charge;
-
- private:
-  template <Timeout kTimeout>
-  void fire() {
-    listener_.timed_out(*this, kTimeout);
-  }
-
-  TimeoutListener& listener_;
-  Timer session_timer_ = Timer::bind<&Member::fire<Timeout::kSession>>(this);
-  Timer rebalance_timer_ = Timer::bind<&Member::fire<Timeout::kRebalance>>(this);
-  Timer join_timer_ = Timer::bind<&Member::fire<Timeout::kClassicJoin>>(this);
-  Timer sync_timer_ = Timer::bind<&Member::fire<Timeout::kClassicSync>>(this);
+  modern::SharedSubscription subscription;
 };
 
 }  // namespace pelton::broker::consumer_group

@@ -1,13 +1,11 @@
 // The steps that change the members of a group and its epoch. A change of the subscriptions is written in one batch
 // with the epoch that it causes, so no crash leaves a member that the next target would not account for.
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <unordered_map>
 #include <vector>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/consumer/metadata_hash.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 
 namespace pelton::broker::consumer_group {
 namespace {
@@ -47,14 +45,6 @@ void count_topics(TopicDelta& delta, const std::vector<std::string>& topics, int
   for (const std::string& topic : topics) delta[topic] += change;
 }
 
-Status ConsumerGroups::check_size(const Group& group, std::string_view member_id,
-                                  std::optional<std::string_view> instance_id) const {
-  if (std::cmp_less(group.members().size(), config().max_size) || group.find(member_id) != nullptr) return {};
-  if (instance_id && group.find_static(*instance_id) != nullptr) return {};
-  return {ErrorCode::kGroupMaxSizeReached,
-          fmt::format("The consumer group has reached its maximum capacity of {} members.", config().max_size)};
-}
-
 Status ConsumerGroups::update_member(Group& group, std::string_view member_id, const MemberMetadata& metadata,
                                      Member* replaced, std::string_view client_reason) {
   static const MemberMetadata kNoMetadata;
@@ -70,15 +60,10 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
   }
 
   RecordBuffer records;
-  if (replaced != nullptr) add_member_tombstones(records, group.id(), replaced->id);
+  if (replaced != nullptr) CommonRecords::add_member_tombstones(records, group.id(), replaced->id);
   add_member_metadata(records, group.id(), id, metadata);
   if (!writer_.fits(records)) return records_too_large();
-  if (replaced != nullptr) {
-    add_member_target(records, group.id(), id, group.target_of(replaced->id).get());
-    CurrentAssignment current = replaced->current;
-    current.epoch = current.previous_epoch = 0;
-    add_current_assignment(records, group.id(), id, current);
-  }
+  if (replaced != nullptr) CommonRecords::add_takeover(records, *replaced, id);
 
   TopicDelta delta;
   if (metadata.topic_names != before.topic_names) {
@@ -90,7 +75,7 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
   // A subscription is stored in the member and, if no other member has it, once more in the group.
   size_t growth = 2 * (std::max(metadata.memory_bytes(), before.memory_bytes()) - before.memory_bytes());
   if (old == nullptr) growth += sizeof(Member) + id.size();
-  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return out_of_group_memory();
+  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return modern::out_of_group_memory();
 
   const bool resubscribes = changes_target(group, before, metadata, config().assignors.front());
   const std::string_view reason = old == nullptr ? "member_joined"
@@ -116,17 +101,7 @@ Status ConsumerGroups::reconcile(Member& member, const ReportedPartitions& owned
     return {ErrorCode::kFencedMemberEpoch,
             "The member is in an unknown state. It must release its partitions and rejoin."};
   std::optional<CurrentAssignment> next = next_assignment(member, catalog(), owned, subscription_changed);
-  if (!next) return {};
-  RecordBuffer records;
-  add_current_assignment(records, member.group.id(), member.id, *next);
-  if (!write(records)) return records_too_large();
-  note_progress(member.group);
-  if (member.current.state != MemberState::kUnrevokedPartitions) {
-    cancel_timeout(member, Timeout::kRebalance);
-  } else if (!member.is_classic()) {
-    start_timeout(member, Timeout::kRebalance, member.metadata.rebalance_timeout_ms);
-  }
-  return {};
+  return next ? store_assignment(member, *next) : Status{};
 }
 
 void ConsumerGroups::remove_members(Group& group, std::span<Member* const> members, const RebalanceCause& cause) {
@@ -141,7 +116,7 @@ void ConsumerGroups::remove_members(Group& group, std::span<Member* const> membe
   std::unordered_map<SharedSubscription, size_t> subscriptions;
   std::map<std::string_view, size_t> regexes;
   for (const Member* member : members) {
-    add_member_tombstones(records, group.id(), member->id);
+    CommonRecords::add_member_tombstones(records, group.id(), member->id);
     ++subscriptions[member->subscription];
     ++regexes[member->metadata.regex];
   }
@@ -152,7 +127,7 @@ void ConsumerGroups::remove_members(Group& group, std::span<Member* const> membe
   for (const auto& [regex, leaving] : regexes) release_regex(records, group, regex, leaving, delta);
   add_epoch_records(records, group, delta, true);
   // An empty group needs no assignment, and its next member does not wait for the assignment interval.
-  if (remaining == 0) add_target_epoch(records, group.id(), next_epoch(group.epoch()), 0);
+  if (remaining == 0) CommonRecords::add_target_epoch(records, group.id(), next_epoch(group.epoch()), 0);
   if (write(records)) {
     group.transient.hash_is_stale = false;
     return note_progress(group);
@@ -174,19 +149,6 @@ void ConsumerGroups::refresh_hash(Group& group) {
   if (group.epoch() != epoch_before) note_rebalance(group, group.epoch(), {.reason = "topics_changed"});
 }
 
-void ConsumerGroups::note_rebalance(Group& group, int32_t epoch, const RebalanceCause& cause) {
-  if (!group.transient.rebalance_began_ns) group.transient.rebalance_began_ns = environment_.now_ns();
-  group::log_rebalance_started({group.id(), "consumer", epoch}, cause);
-}
-
-void ConsumerGroups::note_progress(Group& group) {
-  std::optional<uint64_t>& began_ns = group.transient.rebalance_began_ns;
-  if (!began_ns || (group.state() != GroupState::kStable && !group.empty())) return;
-  group::log_rebalance_completed({group.id(), "consumer", group.epoch(), group.members().size()},
-                                 assignor::name_of(assignor_of(group)), environment_.now_ns() - *began_ns);
-  began_ns.reset();
-}
-
 void ConsumerGroups::add_epoch_records(RecordBuffer& records, const Group& group, const TopicDelta& delta,
                                        bool bump) const {
   int64_t hash = hash_after(group, delta);
@@ -199,7 +161,7 @@ int64_t ConsumerGroups::metadata_hash(const NameCounts& topics) const {
   std::vector<std::string_view> names;
   names.reserve(topics.size());
   for (const auto& [name, count] : topics) names.emplace_back(name);
-  return group_hash(catalog(), names);
+  return modern::group_hash(catalog(), names);
 }
 
 int64_t ConsumerGroups::hash_after(const Group& group, const TopicDelta& delta) const {
@@ -217,7 +179,7 @@ int64_t ConsumerGroups::hash_after(const Group& group, const TopicDelta& delta) 
     if (!std::ranges::binary_search(removed, std::string_view(name))) names.emplace_back(name);
   }
   std::ranges::sort(names);
-  return group_hash(catalog(), names);
+  return modern::group_hash(catalog(), names);
 }
 
 size_t ConsumerGroups::bytes_of_new_topics(const Group& group, const TopicDelta& delta) const {

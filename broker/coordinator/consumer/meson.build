@@ -7,7 +7,6 @@ sources = files(
   'heartbeat_validation.cc',
   'member.cc',
   'membership.cc',
-  'metadata_hash.cc',
   'reconciliation.cc',
   'records.cc',
   'regex_resolution.cc',

@@ -2,11 +2,10 @@
 
 #include <vector>
 
-#include "proto/messages/consumer_group_records.h"
-
 namespace pelton::broker::consumer_group {
 namespace {
 
+using modern::encodable;
 using StoredPartitions = proto::ConsumerGroupCurrentMemberAssignmentValue::TopicPartitions;
 
 std::vector<StoredPartitions> stored_partitions(const OwnedTopics& topics) {
@@ -21,11 +20,6 @@ std::vector<StoredPartitions> stored_partitions(const OwnedTopics& topics) {
 
 void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t metadata_hash) {
   out.add(proto::ConsumerGroupMetadataKey{group_id}, proto::ConsumerGroupMetadataValue{epoch, metadata_hash}, 0);
-}
-
-void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms) {
-  out.add(proto::ConsumerGroupTargetAssignmentMetadataKey{group_id},
-          proto::ConsumerGroupTargetAssignmentMetadataValue{epoch, timestamp_ms}, 0);
 }
 
 void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
@@ -52,14 +46,11 @@ void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::stri
   out.add(proto::ConsumerGroupMemberMetadataKey{group_id, member_id}, value, 0);
 }
 
-void add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
-                       const assignor::Assignment* target) {
+void Traits::add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                               const assignor::Assignment* target) {
   using Value = proto::ConsumerGroupTargetAssignmentMemberValue;
   std::vector<Value::TopicPartition> topics;
-  if (target != nullptr) {
-    topics.reserve(target->size());
-    for (const auto& topic : *target) topics.push_back({topic.topic_id, encodable(topic.partitions)});
-  }
+  if (target != nullptr) topics = modern::stored_assignment<Value::TopicPartition>(*target);
   out.add(proto::ConsumerGroupTargetAssignmentMemberKey{group_id, member_id}, Value{topics}, 0);
 }
 
@@ -78,13 +69,6 @@ void add_regex(RecordBuffer& out, std::string_view group_id, std::string_view re
           proto::ConsumerGroupRegularExpressionValue{topics, resolved.version, resolved.timestamp_ms}, 0);
 }
 
-// Apache Kafka's replay requires the order of the tombstones here and in add_group_tombstones().
-void add_member_tombstones(RecordBuffer& out, std::string_view group_id, std::string_view member_id) {
-  out.add_tombstone(proto::ConsumerGroupCurrentMemberAssignmentKey{group_id, member_id});
-  out.add_tombstone(proto::ConsumerGroupTargetAssignmentMemberKey{group_id, member_id});
-  out.add_tombstone(proto::ConsumerGroupMemberMetadataKey{group_id, member_id});
-}
-
 void add_regex_tombstone(RecordBuffer& out, std::string_view group_id, std::string_view regex) {
   out.add_tombstone(proto::ConsumerGroupRegularExpressionKey{group_id, regex});
 }
@@ -93,15 +77,13 @@ void add_legacy_metadata_tombstone(RecordBuffer& out, std::string_view group_id)
   out.add_tombstone(proto::ConsumerGroupPartitionMetadataKey{group_id});
 }
 
+// Apache Kafka's replay requires this order.
 void add_group_tombstones(RecordBuffer& out, const Group& group) {
   for (const auto& [id, member] : group.members())
     out.add_tombstone(proto::ConsumerGroupCurrentMemberAssignmentKey{group.id(), id});
   for (const auto& [id, member] : group.members())
     out.add_tombstone(proto::ConsumerGroupTargetAssignmentMemberKey{group.id(), id});
-  for (const auto& [id, target] : group.targets()) {
-    if (group.find(id) == nullptr) out.add_tombstone(proto::ConsumerGroupTargetAssignmentMemberKey{group.id(), id});
-  }
-  out.add_tombstone(proto::ConsumerGroupTargetAssignmentMetadataKey{group.id()});
+  CommonRecords::add_target_tombstones(out, group);
   for (const auto& [id, member] : group.members())
     out.add_tombstone(proto::ConsumerGroupMemberMetadataKey{group.id(), id});
   for (const auto& [regex, resolved] : group.resolved_regexes()) add_regex_tombstone(out, group.id(), regex);

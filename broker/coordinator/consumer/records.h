@@ -5,24 +5,20 @@
 #include <string_view>
 
 #include "broker/coordinator/consumer/group.h"
-#include "broker/coordinator/runtime/record_buffer.h"
+#include "broker/coordinator/modern/records.h"
 
 namespace pelton::broker::consumer_group {
 
 using coordinator::RecordBuffer;
+using CommonRecords = modern::CommonRecords<Traits>;
 
 void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t metadata_hash);
-void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms);
 void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
                          const MemberMetadata& metadata);
-// A null pointer is an empty target.
-void add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
-                       const assignor::Assignment* target);
 void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
                             const CurrentAssignment& current);
 void add_regex(RecordBuffer& out, std::string_view group_id, std::string_view regex, const ResolvedRegex& resolved);
 
-void add_member_tombstones(RecordBuffer& out, std::string_view group_id, std::string_view member_id);
 void add_regex_tombstone(RecordBuffer& out, std::string_view group_id, std::string_view regex);
 void add_legacy_metadata_tombstone(RecordBuffer& out, std::string_view group_id);
 // Adds the tombstones of the group and its members. The replay of the last one destroys the group.

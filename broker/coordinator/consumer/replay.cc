@@ -1,13 +1,9 @@
-// Replays the records of consumer groups. Compaction can remove any earlier record of a group, so a value creates the
-// group and member that it names, and a tombstone of something unknown is ignored.
+// Replays the records of consumer groups.
 #include <algorithm>
 #include <map>
 #include <utility>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/consumer/decoded_record.h"
-#include "proto/messages/consumer_group_records.h"
-#include "reactor/base/check.h"
 
 namespace pelton::broker::consumer_group {
 namespace {
@@ -27,23 +23,6 @@ MemberMetadata metadata_of(const proto::ConsumerGroupMemberMetadataValue& value)
       metadata.classic->protocols.push_back({std::string(name), {bytes.begin(), bytes.end()}});
   }
   return metadata;
-}
-
-// Apache Kafka stores topics and partitions in the order of its hash tables.
-assignor::SharedAssignment target_of(const proto::ConsumerGroupTargetAssignmentMemberValue& value) {
-  std::map<Uuid, std::vector<int32_t>> by_topic;
-  for (const auto& [topic_id, partitions] : value.topic_partitions) {
-    if (!partitions.empty()) by_topic[topic_id].assign(partitions.begin(), partitions.end());
-  }
-  if (by_topic.empty()) return nullptr;
-  assignor::Assignment target;
-  target.reserve(by_topic.size());
-  for (auto& [topic_id, partitions] : by_topic) {
-    std::ranges::sort(partitions);
-    partitions.erase(std::ranges::unique(partitions).begin(), partitions.end());
-    target.push_back({topic_id, std::move(partitions)});
-  }
-  return std::make_shared<const assignor::Assignment>(std::move(target));
 }
 
 // Records from before KIP-1251 have no assignment epochs. Their partitions get the member's epoch.
@@ -82,63 +61,35 @@ CurrentAssignment current_of(const proto::ConsumerGroupCurrentMemberAssignmentVa
 
 // The functions below apply one type of record. `value` is null for a tombstone.
 
-void apply_record(Group& group, const proto::ConsumerGroupMetadataKey&,
-                  const proto::ConsumerGroupMetadataValue* value) {
+void apply_group(Group& group, const proto::ConsumerGroupMetadataKey&, const proto::ConsumerGroupMetadataValue* value) {
   if (value != nullptr) group.set_epoch(value->epoch, value->metadata_hash);
 }
 
-void apply_record(Group& group, const proto::ConsumerGroupPartitionMetadataKey&,
-                  const proto::ConsumerGroupPartitionMetadataValue* value) {
+void apply_legacy_metadata(Group& group, const proto::ConsumerGroupPartitionMetadataKey&,
+                           const proto::ConsumerGroupPartitionMetadataValue* value) {
   group.transient.has_legacy_metadata = value != nullptr;
 }
 
-void apply_record(Group& group, const proto::ConsumerGroupMemberMetadataKey& key,
+void apply_member(Group& group, const proto::ConsumerGroupMemberMetadataKey& key,
                   const proto::ConsumerGroupMemberMetadataValue* value) {
   if (value == nullptr) return group.remove_member(key.member_id);
-  group.set_metadata(key.member_id, metadata_of(*value));
+  group.set_member_metadata(key.member_id, metadata_of(*value));
 }
 
-void apply_record(Group& group, const proto::ConsumerGroupTargetAssignmentMetadataKey&,
-                  const proto::ConsumerGroupTargetAssignmentMetadataValue* value) {
-  if (value == nullptr) return group.set_target_epoch(-1, 0);
-  group.set_target_epoch(value->assignment_epoch, value->assignment_timestamp);
-}
-
-void apply_record(Group& group, const proto::ConsumerGroupTargetAssignmentMemberKey& key,
-                  const proto::ConsumerGroupTargetAssignmentMemberValue* value) {
-  if (value == nullptr) return group.remove_target(key.member_id);
-  group.set_target(key.member_id, target_of(*value));
-}
-
-void apply_record(Group& group, const proto::ConsumerGroupCurrentMemberAssignmentKey& key,
-                  const proto::ConsumerGroupCurrentMemberAssignmentValue* value) {
+void apply_current(Group& group, const proto::ConsumerGroupCurrentMemberAssignmentKey& key,
+                   const proto::ConsumerGroupCurrentMemberAssignmentValue* value) {
   if (value != nullptr) return group.set_current(key.member_id, current_of(*value));
   if (group.find(key.member_id) != nullptr) group.set_current(key.member_id, {.epoch = kLeaveEpoch});
 }
 
-void apply_record(Group& group, const proto::ConsumerGroupRegularExpressionKey& key,
-                  const proto::ConsumerGroupRegularExpressionValue* value) {
+void apply_regex(Group& group, const proto::ConsumerGroupRegularExpressionKey& key,
+                 const proto::ConsumerGroupRegularExpressionValue* value) {
   if (value == nullptr) return group.set_regex(key.regular_expression, std::nullopt);
   group.set_regex(key.regular_expression,
                   ResolvedRegex{sorted_names(value->topics), value->version_, value->timestamp});
 }
 
 }  // namespace
-
-template <class Key, class Value>
-bool ConsumerGroups::replay_as(const coordinator::ReplayedRecord& record) {
-  DecodedRecord<Key, Value> decoded(record);
-  if (!decoded.valid) return false;
-  ++replayed_records_;
-  if (record.value) {
-    apply_record(find_or_add(decoded.key.group_id), decoded.key, &decoded.value);
-  } else if (Key::kRecordType == proto::ConsumerGroupMetadataKey::kRecordType) {
-    if (find(decoded.key.group_id) != nullptr) groups_.erase(decoded.key.group_id);
-  } else if (Group* group = find(decoded.key.group_id)) {
-    apply_record(*group, decoded.key, nullptr);
-  }
-  return true;
-}
 
 bool ConsumerGroups::owns_record(int16_t type) const {
   return (type >= proto::ConsumerGroupMetadataKey::kRecordType &&
@@ -147,37 +98,9 @@ bool ConsumerGroups::owns_record(int16_t type) const {
 }
 
 bool ConsumerGroups::replay(const coordinator::ReplayedRecord& record, int16_t type) {
-  using namespace proto;
-  switch (type) {
-    case ConsumerGroupMetadataKey::kRecordType:
-      return replay_as<ConsumerGroupMetadataKey, ConsumerGroupMetadataValue>(record);
-    case ConsumerGroupPartitionMetadataKey::kRecordType:
-      return replay_as<ConsumerGroupPartitionMetadataKey, ConsumerGroupPartitionMetadataValue>(record);
-    case ConsumerGroupMemberMetadataKey::kRecordType:
-      return replay_as<ConsumerGroupMemberMetadataKey, ConsumerGroupMemberMetadataValue>(record);
-    case ConsumerGroupTargetAssignmentMetadataKey::kRecordType:
-      return replay_as<ConsumerGroupTargetAssignmentMetadataKey, ConsumerGroupTargetAssignmentMetadataValue>(record);
-    case ConsumerGroupTargetAssignmentMemberKey::kRecordType:
-      return replay_as<ConsumerGroupTargetAssignmentMemberKey, ConsumerGroupTargetAssignmentMemberValue>(record);
-    case ConsumerGroupCurrentMemberAssignmentKey::kRecordType:
-      return replay_as<ConsumerGroupCurrentMemberAssignmentKey, ConsumerGroupCurrentMemberAssignmentValue>(record);
-    case ConsumerGroupRegularExpressionKey::kRecordType:
-      return replay_as<ConsumerGroupRegularExpressionKey, ConsumerGroupRegularExpressionValue>(record);
-    default:
-      return false;
-  }
-}
-
-Group& ConsumerGroups::find_or_add(std::string_view group_id) {
-  if (Group* found = find(group_id)) return *found;
-  groups_.erase(group_id);  // A group of another type may have the id.
-  GroupListener& listener = *this;
-  auto group = std::make_unique<Group>(std::string(group_id), listener, memory_);
-  group->transient.incarnation = ++last_incarnation_;
-  Group& created = *group;
-  const bool added = groups_.add(std::move(group));
-  CHECK(added);
-  return created;
+  const auto apply_target = &modern::apply_partition_target<Traits, proto::ConsumerGroupTargetAssignmentMemberValue>;
+  return replay_with(record, type, apply_target_epoch, apply_group, apply_legacy_metadata, apply_member, apply_target,
+                     apply_current, apply_regex);
 }
 
 }  // namespace pelton::broker::consumer_group

@@ -14,7 +14,7 @@ constexpr size_t kMaxInlineAssignmentSize = 2000;
 
 TargetComputation::TargetComputation(const Group& group, std::shared_ptr<const CatalogSnapshot> catalog,
                                      assignor::Kind kind)
-    : catalog_(std::move(catalog)), kind_(kind), epoch_(group.epoch()), regexes_(group.resolved_regexes()) {
+    : TargetJob(group), catalog_(std::move(catalog)), kind_(kind), regexes_(group.resolved_regexes()) {
   std::unordered_map<const Subscription*, uint32_t> indexes;
   input_.members.reserve(group.members().size());
   for (const auto& [id, member] : group.members()) {
@@ -74,7 +74,7 @@ void TargetComputation::run() {
     renumbered.push_back(entry->second);
   }
   for (assignor::Member& member : input_.members) member.subscription = renumbered[member.subscription];
-  targets_ = assignor::assign(kind_, input_);
+  targets = assignor::assign(kind_, input_);
 }
 
 }  // namespace pelton::broker::consumer_group

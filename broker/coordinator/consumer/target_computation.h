@@ -10,22 +10,17 @@
 
 #include "broker/coordinator/assignor/assignor.h"
 #include "broker/coordinator/consumer/group.h"
+#include "broker/coordinator/modern/target_job.h"
 #include "broker/core/metadata/snapshot.h"
 
 namespace pelton::broker::consumer_group {
 
-class TargetComputation {
+class TargetComputation final : public modern::TargetJob<Traits> {
  public:
   TargetComputation(const Group& group, std::shared_ptr<const CatalogSnapshot> catalog, assignor::Kind kind);
 
-  // Returns true if run() takes too long for the event loop.
-  bool is_large() const;
-  void run();
-
-  int32_t epoch() const { return epoch_; }
-  const std::vector<assignor::Member>& members() const { return input_.members; }
-  // The targets are in the order of members().
-  const std::vector<assignor::SharedAssignment>& targets() const { return targets_; }
+  bool is_large() const override;
+  void run() override;
 
  private:
   // Calls visit(const TopicInfo&) for each existing topic of the subscription, until it returns false.
@@ -34,11 +29,9 @@ class TargetComputation {
 
   std::shared_ptr<const CatalogSnapshot> catalog_;
   assignor::Kind kind_;
-  int32_t epoch_;
   std::vector<SharedSubscription> subscriptions_;
   Group::Regexes regexes_;
   assignor::Input input_;
-  std::vector<assignor::SharedAssignment> targets_;
 };
 
 }  // namespace pelton::broker::consumer_group

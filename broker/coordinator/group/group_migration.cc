@@ -136,8 +136,8 @@ std::string_view GroupMigration::add_upgrade_records(const ClassicGroup& group, 
   for (const UpgradedMember& member : members) add_member_metadata(records, id, member.id, member.metadata);
   consumer_group::add_group_epoch(records, id, epoch, consumer_groups_.metadata_hash(topics));
   for (const UpgradedMember& member : members)
-    consumer_group::add_member_target(records, id, member.id, &member.partitions);
-  consumer_group::add_target_epoch(records, id, epoch, 0);
+    consumer_group::Traits::add_member_target(records, id, member.id, &member.partitions);
+  consumer_group::CommonRecords::add_target_epoch(records, id, epoch, 0);
   for (const UpgradedMember& member : members) {
     consumer_group::add_current_assignment(
         records, id, member.id,

@@ -5,7 +5,6 @@
 #include <optional>
 #include <utility>
 
-#include "broker/coordinator/consumer/member.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/coordinator/share_group/share_groups.h"
 #include "broker/core/metadata/group_settings.h"
@@ -14,10 +13,10 @@
 namespace pelton::broker::share_group {
 namespace {
 
-using consumer_group::is_blank;
-using consumer_group::kJoinEpoch;
-using consumer_group::kLeaveEpoch;
-using consumer_group::records_too_large;
+using modern::is_blank;
+using modern::kJoinEpoch;
+using modern::kLeaveEpoch;
+using modern::records_too_large;
 using proto::ErrorCode;
 
 // A member that waits for its first partitions is asked to send heartbeats at this interval.
@@ -35,8 +34,7 @@ std::optional<MemberMetadata> changed_metadata(const Member* member, const proto
     metadata = stored;
   }
   if (request.rack_id) metadata.rack_id = *request.rack_id;
-  if (request.subscribed_topic_names)
-    metadata.topic_names = consumer_group::sorted_names(*request.subscribed_topic_names);
+  if (request.subscribed_topic_names) metadata.topic_names = modern::sorted_names(*request.subscribed_topic_names);
   metadata.client_id = client.id;
   metadata.client_host = client.host;
   if (member != nullptr && metadata == member->metadata) return std::nullopt;
@@ -70,7 +68,7 @@ HeartbeatResult ShareGroups::heartbeat(const Request& request, const Client& cli
   }
 
   const ShareSettings settings = share_settings(catalog(), request.group_id);
-  if (member != nullptr) start_session(*member, settings.session_timeout_ms);
+  if (member != nullptr) start_timeout(*member, modern::Timeout::kSession, settings.session_timeout_ms);
   const std::optional<MemberMetadata> metadata = changed_metadata(member, request, client);
   // A client sends its subscription when it joins, and after an error, when it may have missed an assignment.
   bool send_assignment = request.subscribed_topic_names.has_value();
@@ -83,7 +81,7 @@ HeartbeatResult ShareGroups::heartbeat(const Request& request, const Client& cli
       if (Status status = update_member(group, request, *metadata); !status.ok()) return {std::move(status)};
       group = find(request.group_id);
       member = group->find(request.member_id);
-      start_session(*member, settings.session_timeout_ms);
+      start_timeout(*member, modern::Timeout::kSession, settings.session_timeout_ms);
     }
     refresh_epoch(*group, group->epoch() != epoch_before);
     initialize_partitions(*group, settings);
@@ -115,11 +113,7 @@ Status ShareGroups::check_sender(const Group* group, const Request& request) con
     return {ErrorCode::kUnknownMemberId,
             fmt::format("Member {} is not a member of group {:.256}.", request.member_id, request.group_id)};
   }
-  if (const int32_t limit = catalog().broker_config()->share_groups.max_size;
-      std::cmp_greater_equal(group->member_count(), limit)) {
-    return {ErrorCode::kGroupMaxSizeReached,
-            fmt::format("The share group has reached its maximum capacity of {} members.", limit)};
-  }
+  if (Status status = check_size(*group, request.member_id, std::nullopt); !status.ok()) return status;
   if (auto change = changes_.find(group->id()); change != changes_.end() && change->second.excludes_members)
     return {ErrorCode::kCoordinatorLoadInProgress, "The offsets of the group are being altered or deleted."};
   return {};
@@ -139,7 +133,7 @@ Status ShareGroups::update_member(const Group* group, const Request& request, co
     growth += Group::kTopicBytes + 2 * name.size();
     if (const TopicInfo* topic = catalog().find(name)) growth += topic->partitions.size() * Group::kPartitionBytes;
   }
-  if (!memory_.admits(growth)) return consumer_group::out_of_group_memory();
+  if (!memory_.admits(growth)) return modern::out_of_group_memory();
 
   RecordBuffer records;
   add_member_metadata(records, request.group_id, request.member_id, metadata);
@@ -158,16 +152,10 @@ Status ShareGroups::update_member(const Group* group, const Request& request, co
 void ShareGroups::remove_member(Member& member, std::string_view reason) {
   Group& group = member.group;
   const int32_t epoch = group.next_epoch();
-  note_rebalance(group, epoch, {reason, member.id, member.metadata.client_id, member.metadata.client_host});
-  // The epoch goes first, so that a crash between two batches still causes a new target.
   RecordBuffer records;
   add_group_epoch(records, group.id(), epoch, group.metadata_hash());
-  add_member_tombstones(records, group.id(), member.id);
-  // An empty group needs no assignment, and its next member does not wait for the assignment interval.
-  if (group.member_count() == 1) add_target_epoch(records, group.id(), epoch, 0);
-  writer_.write_each(records);
+  write_removal(records, member, epoch, reason);
   refresh_epoch(group, true);
-  note_progress(group);
 }
 
 bool ShareGroups::reconcile(Member& member, bool drop_unsubscribed) {
@@ -196,7 +184,7 @@ int32_t ShareGroups::next_heartbeat_ms(const Member& member, const ShareSettings
   const Group& group = member.group;
   if (!member.current.assigned.empty()) return settings.heartbeat_interval_ms;
   int64_t wait_ms = settings.heartbeat_interval_ms;
-  if (awaits_state(group) || group.transient.assignor_job != 0) {
+  if (awaits_state(group) || group.transient.assigning) {
     wait_ms = kShortHeartbeatMs;
   } else if (const int64_t left_ms = interval_left_ms(group, settings);
              left_ms > 0 && group.target_epoch() < group.epoch()) {

@@ -2,21 +2,10 @@
 
 #include <vector>
 
-#include "broker/coordinator/consumer/protocol_helpers.h"
-#include "proto/messages/share_group_records.h"
-
 namespace pelton::broker::share_group {
 namespace {
 
-using consumer_group::encodable;
-
-template <class Stored>
-std::vector<Stored> stored_assignment(const assignor::Assignment& assignment) {
-  std::vector<Stored> stored;
-  stored.reserve(assignment.size());
-  for (const auto& topic : assignment) stored.push_back({topic.topic_id, encodable(topic.partitions)});
-  return stored;
-}
+using modern::encodable;
 
 auto stored_topics(const StateTopics& topics) {
   std::vector<proto::ShareGroupStatePartitionMetadataValue::TopicPartitionsInfo> stored;
@@ -31,11 +20,6 @@ void add_group_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch
   out.add(proto::ShareGroupMetadataKey{group_id}, proto::ShareGroupMetadataValue{epoch, metadata_hash}, 0);
 }
 
-void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms) {
-  out.add(proto::ShareGroupTargetAssignmentMetadataKey{group_id},
-          proto::ShareGroupTargetAssignmentMetadataValue{epoch, timestamp_ms}, 0);
-}
-
 void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
                          const MemberMetadata& metadata) {
   std::vector<std::string_view> topics(metadata.topic_names.begin(), metadata.topic_names.end());
@@ -43,11 +27,11 @@ void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::stri
           proto::ShareGroupMemberMetadataValue{metadata.rack_id, metadata.client_id, metadata.client_host, topics}, 0);
 }
 
-void add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
-                       const assignor::Assignment* target) {
+void Traits::add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                               const assignor::Assignment* target) {
   using Value = proto::ShareGroupTargetAssignmentMemberValue;
   std::vector<Value::TopicPartition> topics;
-  if (target != nullptr) topics = stored_assignment<Value::TopicPartition>(*target);
+  if (target != nullptr) topics = modern::stored_assignment<Value::TopicPartition>(*target);
   out.add(proto::ShareGroupTargetAssignmentMemberKey{group_id, member_id}, Value{topics}, 0);
 }
 
@@ -55,7 +39,7 @@ void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::s
                             const CurrentAssignment& current) {
   using Value = proto::ShareGroupCurrentMemberAssignmentValue;
   constexpr int8_t kStable = 0;  // Members of a share group have no other state, because they revoke nothing.
-  auto topics = stored_assignment<Value::TopicPartitions>(current.assigned);
+  auto topics = modern::stored_assignment<Value::TopicPartitions>(current.assigned);
   out.add(proto::ShareGroupCurrentMemberAssignmentKey{group_id, member_id},
           Value{current.epoch, current.previous_epoch, kStable, topics}, 0);
 }
@@ -70,19 +54,10 @@ void add_state_partitions(RecordBuffer& out, std::string_view group_id, const St
   out.add(proto::ShareGroupStatePartitionMetadataKey{group_id}, Value{initializing, initialized, deleting}, 0);
 }
 
-// Apache Kafka's replay requires the order of the tombstones here and in add_group_tombstones().
-void add_member_tombstones(RecordBuffer& out, std::string_view group_id, std::string_view member_id) {
-  out.add_tombstone(proto::ShareGroupCurrentMemberAssignmentKey{group_id, member_id});
-  out.add_tombstone(proto::ShareGroupTargetAssignmentMemberKey{group_id, member_id});
-  out.add_tombstone(proto::ShareGroupMemberMetadataKey{group_id, member_id});
-}
-
+// Apache Kafka's replay requires this order.
 void add_group_tombstones(RecordBuffer& out, const Group& group) {
-  for (const auto& [id, member] : group.members()) add_member_tombstones(out, group.id(), id);
-  for (const auto& [id, target] : group.targets()) {
-    if (group.find(id) == nullptr) out.add_tombstone(proto::ShareGroupTargetAssignmentMemberKey{group.id(), id});
-  }
-  out.add_tombstone(proto::ShareGroupTargetAssignmentMetadataKey{group.id()});
+  for (const auto& [id, member] : group.members()) CommonRecords::add_member_tombstones(out, group.id(), id);
+  CommonRecords::add_target_tombstones(out, group);
   out.add_tombstone(proto::ShareGroupStatePartitionMetadataKey{group.id()});
   out.add_tombstone(proto::ShareGroupMetadataKey{group.id()});
 }

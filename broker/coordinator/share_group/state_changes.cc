@@ -122,7 +122,7 @@ void ShareGroups::initialization_ended(Group& group, const Status& status, std::
     log_warn(
         "Partitions of share group {} stay unassigned because their state could not be initialized ({}). Check that "
         "__share_group_state is available; the coordinator retries ({} similar messages suppressed)",
-        group.id(), status.message.empty() ? proto::name(error) : status.message, suppressed);
+        printable(group.id()), status.message.empty() ? proto::name(error) : status.message, suppressed);
   }
 }
 
@@ -142,7 +142,7 @@ void ShareGroups::alter_offsets(std::string_view group_id, std::vector<Partition
     if (group == nullptr || !has_partition(group->state_partitions().initialized, call.topic_id, call.partition))
       growth += Group::kPartitionBytes;
   }
-  if (!memory_.admits(growth)) return done(consumer_group::out_of_group_memory(), {});
+  if (!memory_.admits(growth)) return done(modern::out_of_group_memory(), {});
   // The new state epoch fences the partition leaders that still hold the previous state.
   begin_initialization(group_id, std::move(calls), true, true, std::move(done));
 }
@@ -164,7 +164,7 @@ void ShareGroups::begin_initialization(std::string_view group_id, std::vector<Pa
   int32_t epoch = Group::kInitialEpoch;
   if (group != nullptr) epoch = raise_epoch ? group->next_epoch() : group->epoch();
   if (raise_epoch) add_group_epoch(records, group_id, epoch, group != nullptr ? group->metadata_hash() : 0);
-  if (raise_epoch && excludes_members) add_target_epoch(records, group_id, epoch, 0);
+  if (raise_epoch && excludes_members) CommonRecords::add_target_epoch(records, group_id, epoch, 0);
   add_state_partitions(records, group_id, state);
   auto runner = std::make_unique<StateCalls>(channel_, share::StateOperation::kInitialize,
                                              std::vector{std::string(group_id)}, std::move(calls), epoch);

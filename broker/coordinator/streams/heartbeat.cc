@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/consumer/metadata_hash.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 #include "broker/coordinator/streams/streams_groups.h"
 #include "reactor/base/duration.h"
 
@@ -185,11 +185,7 @@ Status StreamsGroups::identify_joiner(Heartbeat& beat) const {
   if (group != nullptr) {
     beat.member = group->find(request.member_id);
     Member* owner = request.instance_id ? group->find_static(*request.instance_id) : nullptr;
-    const int32_t max_size = catalog().broker_config()->streams_groups.max_size;
-    if (beat.member == nullptr && owner == nullptr && std::cmp_greater_equal(group->members().size(), max_size)) {
-      return {ErrorCode::kGroupMaxSizeReached,
-              fmt::format("The streams group has reached its maximum capacity of {} members.", max_size)};
-    }
+    if (Status status = check_size(*group, request.member_id, request.instance_id); !status.ok()) return status;
     beat.replaces = owner != nullptr && owner->current.epoch == kStaticLeaveEpoch;
     // The owner of an instance id may join again, after it was fenced or has missed the response to its first request.
     if (owner != nullptr && owner != beat.member && !beat.replaces) {
@@ -218,8 +214,7 @@ Status StreamsGroups::identify_member(Heartbeat& beat) const {
   beat.group = find(request.group_id);
   if (beat.group == nullptr && groups_.find(request.group_id) == nullptr)
     return {ErrorCode::kGroupIdNotFound, fmt::format("Streams group {:.256} not found.", request.group_id)};
-  if (beat.group == nullptr) return group_not_found(request.group_id);
-  auto sender = consumer_group::find_sender(*beat.group, request);
+  auto sender = find_sender(request);
   if (!sender) return sender.error();
   beat.member = *sender;
   beat.topology = beat.group->topology();
@@ -230,7 +225,7 @@ Status StreamsGroups::identify_member(Heartbeat& beat) const {
 std::shared_ptr<const ConfiguredTopology> StreamsGroups::configured_topology(const Heartbeat& beat) const {
   std::shared_ptr<const ConfiguredTopology> known = beat.group != nullptr ? beat.group->transient.configured : nullptr;
   if (known && !beat.group->transient.hash_is_stale) return known;
-  const int64_t hash = consumer_group::group_hash(catalog(), beat.topology->required_topics());
+  const int64_t hash = modern::group_hash(catalog(), beat.topology->required_topics());
   return known && known->metadata_hash == hash ? known : configure(beat.topology, catalog(), hash);
 }
 
@@ -251,7 +246,7 @@ Status StreamsGroups::update_group(Heartbeat& beat) {
   group.validated_topology_epoch = configured->is_ready() ? beat.topology->epoch() : -1;
   group.assignment_configs = assignment_configs(beat.settings);
   if (group != old_group || changes_target(old_member, member, beat.request.instance_id.has_value()))
-    group.epoch = consumer_group::next_epoch(group.epoch);
+    group.epoch = modern::next_epoch(group.epoch);
 
   if (beat.write_error != ErrorCode::kNone) {
     if (member != old_member) return {beat.write_error};
@@ -283,14 +278,11 @@ Status StreamsGroups::write_update(Heartbeat& beat, const MemberMetadata& member
     // An empty classic group gives way in the same batch, so its offsets always have a group.
     if (const group::Group* classic = groups_.find(group_id)) classic->add_tombstones(records);
   }
-  if (beat.replaces) add_member_tombstones(records, group_id, old->id);
+  if (beat.replaces) CommonRecords::add_member_tombstones(records, group_id, old->id);
   const bool member_changes = old == nullptr || member != old->metadata;
   if (member_changes || beat.replaces) add_member_metadata(records, group_id, member_id, member);
   if (beat.replaces) {
-    add_member_target(records, group_id, member_id, *beat.group->target_of(old->id));
-    CurrentAssignment current = old->current;
-    current.epoch = current.previous_epoch = 0;
-    add_current_assignment(records, group_id, member_id, current);
+    CommonRecords::add_takeover(records, *old, member_id);
   } else if (old == nullptr) {
     // Apache Kafka never stores a member without this record.
     add_current_assignment(records, group_id, member_id, {});
@@ -307,8 +299,8 @@ Status StreamsGroups::write_update(Heartbeat& beat, const MemberMetadata& member
                                   : member_changes || metadata.metadata_hash == beat.group->metadata().metadata_hash
                                       ? "metadata_changed"
                                       : "topics_changed";
-  if (!memory_.admits(growth)) return consumer_group::out_of_group_memory();
-  if (!write(records)) return consumer_group::records_too_large();
+  if (!memory_.admits(growth)) return modern::out_of_group_memory();
+  if (!write(records)) return modern::records_too_large();
   beat.group = find(group_id);
   beat.member = beat.group->find(member_id);
   if (rebalances)
@@ -367,26 +359,11 @@ Status StreamsGroups::advance(Heartbeat& beat, HeartbeatResult& result) {
   return {};
 }
 
-Status StreamsGroups::store_assignment(Member& member, const CurrentAssignment& next) {
-  RecordBuffer records;
-  add_current_assignment(records, member.group.id(), member.id, next);
-  if (!write(records)) return consumer_group::records_too_large();
-  if (next.state == MemberState::kUnrevokedTasks && next.epoch != kStaticLeaveEpoch) {
-    start_timeout(member, Timeout::kRebalance, member.metadata.rebalance_timeout_ms);
-  } else {
-    environment_.timers().cancel(member.timer(Timeout::kRebalance));
-  }
-  note_progress(member.group);
-  return {};
-}
-
 Status StreamsGroups::leave(const HeartbeatRequest& request) {
-  Group* group = find(request.group_id);
-  if (group == nullptr) return group_not_found(request.group_id);
-  auto sender = consumer_group::find_sender(*group, request);
+  auto sender = find_sender(request);
   if (!sender) return sender.error();
   Member& member = **sender;
-  note_shutdown_request(*group, request);
+  note_shutdown_request(member.group, request);
   if (request.member_epoch == kLeaveEpoch) {
     remove_member(member, "member_left");
     return {};

@@ -11,7 +11,7 @@
 namespace pelton::broker::streams_group {
 namespace {
 
-using consumer_group::is_blank;
+using modern::is_blank;
 
 // These bound the work of a heartbeat, which copies its member's metadata.
 constexpr size_t kMaxClientTags = 100;

@@ -9,18 +9,17 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <utility>
 
-#include "broker/coordinator/consumer/member.h"
-#include "broker/coordinator/runtime/memory_gauge.h"
+#include "broker/coordinator/modern/group.h"
 #include "broker/coordinator/streams/tasks.h"
-#include "reactor/core/timer_wheel.h"
+#include "proto/messages/streams_group_records.h"
 
 namespace pelton::broker::streams_group {
 
-using consumer_group::kJoinEpoch;
-using consumer_group::kLeaveEpoch;
-using consumer_group::kStaticLeaveEpoch;
+using modern::kJoinEpoch;
+using modern::kLeaveEpoch;
+using modern::kStaticLeaveEpoch;
+using modern::Timeout;
 
 using Properties = std::map<std::string, std::string, std::less<>>;
 size_t memory_bytes(const Properties& properties);
@@ -68,52 +67,47 @@ struct CurrentAssignment {
   Tasks assigned;
   Tasks revoking;  // The member has been told to release these and has not confirmed it yet.
 
+  bool is_stable() const { return state == MemberState::kStable; }
+  bool is_revoking() const { return state == MemberState::kUnrevokedTasks && epoch != kStaticLeaveEpoch; }
   friend bool operator==(const CurrentAssignment&, const CurrentAssignment&) = default;
 };
 
 class Group;
 struct Member;
 
-// A member is removed from its group when one of its timeouts expires.
-enum class Timeout : uint8_t { kSession, kRebalance };
+// modern/group.h describes these.
+struct Traits {
+  using Group = streams_group::Group;
+  using Member = streams_group::Member;
+  using Metadata = MemberMetadata;
+  using Current = CurrentAssignment;
+  using Target = Tasks;
+  using GroupKey = proto::StreamsGroupMetadataKey;
+  using MemberKey = proto::StreamsGroupMemberMetadataKey;
+  using CurrentKey = proto::StreamsGroupCurrentMemberAssignmentKey;
+  using TargetKey = proto::StreamsGroupTargetAssignmentMemberKey;
+  using TargetEpochKey = proto::StreamsGroupTargetAssignmentMetadataKey;
+  using TargetEpochValue = proto::StreamsGroupTargetAssignmentMetadataValue;
 
-class TimeoutListener {
- public:
-  // The call may destroy the member.
-  virtual void timed_out(Member& member, Timeout timeout) = 0;
+  static constexpr group::GroupType kType = group::GroupType::kStreams;
+  static constexpr bool kExclusive = true;
+  static inline const std::shared_ptr<const Target> kEmptyTarget = std::make_shared<const Tasks>();
 
- protected:
-  ~TimeoutListener() = default;
+  static void add_member_target(coordinator::RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                                const Target* target);
 };
 
-struct Member {
+struct Member : modern::ModernMember<Traits> {
   // The approximate memory of one task in the group's index of holders.
   static constexpr size_t kHeldTaskBytes = 2 * kNodeBytes;
 
-  Member(Group& its_group, std::string its_id, TimeoutListener& listener, MemoryGauge& memory)
-      : group(its_group), id(std::move(its_id)), charge(memory), listener_(listener) {}
+  using ModernMember::ModernMember;
 
-  Timer& timer(Timeout timeout) { return timeout == Timeout::kSession ? session_timer_ : rebalance_timer_; }
   void update_charge();
 
-  Group& group;
-  const std::string id;
-  MemberMetadata metadata;
-  CurrentAssignment current;
   // The member's last reports are not stored.
   SharedOffsets task_offsets;
   SharedOffsets task_end_offsets;
-  MemoryCharge charge;
-
- private:
-  template <Timeout kTimeout>
-  void fire() {
-    listener_.timed_out(*this, kTimeout);
-  }
-
-  TimeoutListener& listener_;
-  Timer session_timer_ = Timer::bind<&Member::fire<Timeout::kSession>>(this);
-  Timer rebalance_timer_ = Timer::bind<&Member::fire<Timeout::kRebalance>>(this);
 };
 
 size_t memory_bytes(const SharedOffsets& offsets);

@@ -3,11 +3,10 @@
 #include <span>
 
 #include "broker/coordinator/streams/arena_copy.h"
-#include "proto/messages/streams_group_records.h"
 
 namespace pelton::broker::streams_group {
 
-using consumer_group::encodable;
+using modern::encodable;
 
 void add_group_metadata(RecordBuffer& out, std::string_view group_id, const GroupMetadata& metadata) {
   using Value = proto::StreamsGroupMetadataValue;
@@ -24,11 +23,6 @@ void add_group_metadata(RecordBuffer& out, std::string_view group_id, const Grou
 
 void add_topology(RecordBuffer& out, std::string_view group_id, const Topology& topology) {
   out.add(proto::StreamsGroupTopologyKey{group_id}, topology.record(), 0);
-}
-
-void add_target_epoch(RecordBuffer& out, std::string_view group_id, int32_t epoch, int64_t timestamp_ms) {
-  out.add(proto::StreamsGroupTargetAssignmentMetadataKey{group_id},
-          proto::StreamsGroupTargetAssignmentMetadataValue{epoch, timestamp_ms}, 0);
 }
 
 void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
@@ -49,10 +43,11 @@ void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::stri
   out.add(proto::StreamsGroupMemberMetadataKey{group_id, member_id}, value, 0);
 }
 
-void add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id, const Tasks& target) {
+void Traits::add_member_target(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
+                               const Tasks* target) {
   using Value = proto::StreamsGroupTargetAssignmentMemberValue;
   proto::Arena arena(SIZE_MAX);
-  auto ids = [&](Role role) { return copy_task_ids<Value::TaskIds>(arena, target[role]); };
+  auto ids = [&](Role role) { return copy_task_ids<Value::TaskIds>(arena, (*target)[role]); };
   out.add(proto::StreamsGroupTargetAssignmentMemberKey{group_id, member_id},
           Value{ids(kActive), ids(kStandby), ids(kWarmup)}, 0);
 }
@@ -80,19 +75,10 @@ void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::s
   out.add(proto::StreamsGroupCurrentMemberAssignmentKey{group_id, member_id}, value, 0);
 }
 
-// Apache Kafka's replay requires the order of the tombstones here and in add_group_tombstones().
-void add_member_tombstones(RecordBuffer& out, std::string_view group_id, std::string_view member_id) {
-  out.add_tombstone(proto::StreamsGroupCurrentMemberAssignmentKey{group_id, member_id});
-  out.add_tombstone(proto::StreamsGroupTargetAssignmentMemberKey{group_id, member_id});
-  out.add_tombstone(proto::StreamsGroupMemberMetadataKey{group_id, member_id});
-}
-
+// Apache Kafka's replay requires this order.
 void add_group_tombstones(RecordBuffer& out, const Group& group) {
-  for (const auto& [id, member] : group.members()) add_member_tombstones(out, group.id(), id);
-  for (const auto& [id, target] : group.targets()) {
-    if (group.find(id) == nullptr) out.add_tombstone(proto::StreamsGroupTargetAssignmentMemberKey{group.id(), id});
-  }
-  out.add_tombstone(proto::StreamsGroupTargetAssignmentMetadataKey{group.id()});
+  for (const auto& [id, member] : group.members()) CommonRecords::add_member_tombstones(out, group.id(), id);
+  CommonRecords::add_target_tombstones(out, group);
   out.add_tombstone(proto::StreamsGroupTopologyKey{group.id()});
   out.add_tombstone(proto::StreamsGroupMetadataKey{group.id()});
 }

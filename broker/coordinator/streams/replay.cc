@@ -1,5 +1,4 @@
-// Replays the records of streams groups. Compaction can remove any earlier record of a group, so a value creates the
-// group and member that it names, and a tombstone of something unknown is ignored.
+// Replays the records of streams groups.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -8,10 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/consumer/decoded_record.h"
 #include "broker/coordinator/streams/streams_groups.h"
-#include "proto/messages/streams_group_records.h"
-#include "reactor/base/check.h"
 
 namespace pelton::broker::streams_group {
 namespace {
@@ -44,7 +40,7 @@ CurrentAssignment current_of(const StoredAssignment& value) {
 
 // The functions below apply one type of record. `value` is null for a tombstone.
 
-void apply_record(Group& group, const proto::StreamsGroupMetadataKey&, const proto::StreamsGroupMetadataValue* value) {
+void apply_group(Group& group, const proto::StreamsGroupMetadataKey&, const proto::StreamsGroupMetadataValue* value) {
   if (value == nullptr) return;
   GroupMetadata metadata{.epoch = value->epoch,
                          .metadata_hash = value->metadata_hash,
@@ -55,7 +51,7 @@ void apply_record(Group& group, const proto::StreamsGroupMetadataKey&, const pro
   group.set_metadata(std::move(metadata));
 }
 
-void apply_record(Group& group, const proto::StreamsGroupMemberMetadataKey& key,
+void apply_member(Group& group, const proto::StreamsGroupMemberMetadataKey& key,
                   const proto::StreamsGroupMemberMetadataValue* value) {
   if (value == nullptr) return group.remove_member(key.member_id);
   MemberMetadata metadata{.instance_id = std::optional<std::string>(value->instance_id),
@@ -70,45 +66,25 @@ void apply_record(Group& group, const proto::StreamsGroupMemberMetadataKey& key,
   group.set_member_metadata(key.member_id, std::move(metadata));
 }
 
-void apply_record(Group& group, const proto::StreamsGroupTargetAssignmentMetadataKey&,
-                  const proto::StreamsGroupTargetAssignmentMetadataValue* value) {
-  if (value == nullptr) return group.set_target_epoch(-1, 0);
-  group.set_target_epoch(value->assignment_epoch, value->assignment_timestamp);
-}
-
-void apply_record(Group& group, const proto::StreamsGroupTargetAssignmentMemberKey& key,
+void apply_target(Group& group, const proto::StreamsGroupTargetAssignmentMemberKey& key,
                   const proto::StreamsGroupTargetAssignmentMemberValue* value) {
-  if (value == nullptr) return group.set_target(key.member_id, nullptr);
+  if (value == nullptr) return group.remove_target(key.member_id);
   Tasks target{TaskSet::of(value->active_tasks), TaskSet::of(value->standby_tasks), TaskSet::of(value->warmup_tasks)};
   group.set_target(key.member_id, std::make_shared<const Tasks>(std::move(target)));
 }
 
-void apply_record(Group& group, const proto::StreamsGroupCurrentMemberAssignmentKey& key,
-                  const StoredAssignment* value) {
+void apply_current(Group& group, const proto::StreamsGroupCurrentMemberAssignmentKey& key,
+                   const StoredAssignment* value) {
   if (value != nullptr) return group.set_current(key.member_id, current_of(*value));
   if (group.find(key.member_id) != nullptr) group.set_current(key.member_id, {kLeaveEpoch, kLeaveEpoch});
 }
 
-void apply_record(Group& group, const proto::StreamsGroupTopologyKey&, const proto::StreamsGroupTopologyValue* value) {
+void apply_topology(Group& group, const proto::StreamsGroupTopologyKey&,
+                    const proto::StreamsGroupTopologyValue* value) {
   group.set_topology(value != nullptr ? std::make_shared<const Topology>(*value) : nullptr);
 }
 
 }  // namespace
-
-template <class Key, class Value>
-bool StreamsGroups::replay_as(const coordinator::ReplayedRecord& record) {
-  consumer_group::DecodedRecord<Key, Value> decoded(record);
-  if (!decoded.valid) return false;
-  ++replayed_records_;
-  if (record.value) {
-    apply_record(find_or_add(decoded.key.group_id), decoded.key, &decoded.value);
-  } else if (Key::kRecordType == proto::StreamsGroupMetadataKey::kRecordType) {
-    if (find(decoded.key.group_id) != nullptr) groups_.erase(decoded.key.group_id);
-  } else if (Group* group = find(decoded.key.group_id)) {
-    apply_record(*group, decoded.key, nullptr);
-  }
-  return true;
-}
 
 bool StreamsGroups::owns_record(int16_t type) const {
   return type == proto::StreamsGroupMetadataKey::kRecordType ||
@@ -117,34 +93,8 @@ bool StreamsGroups::owns_record(int16_t type) const {
 }
 
 bool StreamsGroups::replay(const coordinator::ReplayedRecord& record, int16_t type) {
-  using namespace proto;
-  switch (type) {
-    case StreamsGroupMetadataKey::kRecordType:
-      return replay_as<StreamsGroupMetadataKey, StreamsGroupMetadataValue>(record);
-    case StreamsGroupMemberMetadataKey::kRecordType:
-      return replay_as<StreamsGroupMemberMetadataKey, StreamsGroupMemberMetadataValue>(record);
-    case StreamsGroupTargetAssignmentMetadataKey::kRecordType:
-      return replay_as<StreamsGroupTargetAssignmentMetadataKey, StreamsGroupTargetAssignmentMetadataValue>(record);
-    case StreamsGroupTargetAssignmentMemberKey::kRecordType:
-      return replay_as<StreamsGroupTargetAssignmentMemberKey, StreamsGroupTargetAssignmentMemberValue>(record);
-    case StreamsGroupCurrentMemberAssignmentKey::kRecordType:
-      return replay_as<StreamsGroupCurrentMemberAssignmentKey, StreamsGroupCurrentMemberAssignmentValue>(record);
-    case StreamsGroupTopologyKey::kRecordType:
-      return replay_as<StreamsGroupTopologyKey, StreamsGroupTopologyValue>(record);
-    default:
-      return false;
-  }
-}
-
-Group& StreamsGroups::find_or_add(std::string_view group_id) {
-  if (Group* found = find(group_id)) return *found;
-  groups_.erase(group_id);  // A group of another type may have the id.
-  GroupListener& listener = *this;
-  auto group = std::make_unique<Group>(std::string(group_id), listener, memory_);
-  Group& created = *group;
-  const bool added = groups_.add(std::move(group));
-  CHECK(added);
-  return created;
+  return replay_with(record, type, apply_target_epoch, apply_group, apply_member, apply_target, apply_current,
+                     apply_topology);
 }
 
 }  // namespace pelton::broker::streams_group

@@ -95,7 +95,7 @@ TEST_F(BackgroundTest, MemberNeverGetsAnEpochBelowOne) {
   RecordBuffer records;
   for (std::string_view id : {"g", "h"}) {
     add_group_epoch(records, id, 0, 0);
-    add_target_epoch(records, id, 0, environment.wall_ms());
+    CommonRecords::add_target_epoch(records, id, 0, environment.wall_ms());
   }
   runtime->write_each(records);
   set_group_config("consumer.assignment.interval.ms", "2000");
@@ -121,6 +121,37 @@ TEST_F(BackgroundTest, LargeAssignmentRunsOnAWorkerAndSurvivesChangesInTheMeanti
   run_jobs();
   acknowledge("b");
   EXPECT_EQ(assigned("b").size(), 3000U);
+}
+
+TEST_F(BackgroundTest, TargetFromAWorkerIsNotStoredWhileWritesAreRejected) {
+  grow_topic("t", 5'000);
+  join("a");
+  ASSERT_EQ(environment.jobs.size(), 1U);
+  log->too_few_replicas = true;
+  environment.run_jobs();
+  EXPECT_LT(group().target_epoch(), group().epoch());
+  EXPECT_TRUE(acknowledge("a").status.ok());
+
+  log->too_few_replicas = false;
+  acknowledge("a");
+  environment.run_jobs();
+  EXPECT_EQ(group().target_epoch(), group().epoch());
+}
+
+TEST_F(BackgroundTest, ResolutionIsNotStoredWhileWritesAreRejected) {
+  grow_topic("log-a", 1);
+  send({.member = "a", .regex = "log-.*"});
+  ASSERT_EQ(resolve_for("a"), 1U);
+  grow_topic("log-b", 2);
+  pass_ms(1000);
+  acknowledge("a");
+  ASSERT_EQ(environment.jobs.size(), 1U);
+  log->too_few_replicas = true;
+  environment.run_jobs();
+  EXPECT_FALSE(group().subscribed_to("log-b"));
+
+  log->too_few_replicas = false;
+  EXPECT_EQ(resolve_for("a"), 3U);
 }
 
 TEST_F(BackgroundTest, ResultForAnUnloadedOrRecreatedGroupIsDropped) {

@@ -1,4 +1,4 @@
-#include "broker/coordinator/consumer/metadata_hash.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 #include "proto/messages/consumer_group_records.h"
 #include "tests/unit/broker/consumer_group/fixture.h"
 
@@ -17,17 +17,17 @@ TEST_F(RecordsTest, MetadataHashEqualsKafkas) {
       {50, 8672268080765685321}, {100, -1902397457017028624}, {248, 8934344697510131092}, {1000, 4000029661459351432}};
   for (const auto& [partitions, hash] : by_partitions) {
     topic.partitions.resize(partitions);
-    EXPECT_EQ(topic_hash(topic, in_rack(std::nullopt)), hash) << partitions;
+    EXPECT_EQ(modern::topic_hash(topic, in_rack(std::nullopt)), hash) << partitions;
   }
   topic.partitions.assign(3, {.replicas = {1}});
-  EXPECT_EQ(topic_hash(topic, in_rack("rack-1")), 5725862231153826591);
-  EXPECT_EQ(topic_hash(topic, in_rack("\u00e9\u20ac\U0001F600")), -1715932449200976484);
+  EXPECT_EQ(modern::topic_hash(topic, in_rack("rack-1")), 5725862231153826591);
+  EXPECT_EQ(modern::topic_hash(topic, in_rack("\u00e9\u20ac\U0001F600")), -1715932449200976484);
 
   int32_t partitions = 0;
   for (int64_t hash : {3168811633319639222, 773871689206281244, -1801258986734662494}) {
     ++partitions;
     grow_topic("t" + std::to_string(partitions), partitions);
-    EXPECT_EQ(group_hash(*snapshot, Names{"missing", "t1", "t2", "t3"}), hash);
+    EXPECT_EQ(modern::group_hash(*snapshot, Names{"missing", "t1", "t2", "t3"}), hash);
   }
 }
 

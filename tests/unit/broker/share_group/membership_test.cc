@@ -1,7 +1,7 @@
 // Members of share groups: epochs, sessions, limits and assignments.
 #include <string>
 
-#include "broker/coordinator/consumer/metadata_hash.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 #include "tests/unit/broker/share_group/share_fixture.h"
 
 namespace pelton::broker::share_group::membership_test {
@@ -30,7 +30,7 @@ TEST_F(ShareMembership, FirstAssignmentWaitsForTheStateAndForNoInterval) {
   EXPECT_EQ(joined.member_epoch, 2);
   EXPECT_EQ(joined.assignment, assignor::Assignment{});
   EXPECT_EQ(joined.heartbeat_interval_ms, 100);
-  EXPECT_EQ(group().metadata_hash(), consumer_group::group_hash(*snapshot, Names{"t"}));
+  EXPECT_EQ(group().metadata_hash(), modern::group_hash(*snapshot, Names{"t"}));
   EXPECT_FALSE(beat("a").assignment);
 
   complete();
@@ -133,6 +133,23 @@ TEST_F(ShareMembership, MembersStayAliveWhileWritesAreRefused) {
   log->too_few_replicas = false;
   wait_ms(2'000);
   EXPECT_TRUE(group().empty());
+}
+
+TEST_F(ShareMembership, TargetFromAWorkerIsNotStoredWhileWritesAreRejected) {
+  grow_topic("t", 5'000);
+  join("a");
+  while (!share_states.pending.empty()) complete();
+  beat("a");
+  ASSERT_EQ(environment.jobs.size(), 1U);
+  log->too_few_replicas = true;
+  environment.run_jobs();
+  EXPECT_LT(group().target_epoch(), group().epoch());
+  EXPECT_TRUE(beat("a").status.ok());
+
+  log->too_few_replicas = false;
+  beat("a");
+  environment.run_jobs();
+  EXPECT_EQ(group().target_epoch(), group().epoch());
 }
 
 TEST_F(ShareMembership, LargeTargetIsComputedOnAWorkerAndSurvivesChanges) {

@@ -243,6 +243,21 @@ TEST_F(HeartbeatTest, MembersStayWhileNoRecordCanBeWritten) {
   EXPECT_EQ(acknowledge("a").member_epoch, 3);
 }
 
+TEST_F(HeartbeatTest, TargetFromAWorkerIsNotStoredWhileWritesAreRejected) {
+  grow_topic("t", 5'000);
+  enter("a");
+  ASSERT_EQ(environment.jobs.size(), 1U);
+  log->too_few_replicas = true;
+  environment.run_jobs();
+  EXPECT_LT(group().target_epoch(), group().epoch());
+  EXPECT_TRUE(acknowledge("a").status.ok());
+
+  log->too_few_replicas = false;
+  acknowledge("a");
+  environment.run_jobs();
+  EXPECT_EQ(group().target_epoch(), group().epoch());
+}
+
 TEST_F(HeartbeatTest, LargeTargetIsComputedOnAWorkerAndMayOutliveItsGroup) {
   grow_topic("t", 2500);
   EXPECT_EQ(enter("a").member_epoch, 1);

@@ -8,7 +8,7 @@
 #include "broker/coordinator/runtime/state_machine.h"
 #include "proto/wire/wire.h"
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::modern {
 
 // The views in the key and the value are valid as long as this object and the record.
 template <class Key, class Value>
@@ -30,4 +30,4 @@ struct DecodedRecord {
   bool valid = false;
 };
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::modern

@@ -10,7 +10,7 @@
 
 #include "broker/core/metadata/snapshot.h"
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::modern {
 
 // Returns a broker's rack, if it is registered and has one.
 using RackOf = std::function<std::optional<std::string_view>(int32_t broker)>;
@@ -19,4 +19,4 @@ int64_t topic_hash(const TopicInfo& topic, const RackOf& rack_of);
 // The names are sorted. Topics that do not exist are ignored, and the hash of no topics is 0.
 int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_view> topics);
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::modern

@@ -1,12 +1,9 @@
-// The parts that the group types with member epochs have in common: consumer, share and streams groups.
+// Small types and functions that consumer, share and streams groups use.
 #pragma once
-
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <limits>
 #include <optional>
@@ -20,7 +17,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "proto/messages/error_code.h"
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::modern {
 
 // Texts from a request are shortened in the message, so that it fits into a protocol string.
 struct Status {
@@ -73,29 +70,6 @@ inline std::span<int32_t> encodable(const std::vector<int32_t>& numbers) {
   return {const_cast<int32_t*>(numbers.data()), numbers.size()};
 }
 
-// Returns the member that has sent a heartbeat.
-template <class Group, class Request>
-auto find_sender(const Group& group, const Request& request)
-    -> std::expected<decltype(group.find(request.member_id)), Status> {
-  using proto::ErrorCode;
-  if (!request.instance_id) {
-    if (auto* member = group.find(request.member_id)) return member;
-    return std::unexpected(
-        Status{ErrorCode::kUnknownMemberId,
-               fmt::format("Member {:.256} is not a member of group {:.256}.", request.member_id, request.group_id)});
-  }
-  auto* member = group.find_static(*request.instance_id);
-  if (member == nullptr) {
-    return std::unexpected(
-        Status{ErrorCode::kUnknownMemberId, fmt::format("Instance id {:.256} is unknown.", *request.instance_id)});
-  }
-  if (member->id == request.member_id) return member;
-  return std::unexpected(
-      Status{ErrorCode::kFencedInstanceId,
-             fmt::format("Static member {:.256} with instance id {:.256} was fenced by member {:.256}.",
-                         request.member_id, *request.instance_id, member->id)});
-}
-
 // The groups that use each topic, so that a change of a topic costs nothing for the other groups.
 template <class Group>
 class TopicIndex {
@@ -127,4 +101,4 @@ class TopicIndex {
   TextMap<std::unordered_set<Group*>> groups_;
 };
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::modern

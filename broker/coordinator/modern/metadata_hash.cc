@@ -1,4 +1,4 @@
-#include "broker/coordinator/consumer/metadata_hash.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 
 #include <algorithm>
 #include <bit>
@@ -8,7 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-namespace pelton::broker::consumer_group {
+namespace pelton::broker::modern {
 namespace {
 
 // Kafka hashes numbers in little-endian order, and a string as its UTF-16 units followed by their count.
@@ -85,4 +85,4 @@ int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_v
   return input.hash();
 }
 
-}  // namespace pelton::broker::consumer_group
+}  // namespace pelton::broker::modern
