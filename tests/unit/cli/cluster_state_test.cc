@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tools/cli/rules/cluster_problems.h"
+
 namespace pelton::cli::cluster_state_test {
 namespace {
 
@@ -22,6 +24,20 @@ TEST(ClusterState, RanksPartitionsByTheirLiveReplicas) {
   EXPECT_EQ(with_up({1}).health(full), Health::kBelowMinIsr);
   EXPECT_EQ(with_up({2, 3}).health(full), Health::kOffline);
   EXPECT_EQ(with_up({1}).health(partition({1}, {1})), Health::kHealthy);
+}
+
+TEST(ClusterState, NamesTheNodesThatAreDown) {
+  ClusterState cluster = with_up({1});
+  EXPECT_TRUE(cluster_problems(cluster).empty());
+  cluster.controller_error = {client::ErrorCode::kTimedOut, "timed out"};
+  cluster.brokers[2].down_reason = "it is fenced";
+  cluster.quorum.leader = 7;
+  cluster.quorum.voters = {
+      {.id = 7, .last_fetch_ms = 50'000}, {.id = 8, .last_fetch_ms = 40'000}, {.id = 9, .last_fetch_ms = 39'999}};
+  const std::vector<std::string> wanted = {"No active controller responds (timed out).",
+                                           "Broker 2 is down: it is fenced.",
+                                           "Controller 9 is down: it does not fetch the metadata log."};
+  EXPECT_EQ(cluster_problems(cluster), wanted);
 }
 
 TEST(ClusterState, AStopMustLeaveTheMinimumIsr) {

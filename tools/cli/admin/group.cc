@@ -2,12 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,79 +14,14 @@
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/operations/group_reader.h"
 #include "tools/cli/operations/topic_selection.h"
 
 namespace pelton::cli {
 namespace {
 
-// The state of a partition that a group has committed an offset for, or has assigned to a member.
-struct PartitionLag {
-  std::optional<int64_t> committed;  // In a share group, this is the start offset.
-  std::optional<int64_t> end;
-  std::optional<int64_t> lag;
-  std::vector<const client::GroupMember*> members;  // Only a share group has several.
-};
-using GroupLags = std::map<client::TopicPartition, PartitionLag>;
-
 std::string number_or(std::optional<int64_t> number, const char* absent) {
   return number ? std::to_string(*number) : absent;
-}
-
-bool is_share_group(const client::GroupDescription& group) { return group.type == "share"; }
-
-// Only the broker knows the lag of a share group, because records above the start offset may be finished.
-Expected<GroupLags> query_progress(client::Admin& admin, const client::GroupDescription& group) {
-  GroupLags lags;
-  if (is_share_group(group)) {
-    auto offsets = admin.share_group_offsets(group.id);
-    if (!offsets) return offsets.error();
-    for (const auto& [partition, offset] : *offsets) {
-      PartitionLag& state = lags[partition];
-      if (offset.start_offset >= 0) state.committed = offset.start_offset;
-      if (offset.lag >= 0) state.lag = offset.lag;
-    }
-    return lags;
-  }
-  auto commits = admin.group_offsets(group.id);
-  if (!commits) return commits.error();
-  for (const auto& [partition, commit] : *commits) {
-    if (commit.offset >= 0) lags[partition].committed = commit.offset;
-  }
-  return lags;
-}
-
-// A partition that is offline or has been deleted has no end offset, and must not hide the lag of the others.
-Expected<std::map<client::TopicPartition, int64_t>> online_end_offsets(client::Admin& admin, const GroupLags& lags) {
-  auto topics = admin.list_topics();
-  if (!topics) return topics.error();
-  std::vector<client::TopicPartition> online;
-  for (const client::TopicDescription& topic : *topics) {
-    for (const client::PartitionInfo& info : topic.partitions) {
-      client::TopicPartition partition{topic.name, info.partition};
-      if (info.leader >= 0 && lags.contains(partition)) online.push_back(partition);
-    }
-  }
-  return admin.end_offsets(online);
-}
-
-Expected<GroupLags> query_lags(client::Admin& admin, const client::GroupDescription& group) {
-  auto progress = query_progress(admin, group);
-  if (!progress) return progress;
-  GroupLags lags = *std::move(progress);
-  for (const client::GroupMember& member : group.members) {
-    for (const client::TopicPartition& partition : member.assignment) lags[partition].members.push_back(&member);
-  }
-  if (lags.empty()) return lags;
-
-  auto ends = online_end_offsets(admin, lags);
-  if (!ends) return ends.error();
-  for (const auto& [partition, end] : *ends) {
-    if (end < 0) continue;
-    PartitionLag& state = lags[partition];
-    state.end = end;
-    if (state.committed && !is_share_group(group)) state.lag = end - *state.committed;
-  }
-  return lags;
 }
 
 std::string group_json(const client::GroupDescription& group, const GroupLags& lags) {
@@ -109,7 +41,7 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
         .raw("lag", number_or(state.lag, "null"));
     std::vector<std::string> ids;
     ids.reserve(state.members.size());
-    for (const client::GroupMember* member : state.members) ids.push_back(json_bytes(member->id));
+    for (size_t index : state.members) ids.push_back(json_bytes(group.members[index].id));
     if (is_share_group(group)) {
       object.raw("members", json_array(ids));
     } else {
@@ -141,12 +73,12 @@ std::string share_tables(const client::GroupDescription& group, const GroupLags&
   return table(rows) + '\n' + table(members);
 }
 
-std::string offset_table(const GroupLags& lags) {
+std::string offset_table(const client::GroupDescription& group, const GroupLags& lags) {
   TableRows rows = {
       {"TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}};
   const client::GroupMember no_member;
   for (const auto& [partition, state] : lags) {
-    const client::GroupMember& member = state.members.empty() ? no_member : *state.members.back();
+    const client::GroupMember& member = state.members.empty() ? no_member : group.members[state.members.back()];
     rows.push_back({partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
                     number_or(state.end, ""), number_or(state.lag, ""), member.id, member.host, member.client_id});
   }
@@ -158,70 +90,18 @@ std::string group_text(const client::GroupDescription& group, const GroupLags& l
       {"Group:", group.id}, {"State:", group.state}, {"Members:", std::to_string(group.members.size())}};
   // Scripts may depend on the lines that a consumer group has.
   if (is_share_group(group) || group.type == "streams") summary.push_back({"Type:", group.type});
-  return table(summary) + '\n' + (is_share_group(group) ? share_tables(group, lags) : offset_table(lags));
-}
-
-Error no_such_group(const std::string& id) {
-  return {ErrorCode::kGroupIdNotFound, fmt::format("group '{}' does not exist", id)};
-}
-
-// Each group takes two round trips, so several threads share them. A thread stops at its first timeout, which bounds
-// the wait for a coordinator that is down.
-std::vector<Expected<GroupLags>> query_all_progress(client::Admin& admin,
-                                                    const std::vector<client::GroupListing>& groups) {
-  constexpr size_t kMaxThreads = 16;
-  std::vector<Expected<GroupLags>> results(groups.size(), Error(ErrorCode::kTimedOut, "other queries timed out"));
-  std::atomic<size_t> next = 0;
-  auto work = [&] {
-    for (size_t i = next++; i < groups.size(); i = next++) {
-      client::GroupDescription group;
-      group.id = groups[i].id;
-      group.type = groups[i].type;
-      results[i] = query_progress(admin, group);
-      if (results[i].error().code() == ErrorCode::kTimedOut) return;
-    }
-  };
-  std::vector<std::jthread> threads(std::min(groups.size(), kMaxThreads));
-  for (std::jthread& thread : threads) thread = std::jthread(work);
-  threads.clear();
-  return results;
-}
-
-// Returns nothing if the group has no offsets, or if the sum would lack a partition.
-std::optional<int64_t> total_lag(const GroupLags& progress, bool is_share,
-                                 const std::map<client::TopicPartition, int64_t>& ends) {
-  std::optional<int64_t> total;
-  for (const auto& [partition, state] : progress) {
-    const auto end = ends.find(partition);
-    if (end == ends.end() || end->second < 0) return std::nullopt;
-    if (!state.committed) continue;
-    if (is_share && !state.lag) return std::nullopt;
-    const int64_t sum = total.value_or(0);
-    total = sum + std::clamp<int64_t>(is_share ? *state.lag : end->second - *state.committed, 0, INT64_MAX - sum);
-  }
-  return total;
+  return table(summary) + '\n' + (is_share_group(group) ? share_tables(group, lags) : offset_table(group, lags));
 }
 
 // Listing groups needs fewer permissions and brokers than their lag does, so an error here is only a warning.
-std::vector<std::optional<int64_t>> query_total_lags(client::Admin& admin,
-                                                     const std::vector<client::GroupListing>& groups) {
-  const std::vector<Expected<GroupLags>> progress = query_all_progress(admin, groups);
-  GroupLags all;
-  Error failure;
-  for (const Expected<GroupLags>& each : progress) {
-    if (each) all.insert(each->begin(), each->end());
-    if (!failure) failure = each.error();
-  }
-  std::vector<std::optional<int64_t>> totals(groups.size());
-  if (!all.empty()) {
-    auto ends = online_end_offsets(admin, all);
-    if (!ends) failure = ends.error();
-    for (size_t i = 0; ends && i < groups.size(); ++i) {
-      if (progress[i]) totals[i] = total_lag(*progress[i], groups[i].type == "share", *ends);
-    }
+std::vector<GroupProgress> read_listed_groups(client::Admin& admin, const std::vector<client::GroupListing>& listings) {
+  auto groups = read_groups(listings, [&](GroupProgress& group) { return read_progress(admin, group); });
+  Error failure = read_lag(admin, groups);
+  for (const GroupProgress& group : groups) {
+    if (!failure) failure = group.error;
   }
   if (failure) report("warning: the lag of some groups is unknown: " + failure.message());
-  return totals;
+  return groups;
 }
 
 Error run_group_list(Arguments& arguments) {
@@ -233,10 +113,10 @@ Error run_group_list(Arguments& arguments) {
   std::ranges::sort(*groups, {}, &client::GroupListing::id);
   auto details = clients.admin_with_timeout();
   if (!details) return details.error();
-  const std::vector<std::optional<int64_t>> lags = query_total_lags(*details, *groups);
   ResultTable rows{"group", "type", "state", "lag"};
-  for (size_t i = 0; const client::GroupListing& group : *groups) {
-    rows.add({group.id, group.type, group.state, lags[i++].value_or(-1)});
+  for (const GroupProgress& progress : read_listed_groups(*details, *groups)) {
+    const client::GroupDescription& group = progress.description;
+    rows.add({group.id, group.type, group.state, progress.total_lag().value_or(-1)});
   }
   return rows.print(arguments);
 }
@@ -245,12 +125,12 @@ Error run_group_describe(Arguments& arguments) {
   std::string id = arguments.required_text("--group");
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  auto group = admin->describe_group(id);
-  if (group.error().code() == ErrorCode::kGroupIdNotFound) return no_such_group(id);
-  if (!group) return group.error();
-  auto lags = query_lags(*admin, *group);
-  if (!lags) return lags.error();
-  return print(arguments.has("--json") ? group_json(*group, *lags) : group_text(*group, *lags));
+  GroupProgress group;
+  group.description.id = id;
+  if (Error error = read_members_and_progress(*admin, group)) return error;
+  if (Error error = read_lag(*admin, {&group, 1})) return error;
+  return print(arguments.has("--json") ? group_json(group.description, group.partitions)
+                                       : group_text(group.description, group.partitions));
 }
 
 Error run_group_delete(Arguments& arguments) {
@@ -277,15 +157,14 @@ Error delete_selected_offsets(Arguments& arguments) {
   std::vector<SelectedTopic> topics = read_selected_topics(arguments);
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  auto group = admin->describe_group(id);
-  if (group.error().code() == ErrorCode::kGroupIdNotFound) return no_such_group(id);
+  auto group = describe_existing_group(*admin, id);
   if (!group) return group.error();
   if (is_share_group(*group) && !topics[0].partitions.empty()) {
     return {ErrorCode::kInvalidArgument, "the offsets of a share group can only be deleted for a whole topic"};
   }
   auto partitions = selected_partitions(*admin, topics);
   if (!partitions) return partitions.error();
-  auto progress = query_progress(*admin, *group);
+  auto progress = read_group_offsets(*admin, *group);
   if (!progress) return progress.error();
   std::erase_if(*partitions, [&](const client::TopicPartition& partition) { return !progress->contains(partition); });
   if (partitions->empty())

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,29 +14,11 @@
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/base/times.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/operations/offset_reset.h"
 #include "tools/cli/operations/topic_selection.h"
 
 namespace pelton::cli {
 namespace {
-
-using client::TopicPartition;
-using GroupCommits = std::map<TopicPartition, client::CommittedOffset>;
-
-struct ResetTarget {
-  enum Kind { kOffset, kShift, kTime };
-  Kind kind = kOffset;
-  int64_t value = 0;
-};
-
-struct PlannedReset {
-  TopicPartition partition;
-  std::optional<int64_t> current;
-  int64_t start = 0;
-  int64_t end = 0;
-  int64_t offset = 0;
-  bool clamped = false;
-};
-using ResetPlan = std::vector<PlannedReset>;
 
 ResetTarget read_reset_target(Arguments& arguments) {
   arguments.exclusive({"--to-earliest", "--to-latest", "--to-offset", "--shift-by", "--to-datetime", "--by-duration"});
@@ -67,43 +48,6 @@ ResetTarget read_reset_target(Arguments& arguments) {
   return {};
 }
 
-Error group_is_active(const std::string& id, std::string_view detail) {
-  return {ErrorCode::kNonEmptyGroup,
-          fmt::format("group '{}' is active ({}); stop its consumers, and try again when it is Empty", id, detail)};
-}
-
-// Reads and writes the committed offsets of a group, or the start offsets of a share group.
-struct GroupOffsets {
-  client::Admin& admin;
-  std::string id;
-  bool share = false;
-
-  // A share group's offset is -1 for a partition that it has not read yet.
-  [[nodiscard]] Expected<GroupCommits> read() const {
-    if (!share) return admin.group_offsets(id);
-    auto starts = admin.share_group_offsets(id);
-    if (starts.error().code() == ErrorCode::kUnsupportedVersion) {
-      return Error(ErrorCode::kUnsupportedVersion,
-                   "the broker has share groups turned off or lacks them; they need the feature share.version");
-    }
-    if (!starts) return starts.error();
-    GroupCommits commits;
-    for (const auto& [partition, start] : *starts) commits[partition].offset = start.start_offset;
-    return commits;
-  }
-
-  [[nodiscard]] Error write(const ResetPlan& plan) const {
-    if (share) {
-      std::map<TopicPartition, int64_t> starts;
-      for (const PlannedReset& step : plan) starts[step.partition] = step.offset;
-      return admin.alter_share_group_offsets(id, starts);
-    }
-    GroupCommits commits;
-    for (const PlannedReset& step : plan) commits[step.partition].offset = step.offset;
-    return admin.alter_group_offsets(id, commits);
-  }
-};
-
 // `share` decides the type of a group that does not exist.
 Expected<GroupOffsets> open_inactive_group(client::Admin& admin, const std::string& id, bool share) {
   auto group = admin.describe_group(id);
@@ -115,55 +59,7 @@ Expected<GroupOffsets> open_inactive_group(client::Admin& admin, const std::stri
   if (share && group->type != "share") {
     return Error(ErrorCode::kGroupIdNotFound, fmt::format("group '{}' is a {} group; remove --share", id, group->type));
   }
-  size_t members = group->members.size();
-  if (members == 0) return GroupOffsets{admin, id, group->type == "share"};
-  return group_is_active(id, fmt::format("{}, with {} member{}", group->state, members, members == 1 ? "" : "s"));
-}
-
-Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<TopicPartition>& partitions,
-                               const GroupCommits& commits, ResetTarget target) {
-  auto starts = admin.beginning_offsets(partitions);
-  if (!starts) return starts.error();
-  // The ends are read before the time is looked up. Otherwise a record that arrives in between could be skipped.
-  auto ends = admin.end_offsets(partitions);
-  if (!ends) return ends.error();
-  auto timed = target.kind == ResetTarget::kTime ? admin.offsets_for_time(partitions, target.value) : ends;
-  if (!timed) return timed.error();
-
-  ResetPlan plan;
-  for (const TopicPartition& partition : partitions) {
-    PlannedReset step{.partition = partition, .start = (*starts)[partition], .end = (*ends)[partition]};
-    if (auto commit = commits.find(partition); commit != commits.end() && commit->second.offset >= 0) {
-      step.current = commit->second.offset;
-    }
-    int64_t wanted = target.value;
-    if (target.kind == ResetTarget::kTime) wanted = timed->contains(partition) ? timed->at(partition) : step.end;
-    if (target.kind == ResetTarget::kShift) {
-      if (!step.current) {
-        return Error(ErrorCode::kNoOffset, fmt::format("partition {} of topic '{}' has no committed offset to shift",
-                                                       partition.partition, partition.topic));
-      }
-      wanted = *step.current + std::min(target.value, INT64_MAX - *step.current);
-    }
-    step.offset = std::max(step.start, std::min(wanted, step.end));
-    step.clamped = step.offset != wanted;
-    plan.push_back(std::move(step));
-  }
-  return plan;
-}
-
-// The plan has absolute offsets, so a repeated commit cannot shift them twice.
-Error commit_reset(const GroupOffsets& group, const ResetPlan& plan) {
-  Error error = group.write(plan);
-  if (!error || error.code() < ErrorCode::kUnknownServerError) return error;
-  // A broker commits the partitions that it accepts even if it rejects others.
-  auto commits = group.read();
-  if (!commits) return error;
-  auto changed = std::ranges::count_if(plan, [&](const PlannedReset& step) {
-    return step.current != step.offset && (*commits)[step.partition].offset == step.offset;
-  });
-  if (changed == 0) return error;
-  return {error.code(), fmt::format("{} ({} of the {} partitions were reset)", error.message(), changed, plan.size())};
+  return offsets_of_inactive_group(admin, *group);
 }
 
 std::string reset_json(const ResetPlan& plan, bool executed) {

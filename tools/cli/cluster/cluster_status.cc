@@ -11,12 +11,10 @@
 #include "tools/cli/cluster/cluster_commands.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/rules/cluster_problems.h"
 
 namespace pelton::cli {
 namespace {
-
-// A controller fetches twice per second, so it is down if it has not fetched for this long.
-constexpr int64_t kSilentControllerMs = 10'000;
 
 // Collects the text and the JSON of the report side by side.
 class StatusReport {
@@ -33,10 +31,6 @@ class StatusReport {
     std::vector<std::string> objects;
     for (const auto& [id, broker] : cluster_.brokers) {
       const char* state = broker.up() ? "up" : "down";
-      if (!broker.up()) add_problem(fmt::format("Broker {} is down: {}.", id, broker.down_reason));
-      for (const client::LogDirDescription& directory : broker.log_dirs) {
-        if (!directory.online) add_problem(fmt::format("Directory {} of broker {} is offline.", directory.path, id));
-      }
       rows.push_back({std::to_string(id), state, broker.address, broker.rack, std::to_string(replicas[id]),
                       std::to_string(leaders[id])});
       objects.push_back(JsonObject()
@@ -52,15 +46,13 @@ class StatusReport {
     json_.raw("brokers", json_array(objects));
   }
 
-  void add_controllers(const client::QuorumDescription& quorum) {
-    int64_t now_ms = -1;
-    for (const client::QuorumVoter& voter : quorum.voters) now_ms = std::max(now_ms, voter.last_fetch_ms);
+  void add_controllers() {
+    const client::QuorumDescription& quorum = cluster_.quorum;
     TableRows rows = {{"CONTROLLER", "STATE", "ADDRESS", "LAG"}};
     std::vector<std::string> objects;
     for (const client::QuorumVoter& voter : quorum.voters) {
       const bool active = voter.id == quorum.leader;
-      const bool down = !active && voter.last_fetch_ms < now_ms - kSilentControllerMs;
-      if (down) add_problem(fmt::format("Controller {} is down: it does not fetch the metadata log.", voter.id));
+      const bool down = controller_is_down(quorum, voter);
       const char* state = active ? "active" : down ? "down" : "standby";
       const std::string address = address_text(voter.host, voter.port);
       const int64_t lag = std::max<int64_t>(quorum.high_watermark - std::max<int64_t>(voter.log_end_offset, 0), 0);
@@ -132,16 +124,11 @@ Error run_cluster_status(Arguments& arguments) {
     if (!cluster) return cluster.error();
     auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
-    // These requests come last, because one that waits for the controllers blocks the connection.
-    auto quorum = admin.describe_quorum();
-    // A cluster with ZooKeeper has no quorum. Its controller proves to be active by listing the reassignments.
-    if (quorum.error().code() == ErrorCode::kUnsupportedVersion) quorum = client::QuorumDescription();
-    const Error controllers = quorum ? read_reassignments(admin, *cluster) : quorum.error();
-    if (controllers && !controllers.retriable()) return controllers;
+    if (Error error = read_controllers(admin, *cluster)) return error;
     StatusReport status(*cluster);
-    if (controllers) status.add_problem(fmt::format("No active controller responds ({}).", controllers.message()));
+    for (const std::string& problem : cluster_problems(*cluster)) status.add_problem(problem);
     status.add_brokers();
-    status.add_controllers(quorum ? *quorum : client::QuorumDescription());
+    status.add_controllers();
     status.add_partitions();
     return status.finish(arguments.has("--json"));
   });

@@ -3,13 +3,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "tools/cli/console/routes.h"
 #include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/group_reader.h"
+#include "tools/cli/operations/offset_reset.h"
 #include "tools/cli/operations/topic_selection.h"
 
 namespace pelton::cli::console {
@@ -34,26 +35,6 @@ SelectedTopic read_selection(Query& query) {
   topic.name = query.required_text("topic");
   if (const auto index = query.number("partition", INT32_MAX)) topic.partitions = {static_cast<int32_t>(*index)};
   return topic;
-}
-
-// Returns the offsets at `time`, or else `offset` clamped to each log.
-Expected<PartitionNumbers> reset_targets(client::Admin& admin, const SelectedTopic& topic, std::optional<int64_t> time,
-                                         int64_t offset) {
-  const auto partitions = selected_partitions(admin, {topic});
-  if (!partitions) return partitions.error();
-  auto targets = admin.end_offsets(*partitions);
-  if (!targets) return targets;
-  auto starts = time ? admin.offsets_for_time(*partitions, *time) : admin.beginning_offsets(*partitions);
-  if (!starts) return starts;
-  for (const auto& [id, start] : *starts) (*targets)[id] = std::max(start, std::min(offset, (*targets)[id]));
-  return targets;
-}
-
-Error commit_targets(client::Admin& admin, const client::GroupDescription& group, const PartitionNumbers& targets) {
-  if (group.type == "share") return admin.alter_share_group_offsets(group.id, targets);
-  std::map<TopicPartition, client::CommittedOffset> commits;
-  for (const auto& [id, offset] : targets) commits[id].offset = offset;
-  return admin.alter_group_offsets(group.id, commits);
 }
 
 }  // namespace
@@ -97,17 +78,26 @@ Body reset_offsets_route(Backend& backend, Query& query) {
   const bool execute = query.flag("execute", false);
   if (offset.has_value() == time.has_value()) query.reject("either offset or time is required");
   if (Error error = query.check()) return error;
-  const auto group = backend.admin.describe_group(id);
+  const auto description = describe_existing_group(backend.admin, id);
+  if (!description) return description.error();
+  const auto group = offsets_of_inactive_group(backend.admin, *description);
   if (!group) return group.error();
-  if (!group->members.empty()) return Error(ErrorCode::kNonEmptyGroup, "the group is active; stop its consumers first");
-  const auto targets = reset_targets(backend.admin, topic, time, offset.value_or(0));
-  if (!targets) return targets.error();
+  const auto commits = group->read();
+  if (!commits) return commits.error();
+  const auto partitions = selected_partitions(backend.admin, {topic});
+  if (!partitions) return partitions.error();
+  const ResetTarget target{time ? ResetTarget::kTime : ResetTarget::kOffset, time.value_or(offset.value_or(0))};
+  const auto plan = plan_reset(backend.admin, *partitions, *commits, target);
+  if (!plan) return plan.error();
   if (execute) {
-    if (Error error = commit_targets(backend.admin, *group, *targets)) return error;
-    backend.groups.invalidate();
+    Error error = commit_reset(*group, *plan);
+    backend.groups.invalidate();  // Even a failed reset may have changed some partitions.
+    if (error) return error;
   }
   std::vector<std::string> items;
-  for (const auto& [each, target] : *targets) items.push_back(partition_object(each).integer("offset", target).text());
+  for (const PlannedReset& step : *plan) {
+    items.push_back(partition_object(step.partition).integer("offset", step.offset).text());
+  }
   return JsonObject().raw("items", json_array(items)).line();
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 
 #include "tools/cli/console/routes.h"
 #include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/group_reader.h"
 
 namespace pelton::cli::console {
 namespace {
@@ -22,6 +24,10 @@ template <class Number>
 std::string known(Number number) {
   return number < 0 ? "null" : fmt::to_string(number);
 }
+
+std::string known(std::optional<int64_t> number) { return number ? fmt::to_string(*number) : "null"; }
+
+double lag_rank(std::optional<int64_t> lag) { return static_cast<double>(lag.value_or(INT64_MIN)); }
 
 // Collects the rows of a table, and encodes only those of the requested page.
 class Listing {
@@ -87,7 +93,7 @@ JsonObject broker_json(int32_t id, const ClusterState& state) {
       .raw("bytes", known(bytes));
 }
 
-JsonObject group_json(const GroupSurvey& group, double lag) {
+JsonObject group_json(const GroupProgress& group, std::optional<int64_t> lag) {
   return JsonObject()
       .bytes("name", group.description.id)
       .bytes("type", group.description.type)
@@ -106,11 +112,6 @@ JsonObject member_json(const client::GroupMember& member) {
       .bytes("client_id", member.client_id)
       .bytes("host", member.host)
       .raw("assignment", json_array(assignment));
-}
-
-Error group_error(const Error& error, const std::string& id) {
-  if (error.code() != ErrorCode::kGroupIdNotFound) return error;
-  return {error.code(), fmt::format("group '{}' does not exist", id)};
 }
 
 }  // namespace
@@ -221,15 +222,11 @@ Body groups_route(Backend& backend, Query& query) {
   const auto groups = backend.groups.get();
   if (!groups) return groups.error();
   bool incomplete = false;
-  for (const GroupSurvey& group : **groups) {
-    double lag = -1;
-    bool listed = !topic;
-    for (const auto& [partition, progress] : group.progress) {
-      if (topic && partition.topic != *topic) continue;
-      listed = true;
-      add_known(lag, progress.lag);
-    }
-    if (listed) listing.add(group.description.id, {lag}, [&group, lag] { return group_json(group, lag); });
+  for (const GroupProgress& group : **groups) {
+    const bool listed =
+        !topic || std::ranges::any_of(group.partitions, [&](const auto& each) { return each.first.topic == *topic; });
+    const std::optional<int64_t> lag = group.total_lag(topic);
+    if (listed) listing.add(group.description.id, {lag_rank(lag)}, [&group, lag] { return group_json(group, lag); });
     incomplete |= !listed && group.error.retriable();
   }
   return listing.page(JsonObject().boolean("incomplete", incomplete));
@@ -239,8 +236,8 @@ Body members_route(Backend& backend, Query& query) {
   Listing listing(query);
   const std::string id = query.required_text("group");
   if (Error error = query.check()) return error;
-  const auto group = backend.admin.describe_group(id);
-  if (!group) return group_error(group.error(), id);
+  const auto group = describe_existing_group(backend.admin, id);
+  if (!group) return group.error();
   for (const auto& member : group->members) listing.add(member.client_id, {}, [&] { return member_json(member); });
   return listing.page();
 }
@@ -250,19 +247,17 @@ Body offsets_route(Backend& backend, Query& query) {
   const std::string id = query.required_text("group");
   const auto cached = checked_survey(backend, query);
   if (!cached) return cached.error();
-  const GroupSurvey group = survey_group(backend.admin, **cached, id);
-  if (group.error) return group_error(group.error, id);
-  double lag = -1;
-  for (const auto& each : group.progress) {
-    add_known(lag, each.second.lag);
-    listing.add(each.first.topic, {static_cast<double>(each.second.lag)}, [&] {
+  const GroupProgress group = survey_group(backend.admin, **cached, id);
+  if (group.error) return group.error;
+  for (const auto& each : group.partitions) {
+    listing.add(each.first.topic, {lag_rank(each.second.lag)}, [&] {
       return partition_object(each.first)
           .raw("committed", known(each.second.committed))
           .raw("end", known(each.second.end))
           .raw("lag", known(each.second.lag));
     });
   }
-  return listing.page(group_json(group, lag));
+  return listing.page(group_json(group, group.total_lag()));
 }
 
 }  // namespace pelton::cli::console

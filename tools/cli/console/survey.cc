@@ -1,15 +1,11 @@
 #include "tools/cli/console/survey.h"
 
-#include <fmt/format.h>
-
-#include <array>
-#include <atomic>
 #include <span>
-#include <thread>
 #include <utility>
 
-#include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/operations/group_reader.h"
+#include "tools/cli/rules/cluster_problems.h"
 
 namespace pelton::cli::console {
 namespace {
@@ -18,42 +14,17 @@ namespace {
 Expected<ClusterState> read_visible_brokers(client::Admin& admin) {
   auto full = read_brokers(admin, kAllReplicas);
   if (full.error().code() != ErrorCode::kClusterAuthorizationFailed) return full;
-  const auto description = admin.describe_cluster();
-  if (!description) return description.error();
-  ClusterState state;
-  state.id = description->id;
-  for (const client::BrokerDescription& each : description->brokers) {
-    state.brokers[each.id] = {address_text(each.host, each.port), each.rack, each.fenced ? "it is fenced" : ""};
-  }
-  return state;
+  return read_registered_brokers(admin);
 }
 
-void inspect_brokers(ClusterSurvey& survey) {
-  for (auto& [id, node] : survey.state.brokers) {
-    if (!node.up()) survey.problems.push_back(fmt::format("Broker {} is down: {}.", id, node.down_reason));
+void collect_sizes(ClusterSurvey& survey) {
+  for (const auto& [id, node] : survey.state.brokers) {
     for (const client::LogDirDescription& directory : node.log_dirs) {
-      if (!directory.online) {
-        survey.problems.push_back(fmt::format("Directory {} of broker {} is offline.", directory.path, id));
-      }
       for (const client::StoredReplica& replica : directory.replicas) {
         int64_t& size = survey.sizes[replica.partition];
         size = std::max(size, replica.bytes);
       }
     }
-  }
-}
-
-// A single node, a cluster with ZooKeeper and a user without permission get errors that are not retriable.
-void inspect_controllers(client::Admin& admin, ClusterSurvey& survey) {
-  constexpr int64_t kSilentMs = 10'000;
-  const auto quorum = admin.describe_quorum();
-  if (quorum.error().retriable()) survey.problems.push_back("No controller responds: " + quorum.error().message());
-  if (!quorum) return;
-  int64_t now_ms = 0;
-  for (const client::QuorumVoter& voter : quorum->voters) now_ms = std::max(now_ms, voter.last_fetch_ms);
-  for (const client::QuorumVoter& voter : quorum->voters) {
-    if (voter.id == quorum->leader || voter.last_fetch_ms >= now_ms - kSilentMs) continue;
-    survey.problems.push_back(fmt::format("Controller {} is down.", voter.id));
   }
 }
 
@@ -86,45 +57,9 @@ void add_up(TopicSurvey& topic, const ClusterSurvey& survey, const ClusterSurvey
   }
 }
 
-Error read_group(client::Admin& admin, GroupSurvey& group) {
-  client::GroupDescription& description = group.description;
-  if (description.state != "Empty") {
-    auto described = admin.describe_group(description.id);
-    if (!described) return described.error();
-    description = std::move(*described);
-  }
-  for (const client::GroupMember& member : description.members) {
-    for (const TopicPartition& partition : member.assignment) group.progress.try_emplace(partition);
-  }
-  if (description.type == "share") {
-    const auto starts = admin.share_group_offsets(description.id);
-    if (!starts) return starts.error();
-    for (const auto& [partition, start] : *starts) group.progress[partition] = {start.start_offset, -1, start.lag};
-    return {};
-  }
-  const auto commits = admin.group_offsets(description.id);
-  if (!commits) return commits.error();
-  for (const auto& [partition, commit] : *commits) group.progress[partition].committed = commit.offset;
-  return {};
-}
-
-// The end offsets of the cluster's survey are older than the commits and would hide lag, so they are read again.
-void read_lag(client::Admin& admin, const ClusterSurvey& cluster, std::span<GroupSurvey> groups) {
-  std::vector<TopicPartition> online;
-  for (const GroupSurvey& group : groups) {
-    for (const auto& entry : group.progress) {
-      if (cluster.ends.contains(entry.first)) online.push_back(entry.first);
-    }
-  }
-  const auto ends = admin.end_offsets(online);
-  if (!ends) return;
-  for (GroupSurvey& group : groups) {
-    for (auto& [partition, progress] : group.progress) {
-      progress.end = number_of(*ends, partition);
-      if (group.description.type == "share" || progress.end < 0 || progress.committed < 0) continue;
-      progress.lag = std::max<int64_t>(progress.end - progress.committed, 0);
-    }
-  }
+// If this fails, the lag stays unknown.
+void read_online_lag(client::Admin& admin, const ClusterSurvey& cluster, std::span<GroupProgress> groups) {
+  read_lag(admin, groups, [&](const TopicPartition& partition) { return cluster.ends.contains(partition); });
 }
 
 }  // namespace
@@ -141,19 +76,19 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
   if (!topics) return topics.error();
   ClusterSurvey survey;
   ClusterState& state = survey.state = std::move(*brokers);
-  for (client::TopicDescription& topic : *topics) {
-    survey.topics.push_back({topic.name, topic.internal, state.partitions.size(), topic.partitions.size()});
-    for (client::PartitionInfo& info : topic.partitions) {
-      for (int32_t id : info.replicas) state.brokers.try_emplace(id);
-      state.partitions.push_back(
-          {{topic.name, info.partition}, info.leader, std::move(info.replicas), std::move(info.in_sync_replicas)});
-    }
+  for (size_t first = 0; const client::TopicDescription& topic : *topics) {
+    survey.topics.push_back({topic.name, topic.internal, first, topic.partitions.size()});
+    first += topic.partitions.size();
   }
-  inspect_brokers(survey);
-  inspect_controllers(admin, survey);
+  add_topics(state, std::move(*topics));
+  collect_sizes(survey);
   // If this fails, a partition below its minimum ISR is shown as under-replicated.
   read_min_isr(admin, state, [&](const auto& each) { return state.health(each) == Health::kUnderReplicated; });
-  if (Error error = read_offsets(admin, survey)) survey.problems.push_back("Offsets are missing: " + error.message());
+  const Error offsets_error = read_offsets(admin, survey);
+  // This fails for a user who may not describe the cluster, which is no problem of the cluster.
+  read_controllers(admin, state);
+  survey.problems = cluster_problems(state);
+  if (offsets_error) survey.problems.push_back("Offsets are missing: " + offsets_error.message());
   for (TopicSurvey& topic : survey.topics) add_up(topic, survey, previous);
   return survey;
 }
@@ -161,31 +96,20 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
 Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster) {
   const auto listings = admin.list_groups();
   if (!listings) return listings.error();
-  GroupSurveys groups(listings->size());
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  std::atomic<size_t> next = 0;
-  auto read_some = [&] {
-    for (size_t index = next++; index < groups.size(); index = next++) {
-      const client::GroupListing& listing = (*listings)[index];
-      GroupSurvey& group = groups[index];
-      group.description = {listing.id, listing.state, -1, {}, listing.type};
-      const bool late = std::chrono::steady_clock::now() > deadline;
-      group.error = late ? Error(ErrorCode::kTimedOut, "the group was not read in time") : read_group(admin, group);
-    }
-  };
-  // Each group takes several round trips, which these threads overlap.
-  std::array<std::thread, 8> readers;
-  for (std::thread& reader : readers) reader = std::thread(read_some);
-  for (std::thread& reader : readers) reader.join();
-  read_lag(admin, cluster, groups);
+  GroupSurveys groups = read_groups(*listings, [&](GroupProgress& group) -> Error {
+    if (std::chrono::steady_clock::now() > deadline) return {ErrorCode::kTimedOut, "the group was not read in time"};
+    return group.description.state == "Empty" ? read_progress(admin, group) : read_members_and_progress(admin, group);
+  });
+  read_online_lag(admin, cluster, groups);
   return groups;
 }
 
-GroupSurvey survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id) {
-  GroupSurvey group;
+GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id) {
+  GroupProgress group;
   group.description.id = id;
-  group.error = read_group(admin, group);
-  read_lag(admin, cluster, {&group, 1});
+  group.error = read_members_and_progress(admin, group);
+  read_online_lag(admin, cluster, {&group, 1});
   return group;
 }
 

@@ -12,11 +12,11 @@
 #include "pelton/admin.h"
 #include "tools/cli/base/command.h"
 #include "tools/cli/rules/cluster_state.h"
+#include "tools/cli/rules/group_lag.h"
 
 namespace pelton::cli::console {
 
 using client::TopicPartition;
-using PartitionNumbers = std::map<TopicPartition, int64_t>;
 
 int64_t number_of(const PartitionNumbers& numbers, const TopicPartition& partition);
 
@@ -45,21 +45,10 @@ struct ClusterSurvey {
   std::vector<std::string> problems;
 };
 
-struct GroupProgress {
-  int64_t committed = -1;
-  int64_t end = -1;
-  int64_t lag = -1;
-};
-
-struct GroupSurvey {
-  client::GroupDescription description;
-  std::map<TopicPartition, GroupProgress> progress;  // It also has the assigned partitions that lack an offset.
-  Error error;
-};
-using GroupSurveys = std::vector<GroupSurvey>;
+using GroupSurveys = std::vector<GroupProgress>;
 
 Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey* previous);
 Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster);
-GroupSurvey survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id);
+GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id);
 
 }  // namespace pelton::cli::console

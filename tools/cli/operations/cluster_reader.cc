@@ -33,25 +33,33 @@ Expected<client::Admin> cluster_admin(Clients clients) {
   return clients.admin();
 }
 
-Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed) {
+Expected<ClusterState> read_registered_brokers(client::Admin& admin) {
   auto description = admin.describe_cluster();
   if (!description) return description.error();
   ClusterState cluster{.id = description->id};
-  BrokerIds unfenced;
   for (const client::BrokerDescription& broker : description->brokers) {
     cluster.brokers[broker.id] = {address_text(broker.host, broker.port), broker.rack,
                                   broker.fenced ? "it is fenced" : ""};
-    if (!broker.fenced) unfenced.push_back(broker.id);
+  }
+  return cluster;
+}
+
+Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed) {
+  auto cluster = read_registered_brokers(admin);
+  if (!cluster) return cluster;
+  BrokerIds unfenced;
+  for (const auto& [id, broker] : cluster->brokers) {
+    if (broker.up()) unfenced.push_back(id);
   }
   auto responses = admin.describe_log_dirs(unfenced, listed);
   if (!responses) return responses.error();
   for (auto& [id, log_dirs] : *responses) {
     if (log_dirs) {
-      cluster.brokers[id].log_dirs = std::move(*log_dirs);
+      cluster->brokers[id].log_dirs = std::move(*log_dirs);
     } else if (log_dirs.error().code() == ErrorCode::kClusterAuthorizationFailed) {
       return explain_denial(log_dirs.error(), "Describe on the cluster");
     } else {
-      cluster.brokers[id].down_reason = fmt::format("it does not respond ({})", log_dirs.error().message());
+      cluster->brokers[id].down_reason = fmt::format("it does not respond ({})", log_dirs.error().message());
     }
   }
   return cluster;
@@ -62,13 +70,7 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
   if (!cluster) return cluster;
   auto topics = admin.list_topics();
   if (!topics) return topics.error();
-  for (client::TopicDescription& topic : *topics) {
-    for (client::PartitionInfo& info : topic.partitions) {
-      for (int32_t broker : info.replicas) cluster->brokers.try_emplace(broker);
-      cluster->partitions.push_back(
-          {{topic.name, info.partition}, info.leader, std::move(info.replicas), std::move(info.in_sync_replicas)});
-    }
-  }
+  add_topics(*cluster, std::move(*topics));
   for (const auto& [id, broker] : cluster->brokers) {
     for (const client::LogDirDescription& directory : broker.log_dirs) {
       for (const client::StoredReplica& replica : directory.replicas) {
@@ -78,6 +80,16 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
     }
   }
   return cluster;
+}
+
+void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> topics) {
+  for (client::TopicDescription& topic : topics) {
+    for (client::PartitionInfo& info : topic.partitions) {
+      for (int32_t broker : info.replicas) cluster.brokers.try_emplace(broker);
+      cluster.partitions.push_back(
+          {{topic.name, info.partition}, info.leader, std::move(info.replicas), std::move(info.in_sync_replicas)});
+    }
+  }
 }
 
 Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
@@ -91,6 +103,17 @@ Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
     partition->adding = std::move(reassignment.adding);
     partition->removing = std::move(reassignment.removing);
   }
+  return {};
+}
+
+Error read_controllers(client::Admin& admin, ClusterState& cluster) {
+  auto quorum = admin.describe_quorum();
+  // A cluster with ZooKeeper has no quorum. Its controller proves to be active by listing the reassignments.
+  if (quorum.error().code() == ErrorCode::kUnsupportedVersion) quorum = client::QuorumDescription();
+  if (quorum) cluster.quorum = *quorum;
+  Error error = quorum ? read_reassignments(admin, cluster) : quorum.error();
+  if (!error.retriable()) return error;
+  cluster.controller_error = std::move(error);
   return {};
 }
 

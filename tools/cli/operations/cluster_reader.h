@@ -27,12 +27,19 @@ inline bool has_code(const Error& error, proto::ErrorCode code) { return error.c
 // Returns a client with short timeouts, so that a node that hangs delays a command only briefly.
 Expected<client::Admin> cluster_admin(Clients clients);
 
+// Needs no permission, and takes every unfenced broker to be up.
+Expected<ClusterState> read_registered_brokers(client::Admin& admin);
 // Contacts every unfenced broker. The result has no partitions.
 Expected<ClusterState> read_brokers(client::Admin& admin, const ListedReplicas& listed);
 // Also reads the partitions, but neither their reassignments nor their minimum ISR.
 Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& listed);
-// This is the only part that needs the controllers.
+// The topics must be sorted by name.
+void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> topics);
+// This part needs the controllers.
 Error read_reassignments(client::Admin& admin, ClusterState& cluster);
+// Reads the quorum and the reassignments. A retriable error is stored in the state instead of being returned. Call this
+// last, because a request that waits for the controllers blocks the connection.
+Error read_controllers(client::Admin& admin, ClusterState& cluster);
 // Reads all that a plan needs: the partitions with their sizes, directories and reassignments.
 Expected<ClusterState> read_for_planning(client::Admin& admin);
 Error read_min_isr(client::Admin& admin, ClusterState& cluster,

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <fstream>
 #include <list>
+#include <system_error>
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
@@ -37,7 +39,7 @@ class Comparison {
   }
 
   Error run() {
-    if (Error error = write_page("", std::ios::app)) return error;
+    if (Error error = check_page_writable()) return error;
     catch_interrupts();
     PerfClock::calibrate();
     Error failure = run_rounds();
@@ -64,6 +66,16 @@ class Comparison {
       }
     }
     return {};
+  }
+
+  // A run without a result must neither change an earlier page nor leave an empty one.
+  [[nodiscard]] Error check_page_writable() const {
+    const std::filesystem::path path = arguments_.text("--html");
+    std::error_code ignored;
+    const bool absent = std::filesystem::symlink_status(path, ignored).type() == std::filesystem::file_type::not_found;
+    Error error = write_page("", std::ios::app);
+    if (absent) std::filesystem::remove(path, ignored);
+    return error;
   }
 
   [[nodiscard]] Error write_page(std::string_view html, std::ios::openmode mode) const {

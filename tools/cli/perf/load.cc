@@ -28,7 +28,7 @@ std::vector<Option> Load::options() {
       {"--record-size", "BYTES", "The size of each value, at least 8 (default: 1024)."},
       {"--keys", "N", "Cycle through this many keys (default: no keys)."},
       {"--compressible", "PERCENT", "Fill this share of the values with one letter (default: 0)."},
-      {"--throughput", "RATE", "Limit the produce phase to this many records per second."},
+      {"--throughput", "RATE", "The records per second of the produce phase (default: -1, no limit)."},
       {"--rate", "RATE", "The records per second of the latency phase (default: 1000)."},
       {"--partitions", "N", "The partitions of each topic (default: 6)."},
       {"--replication-factor", "N", "The replicas of each partition (default: the broker's)."},
@@ -48,7 +48,8 @@ Load::Load(Arguments& arguments)
       record_size(arguments.number("--record-size", 8, 1 << 26).value_or(1024)),
       keys(arguments.number("--keys", 1, INT32_MAX).value_or(0)),
       compressible(arguments.number("--compressible", 0, 100).value_or(0)),
-      throughput(arguments.number("--throughput", 1, INT32_MAX).value_or(0)),
+      throughput(arguments.text("--throughput") == "-1" ? 0
+                                                        : arguments.number("--throughput", 1, INT32_MAX).value_or(0)),
       rate(arguments.number("--rate", 1, INT32_MAX).value_or(1000)),
       max_mib(arguments.number("--max-size", 1, INT32_MAX).value_or(4096)),
       timeout(arguments.number("--timeout", 1, INT32_MAX).value_or(30'000)),

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "pelton/cluster.h"
+#include "pelton/error.h"
 #include "pelton/types.h"
 
 namespace pelton::cli {
@@ -57,6 +58,8 @@ struct ClusterState {
   std::string id;
   std::map<int32_t, BrokerState> brokers;  // They include unregistered brokers that have replicas.
   std::vector<PartitionState> partitions;  // They are sorted by id.
+  client::QuorumDescription quorum;
+  client::Error controller_error;  // It is set if no active controller responds.
 
   [[nodiscard]] bool is_up(int32_t broker) const;
   // Returns null for an unknown partition.

@@ -7,7 +7,7 @@ import socket
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
 from tests.e2e.cases.library.cli_admin import _SecuredSite, _setting
-from tests.support import brokers, kraft, secured
+from tests.support import brokers, console, kraft, secured
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 
 _NO = 4
@@ -139,6 +139,9 @@ def resume_and_cancel(context):
         _start_and_interrupt(tool, drain)
         await_equal(lambda: _throttles(cluster.brokers, topic), {*_LISTS, *_RATES[:2]}, "throttles")
         expect_equal(_moves(tool, f"partition reassign {topic} --list"), [(0, [1], [2])], "running moves")
+        with console.started(cluster.bootstrap) as site:
+            shown = site.rows("partitions", "health isr", topic=topic)
+            expect_equal(shown, [("healthy", [1])], "the console's view of a partition that gains a replica")
         expect_equal(_moves(tool, f"{drain} {ending}"), [(0, [1], [2])], f"moves of {ending}")
         cluster.await_replicas(topic, replicas)
         await_equal(lambda: _throttles(cluster.brokers, topic), set(), "throttles")

@@ -95,6 +95,9 @@ def listings(context):
         expect_equal(site.get("overview")["problems"], [], "problems")
         small.fill(1, 3)
         await_that(lambda: site.get("partitions", topic=small.name)["rate"], "the topic has no rate")
+        large.commit(stem + "h", {1: 24})
+        expect_equal(site.rows("offsets", "lag", group=stem + "h"), [(15,), (-4,)], "lag of a commit beyond the end")
+        expect_equal(site.get("offsets", group=stem + "h")["lag"], 15, "total lag")
 
 
 @case()

@@ -1,0 +1,37 @@
+#include "tools/cli/rules/cluster_problems.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+
+namespace pelton::cli {
+
+bool controller_is_down(const client::QuorumDescription& quorum, const client::QuorumVoter& voter) {
+  // A controller fetches twice per second, so it is down if it has not fetched for this long.
+  constexpr int64_t kSilentControllerMs = 10'000;
+  int64_t now_ms = -1;
+  for (const client::QuorumVoter& each : quorum.voters) now_ms = std::max(now_ms, each.last_fetch_ms);
+  return voter.id != quorum.leader && voter.last_fetch_ms < now_ms - kSilentControllerMs;
+}
+
+std::vector<std::string> cluster_problems(const ClusterState& cluster) {
+  std::vector<std::string> problems;
+  if (cluster.controller_error) {
+    problems.push_back(fmt::format("No active controller responds ({}).", cluster.controller_error.message()));
+  }
+  for (const auto& [id, broker] : cluster.brokers) {
+    if (!broker.up()) problems.push_back(fmt::format("Broker {} is down: {}.", id, broker.down_reason));
+    for (const client::LogDirDescription& directory : broker.log_dirs) {
+      if (!directory.online)
+        problems.push_back(fmt::format("Directory {} of broker {} is offline.", directory.path, id));
+    }
+  }
+  for (const client::QuorumVoter& voter : cluster.quorum.voters) {
+    if (!controller_is_down(cluster.quorum, voter)) continue;
+    problems.push_back(fmt::format("Controller {} is down: it does not fetch the metadata log.", voter.id));
+  }
+  return problems;
+}
+
+}  // namespace pelton::cli
