@@ -2,12 +2,14 @@
 
 import html
 import json
+import re
 import signal
 import statistics
 import struct
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _Tool, _Topic
+from tests.e2e.cases.library.cli_admin import _LossyTap
 from tests.support import certificates, processes
 
 _SHORT = "--warmup 0 --duration 0.1 --max-size 1 --partitions 2 --rate 200"
@@ -36,7 +38,7 @@ def compare_listeners(context):
     tool, label = _Tool(XDG_CONFIG_HOME=folder), "<script>&lt;"
     tool.run(f"profile create saved -b {broker.bootstrap} -X acks=1")
     targets = f"{label}={broker.bootstrap} tls=SSL://127.0.0.1:{port} saved"
-    options = f"{_SHORT} --producers 3 --consumers 2 -X ssl.ca.location={authority.certificate}"
+    options = f"{_SHORT} --throughput -1 --producers 3 --consumers 2 -X ssl.ca.location={authority.certificate}"
     out, progress = tool.run(f"perf compare {targets} {options} --rounds 2 --json --html {folder}/page.html")
     started = [line.split(": ")[1] for line in progress.splitlines() if line.endswith(": producing")]
     expect_equal(started, [f"round {n} of 2, {side}" for n in (1, 2) for side in (label, "tls", "saved")], "order")
@@ -82,7 +84,8 @@ def interrupt(context):
     """Records carry their scheduled times. Ctrl-C deletes the run's topic, but not another one with its prefix."""
     foreign = _Topic(context)
     foreign.write([(None, b"kept")])
-    load = f"{_SLOW} --duration 600 --keys 2 --record-size 12 --compressible 100"
+    page = context.folder("perf") / "page.html"
+    load = f"{_SLOW} --duration 600 --keys 2 --record-size 12 --compressible 100 --html {page}"
     with foreign.tool.started(f"perf run {load} --topic-prefix {foreign.name}") as child:
         records = list(struct.iter_unpack("=cq4s", _await_records(foreign, 3)[1]))
         child.send_signal(signal.SIGINT)
@@ -92,6 +95,45 @@ def interrupt(context):
     expect(child.returncode == 0 and b"interrupted after 0 of 3 rounds" in errors, f"{child.returncode}: {errors}")
     await_equal(lambda: _scratch_topics(foreign), [], "remaining topics")
     expect_equal(foreign.values(), [b"kept"], "the other topic")
+    expect(not page.exists(), "the run left a page without a result")
+    expect(f"deleting topic '{foreign.name}" in errors.decode(), f"{errors}")
+
+
+class _RacingTap(_LossyTap):
+    """Calls `rival` once with the name of the run's topic, before the broker receives the request to create it."""
+
+    rival = None
+
+    def _request(self, frame, pending):
+        if self.rival and (name := re.search(rb"pelton-perf-[0-9a-f]{16}", frame)):
+            rival, self.rival = self.rival, None
+            rival(name[0].decode())
+        super()._request(frame, pending)
+
+
+@case(brokers=("pelton",))
+def retried_creation(context):
+    """After TOPIC_ALREADY_EXISTS, a run uses and deletes the topic of its first attempt, but not another client's."""
+    broker, port = context.own_unstarted(), processes.free_port()
+    broker.start({"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"})
+    tool, run = _Tool("-b", f"127.0.0.1:{port}"), f"perf run {_SHORT} --rounds 1"
+    with _RacingTap(port, broker.port) as tap:
+        tap.api, tap.losses = "CreateTopics", 1
+        tool.run(run)
+        expect_equal((tap.losses, tool.text("topic list")), (0, ""), "remaining losses and topics")
+        names = []
+        for partitions, records in ((2, b"kept\n"), (3, b"")):
+
+            def rival(name, partitions=partitions, records=records):
+                tool.run(f"topic create {name} --partitions {partitions}")
+                tool.run(f"produce {name}", given=records)
+                names.append(name)
+                tap.losses = 1
+
+            tap.rival = rival
+            tool.fails(run, "TOPIC_ALREADY_EXISTS")
+            expect_equal(sorted(tool.text("topic list").split()), sorted(names), "remaining topics")
+            expect_equal(tool.run(f"consume {names[-1]} --from-beginning --exit-at-end")[0], records, "records")
 
 
 @case()
@@ -119,4 +161,6 @@ def mistakes(context):
     }.items():
         tool.fails(command, message, code=2)
     tool.fails(f"{run} --html {folder}/absent/page.html", "cannot write")
-    tool.fails(f"{run} {_SHORT} --config max.message.bytes=100", "records were not delivered")
+    (page := folder / "earlier.html").write_text("kept")
+    tool.fails(f"{run} {_SHORT} --config max.message.bytes=100 --html {page}", "records were not delivered")
+    expect_equal(page.read_text(), "kept", "the earlier page")
