@@ -14,7 +14,7 @@
 #include "client/config/tls_config.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/base64.h"
-#include "reactor/http/http_get.h"
+#include "reactor/http/http_client.h"
 
 namespace pelton::client::detail {
 namespace {
@@ -73,12 +73,12 @@ std::string describe_rejection(const HttpReply& reply) {
 }
 
 // The request's timeout covers all attempts.
-Result<HttpReply, std::string> post_with_retries(HttpRequest request) {
+Result<HttpReply, HttpError> post_with_retries(HttpRequest request) {
   using std::chrono::steady_clock;
   const auto deadline = steady_clock::now() + request.timeout;
   for (int attempt = 1;; ++attempt) {
     const auto pause = backoff_after(attempt - 1, kFirstTokenPause, kMaxTokenPause);
-    auto reply = http_exchange(request, {});
+    auto reply = HttpClient().send(request, {});
     bool is_transient = !reply || reply->status >= 500 || reply->status == 429;
     request.timeout = std::chrono::floor<std::chrono::milliseconds>(deadline - steady_clock::now()) - pause;
     if (!is_transient || attempt == kMaxTokenAttempts || request.timeout < pause) return reply;
@@ -90,7 +90,7 @@ Expected<OAuthToken> request_token(const HttpRequest& request) {
   auto failure = [](const std::string& why) { return Error(ErrorCode::kAuthentication, "the token endpoint " + why); };
   int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
   auto reply = post_with_retries(request);
-  if (!reply) return failure("cannot be used: " + reply.error());
+  if (!reply) return failure("cannot be used: " + reply.error().message);
   if (reply->status != 200 && reply->status != 201) return failure(describe_rejection(*reply));
   std::string token = json_member(reply->body, "access_token");
   if (token.empty()) return failure("did not respond with a JSON object that has an access_token");
@@ -132,10 +132,12 @@ TokenCallback read_token_endpoint(PropertyReader& reader, const std::string& url
   bool encodes = reader.flag("sasl.oauthbearer.header.urlencode", false);
   HttpRequest request;
   request.url = url;
-  request.authorization =
+  request.method = "POST";
+  request.headers["Accept"] = "application/json";
+  request.headers["Authorization"] =
       "Basic " + encode_base64(encodes ? form_encoded(id) + ':' + form_encoded(secret) : id + ':' + secret);
-  request.form = "grant_type=client_credentials";
-  if (!scope.empty()) request.form += "&scope=" + form_encoded(scope);
+  request.body = "grant_type=client_credentials";
+  if (!scope.empty()) request.body += "&scope=" + form_encoded(scope);
   request.trusted_pem = read_endpoint_trust(reader, jaas);
   request.max_bytes = kMaxTokenResponseBytes;
   request.timeout = std::chrono::milliseconds(reader.number("sasl.login.connect.timeout.ms", 5000, 1) +

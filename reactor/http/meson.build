@@ -1,1 +1,1 @@
-sources = files('http_get.cc', 'libcurl.cc')
+sources = files('http_client.cc', 'libcurl.cc')

@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 
+#include "reactor/http/http_client.h"
 #include "storage/object/s3_signer.h"
 #include "storage/object/store_operation.h"
 #include "storage/object/store_settings.h"
@@ -36,18 +37,14 @@ struct HttpCall {
 
 class HttpConnection {
  public:
-  // libcurl must be loaded.
-  explicit HttpConnection(const StoreSettings& settings);
-  HttpConnection(const HttpConnection&) = delete;
-  HttpConnection& operator=(const HttpConnection&) = delete;
-  ~HttpConnection();
+  explicit HttpConnection(const StoreSettings& settings) : settings_(settings) {}
 
   // Makes one attempt. A complete response with any status is a success.
   StoreResult<HttpReply> send(const HttpCall& call, StoreOperation& operation);
 
  private:
   const StoreSettings& settings_;
-  void* multi_;
+  HttpClient client_;
 };
 
 }  // namespace pelton::storage

@@ -14,5 +14,4 @@ sources = files(
 remote_uses += [
   dependency('pugixml', static : true),
   dependency('nlohmann_json'),
-  curl_headers,
 ]

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "reactor/core/shard.h"
-#include "reactor/http/libcurl.h"
+#include "reactor/http/http_client.h"
 #include "storage/object/directory_driver.h"
 #include "storage/object/s3_driver.h"
 #include "storage/object/store_threads.h"
@@ -144,7 +144,9 @@ std::unique_ptr<ObjectStore> StoreBackend::for_shard(Shard& shard) {
 
 Result<std::unique_ptr<StoreBackend>, std::string> open_store(const StoreSettings& settings) {
   bool is_s3 = settings.root.empty();
-  if (is_s3 && !libcurl()) return std::unexpected(libcurl().error());
+  if (is_s3) {
+    if (auto loaded = load_libcurl(); !loaded) return std::unexpected(loaded.error());
+  }
   auto backend = start_store_threads(is_s3 ? make_s3_driver(settings) : make_directory_driver(settings.root),
                                      std::chrono::milliseconds(settings.stall_timeout_ms));
   if (backend == nullptr) return std::unexpected("cannot start a thread for the object store");

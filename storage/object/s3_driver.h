@@ -9,7 +9,6 @@
 
 namespace pelton::storage {
 
-// libcurl must be loaded.
 std::unique_ptr<StoreDriver> make_s3_driver(const StoreSettings& settings);
 
 }  // namespace pelton::storage

@@ -8,7 +8,7 @@
 #include <system_error>
 #include <utility>
 
-#include "reactor/http/http_get.h"
+#include "reactor/http/http_client.h"
 
 namespace pelton::broker {
 namespace {

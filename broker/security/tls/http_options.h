@@ -6,7 +6,7 @@
 
 #include "broker/core/config/config_layers.h"
 #include "reactor/base/result.h"
-#include "reactor/http/http_get.h"
+#include "reactor/http/http_client.h"
 
 namespace pelton::broker {
 
