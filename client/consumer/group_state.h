@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "client/consumer/member_state.h"
 #include "pelton/consumer.h"
 #include "pelton/error.h"
 #include "pelton/types.h"
@@ -31,7 +32,7 @@ struct CommitStamp {
   uint64_t revocations = 0;
 };
 
-struct GroupState {
+struct GroupState : MemberState {
   [[nodiscard]] CommitStamp stamp() const { return {term, revocations}; }
   [[nodiscard]] bool all_denied() const {
     return wanted.pattern.empty() && !denied.empty() && denied.size() == wanted.topics.size();
@@ -70,9 +71,6 @@ struct GroupState {
   DeniedTopics denied;  // It is a subset of `wanted.topics`.
   uint64_t subscription_version = 0;
   bool subscription_changed = false;
-  bool active = false;      // The application polls, so the consumer should be a member.
-  bool must_leave = false;  // The loop thread clears it when the attempt to leave has ended.
-  bool report_due = false;  // The next heartbeat is sent at once and contains all fields.
 
   // A membership that has ended keeps its identity here, so that the coordinator rejects a transaction's offsets.
   GroupMetadata identity;

@@ -1,7 +1,6 @@
 #include "client/consumer/membership.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -13,69 +12,34 @@
 namespace pelton::client::detail {
 namespace {
 
-constexpr int32_t kJoinEpoch = 0;
-constexpr int32_t kLeaveEpoch = -1;
 constexpr int32_t kStaticLeaveEpoch = -2;  // The coordinator keeps the partitions for the instance's next member.
-
-Error invalid_heartbeat_response() {
-  return {ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid"};
-}
 
 }  // namespace
 
-// Runs `work` with the assignment's mutex, sends the requests that are due and wakes the application.
-template <class Work>
-void Membership::step(const Work& work) {
-  if (stopped_) return;
+void Membership::update_state(const std::function<void()>& work) {
   std::unique_lock lock(assignment_.mutex);
   work();
-  start_requests();
   if (prefers_classic_ && group_.error) abandon_rejected_classic_protocol();
   lock.unlock();
   assignment_.progress.notify_all();
 }
 
-void Membership::advance() {
-  step([] {});
-}
-
-void Membership::stop() {
-  stopped_ = true;
-  loop().timers().cancel(timer_);
-}
-
-void Membership::start_requests() {
-  uint64_t now = loop().now_ns();
-  uint64_t poll_deadline_ns =
-      (group_.waiting_polls > 0 ? now : group_.last_poll_ns) + ns_of_ms(config_.group.max_poll_interval_ms);
-  if (group_.active && now >= poll_deadline_ns) {
-    config_.client.log(LogLevel::kWarn, "the consumer leaves group " + printable(config_.group_id) +
-                                            " because poll() was not called within max.poll.interval.ms; raise that"
-                                            " limit or lower max.poll.records");
-    group_.withdraw();
-  }
-  if (group_.must_leave && !in_flight_) start_leave();
-  if (!group_.active) return loop().timers().cancel(timer_);
-
+uint64_t Membership::start_member_requests() {
   if (group_.subscription_changed && !checking_topics_) start_topic_check();
-  bool may_send = !in_flight_ && !group_.lost;
+  bool may_send = !in_flight() && !group_.lost;
   if (!classic_ && (prefers_classic_ || config_.group.protocol == GroupProtocol::kClassic)) use_classic_protocol();
-  if (classic_) {
-    return loop().timers().start(timer_,
-                                 std::min(may_send ? classic_->start_requests() : UINT64_MAX, poll_deadline_ns));
-  }
-  if (!checking_access_ && now >= next_access_check_ns_) start_access_check();
+  if (classic_) return may_send ? classic_->start_requests() : UINT64_MAX;
+  if (!checking_access_ && loop().now_ns() >= next_access_check_ns_) start_access_check();
   if (names_due_ && !looking_up_names_ && names_.size() < assigned_.size()) start_name_lookup();
-  if (group_.report_due) hasten_heartbeat();
-  if (may_send && now >= next_heartbeat_ns_) start_heartbeat();
-  loop().timers().start(timer_,
-                        may_send && !in_flight_ ? std::min(next_heartbeat_ns_, poll_deadline_ns) : poll_deadline_ns);
+  if (!may_send) return UINT64_MAX;
+  if (member_id_.empty()) member_id_ = random_uuid(loop().io()).to_string();
+  heartbeat_term_ = group_.term;
+  return start_heartbeat_if_due();
 }
 
-// A backoff after a failure stays in force.
 void Membership::hasten_heartbeat() {
   if (classic_) classic_->hasten_heartbeat();
-  if (failures_ == 0) next_heartbeat_ns_ = 0;
+  HeartbeatLoop::hasten_heartbeat();
 }
 
 void Membership::use_classic_protocol() {
@@ -106,26 +70,11 @@ Membership::Request Membership::base_request(int32_t epoch) const {
 
 // Heartbeats
 
-void Membership::start_heartbeat() {
-  if (member_id_.empty()) member_id_ = random_uuid(loop().io()).to_string();
-  in_flight_ = true;
-  uint64_t term = group_.term;
-  auto done = [this, term](const Error& error) {
-    step([&] {
-      in_flight_ = false;
-      if (error && term == group_.term) on_heartbeat_failure(error);
-    });
-  };
-  caller_.start(
-      {.timeout_ms = config_.client.request_timeout_ms, .retries = false},
-      [this, term](Call& call) { send_heartbeat(call, term); }, done);
-}
-
-void Membership::send_heartbeat(Call& call, uint64_t term) {
+void Membership::send_heartbeat(Call& call) {
   // Failing the call runs its completion, which takes the mutex.
-  auto write = [this, &call, term](int16_t version, auto send) {
+  auto write = [this, &call](int16_t version, auto send) {
     std::unique_lock lock(assignment_.mutex);
-    if (term != group_.term) return;
+    if (heartbeat_term_ != group_.term) return;
     RequestArrays arrays;
     Expected<Request> request = build_heartbeat(version, arrays);
     if (request) {
@@ -135,15 +84,13 @@ void Membership::send_heartbeat(Call& call, uint64_t term) {
     lock.unlock();
     call.fail(request.error());
   };
-  auto read = [this, &call, term](const Reply& reply, int16_t) {
+  auto read = [this, &call](const Reply& reply, int16_t) {
     std::unique_lock lock(assignment_.mutex);
-    Error error = term == group_.term ? accept(reply) : Error();
+    Error error = heartbeat_term_ == group_.term ? accept(reply) : Error();
     lock.unlock();
     if (error) call.fail(error);
   };
-  with_coordinator(call, config_.group_id, [&call, write, read](int32_t broker) {
-    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
-  });
+  send_to_coordinator<Request, Reply>(call, write, read);
 }
 
 Expected<Membership::Request> Membership::build_heartbeat(int16_t version, RequestArrays& arrays) {
@@ -186,15 +133,13 @@ Error Membership::accept(const Reply& reply) {
                         reply.error_message.value_or(""));
   }
   std::string_view member_id = reply.member_id.value_or("");
-  if (reply.member_epoch <= kJoinEpoch || member_id.size() > INT16_MAX) return invalid_heartbeat_response();
+  if (!is_valid(reply) || member_id.size() > INT16_MAX) {
+    return {ErrorCode::kMalformedResponse, "the ConsumerGroupHeartbeat response is invalid"};
+  }
   if (reply.assignment != nullptr) {
     PartitionsById assigned;
-    size_t count = 0;
     for (const auto& topic : reply.assignment->topic_partitions) {
-      for (int32_t index : topic.partitions) {
-        if (index < 0 || ++count > kMaxAssignedPartitions) return invalid_heartbeat_response();
-        assigned[topic.topic_id].insert(index);
-      }
+      for (int32_t index : topic.partitions) assigned[topic.topic_id].insert(index);
     }
     if (assigned != assigned_) {
       assigned_ = std::move(assigned);
@@ -209,27 +154,20 @@ Error Membership::accept(const Reply& reply) {
   group_.joined = true;
   // A broker may not know a new topic yet, so each heartbeat repeats the lookup of the missing names.
   names_due_ = true;
-  failures_ = 0;
-  next_heartbeat_ns_ = loop().now_ns() + ns_of_ms(std::max(reply.heartbeat_interval_ms, kMinHeartbeatIntervalMs));
+  schedule_heartbeat(reply.heartbeat_interval_ms);
   return {};
 }
 
 void Membership::on_heartbeat_failure(const Error& error) {
-  const ClientConfig& client = config_.client;
-  next_heartbeat_ns_ = loop().now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms, failures_,
-                                                    loop().io().random());
-  failures_ = std::min(failures_ + 1, 64);
-  // The response may have been lost, and only a complete request makes the coordinator repeat the assignment.
-  group_.report_due = true;
-  if (is_transient(error)) {
-    return client.log(failures_ == kHeartbeatFailuresBeforeWarning ? LogLevel::kWarn : LogLevel::kDebug,
-                      error.message() + "; the consumer keeps trying");
-  }
+  if (heartbeat_term_ != group_.term) return;
+  back_off(error);
+  if (is_transient(error)) return;
 
+  const ClientConfig& client = config_.client;
   if (error.code() == ErrorCode::kTopicAuthorizationFailed && !group_.all_denied()) {
     next_access_check_ns_ = 0;
     // The check reports the error with the name of the topic, unless the brokers disagree.
-    if (failures_ == kHeartbeatFailuresBeforeWarning) group_.error = error;
+    if (failures() == kHeartbeatFailuresBeforeWarning) group_.error = error;
     return;
   }
   if (is_fenced(error) && group_.joined) {
@@ -260,24 +198,7 @@ void Membership::on_heartbeat_failure(const Error& error) {
 
 // Leaving
 
-void Membership::start_leave() {
-  if (classic_ ? !classic_->should_leave() : !std::exchange(registered_, false)) {
-    group_.must_leave = false;
-    return;
-  }
-  in_flight_ = true;
-  auto done = [this](const Error& error) {
-    step([&] {
-      in_flight_ = false;
-      group_.must_leave = false;
-      hasten_heartbeat();
-      // Any other error means that the coordinator does not have this member.
-      if (!is_transient(error)) return;
-      config_.client.log(LogLevel::kWarn, "the consumer stays in its group until its session ends: " + error.message());
-    });
-  };
-  caller_.start({.timeout_ms = kLeaveTimeoutMs}, [this](Call& call) { send_leave(call); }, done);
-}
+bool Membership::prepare_leave() { return classic_ ? classic_->should_leave() : std::exchange(registered_, false); }
 
 void Membership::send_leave(Call& call) {
   if (classic_) return classic_->send_leave(call);
@@ -287,9 +208,7 @@ void Membership::send_leave(Call& call) {
   auto read = [this, &call](const Reply& reply, int16_t) {
     if (reply.error_code != 0) call.fail(broker_error(reply.error_code, "leaving " + printable(config_.group_id)));
   };
-  with_coordinator(call, config_.group_id, [&call, write, read](int32_t broker) {
-    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
-  });
+  send_to_coordinator<Request, Reply>(call, write, read);
 }
 
 // Topics

@@ -13,6 +13,7 @@ sources = files(
   'fetcher_followers.cc',
   'fetcher_lookups.cc',
   'group_config.cc',
+  'heartbeat_loop.cc',
   'membership.cc',
   'progress.cc',
   'record_reader.cc',

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "client/call/queries.h"
-#include "client/consumer/membership.h"
+#include "client/consumer/heartbeat_loop.h"
 
 namespace pelton::client::detail {
 namespace {

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "client/consumer/member_state.h"
 #include "client/net/connection.h"
 #include "client/share/acquired_reader.h"
 #include "client/share/acquisition.h"
@@ -19,7 +20,7 @@
 
 namespace pelton::client::detail {
 
-struct ShareState {
+struct ShareState : MemberState {
   std::mutex mutex;
   std::condition_variable progress;
   Error error;        // The next poll() returns it.
@@ -29,9 +30,6 @@ struct ShareState {
   std::string member_id;  // It stays the same for the life of the consumer.
   std::vector<std::string> topics;
   std::set<std::string> denied_topics;  // A heartbeat that names one of these would fail as a whole.
-  bool report_due = false;              // The next heartbeat is sent at once and contains the topics.
-  bool active = false;                  // The application polls, so the consumer should be a member.
-  bool must_leave = false;              // The loop thread clears it when the attempt to leave has ended.
   bool polling = false;
   uint64_t last_progress_ns = 0;  // This is the end of the latest poll(), or the latest renewal.
   std::set<SharePartitionId> assigned;

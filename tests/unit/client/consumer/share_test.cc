@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -337,6 +338,26 @@ TEST_F(ScriptedShareGroup, LeavesWhenTheApplicationStallsButStillAcknowledges) {
   ASSERT_EQ(left.wait_for(30s), std::future_status::ready);
   EXPECT_EQ(commit(), ErrorCode::kNone);
   EXPECT_EQ(take(events_), Events{"accept 0-1"});
+}
+
+TEST_F(ScriptedShareGroup, NoticesAStallWhileAHeartbeatIsInFlight) {
+  std::promise<void> warning;
+  std::shared_future<void> warned = warning.get_future().share();
+  first_.on(proto::ApiKey::kShareGroupHeartbeat, [this, warned](FakeExchange& exchange) {
+    warned.wait_for(60s);
+    on_heartbeat(0, exchange);
+  });
+  ConsumerOptions options;
+  options.log = [&warning](LogLevel, std::string_view message) {
+    if (message.contains("leaves share group g because poll() was not called")) warning.set_value();
+  };
+  Properties properties{{"bootstrap.servers", first_.address()}, {"group.id", "g"}};
+  properties.set("max.poll.interval.ms", "200").set("request.timeout.ms", "600000");
+  auto consumer = ShareConsumer::create(properties, options);
+  ASSERT_TRUE(consumer) << consumer.error().message();
+  ASSERT_FALSE(consumer->subscribe({"t"}));
+  ASSERT_TRUE(consumer->poll(10ms));
+  EXPECT_EQ(warned.wait_for(30s), std::future_status::ready);
 }
 
 TEST_F(ScriptedShareGroup, ExplainsThatTheFeatureIsOff) {
