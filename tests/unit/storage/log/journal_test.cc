@@ -31,7 +31,7 @@ class JournalTest : public ::testing::Test {
     h.storage->syncs->use_journals({.max_bytes = 256 << 10});
     commit();
     const auto probe = h.io.fs.open(h.dir / "data/meta.properties", OpenMode::kDurableWrite);
-    if (!probe) GTEST_SKIP() << "the temporary directory does not support O_DIRECT";
+    if (!probe) GTEST_SKIP() << "impossible here: the temporary directory does not support O_DIRECT";
     h.io.fs.close(*probe);
     ASSERT_NE(journal(), "");
     synced_size = std::filesystem::file_size(segment());

@@ -76,7 +76,7 @@ TEST(SharedJournalThreads, EveryDurableBatchIsSyncedOrInTheJournal) {
   const std::unique_ptr<EpollIo> io = EpollIo::create().value();
   const auto directory = LogDir::open(*io, {.path = path}).value();
   const auto probe = io->files().open(path + "/meta.properties", OpenMode::kDurableWrite);
-  if (!probe) GTEST_SKIP() << "the temporary directory does not support O_DIRECT";
+  if (!probe) GTEST_SKIP() << "impossible here: the temporary directory does not support O_DIRECT";
   io->files().close(*probe);
 
   Mailboxes mailboxes(kShards, 2);
