@@ -12,6 +12,7 @@
 
 #include "broker/coordinator/share_group/share_groups.h"
 #include "broker/core/metadata/group_settings.h"
+#include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker::share_group {
@@ -113,8 +114,7 @@ void ShareGroups::initialization_ended(Group& group, const Status& status, std::
     return;
   }
   const int32_t longest_ms = catalog().broker_config()->share_groups.initialize_retry_interval_ms;
-  state.initialize_backoff_ms = static_cast<int32_t>(std::min<int64_t>(
-      std::max<int64_t>(int64_t{2} * state.initialize_backoff_ms, kFirstInitializeBackoffMs), longest_ms));
+  state.initialize_backoff_ms = next_backoff(state.initialize_backoff_ms, kFirstInitializeBackoffMs, longest_ms);
   state.initialize_after_ns = environment_.now_ns() + ns_of_ms(state.initialize_backoff_ms);
   state.may_lack_state = true;
   uint64_t suppressed = 0;

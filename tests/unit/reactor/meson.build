@@ -3,6 +3,7 @@ unit_programs += {
   'folder' : 'reactor',
   'uses' : [reactor_dep],
   'files' : [
+    'base/backoff_test.cc',
     'base/encoding_test.cc',
     'base/log_test.cc',
     'core/buffer_pool_test.cc',
