@@ -40,7 +40,7 @@ class TlsSender final : public SendQueue {
   void send_messages();
 
  private:
-  static constexpr size_t kRecords = 7;  // encrypted and sent at once: 64 KiB and what an answer has around them
+  static constexpr size_t kRecords = 7;  // Encrypted and sent at once. They fill a pooled buffer of 128 KiB.
   static constexpr size_t kPlain = kRecords * TlsSession::kRecordBytes;
   // One record more for what the session may add: an answer to new keys.
   static constexpr size_t kCipher = kPlain + (kRecords + 1) * TlsSession::kRecordOverhead;
