@@ -83,6 +83,7 @@ class ShardCalls {
 
   // Drops the calls in flight and all later ones. The event loops of all shards must have stopped.
   void close();
+  [[nodiscard]] bool closed() const { return closed_; }
 
  private:
   template <class... Results>

@@ -42,8 +42,9 @@ ErrorCode expected_marker_error(ErrorCode error) {
 }  // namespace
 
 transaction::RemoteSender* ClusterTransactionChannel::sender_for(const TransactionPartition& route, Kind kind) {
+  if (broker().calls.closed()) return nullptr;  // The event loop has ended, so no request may be queued.
   const PartitionInfo* info = broker().catalog->find_partition(route.topic, route.index);
-  if (closed() || info == nullptr || locate_leader(broker(), *info) != LeaderLocation::kOtherBroker) return nullptr;
+  if (info == nullptr || locate_leader(broker(), *info) != LeaderLocation::kOtherBroker) return nullptr;
   return &senders_.try_emplace({info->leader, kind}, broker(), peers_, info->leader, kind).first->second;
 }
 

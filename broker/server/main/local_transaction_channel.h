@@ -25,16 +25,11 @@ class LocalTransactionChannel : public coordinator::TransactionChannel {
   void find_transactions(std::vector<int64_t> producer_ids, StatusCallback done) override;
   void next_producer_id(ProducerIdCallback done) override;
 
-  // Call this when the event loops have ended. No request is queued for another broker afterwards.
-  void close() { closed_ = true; }
-
  protected:
   [[nodiscard]] BrokerShard& broker() const { return here_; }
-  [[nodiscard]] bool closed() const { return closed_; }
 
  private:
   BrokerShard& here_;
-  bool closed_ = false;
 };
 
 // Appends a marker to a partition of this shard, through the group coordinator if the partition is one of

@@ -187,10 +187,6 @@ void ServerShard::stop_tiering() {
   if (tiered_) tiered_->stop();
 }
 
-ServerShard::~ServerShard() {
-  calls.close();
-  channel_->close();
-  share_router_->close();
-}
+ServerShard::~ServerShard() { calls.close(); }
 
 }  // namespace pelton::broker

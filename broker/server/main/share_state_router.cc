@@ -44,7 +44,7 @@ void ShareStateRouter::call(share::StateCall call, Callback done) { start(std::m
 void ShareStateRouter::serve(share::StateCall call, Callback done) { start(std::move(call), std::move(done), true); }
 
 void ShareStateRouter::start(share::StateCall call, Callback done, bool from_peer) {
-  if (closed_) return;
+  if (here_.calls.closed()) return;  // The coordinators may be gone.
   calls_.push_back(*new Call());
   Call& started = calls_.back();
   started.router = this;

@@ -25,9 +25,6 @@ class ShareStateRouter final : public share::ShareStateChannel {
   void call(share::StateCall call, Callback done) override;
   void serve(share::StateCall call, Callback done) override;
 
-  // Call this when the event loops have ended. Later calls are dropped, because the coordinators may be gone.
-  void close() { closed_ = true; }
-
  private:
   struct Call;
 
@@ -45,7 +42,6 @@ class ShareStateRouter final : public share::ShareStateChannel {
   IntrusiveList<Call, ShareStateRouter> calls_;          // The list owns its elements.
   std::map<int32_t, share_state::StateSender> senders_;  // The key is the broker id.
   uint64_t next_creation_ns_ = 0;
-  bool closed_ = false;
 };
 
 }  // namespace pelton::broker
