@@ -134,8 +134,8 @@ class ListenerTrial {
     for (const Trial& trial : trials_) {
       if (!trial.fault.empty()) asked_.outcomes[trial.change] = {ErrorCode::kInvalidRequest, trial.fault};
     }
+    trials_.clear();  // Their copies of the configuration need not wait for the controller.
     here_.services->controller.submit(request_);
-    delete this;
   }
 
   BrokerShard& here_;
@@ -146,10 +146,10 @@ class ListenerTrial {
 };
 
 void try_listener_changes(BrokerShard& here, Request& request) {
-  auto trial = std::make_unique<ListenerTrial>(here, request);
-  if (!trial->collect()) return here.services->controller.submit(request);
-  if (trial->submit()) return static_cast<void>(trial.release());
-  trial->refuse_all(ErrorCode::kThrottlingQuotaExceeded, "the worker queue is full; try again");
+  auto& trial = request.make_state<ListenerTrial>(here, request);
+  if (!trial.collect()) return here.services->controller.submit(request);
+  if (trial.submit()) return;
+  trial.refuse_all(ErrorCode::kThrottlingQuotaExceeded, "the worker queue is full; try again");
   here.services->controller.submit(request);
 }
 

@@ -2,7 +2,7 @@
 // one, a helper thread loads what it names and tries its port. A change that could not be used is refused instead of
 // being kept and complained about.
 //
-// Owner: itself; lives on the catalog's shard until the request goes on.
+// The request owns it, and it runs on the catalog's shard.
 #pragma once
 
 #include "broker/core/request/request.h"
