@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/group/error_response.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/api/share_group/error_response.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/metadata/group_settings.h"
@@ -25,9 +25,9 @@ using Body = proto::AlterShareGroupOffsetsRequest;
 using Response = proto::AlterShareGroupOffsetsResponse;
 using TopicResult = Response::AlterShareGroupOffsetsResponseTopic;
 using PartitionResult = Response::AlterShareGroupOffsetsResponsePartition;
+using group::respond_error;
+using group::set_error;
 using share_group::PartitionCall;
-using share_group::respond_error;
-using share_group::set_error;
 
 constinit EventKind altered_event{"share_offsets_altered", "Set start offsets of a share group"};
 
@@ -76,9 +76,9 @@ class Alteration final : public coordinator::Continuation {
       const auto [index, start_offset] = topic.partitions[i];
       PartitionResult& partition = result.partitions[i] = {.partition_index = index};
       if (!allowed) {
-        set_error(partition, ErrorCode::kTopicAuthorizationFailed, share_group::kTopicDeniedMessage);
+        set_error(partition, ErrorCode::kTopicAuthorizationFailed, group::kTopicDeniedMessage);
       } else if (info == nullptr || info->partition(index) == nullptr) {
-        set_error(partition, ErrorCode::kUnknownTopicOrPartition, share_group::kUnknownPartitionMessage);
+        set_error(partition, ErrorCode::kUnknownTopicOrPartition, group::kUnknownPartitionMessage);
       } else if (start_offset < -1) {
         set_error(partition, ErrorCode::kInvalidRequest, "The start offset must be at least -1.");
       } else {

@@ -7,9 +7,9 @@
 #include <span>
 #include <vector>
 
+#include "broker/api/group/error_response.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/api/share_group/error_response.h"
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/metadata/group_settings.h"
@@ -24,9 +24,9 @@ using proto::ErrorCode;
 using Body = proto::DeleteShareGroupOffsetsRequest;
 using Response = proto::DeleteShareGroupOffsetsResponse;
 using TopicResult = Response::DeleteShareGroupOffsetsResponseTopic;
+using group::respond_error;
+using group::set_error;
 using share_group::PartitionCall;
-using share_group::respond_error;
-using share_group::set_error;
 
 constinit EventKind deleted_event{"share_offsets_deleted", "Deleted the state of topics in a share group"};
 
@@ -45,9 +45,9 @@ class Deletion final : public coordinator::Continuation {
       TopicResult& topic = topics_[i] = {.topic_name = body_.topics[i].topic_name};
       const TopicInfo* info = here.catalog->find(topic.topic_name);
       if (!authorize(request_, Operation::kRead, ResourceType::kTopic, topic.topic_name)) {
-        set_error(topic, ErrorCode::kTopicAuthorizationFailed, share_group::kTopicDeniedMessage);
+        set_error(topic, ErrorCode::kTopicAuthorizationFailed, group::kTopicDeniedMessage);
       } else if (info == nullptr) {
-        set_error(topic, ErrorCode::kUnknownTopicOrPartition, share_group::kUnknownPartitionMessage);
+        set_error(topic, ErrorCode::kUnknownTopicOrPartition, group::kUnknownPartitionMessage);
       } else if (group == nullptr || !group->state_partitions().has_topic(info->id)) {
         set_error(topic, ErrorCode::kUnknownTopicOrPartition, "There is no offset information to delete.");
       } else {

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/group/error_response.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/api/share_group/error_response.h"
 #include "broker/api/share_group/lag_reader.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_walk.h"
@@ -27,7 +27,7 @@ using Response = proto::DescribeShareGroupOffsetsResponse;
 using GroupResult = Response::DescribeShareGroupOffsetsResponseGroup;
 using TopicResult = Response::DescribeShareGroupOffsetsResponseTopic;
 using PartitionResult = Response::DescribeShareGroupOffsetsResponsePartition;
-using share_group::set_error;
+using group::set_error;
 
 // The approximate memory that a partition takes in the response and while its lag is read.
 constexpr size_t kPartitionBytes = 320;
@@ -47,7 +47,7 @@ std::span<TopicResult> requested_topics(BrokerShard& here, Request& request,
     TopicResult& topic = results[i] = empty_result(request.arena(), topics[i].topic_name, topics[i].partitions);
     if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name)) {
       for (PartitionResult& partition : topic.partitions)
-        set_error(partition, ErrorCode::kTopicAuthorizationFailed, share_group::kTopicDeniedMessage);
+        set_error(partition, ErrorCode::kTopicAuthorizationFailed, group::kTopicDeniedMessage);
     } else if (const TopicInfo* info = here.catalog->find(topic.topic_name)) {
       topic.topic_id = info->id;
     }

@@ -12,11 +12,9 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/api/group/pending_heartbeat.h"
 #include "broker/api/services/handlers.h"
-#include "broker/api/services/services.h"
 #include "broker/control/controller/topic_changes.h"
-#include "broker/coordinator/group/client_host.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/streams/arena_copy.h"
 #include "broker/coordinator/streams/endpoints.h"
@@ -36,12 +34,6 @@ using Response = proto::StreamsGroupHeartbeatResponse;
 
 // One heartbeat creates at most this many topics, and later ones create the rest.
 constexpr size_t kMaxTopicsPerAttempt = 256;
-
-void respond_error(Request& request, ErrorCode error, std::string_view message = {}) {
-  Response response{.error_code = proto::wire(error)};
-  if (!message.empty()) response.error_message = message;
-  request.respond(response);
-}
 
 // Appends a name to a list in a message, which has to fit into a protocol string.
 void append_name(std::string& list, std::string_view name) {
@@ -85,29 +77,26 @@ std::span<const streams_group::InternalTopic> next_attempt(std::span<const strea
   return missing.first(count);
 }
 
-// It is the state of its request. The response is sent when the group's records are committed, so no member acts on a
-// state that a crash can undo.
-class PendingHeartbeat final : public coordinator::Continuation {
+class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Response> {
  public:
-  PendingHeartbeat(Request& request, const HeartbeatRequest& body)
-      : request_(request), body_(body), client_host_(group::client_host(request)) {}
-
-  static void run_on_coordinator(BrokerShard& here, Request& request) { of(request).run(here); }
+  using PendingHeartbeat::PendingHeartbeat;
 
  private:
-  static PendingHeartbeat& of(Request& request) { return *static_cast<PendingHeartbeat*>(request.state); }
+  modern::Status check(const CatalogSnapshot& /*catalog*/) const override {
+    modern::Status status;
+    if (body_->topology != nullptr) status = check_topics(request_, *body_->topology);
+    if (status.ok()) status = streams_group::validate_heartbeat(*body_);
+    return status;
+  }
 
-  void run(BrokerShard& here) {
-    auto found = here.services->groups.find_loaded(body_.group_id);
-    if (found.error != ErrorCode::kNone) return respond_error(request_, found.error);
-    streams_group::StreamsGroups& groups = found.coordinator->streams_groups();
-    result_ = groups.heartbeat(body_, {request_.client_id(), client_host_, request_.version()});
-    if (!result_.status.ok()) return respond_error(request_, result_.status.error, result_.status.message);
-    if (result_.incomplete_topology) {
+  modern::Status apply(BrokerShard& here, group::GroupCoordinator& owner) override {
+    streams_group::StreamsGroups& groups = owner.streams_groups();
+    result_ = groups.heartbeat(*body_, {request_.client_id(), client_host_, request_.version()});
+    if (result_.status.ok() && result_.incomplete_topology) {
       const auto topics = next_attempt(result_.incomplete_topology->missing_topics);
-      if (authorize_creation(topics) && groups.begin_topic_creation(body_.group_id)) prepare_creation(here, topics);
+      if (authorize_creation(topics) && groups.begin_topic_creation(body_->group_id)) prepare_creation(here, topics);
     }
-    found.writer->after_commit(found.coordinator->last_group_change(body_.group_id), *this);
+    return result_.status;
   }
 
   // A denial is added to the status.
@@ -133,26 +122,25 @@ class PendingHeartbeat final : public coordinator::Continuation {
       if (topic.replication_factor != 0) settings.replication_factor = topic.replication_factor;
       for (const auto& [key, value] : topic.topic_configs) settings.configs.emplace_back(key, value);
     }
-    creation_.on_failure = [&here, id = std::string(body_.group_id)](std::string_view topic, std::string_view reason) {
+    creation_.on_failure = [&here, id = std::string(body_->group_id)](std::string_view topic, std::string_view reason) {
       if (group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator)
         coordinator->streams_groups().topic_creation_failed(id, topic, reason);
     };
   }
 
-  void done(ErrorCode error) override {
-    if (error != ErrorCode::kNone) return respond_error(request_, error);
+  void committed() override {
     if (creation_.names.empty()) return respond();
-    request_.here().services->controller.create_topics(request_, creation_,
-                                                       [](BrokerShard&, Request& request) { of(request).respond(); });
+    const Request::Continue next = request_.continuation([this](BrokerShard&, Request&) { respond(); });
+    request_.here().services->controller.create_topics(request_, creation_, next);
   }
 
   void respond() {
-    Response response{.member_id = body_.member_id,
+    Response response{.member_id = body_->member_id,
                       .member_epoch = result_.member_epoch,
                       .heartbeat_interval_ms = result_.settings.heartbeat_interval_ms,
                       .task_offset_interval_ms = result_.settings.task_offset_interval_ms,
                       .endpoint_information_epoch = result_.endpoint_epoch};
-    if (body_.member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
+    if (body_->member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
     proto::Arena arena(SIZE_MAX);
     response.status = streams_group::copy_array<Response::Status>(arena, result_.statuses, [](const auto& status) {
       return Response::Status{std::to_underlying(status.code), status.detail};
@@ -169,9 +157,6 @@ class PendingHeartbeat final : public coordinator::Continuation {
     request_.respond(response);
   }
 
-  Request& request_;
-  const HeartbeatRequest& body_;
-  std::string_view client_host_;
   streams_group::HeartbeatResult result_;
   TopicCreation creation_;  // Its views point into the topology that `result_` keeps alive.
 };
@@ -179,18 +164,7 @@ class PendingHeartbeat final : public coordinator::Continuation {
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  auto* body = request.decode<HeartbeatRequest>();
-  if (body == nullptr) return;
-  if (!streams_groups_enabled(*here.catalog)) return respond_error(request, ErrorCode::kUnsupportedVersion);
-  if (!authorize(request, Operation::kRead, ResourceType::kGroup, body->group_id))
-    return respond_error(request, ErrorCode::kGroupAuthorizationFailed);
-  streams_group::Status status;
-  if (body->topology != nullptr) status = check_topics(request, *body->topology);
-  if (status.ok()) status = streams_group::validate_heartbeat(*body);
-  if (!status.ok()) return respond_error(request, status.error, status.message);
-  request.state = &request.make_state<PendingHeartbeat>(request, *body);
-  if (!group::go_to_coordinator(here, request, body->group_id, &PendingHeartbeat::run_on_coordinator))
-    respond_error(request, ErrorCode::kNotCoordinator);
+  request.make_state<Heartbeat>(request).start(here, streams_groups_enabled(*here.catalog));
 }
 
 }  // namespace pelton::broker::streams_group_heartbeat_api

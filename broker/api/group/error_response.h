@@ -1,4 +1,4 @@
-// Fills the error fields that the responses of share groups have in common. The functions may run on any shard.
+// Fills the error fields that the responses about groups have in common. The functions may run on any shard.
 #pragma once
 
 #include <string_view>
@@ -6,7 +6,7 @@
 #include "broker/core/request/request.h"
 #include "proto/messages/error_code.h"
 
-namespace pelton::broker::share_group {
+namespace pelton::broker::group {
 
 // These are Apache Kafka's default messages, which its admin client and tools show to the user.
 inline constexpr std::string_view kUnknownPartitionMessage = "This server does not host this topic-partition.";
@@ -26,4 +26,4 @@ void respond_error(Request& request, proto::ErrorCode error, std::string_view me
   request.respond(response);
 }
 
-}  // namespace pelton::broker::share_group
+}  // namespace pelton::broker::group
