@@ -17,12 +17,12 @@ class Heartbeat final
  private:
   modern::Status check(const CatalogSnapshot& catalog) const override {
     if (!may_describe_subscription()) return {proto::ErrorCode::kTopicAuthorizationFailed};
-    return consumer_group::validate_heartbeat(*body_, request_.version(), catalog.broker_config()->consumer_groups);
+    return consumer_group::validate_heartbeat(body_, request_.version(), catalog.broker_config()->consumer_groups);
   }
 
   modern::Status apply(BrokerShard& /*here*/, group::GroupCoordinator& owner) override {
     auto make_filter = [this] { return permission_filter(request_, Operation::kDescribe, ResourceType::kTopic); };
-    result_ = owner.consumer_groups().heartbeat(*body_, {request_.client_id(), client_host_, make_filter});
+    result_ = owner.consumer_groups().heartbeat(body_, {request_.client_id(), client_host_, make_filter});
     return result_.status;
   }
 
@@ -34,7 +34,8 @@ class Heartbeat final
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  request.make_state<Heartbeat>(request).start(here, consumer_group::is_enabled(*here.catalog));
+  if (const auto* body = request.decode<proto::ConsumerGroupHeartbeatRequest>())
+    request.make_state<Heartbeat>(request, *body).start(here, consumer_group::is_enabled(*here.catalog));
 }
 
 }  // namespace pelton::broker::consumer_group_heartbeat_api

@@ -20,19 +20,17 @@ namespace pelton::broker::group {
 template <class Body, class Response>
 class PendingHeartbeat : public coordinator::Continuation {
  public:
-  explicit PendingHeartbeat(Request& request) : request_(request) {}
+  PendingHeartbeat(Request& request, const Body& body)
+      : request_(request), body_(body), client_host_(client_host(request)) {}
 
   // `enabled` is true if the broker serves this type of group.
   void start(BrokerShard& here, bool enabled) {
-    body_ = request_.decode<Body>();
-    if (body_ == nullptr) return;
     if (!enabled) return fail({proto::ErrorCode::kUnsupportedVersion});
-    if (!authorize(request_, Operation::kRead, ResourceType::kGroup, body_->group_id))
+    if (!authorize(request_, Operation::kRead, ResourceType::kGroup, body_.group_id))
       return fail({proto::ErrorCode::kGroupAuthorizationFailed});
     if (const modern::Status status = check(*here.catalog); !status.ok()) return fail(status);
-    client_host_ = client_host(request_);
     const Request::Continue next = request_.continuation([this](BrokerShard& there, Request&) { run(there); });
-    if (!go_to_coordinator(here, request_, body_->group_id, next)) fail({proto::ErrorCode::kNotCoordinator});
+    if (!go_to_coordinator(here, request_, body_.group_id, next)) fail({proto::ErrorCode::kNotCoordinator});
   }
 
  protected:
@@ -46,8 +44,8 @@ class PendingHeartbeat : public coordinator::Continuation {
 
   // Only consumer and share groups have these two steps.
   bool may_describe_subscription() const {
-    if (!body_->subscribed_topic_names) return true;
-    for (std::string_view topic : *body_->subscribed_topic_names) {
+    if (!body_.subscribed_topic_names) return true;
+    for (std::string_view topic : *body_.subscribed_topic_names) {
       if (!authorize(request_, Operation::kDescribe, ResourceType::kTopic, topic)) return false;
     }
     return true;
@@ -69,15 +67,15 @@ class PendingHeartbeat : public coordinator::Continuation {
   }
 
   Request& request_;
-  const Body* body_ = nullptr;
+  const Body& body_;
   std::string_view client_host_;
 
  private:
   void run(BrokerShard& here) {
-    auto found = here.services->groups.find_loaded(body_->group_id);
+    auto found = here.services->groups.find_loaded(body_.group_id);
     if (found.error != proto::ErrorCode::kNone) return fail({found.error});
     if (const modern::Status status = apply(here, *found.coordinator); !status.ok()) return fail(status);
-    found.writer->after_commit(found.coordinator->last_group_change(body_->group_id), *this);
+    found.writer->after_commit(found.coordinator->last_group_change(body_.group_id), *this);
   }
 
   void done(proto::ErrorCode error) final {

@@ -17,15 +17,15 @@ class Heartbeat final
  private:
   modern::Status check(const CatalogSnapshot& /*catalog*/) const override {
     if (!may_describe_subscription()) return {proto::ErrorCode::kTopicAuthorizationFailed};
-    return share_group::validate_heartbeat(*body_);
+    return share_group::validate_heartbeat(body_);
   }
 
   modern::Status apply(BrokerShard& /*here*/, group::GroupCoordinator& owner) override {
-    result_ = owner.share_groups().heartbeat(*body_, {request_.client_id(), client_host_});
+    result_ = owner.share_groups().heartbeat(body_, {request_.client_id(), client_host_});
     return result_.status;
   }
 
-  void committed() override { respond_with_partitions(body_->member_id, result_); }
+  void committed() override { respond_with_partitions(body_.member_id, result_); }
 
   share_group::HeartbeatResult result_;
 };
@@ -33,7 +33,8 @@ class Heartbeat final
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  request.make_state<Heartbeat>(request).start(here, share_groups_enabled(*here.catalog));
+  if (const auto* body = request.decode<proto::ShareGroupHeartbeatRequest>())
+    request.make_state<Heartbeat>(request, *body).start(here, share_groups_enabled(*here.catalog));
 }
 
 }  // namespace pelton::broker::share_group_heartbeat_api

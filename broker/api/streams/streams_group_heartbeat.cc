@@ -84,17 +84,17 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
  private:
   modern::Status check(const CatalogSnapshot& /*catalog*/) const override {
     modern::Status status;
-    if (body_->topology != nullptr) status = check_topics(request_, *body_->topology);
-    if (status.ok()) status = streams_group::validate_heartbeat(*body_);
+    if (body_.topology != nullptr) status = check_topics(request_, *body_.topology);
+    if (status.ok()) status = streams_group::validate_heartbeat(body_);
     return status;
   }
 
   modern::Status apply(BrokerShard& here, group::GroupCoordinator& owner) override {
     streams_group::StreamsGroups& groups = owner.streams_groups();
-    result_ = groups.heartbeat(*body_, {request_.client_id(), client_host_, request_.version()});
+    result_ = groups.heartbeat(body_, {request_.client_id(), client_host_, request_.version()});
     if (result_.status.ok() && result_.incomplete_topology) {
       const auto topics = next_attempt(result_.incomplete_topology->missing_topics);
-      if (authorize_creation(topics) && groups.begin_topic_creation(body_->group_id)) prepare_creation(here, topics);
+      if (authorize_creation(topics) && groups.begin_topic_creation(body_.group_id)) prepare_creation(here, topics);
     }
     return result_.status;
   }
@@ -122,7 +122,7 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
       if (topic.replication_factor != 0) settings.replication_factor = topic.replication_factor;
       for (const auto& [key, value] : topic.topic_configs) settings.configs.emplace_back(key, value);
     }
-    creation_.on_failure = [&here, id = std::string(body_->group_id)](std::string_view topic, std::string_view reason) {
+    creation_.on_failure = [&here, id = std::string(body_.group_id)](std::string_view topic, std::string_view reason) {
       if (group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator)
         coordinator->streams_groups().topic_creation_failed(id, topic, reason);
     };
@@ -135,12 +135,12 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
   }
 
   void respond() {
-    Response response{.member_id = body_->member_id,
+    Response response{.member_id = body_.member_id,
                       .member_epoch = result_.member_epoch,
                       .heartbeat_interval_ms = result_.settings.heartbeat_interval_ms,
                       .task_offset_interval_ms = result_.settings.task_offset_interval_ms,
                       .endpoint_information_epoch = result_.endpoint_epoch};
-    if (body_->member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
+    if (body_.member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
     proto::Arena arena(SIZE_MAX);
     response.status = streams_group::copy_array<Response::Status>(arena, result_.statuses, [](const auto& status) {
       return Response::Status{std::to_underlying(status.code), status.detail};
@@ -164,7 +164,8 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  request.make_state<Heartbeat>(request).start(here, streams_groups_enabled(*here.catalog));
+  if (const auto* body = request.decode<HeartbeatRequest>())
+    request.make_state<Heartbeat>(request, *body).start(here, streams_groups_enabled(*here.catalog));
 }
 
 }  // namespace pelton::broker::streams_group_heartbeat_api
