@@ -19,6 +19,7 @@
 #include "broker/coordinator/group_type/group.h"
 #include "broker/coordinator/modern/member.h"
 #include "broker/coordinator/modern/protocol_helpers.h"
+#include "broker/core/shard/lifetime.h"
 
 namespace pelton::broker::modern {
 
@@ -28,7 +29,7 @@ struct TransientState {
   bool assigning = false;                      // A worker thread is computing the target.
   uint64_t assign_after_ns = 0;                // It delays the next attempt after a target was too large to be stored.
   std::optional<uint64_t> rebalance_began_ns;  // It is set until the completion of a rebalance is logged.
-  std::shared_ptr<bool> lifetime;              // Worker jobs hold it weakly, because they can outlive the group.
+  std::optional<Lifetime> lifetime;            // It guards the results of worker jobs, which can outlive the group.
 };
 
 template <class Traits>

@@ -180,12 +180,9 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
   // so does this object. Returns false if the worker pool is full.
   template <class Job, class Store>
   bool offload(Group& group, const std::shared_ptr<Job>& job, Store store) {
-    std::shared_ptr<bool>& lifetime = group.transient.lifetime;
-    if (!lifetime) lifetime = std::make_shared<bool>();
-    auto done = [weak = std::weak_ptr<bool>(lifetime), then = std::move(store)] {
-      if (!weak.expired()) then();
-    };
-    return environment_.offload([job] { job->run(); }, std::move(done));
+    std::optional<Lifetime>& lifetime = group.transient.lifetime;
+    if (!lifetime) lifetime.emplace();
+    return environment_.offload([job] { job->run(); }, lifetime->guard(std::move(store)));
   }
 
   // --- Records ---
