@@ -83,8 +83,6 @@ ErrorCode Group::validate_partition_commit(const group::Committer& committer, Uu
   return since && committer.generation >= *since ? ErrorCode::kNone : stale_epoch_error(*member);
 }
 
-void Group::add_tombstones(RecordBuffer& records) const { add_group_tombstones(records, *this); }
-
 void Group::set_regex(std::string_view regex, std::optional<ResolvedRegex> resolved) {
   if (resolved) {
     for (const std::string& topic : resolved->topics) count_topic(topic, true);

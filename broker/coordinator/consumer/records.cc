@@ -77,18 +77,18 @@ void add_legacy_metadata_tombstone(RecordBuffer& out, std::string_view group_id)
   out.add_tombstone(proto::ConsumerGroupPartitionMetadataKey{group_id});
 }
 
-// Apache Kafka's replay requires this order.
-void add_group_tombstones(RecordBuffer& out, const Group& group) {
-  for (const auto& [id, member] : group.members())
-    out.add_tombstone(proto::ConsumerGroupCurrentMemberAssignmentKey{group.id(), id});
-  for (const auto& [id, member] : group.members())
-    out.add_tombstone(proto::ConsumerGroupTargetAssignmentMemberKey{group.id(), id});
-  CommonRecords::add_target_tombstones(out, group);
-  for (const auto& [id, member] : group.members())
-    out.add_tombstone(proto::ConsumerGroupMemberMetadataKey{group.id(), id});
-  for (const auto& [regex, resolved] : group.resolved_regexes()) add_regex_tombstone(out, group.id(), regex);
-  add_legacy_metadata_tombstone(out, group.id());
-  out.add_tombstone(proto::ConsumerGroupMetadataKey{group.id()});
+// Apache Kafka's replay requires this order. The replay of the last tombstone destroys the group.
+void Group::add_tombstones(RecordBuffer& out) const {
+  for (const auto& [member_id, member] : members())
+    out.add_tombstone(proto::ConsumerGroupCurrentMemberAssignmentKey{id(), member_id});
+  for (const auto& [member_id, member] : members())
+    out.add_tombstone(proto::ConsumerGroupTargetAssignmentMemberKey{id(), member_id});
+  CommonRecords::add_target_tombstones(out, *this);
+  for (const auto& [member_id, member] : members())
+    out.add_tombstone(proto::ConsumerGroupMemberMetadataKey{id(), member_id});
+  for (const auto& [regex, resolved] : resolved_regexes()) add_regex_tombstone(out, id(), regex);
+  add_legacy_metadata_tombstone(out, id());
+  out.add_tombstone(proto::ConsumerGroupMetadataKey{id()});
 }
 
 }  // namespace pelton::broker::consumer_group

@@ -21,7 +21,5 @@ void add_regex(RecordBuffer& out, std::string_view group_id, std::string_view re
 
 void add_regex_tombstone(RecordBuffer& out, std::string_view group_id, std::string_view regex);
 void add_legacy_metadata_tombstone(RecordBuffer& out, std::string_view group_id);
-// Adds the tombstones of the group and its members. The replay of the last one destroys the group.
-void add_group_tombstones(RecordBuffer& out, const Group& group);
 
 }  // namespace pelton::broker::consumer_group

@@ -163,7 +163,7 @@ bool GroupMigration::convert_to_classic(consumer_group::Group& group, std::span<
   int32_t stored_generation = rebalance && generation < INT32_MAX - 2 ? generation + 2 : generation;
   if (!copy_members(group, leaving, stored_generation, draft)) return false;
   RecordBuffer records;
-  consumer_group::add_group_tombstones(records, group);
+  group.add_tombstones(records);
   add_group_metadata(records, draft);
   writer_.write(records, coordinator::Replay::kYes, nullptr);
   ClassicGroup* classic = classic_groups_.find(draft.id());

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "broker/coordinator/share_group/records.h"
-
 namespace pelton::broker::share_group {
 namespace {
 
@@ -30,8 +28,6 @@ void Member::update_charge() {
 int32_t Group::next_epoch() const { return modern::next_epoch(std::max(epoch(), target_epoch())); }
 
 group::GroupStatus Group::status() const { return {kType, empty() ? kEmptyState : kStableState}; }
-
-void Group::add_tombstones(coordinator::RecordBuffer& records) const { add_group_tombstones(records, *this); }
 
 void Group::set_state_partitions(StatePartitions partitions) {
   add_bytes(partitions.memory_bytes(), state_partitions_.memory_bytes());

@@ -55,11 +55,11 @@ void add_state_partitions(RecordBuffer& out, std::string_view group_id, const St
 }
 
 // Apache Kafka's replay requires this order.
-void add_group_tombstones(RecordBuffer& out, const Group& group) {
-  for (const auto& [id, member] : group.members()) CommonRecords::add_member_tombstones(out, group.id(), id);
-  CommonRecords::add_target_tombstones(out, group);
-  out.add_tombstone(proto::ShareGroupStatePartitionMetadataKey{group.id()});
-  out.add_tombstone(proto::ShareGroupMetadataKey{group.id()});
+void Group::add_tombstones(RecordBuffer& out) const {
+  for (const auto& [member_id, member] : members()) CommonRecords::add_member_tombstones(out, id(), member_id);
+  CommonRecords::add_target_tombstones(out, *this);
+  out.add_tombstone(proto::ShareGroupStatePartitionMetadataKey{id()});
+  out.add_tombstone(proto::ShareGroupMetadataKey{id()});
 }
 
 }  // namespace pelton::broker::share_group

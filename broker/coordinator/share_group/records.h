@@ -19,6 +19,4 @@ void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::s
                             const CurrentAssignment& current);
 void add_state_partitions(RecordBuffer& out, std::string_view group_id, const StatePartitions& partitions);
 
-void add_group_tombstones(RecordBuffer& out, const Group& group);
-
 }  // namespace pelton::broker::share_group

@@ -94,8 +94,6 @@ bool Group::subscribed_to(std::string_view topic) const {
   return !empty() && topology_ && topology_->reader_of(topic) != nullptr;
 }
 
-void Group::add_tombstones(RecordBuffer& records) const { add_group_tombstones(records, *this); }
-
 void Group::set_metadata(GroupMetadata metadata) {
   add_bytes(memory_bytes(metadata.assignment_configs), memory_bytes(metadata_.assignment_configs));
   if (metadata.metadata_hash != metadata_.metadata_hash) drop_endpoints();

@@ -76,11 +76,11 @@ void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::s
 }
 
 // Apache Kafka's replay requires this order.
-void add_group_tombstones(RecordBuffer& out, const Group& group) {
-  for (const auto& [id, member] : group.members()) CommonRecords::add_member_tombstones(out, group.id(), id);
-  CommonRecords::add_target_tombstones(out, group);
-  out.add_tombstone(proto::StreamsGroupTopologyKey{group.id()});
-  out.add_tombstone(proto::StreamsGroupMetadataKey{group.id()});
+void Group::add_tombstones(RecordBuffer& out) const {
+  for (const auto& [member_id, member] : members()) CommonRecords::add_member_tombstones(out, id(), member_id);
+  CommonRecords::add_target_tombstones(out, *this);
+  out.add_tombstone(proto::StreamsGroupTopologyKey{id()});
+  out.add_tombstone(proto::StreamsGroupMetadataKey{id()});
 }
 
 }  // namespace pelton::broker::streams_group

@@ -18,6 +18,5 @@ void add_member_metadata(RecordBuffer& out, std::string_view group_id, std::stri
                          const MemberMetadata& metadata);
 void add_current_assignment(RecordBuffer& out, std::string_view group_id, std::string_view member_id,
                             const CurrentAssignment& current);
-void add_group_tombstones(RecordBuffer& out, const Group& group);
 
 }  // namespace pelton::broker::streams_group

@@ -163,7 +163,7 @@ TEST_F(BackgroundTest, ResultForAnUnloadedOrRecreatedGroupIsDropped) {
 
   acknowledge("a");
   RecordBuffer tombstones;
-  add_group_tombstones(tombstones, group());
+  group().add_tombstones(tombstones);
   runtime->write_each(tombstones);
   join("a", {});
   run_jobs();

@@ -230,7 +230,7 @@ TEST_F(HeartbeatTest, MemoryLimitRejectsNewMembersAndAllMemoryIsReturned) {
   EXPECT_EQ(group().state(), GroupState::kEmpty);
   EXPECT_LT(memory->used(), 2000U);
   RecordBuffer tombstones;
-  add_group_tombstones(tombstones, group());
+  group().add_tombstones(tombstones);
   runtime->write_each(tombstones);
   EXPECT_EQ(memory->used(), 0U);
 }
