@@ -185,6 +185,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} reject acks=all for lack of replicas."
 
+      - alert: PeltonLeaderIsolated
+        expr: pelton_isolated_partitions > 0 or increase(pelton_isolation_handovers_total[10m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Followers cannot fetch from {{ $labels.instance }}. Check the network between the brokers."
+
       - alert: PeltonControllerUnreachable
         expr: kafka_metadata_age_seconds > 30
         for: 1m

@@ -40,6 +40,16 @@ tests:
       - {expr: *firing, eval_time: 30m, exp_samples: []}
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="PeltonSegmentsMissing"}', value: 1}]}
 
+  - name: An isolated leader is reported whether or not it has handed over.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_isolation_handovers_total{instance="a"}', values: 0x2 1x40}
+      - {series: 'pelton_isolated_partitions{instance="a"}', values: 0x25 2x15}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 6m, exp_samples: &cut [{labels: '{alertname="PeltonLeaderIsolated"}', value: 1}]}
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - {expr: *firing, eval_time: 30m, exp_samples: *cut}
+
   - name: The first storage error fires, although its series is new.
     interval: 1m
     input_series:

@@ -118,6 +118,7 @@ void withhold(FetchSlot& slot, ErrorCode error) {
 // withheld too, because a topic id without a name cannot be authorized.
 void authorize_again(BrokerShard& here, Request& request, FetchState& fetch, std::span<FetchSlot*> slots) {
   fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
+  if (fetch.may_replicate) here.services->isr.on_contact(fetch.replica);
   FoundTopic topic;
   const FetchSlot* checked = nullptr;
   for (FetchSlot* each : slots) {

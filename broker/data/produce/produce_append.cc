@@ -9,6 +9,7 @@
 #include "broker/data/produce/produce_shard.h"
 #include "broker/data/produce/warm_append.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "storage/dir/log_dir.h"
 #include "storage/log/sync_queue.h"
@@ -115,6 +116,15 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
   if (batch && slot.error == ErrorCode::kNone) refused.forget(*batch);
 }
 
+// A leader that hands over acknowledges only committed records, because its successor lacks the others.
+void note_early_acknowledgement(ProduceSlot& slot, IsrState& state) {
+  if (state.handing_over()) {
+    slot.acks = -1;
+  } else {
+    state.on_acknowledged(slot.waiter.offset);
+  }
+}
+
 bool start_append(BrokerShard& here, ProduceSlot& slot) {
   slot.here = &here;
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
@@ -163,6 +173,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
   join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;
+  if (slot.acks != -1 && partition.is_replicated()) note_early_acknowledgement(slot, *partition.replica()->isr_state());
   if (slot.acks == -1) {
     ++here.produce_watches;
     start_timeout(slot);

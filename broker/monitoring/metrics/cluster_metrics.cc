@@ -101,6 +101,10 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
   write_sum(&ShardSample::isr, &IsrCounters::shrinks);
   out.counter("kafka_isr_failed_updates_total", "ISR changes of this broker that the controller rejected.");
   write_sum(&ShardSample::isr, &IsrCounters::failed_updates);
+  out.gauge("pelton_isolated_partitions", "Partitions that this broker leads and that no running follower fetches.");
+  write_sum(&ShardSample::isr, &IsrCounters::isolated_partitions);
+  out.counter("pelton_isolation_handovers_total", "Leaderships that this broker gave up because no follower fetched.");
+  write_sum(&ShardSample::isr, &IsrCounters::handovers);
   write_replica_lag(out, shards);
   int64_t max_lag = 0;
   for (const ShardSample* shard : shards) max_lag = std::max(max_lag, shard->followed.max_lag);

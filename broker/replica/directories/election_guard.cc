@@ -117,7 +117,9 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
   // The repair of a gap must not write to a log that is switching directories.
   const bool for_gaps = !move_target && partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
-  if (!for_gaps && !(condition.impairment && has_successor(info))) {
+  const IsrState* led = partition.replica()->isr_state();
+  const bool steps_back = condition.impairment || (led != nullptr && led->handing_over());
+  if (!for_gaps && !(steps_back && has_successor(info))) {
     // A successor can become active without a change of this partition.
     return {.electable = true, .check_again = condition.impairment.has_value()};
   }

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "broker/replica/isr/isr_sender.h"
+#include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
@@ -20,10 +22,16 @@ bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
 
 }  // namespace
 
-IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle)
-    : here_(here), peers_(peers), throttle_(throttle) {}
+IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts)
+    : here_(here),
+      peers_(peers),
+      throttle_(throttle),
+      contacts_(contacts),
+      isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard") {}
 
 IsrShard::~IsrShard() = default;
+
+void IsrShard::on_contact(int32_t broker) { contacts_.record(broker, here_.shard.loop().now_ns()); }
 
 void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
   IsrState& state = *partition.replica()->isr_state();
@@ -63,8 +71,12 @@ void IsrShard::stop() {
 void IsrShard::check_after(uint64_t delay_ns) { here_.start_timer(timer_, delay_ns); }
 
 void IsrShard::check_some() {
-  if (walk_.finished()) walk_.start(here_);
+  if (walk_.finished()) {
+    walk_.start(here_);
+    isolated_in_walk_ = 0;
+  }
   walk_.step(here_, kChecksPerIteration, [this](Partition& partition) { check(partition); });
+  if (walk_.finished()) counters_.isolated_partitions = isolated_in_walk_;
   check_after(walk_.finished() ? std::max(isr_context(here_).max_lag_ns / 2, kMinCheckIntervalNs) : 0);
 }
 
@@ -73,8 +85,30 @@ void IsrShard::check(Partition& partition) {
   if (!partition.is_leader() || partition.log().failed()) return;
   IsrState& state = *partition.replica()->isr_state();
   const IsrContext context = isr_context(here_);
-  if (state.propose_recovery(context) || state.propose_shrink(context)) submit(partition);
+  if (state.propose_recovery(context) || (!check_isolation(partition) && state.propose_shrink(context)))
+    submit(partition);
   partition.replica()->update();
+}
+
+bool IsrShard::check_isolation(Partition& partition) {
+  IsrState& state = *partition.replica()->isr_state();
+  const Isolation isolation = judge_isolation(state, partition.high_watermark().offset, contacts_, isr_context(here_),
+                                              ns_of_ms(here_.config.cluster.session_timeout_ms));
+  if (isolation == Isolation::kNone) return false;
+  if (isolation == Isolation::kSuspected) return true;
+  ++isolated_in_walk_;
+  const bool hands_over = isolation == Isolation::kHandOver;
+  if (state.handing_over()) return hands_over;
+  isolated_.tell(
+      "No follower of {} fetches from this broker, although the controller lists them as running. {}. Check the "
+      "network between the brokers and this broker's inter-broker listener",
+      partition.id().directory_name(),
+      hands_over ? "An in-sync follower takes over" : "This broker keeps leading without them");
+  if (!hands_over) return false;
+  ++counters_.handovers;
+  state.hand_over();
+  here_.partitions->announce_condition(partition);
+  return true;
 }
 
 void IsrShard::submit(const Partition& partition) {

@@ -4,7 +4,9 @@
 #include <cstdint>
 #include <memory>
 
+#include "broker/core/common/notices.h"
 #include "broker/core/shard/cluster_service.h"
+#include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/partition_walk.h"
 
@@ -19,13 +21,17 @@ struct IsrCounters {
   uint64_t shrinks = 0;
   uint64_t failed_updates = 0;
   uint64_t replication_bytes_out = 0;
+  uint64_t handovers = 0;
+  uint64_t isolated_partitions = 0;  // This is the number at the last complete check.
 };
 
 class IsrShard final : public ClusterService {
  public:
-  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle);
+  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts);
   ~IsrShard() override;
 
+  // Records that a Fetch request of this broker has arrived, whichever partitions it names.
+  void on_contact(int32_t broker);
   // Records a follower's progress in a partition that this broker leads.
   void on_fetch(Partition& partition, const FollowerFetch& fetch);
   void on_catalog_applied(BrokerShard& here) override;
@@ -38,11 +44,16 @@ class IsrShard final : public ClusterService {
   void check_after(uint64_t delay_ns);
   void check_some();
   void check(Partition& partition);
+  // Returns whether the ISR must stay as it is, so that a follower can take over.
+  bool check_isolation(Partition& partition);
   void submit(const Partition& partition);
 
   BrokerShard& here_;
   PeerShard& peers_;
   ReplicationThrottle throttle_;
+  FollowerContacts& contacts_;
+  RepeatedNotice isolated_;
+  uint64_t isolated_in_walk_ = 0;
   std::shared_ptr<const CatalogSnapshot> applied_;
   std::unique_ptr<IsrSender> sender_;  // It is created for the first proposal.
   PartitionWalk walk_;

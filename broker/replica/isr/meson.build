@@ -1,5 +1,6 @@
 sources = files(
   'isr_sender.cc',
   'isr_shard.cc',
+  'leader_isolation.cc',
   'replication_throttle.cc',
 )

@@ -28,6 +28,7 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   if (info.leader_epoch == version_.leader_epoch && info.partition_epoch < version_.partition_epoch) return;
   const IsrVersion newest{info.leader_epoch, info.partition_epoch};
   if (newest != version_) proposal_.clear();
+  if (newest.leader_epoch != version_.leader_epoch) handing_over_ = false;
   version_ = newest;
   recovering_ = info.extra && info.extra->leader_recovery_state != 0;
   adding_ = info.extra ? info.extra->adding_replicas.size() : 0;
@@ -45,6 +46,7 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
   for (FollowerState& follower : followers_) {
     const bool member = lists_broker(members, follower.id);
     if (member == in_isr(follower.id)) continue;
+    handing_over_ = false;
     if (member) follower.copying_ns.reset();
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
   }
@@ -53,6 +55,7 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
 
 void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
   epoch_start_ = epoch_start;
+  started_ns_ = now_ns;
   leader_end_ = leader_end;
   for (FollowerState& follower : followers_) {
     // A log that is loaded again keeps its leader epoch, so the copy goes on.
@@ -70,6 +73,8 @@ void IsrState::on_written(int64_t leader_end, uint64_t now_ns) {
   }
   leader_end_ = leader_end;
 }
+
+void IsrState::on_acknowledged(int64_t end) { acknowledged_end_ = std::max(acknowledged_end_, end); }
 
 ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const {
   if (find(id) == nullptr) return ErrorCode::kUnknownLeaderEpoch;
@@ -197,6 +202,15 @@ bool IsrState::maybe_in_isr(int32_t id) const {
 bool IsrState::is_settled(int32_t id) const {
   const FollowerState* follower = find(id);
   return follower != nullptr && follower->end_offset == leader_end_ && in_isr(id);
+}
+
+bool IsrState::is_available(int32_t id, const BrokersById& brokers) const {
+  const FollowerState* follower = find(id);
+  const auto found = brokers.find(id);
+  if (follower == nullptr || found == brokers.end() || found->second.fenced || found->second.shutting_down) {
+    return false;
+  }
+  return found->second.is_online(directories_[static_cast<size_t>(follower - followers_.data())]);
 }
 
 size_t IsrState::min_isr() const { return std::min(static_cast<size_t>(min_insync_replicas_), replica_count()); }

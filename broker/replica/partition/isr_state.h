@@ -70,6 +70,10 @@ class IsrState {
   void start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns);
   void set_epoch_start(int64_t offset) { epoch_start_ = offset; }
   void on_written(int64_t leader_end, uint64_t now_ns);
+  // A producer that does not wait for the commit takes the records below this offset for stored.
+  void on_acknowledged(int64_t end);
+  // The leader leaves the partition to its followers. That ends with the next change of the leader epoch or the ISR.
+  void hand_over() { handing_over_ = true; }
 
   // Returns the error for a fetch by this incarnation of a broker.
   [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
@@ -94,6 +98,11 @@ class IsrState {
 
   [[nodiscard]] IsrVersion version() const { return version_; }
   [[nodiscard]] int64_t epoch_start() const { return epoch_start_; }
+  [[nodiscard]] uint64_t started_ns() const { return started_ns_; }
+  [[nodiscard]] int64_t acknowledged_end() const { return acknowledged_end_; }
+  [[nodiscard]] bool handing_over() const { return handing_over_; }
+  // Returns whether the follower's broker is active and its directory is online.
+  [[nodiscard]] bool is_available(int32_t id, const BrokersById& brokers) const;
   // Returns the committed ISR, which includes the leader.
   [[nodiscard]] std::span<const int32_t> isr() const { return isr_; }
   [[nodiscard]] bool in_isr(int32_t id) const;
@@ -121,9 +130,12 @@ class IsrState {
   IsrVersion version_;
   int32_t min_insync_replicas_ = 1;
   bool recovering_ = false;
+  bool handing_over_ = false;
   size_t adding_ = 0;
   int64_t epoch_start_ = 0;
   int64_t leader_end_ = 0;
+  int64_t acknowledged_end_ = -1;
+  uint64_t started_ns_ = 0;
   uint64_t next_proposal_ns_ = 0;
   std::vector<int32_t> isr_;
   std::vector<Uuid> directories_;  // It is parallel to `followers_`.

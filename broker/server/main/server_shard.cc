@@ -115,7 +115,8 @@ void ServerShard::create_replication(ShardLinks& links) {
   partitions = partitions_.get();
   local_leader_ = std::make_unique<LocalLeader>(*this);
   links.leaders.add(*local_leader_);
-  isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock));
+  isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock),
+                                    links.follower_contacts);
   followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
                                                ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
   if (links.tiered) {

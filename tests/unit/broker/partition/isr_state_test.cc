@@ -7,6 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "broker/replica/isr/leader_isolation.h"
+
 namespace pelton::broker::isr_state_test {
 namespace {
 
@@ -207,6 +209,70 @@ TEST_F(IsrStateTest, TheLowWatermarkCoversEveryLiveReplica) {
   EXPECT_EQ(state_.low_watermark(7, brokers_), 2);
   brokers_[3].fenced = true;
   EXPECT_EQ(state_.low_watermark(7, brokers_), 5);
+}
+
+class IsolationTest : public IsrStateTest {
+ protected:
+  // The followers in the ISR fetch once, and then miss a write.
+  void cut_off(const std::vector<int32_t>& isr, int32_t min_isr = 2) {
+    min_isr_ = min_isr;
+    lead(isr);
+    for (const int32_t id : isr) fetch(id, 10);
+    write(20);
+    now_ns_ += kLagNs;
+  }
+  [[nodiscard]] Isolation judge(uint64_t session_ns = kLagNs / 3) const {
+    return judge_isolation(state_, 10, contacts_, context(), session_ns);
+  }
+
+  FollowerContacts contacts_;
+};
+
+TEST_F(IsolationTest, AnyFetchOfAnyFollowerRestartsTheSilence) {
+  cut_off({1, 2, 3});
+  contacts_.record(4, now_ns_);
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+  contacts_.record(3, now_ns_);
+  EXPECT_EQ(judge(), Isolation::kNone);
+  now_ns_ += kLagNs / 2;
+  EXPECT_EQ(judge(), Isolation::kSuspected);
+}
+
+TEST_F(IsolationTest, WaitsForTheSessionsOfDeadFollowersWithinABound) {
+  cut_off({1, 2, 3});
+  EXPECT_EQ(judge(kLagNs), Isolation::kSuspected);
+  EXPECT_EQ(judge(2 * kLagNs), Isolation::kNone);
+  brokers_[2].fenced = true;
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  brokers_[3].fenced = true;
+  EXPECT_EQ(judge(), Isolation::kNone);
+}
+
+TEST_F(IsolationTest, KeepsAcknowledgedRecordsThatAnyMemberLacks) {
+  cut_off({1, 2, 3});
+  state_.on_acknowledged(15);
+  fetch(2, 15);
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  fetch(3, 15);
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+}
+
+TEST_F(IsolationTest, ShrinksIfThatRestoresWrites) {
+  cut_off({1, 2, 3}, 1);
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, AnIncompleteIsrNeedsEnoughFollowersAndAnEarlierFetch) {
+  info_.replicas = {1, 2, 3, 4};
+  cut_off({1, 2, 3});
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+  state_.hand_over();
+  publish({1, 2});
+  EXPECT_FALSE(state_.handing_over());
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  lead({1, 2, 3});
+  now_ns_ += kLagNs;
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
 }
 
 }  // namespace
