@@ -19,7 +19,7 @@ TEST(SharedSync, ItLeavesShortListsAndPathsThatAreMissingOrElsewhere) {
   test::write_all(dir / "file", "contents");
   std::filesystem::create_symlink("/proc/self/stat", dir / "link");
   SharedSync shared(dir.path(), PosixFiles().open_file_system_sync(dir / "file"));
-  if (!shared.available()) GTEST_SKIP() << dir.path() << " is on neither ext4 nor XFS";
+  if (!shared.available()) GTEST_SKIP() << "impossible here: " << dir.path() << " is on neither ext4 nor XFS";
   std::vector<std::vector<SyncPath>> lists(2);
   lists[0] = {{.path = dir / "file"}, {.path = dir.path(), .is_directory = true}};
   lists[1] = {{.path = dir / "link"}, {.path = dir / "missing"}};
@@ -39,7 +39,7 @@ TEST(SharedSync, ItCoversManySegmentsButFollowsNoLinkToAPartition) {
   std::filesystem::create_directory_symlink(dir / "data", dir / "root");
   test::write_all(dir / "root/file", "contents");
   SharedSync shared(dir / "root", PosixFiles().open_file_system_sync(dir / "root/file"));
-  if (!shared.available()) GTEST_SKIP() << dir.path() << " is on neither ext4 nor XFS";
+  if (!shared.available()) GTEST_SKIP() << "impossible here: " << dir.path() << " is on neither ext4 nor XFS";
   std::vector<std::vector<SyncPath>> lists(2);
   for (int i = 0; i < 30; ++i) {
     lists[0].push_back({.path = dir / ("root/t-0/" + std::to_string(i) + ".log")});
