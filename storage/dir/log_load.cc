@@ -75,6 +75,7 @@ LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config)
       directory_(old.directory()),
       topic_id_(old.topic_id()),
       config_(config),
+      producer_budget_(old.parts_->producers.hand_over_budget(old.parts_->storage)),
       first_load_(old.unopened()),
       closed_cleanly_(first_load_ && !needs_recovery(home_, id_)),
       recovery_point_(old.recovery_point()),
@@ -89,6 +90,7 @@ LogLoad::~LogLoad() = default;
 
 void LogLoad::read(Workspace& workspace) {
   ShardStorage& scratch = workspace.storage_;
+  scratch.producer_budget = producer_budget_;
   const uint64_t failed_syncs = scratch.files->failed_syncs();
   Result<void, LoadError> outcome = try_read(scratch);
   scratch.files->unsynced().forget(directory_);

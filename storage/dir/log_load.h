@@ -92,6 +92,7 @@ class LogLoad {
   std::string directory_;
   Uuid topic_id_;
   LogConfig config_;
+  std::shared_ptr<ProducerBudget> producer_budget_;
   bool first_load_;  // It is false if the log has been open or offline in this process.
   bool closed_cleanly_;
   int64_t recovery_point_;

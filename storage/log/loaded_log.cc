@@ -31,6 +31,7 @@ void LoadedLog::move_into(Log::Parts& log) {
   }
   log.epochs.replace(std::move(epochs));
   log.producers = std::move(producers);
+  if (storage.on_producers_added) storage.on_producers_added();
   log.offsets.reset(log_start_offset, end);
   log.sync.restart_from(unsynced_roll, end);
   log.draw_roll_jitter();

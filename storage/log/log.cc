@@ -11,7 +11,7 @@ namespace pelton::storage {
 
 void Log::Parts::begin_empty(int64_t end) {
   segments.push_back(std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, end));
-  producers.begin_empty();
+  producers.begin_empty(storage);
   offsets.reset(end, {end, end, 0});
   sync.reset_end(offsets.written_end());
 }
@@ -153,7 +153,12 @@ size_t Log::producer_count() const { return parts_->producers.state().size(); }
 
 void Log::expire_producers(int64_t now_ms) {
   if (!parts_->state.running() || !parts_->producers.loaded()) return;
-  parts_->producers.state().expire(now_ms, parts_->config.producer_id_expiration_ms);
+  parts_->producers.expire(*parts_, now_ms);
+}
+
+int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
+  if (parts_->truncation || !parts_->producers.loaded() || producer_count() == 0) return INT64_MAX;
+  return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
 }
 
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {

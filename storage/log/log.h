@@ -125,6 +125,7 @@ class Log {
   // stay in memory until on_written, on_suspended or on_log_failed. Errors: kOutOfOrderSequenceNumber,
   // kInvalidProducerEpoch, kTransactionCoordinatorFenced, kInvalidTxnState, kRecordListTooLarge (does not
   // fit in a segment), kKafkaStorageError (the log has failed, or the disk is full).
+  // kNotEnoughReplicas means that the producer budget has no room for a client's new producer id.
   // transaction_version: of the coordinator that sends a transaction's marker.
   AppendResult append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin, int64_t now_ms,
                       int16_t transaction_version = 0);
@@ -133,7 +134,9 @@ class Log {
   // an incomplete batch or one with a leader epoch above `max_leader_epoch`. The bytes must stay as for append().
   // Errors: kCorruptMessage, kOffsetOutOfRange (a batch begins below next_offset()), kKafkaStorageError and
   // kUnsupportedForMessageFormat (a message in format v0 or v1).
-  ReplicatedAppend append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms);
+  // The batches below `leader_high_watermark` may have been written long ago, so their producers may be idle.
+  ReplicatedAppend append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms,
+                                     int64_t leader_high_watermark = 0);
   // Removes every batch with an offset at or above `offset`, and the leader epochs that begin there or later. If no
   // batch is affected, that is done on return. Otherwise truncating() is true until the change is durable and
   // on_truncated is called, or until the log fails. The new end may be below `offset`.
@@ -218,6 +221,8 @@ class Log {
   size_t producer_count() const;
   // Drops the state of producers that have been idle for producer.id.expiration.ms. Does no I/O.
   void expire_producers(int64_t now_ms);
+  // See ProducerTable::evict(). The times are those of the monotonic clock.
+  int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
   // In no order.
   std::vector<ActiveProducer> active_producers() const;
   std::optional<ActiveProducer> find_producer(int64_t producer_id) const;

@@ -134,6 +134,10 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
       result.log_append_time = verdict.duplicate->timestamp;
       return result;
     }
+    if (origin == AppendOrigin::kClient && !producers.table_at(*this, now_ms).admit(view.producer_id())) {
+      ++storage.counters.producers_rejected;
+      return refuse(ErrorCode::kNotEnoughReplicas);
+    }
   }
   if (config.log_append_time && !view.control()) {
     proto::set_max_timestamp_and_log_append_time(batch, now_ms);
@@ -158,7 +162,7 @@ bool Log::Parts::begin_append() {
 
 bool Log::Parts::may_roll() const { return !pending || pending->roll_memory <= kMaxRollMemory; }
 
-ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin origin, int64_t now_ms) {
+ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin origin, int64_t now_ms, bool historic) {
   auto fail_with = [&](SysError error) {
     suspend_or_fail(error);
     return ErrorCode::kKafkaStorageError;
@@ -178,7 +182,9 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
   Status noted = segment.note_append(batch, config.index_interval_bytes);
   if (!noted) return fail_with(noted.error());
   if (batch.has_producer_id()) {
+    const size_t known = producers.table_at(*this, now_ms, historic).size();
     auto completed = producers.apply(batch, segment, position);
+    if (producers.state().size() > known && storage.on_producers_added) storage.on_producers_added();
     if (!completed) {
       fail(completed.error());
       return ErrorCode::kKafkaStorageError;
@@ -217,7 +223,7 @@ Segment& Log::Parts::tail() { return rolling() ? *pending->rolls.back().segment 
 
 void Log::Parts::start_roll() {
   CHECK(offsets.next() > tail().base_offset(), "a roll needs a new base offset");
-  producers.state().expire(storage.loop.wall_ms(), config.producer_id_expiration_ms);
+  producers.expire(*this, storage.loop.wall_ms());
   producers.state().set_end_offset(offsets.next());
   PendingAppends& queued = storage.appends->pending_of(*this);
   QueuedRoll& roll = queued.rolls.emplace_back();

@@ -69,6 +69,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       directory_(*log.directory),
       topic_id_(log.topic_id),
       config_(log.config),
+      producer_budget_(log.producers.hand_over_budget(log.storage)),
       epochs_(log.epochs.history()),
       log_start_offset_(log.offsets.start()),
       offset_(request.offset),
@@ -242,6 +243,7 @@ Status LogCutter::rebuild() {
     return std::unexpected(file.error());
   }
   CutWorkspace workspace(io_);
+  workspace.storage.producer_budget = producer_budget_;
   LoadObserver observer;
   const size_t slash = directory_.rfind('/');
   Log::Parts log(workspace.storage, observer, directory_.substr(0, slash), directory_.substr(slash + 1), topic_id_,

@@ -58,6 +58,7 @@ class LogCutter {
   std::string directory_;
   Uuid topic_id_;
   LogConfig config_;
+  std::shared_ptr<ProducerBudget> producer_budget_;
   LeaderEpochs epochs_;
   int64_t log_start_offset_;
   int64_t offset_;

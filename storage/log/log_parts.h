@@ -56,7 +56,8 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   // Returns whether the log accepts batches now.
   bool begin_append();
   // Queues a batch that has its offsets and leader epoch, after a roll if one is due.
-  proto::ErrorCode queue_batch(const proto::BatchView& batch, AppendOrigin origin, int64_t now_ms);
+  proto::ErrorCode queue_batch(const proto::BatchView& batch, AppendOrigin origin, int64_t now_ms,
+                               bool historic = false);
   // Returns whether the queued rolls leave memory for another one.
   bool may_roll() const;
   // Returns the segment that takes the next batch. It is ahead of active() while a roll is queued.

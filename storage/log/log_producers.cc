@@ -1,6 +1,7 @@
 // ProducerLog: loading and snapshots.
 #include <algorithm>
 
+#include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
@@ -8,6 +9,44 @@
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
+namespace {
+
+// No batch of a segment was written after the file's last modification. The loop of a worker does not run, so the time
+// comes from its Io.
+ProducerClock clock_of_segment(const Log::Parts& log, const Segment& segment) {
+  Io& io = log.storage.loop.io();
+  const int64_t wall_ms = io.wall_ms();
+  return {.now_ms = static_cast<int64_t>(io.now_ns() / ns_of_ms(1)),
+          .wall_ms = wall_ms,
+          .historic = true,
+          .min_age_ms = std::max<int64_t>(wall_ms - segment.modified_ms().value_or(wall_ms), 0)};
+}
+
+}  // namespace
+
+void ProducerLog::begin_empty(const ShardStorage& storage) {
+  state_ = std::make_unique<ProducerState>();
+  state_->table().join(storage.producer_budget);
+}
+
+ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, bool historic) {
+  const auto now_ms = static_cast<int64_t>(log.storage.loop.now_ns() / ns_of_ms(1));
+  state_->table().set_clock({.now_ms = now_ms, .wall_ms = wall_ms, .historic = historic});
+  return state_->table();
+}
+
+void ProducerLog::begin_scan(const Log::Parts& log, const Segment& segment) {
+  state_->table().set_clock(clock_of_segment(log, segment));
+}
+
+void ProducerLog::expire(const Log::Parts& log, int64_t wall_ms) {
+  table_at(log, wall_ms).expire(wall_ms, log.config.producer_id_expiration_ms);
+}
+
+std::shared_ptr<ProducerBudget> ProducerLog::hand_over_budget(const ShardStorage& storage) {
+  if (state_) state_->table().release_charge();
+  return storage.producer_budget;
+}
 
 // Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
 Status ProducerLog::load(Log::Parts& log) {
@@ -15,10 +54,14 @@ Status ProducerLog::load(Log::Parts& log) {
   if (!choice) return std::unexpected(choice.error());
   auto rebuilt = std::make_unique<ProducerState>(std::move(choice->state));
   last_snapshot_ = choice->offset;
+  ProducerTable& table = rebuilt->table();
+  if (table.size() > 0) table.set_clock(clock_of_segment(log, log.segments.holding(choice->offset - 1)));
+  table.join(log.storage.producer_budget);
   std::vector<std::pair<Segment*, SegmentAborts>> replayed;
   for (size_t i = log.segments.index_of(rebuilt->end_offset()); i < log.segments.size(); ++i) {
     // Recovery has not looked at what is behind the end yet: it may be torn.
     if (std::max(rebuilt->end_offset(), log.segments[i].base_offset()) >= log.offsets.written_end().offset) break;
+    table.set_clock(clock_of_segment(log, log.segments[i]));
     Result<SegmentAborts> aborts = replay_segment(log.files, log.segments[i], *rebuilt);
     if (!aborts) return std::unexpected(aborts.error());
     if (aborts->whole) replayed.emplace_back(&log.segments[i], std::move(*aborts));

@@ -16,7 +16,7 @@ namespace pelton::storage {
 
 class ProducerLog {
  public:
-  void begin_empty() { state_ = std::make_unique<ProducerState>(); }
+  void begin_empty(const ShardStorage& storage);
   void note_found_snapshots(const std::vector<int64_t>& offsets) { snapshots_ = offsets; }
   // Builds the state from the newest valid snapshot and the batches after it. The call blocks.
   Status load(Log::Parts& log);
@@ -25,6 +25,13 @@ class ProducerLog {
   ProducerState& state() const { return *state_; }
   // Applies the batch at `position`, adds an abort to the transaction index, and returns the transaction that it ends.
   Result<std::optional<CompletedTransaction>> apply(const proto::BatchView& batch, Segment& segment, uint64_t position);
+
+  // These two set the clock of the table: for a running log, or for a scan of the segment, which blocks.
+  ProducerTable& table_at(const Log::Parts& log, int64_t wall_ms, bool historic = false);
+  void begin_scan(const Log::Parts& log, const Segment& segment);
+  void expire(const Log::Parts& log, int64_t wall_ms);
+  // Returns the budget for a load that replaces this log, so that its producers are not counted twice.
+  std::shared_ptr<ProducerBudget> hand_over_budget(const ShardStorage& storage);
 
   const std::vector<int64_t>& snapshots() const { return snapshots_; }
   bool needs_snapshot(int64_t log_end) const { return last_snapshot_ != log_end && log_end > 0; }

@@ -12,7 +12,8 @@ namespace {
 // The CRC does not cover the base offset. This limit keeps all arithmetic on offsets from overflowing.
 constexpr int64_t kMaxReplicatedOffset = std::numeric_limits<int64_t>::max() - (int64_t{1} << 32);
 
-proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView& batch, int64_t now_ms) {
+proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView& batch, int64_t now_ms,
+                                         bool historic) {
   if (!proto::validate(batch.bytes(), {.origin = proto::BatchOrigin::kLog}) || batch.base_offset() < 0 ||
       batch.base_offset() > kMaxReplicatedOffset) {
     return proto::ErrorCode::kCorruptMessage;
@@ -41,14 +42,15 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
     // A journal entry has consecutive offsets that continue the segment.
     log.sync.journal().direct_until = batch.next_offset();
   }
-  const proto::ErrorCode error = log.queue_batch(batch, AppendOrigin::kClient, now_ms);
+  const proto::ErrorCode error = log.queue_batch(batch, AppendOrigin::kClient, now_ms, historic);
   if (is_marker && error == proto::ErrorCode::kNone) log.start_roll();
   return error;
 }
 
 }  // namespace
 
-ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms) {
+ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms,
+                                        int64_t leader_high_watermark) {
   ReplicatedAppend result;
   if (!parts_->begin_append()) return {.error = proto::ErrorCode::kKafkaStorageError};
   parts_->epochs.follow();
@@ -57,7 +59,7 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
     if (batch->partition_leader_epoch() > max_leader_epoch) return result;
     const bool is_marker = is_gap_marker(*batch);
     if (result.ends_in_gap && !is_marker) return result;
-    result.error = append_replicated_batch(*parts_, *batch, now_ms);
+    result.error = append_replicated_batch(*parts_, *batch, now_ms, batch->base_offset() < leader_high_watermark);
     if (result.error != proto::ErrorCode::kNone) return result;
     result.bytes = each.position();
     result.ends_in_gap = is_marker;

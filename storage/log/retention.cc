@@ -317,7 +317,7 @@ void Retention::prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark
 int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
   if (!log.state.running() || log.truncation) return 0;
   if (log.producers.loaded() && !log.renames)
-    log.producers.state().expire(now_ms, log.config.producer_id_expiration_ms);
+    log.producers.expire(log, now_ms);
   if (!log.config.remote_system && log.has_remote_prefix()) warn_of_unreachable_prefix(log);
   // A recovery can leave closed segments unsynced. Their upload must not wait for the next append.
   if (log.config.remote_storage && log.sync.has_unsynced_roll()) {

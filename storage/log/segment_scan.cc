@@ -53,6 +53,7 @@ Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what) {
   if (!fd) return std::unexpected(fd.error());
   uint64_t size = segment.size();
   if (Status reset = segment.reset_for_scan(what == ScanFor::kEverything); !reset) return reset;
+  if (what == ScanFor::kEverything) parts.producers.begin_scan(parts, segment);
   SegmentPin pin(&segment);
   HeaderReader headers(parts.files, *fd, 0, size);
   std::vector<uint8_t> control;

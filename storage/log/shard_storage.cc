@@ -6,6 +6,7 @@
 #include "storage/log/log_creation.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/sync_queue.h"
+#include "storage/producer/producer_budget.h"
 #include "storage/segment/descriptor_cache.h"
 #include "storage/segment/read_windows.h"
 
@@ -16,6 +17,7 @@ ShardStorage::ShardStorage(Shard& shard, size_t max_open_files)
 
 ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
     : loop(loop_),
+      producer_budget(std::make_shared<ProducerBudget>()),
       files(std::make_unique<LookupFiles>(loop.io())),
       index_blocks(std::make_unique<IndexBlockCache>()),
       windows(std::make_unique<ReadWindows>(loop.io())),

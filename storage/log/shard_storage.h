@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "reactor/base/latency.h"
@@ -19,6 +20,7 @@ class IndexBlockCache;   // index_file.h
 class LogCreation;       // log_creation.h
 class LogDeletion;       // log_deletion.h
 class LookupFiles;       // lookup_files.h
+class ProducerBudget;    // producer_budget.h
 class ReadWindows;       // read_windows.h
 class SyncQueue;         // sync_queue.h
 
@@ -32,6 +34,7 @@ struct StorageCounters {
   uint64_t journal_bytes = 0;
   uint64_t deferred_writes = 0;  // Appends that were written off the shard.
   uint64_t log_starts_raised = 0;
+  uint64_t producers_rejected = 0;  // It counts the batches of new producers for which the budget had no room.
   uint64_t cold_lookups = 0;   // reads of the disk that a lookup has waited for
   LatencyHistogram sync_times;           // of segment files
   LatencyHistogram file_system_sync_times;
@@ -46,6 +49,10 @@ struct ShardStorage {
 
   Loop& loop;
   StorageCounters counters;
+  // It has no limit unless the owner replaces it before the first log is created.
+  std::shared_ptr<ProducerBudget> producer_budget;
+  // If it is set, it runs inside the appends and loads that add producers, so it must not change a log.
+  std::function<void()> on_producers_added;
   std::unique_ptr<LookupFiles> files;
   std::unique_ptr<IndexBlockCache> index_blocks;
   std::unique_ptr<ReadWindows> windows;

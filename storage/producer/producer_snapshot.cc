@@ -27,8 +27,8 @@ void encode_entry(int64_t id, const ProducerEntry& entry, const ProducerBatch& l
 ProducerEntry decode_entry(const uint8_t* from, const ProducerEntry* earlier) {
   ProducerEntry entry = earlier != nullptr ? *earlier : ProducerEntry();
   entry.set_epoch(load_be<int16_t>(from + 8));
-  ProducerBatch last{load_be<int32_t>(from + 10), load_be<int64_t>(from + 14),
-                     load_be<int32_t>(from + 22), load_be<int64_t>(from + 26)};
+  ProducerBatch last{load_be<int32_t>(from + 10), load_be<int32_t>(from + 22),
+                     load_be<int64_t>(from + 14), load_be<int64_t>(from + 26)};
   if (last.last_offset >= 0) entry.add(last);
   entry.last_timestamp = last.timestamp;
   entry.coordinator_epoch = load_be<int32_t>(from + 34);
@@ -45,7 +45,8 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool a
   store_be<int16_t>(bytes.data(), kSnapshotVersion);
   store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(count));
   uint8_t* to = bytes.data() + kHeaderSize + kCountSize;
-  for (const auto& [id, entry] : state.sorted()) {
+  for (const auto& [id, stored] : state.sorted()) {
+    const ProducerEntry& entry = *stored;
     for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i, to += kEntrySize) {
       // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
       ProducerBatch batch = entry.earlier()[i];

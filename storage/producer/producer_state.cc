@@ -75,37 +75,6 @@ ErrorCode check_sequence(const ProducerEntry& entry, const proto::BatchView& bat
 
 }  // namespace
 
-int32_t ProducerBatch::first_sequence() const {
-  if (last_sequence < 0) return proto::kNoSequence;
-  if (last_sequence >= offset_delta) return last_sequence - offset_delta;
-  return kMaxSequence - (offset_delta - last_sequence) + 1;
-}
-
-const ProducerBatch* ProducerEntry::find(int16_t of_epoch, int32_t first_sequence,
-                                         int32_t last_sequence) const {
-  if (of_epoch != epoch) return nullptr;
-  for (size_t i = 0; i < count_; ++i) {
-    const ProducerBatch& batch = batches_[i];
-    if (batch.first_sequence() == first_sequence && batch.last_sequence == last_sequence) return &batch;
-  }
-  return nullptr;
-}
-
-void ProducerEntry::set_epoch(int16_t to) {
-  if (epoch == to) return;
-  epoch = to;
-  count_ = 0;
-}
-
-void ProducerEntry::add(const ProducerBatch& batch) {
-  if (count_ == kBatches) {
-    std::move(batches_.begin() + 1, batches_.end(), batches_.begin());
-    --count_;
-  }
-  batches_[count_++] = batch;
-  last_timestamp = batch.timestamp;
-}
-
 ProducerVerdict ProducerState::check(const proto::BatchView& batch, AppendOrigin origin,
                                      int16_t transaction_version) const {
   static constexpr ProducerEntry kUnknown;
@@ -145,10 +114,9 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
     before_.push_back({batch.base_offset(), batch.producer_id(), known ? std::optional(*known) : std::nullopt});
   }
   if (!batch.control()) {
-    if (size() >= kMostProducers && find(batch.producer_id()) == nullptr) make_room();
-    ProducerEntry& entry = producers_[batch.producer_id()];
+    ProducerEntry& entry = producers_.write(batch.producer_id());
     entry.set_epoch(batch.producer_epoch());
-    entry.add({batch.last_sequence(), batch.last_offset(), batch.last_offset_delta(),
+    entry.add({batch.last_sequence(), batch.last_offset_delta(), batch.last_offset(),
                batch.max_timestamp()});
     if (batch.transactional() && entry.transaction_first_offset < 0) {
       entry.transaction_first_offset = batch.base_offset();
@@ -158,8 +126,9 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
   }
   std::optional<EndMarker> marker = end_marker(batch);
   if (!marker) return std::nullopt;
-  if (size() >= kMostProducers && find(batch.producer_id()) == nullptr) make_room();
-  ProducerEntry& entry = producers_[batch.producer_id()];
+  // A marker cannot be refused. An unknown producer has no batch to repeat, so it is remembered only if there is room.
+  if (!producers_.admit(batch.producer_id())) return std::nullopt;
+  ProducerEntry& entry = producers_.write(batch.producer_id());
   std::optional<CompletedTransaction> completed;
   if (auto open = open_.find(entry.transaction_first_offset); open != open_.end()) {
     completed = {batch.producer_id(), open->second, batch.base_offset(),
@@ -173,18 +142,6 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
   return completed;
 }
 
-void ProducerState::make_room() {
-  std::vector<std::pair<int64_t, int64_t>> idle;  // last offset and id
-  for (const auto& [id, entry] : producers_) {
-    // One without batches was just fenced by a marker.
-    int64_t last_offset = entry.empty() ? end_offset_ : entry.last().last_offset;
-    if (entry.transaction_first_offset < 0) idle.emplace_back(last_offset, id);
-  }
-  size_t count = std::min(idle.size(), size() - kMostProducers + kForgottenAtOnce);
-  std::ranges::nth_element(idle, idle.begin() + static_cast<ptrdiff_t>(count));
-  for (size_t i = 0; i < count; ++i) producers_.erase(idle[i].second);
-}
-
 void ProducerState::keep_below(int64_t end_offset) {
   constexpr size_t kKept = 64;
   before_.erase(before_.begin(), std::ranges::lower_bound(before_, end_offset, {}, &Undo::base_offset));
@@ -195,7 +152,7 @@ void ProducerState::go_back(int64_t end_offset) {
   for (; !before_.empty(); before_.pop_back()) {
     auto& [base_offset, id, entry] = before_.back();
     if (entry) {
-      producers_[id] = *entry;
+      producers_.put(id, *entry);
     } else {
       producers_.erase(id);
     }
@@ -226,27 +183,16 @@ std::optional<LogPosition> ProducerState::first_unstable(int64_t high_watermark)
   return first;
 }
 
-void ProducerState::expire(int64_t now_ms, int64_t expiration_ms) {
-  std::erase_if(producers_, [&](const auto& pair) {
-    const ProducerEntry& entry = pair.second;
-    // Not by their difference: a client's timestamp may be anything.
-    return entry.transaction_first_offset < 0 && entry.last_timestamp <= now_ms - expiration_ms;
-  });
-}
-
 void ProducerState::put(int64_t producer_id, const ProducerEntry& entry) {
-  producers_[producer_id] = entry;
+  producers_.put(producer_id, entry);
   int64_t first = entry.transaction_first_offset;
   if (first >= 0) open_[first] = {first, kUnknownSegment, 0};
 }
 
-const ProducerEntry* ProducerState::find(int64_t producer_id) const {
-  auto found = producers_.find(producer_id);
-  return found == producers_.end() ? nullptr : &found->second;
-}
-
-std::vector<std::pair<int64_t, ProducerEntry>> ProducerState::sorted() const {
-  std::vector<std::pair<int64_t, ProducerEntry>> all(producers_.begin(), producers_.end());
+std::vector<std::pair<int64_t, const ProducerEntry*>> ProducerState::sorted() const {
+  std::vector<std::pair<int64_t, const ProducerEntry*>> all;
+  all.reserve(size());
+  for_each([&](int64_t id, const ProducerEntry& entry) { all.emplace_back(id, &entry); });
   std::sort(all.begin(), all.end(),
             [](const auto& a, const auto& b) { return a.first < b.first; });
   return all;

@@ -6,55 +6,19 @@
 // Invariant: it stands for the log up to end_offset(), queued batches included.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <optional>
-#include <span>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "proto/messages/error_code.h"
 #include "proto/records/batch.h"
 #include "storage/file/log_types.h"
+#include "storage/producer/producer_table.h"
 
 namespace pelton::storage {
-
-struct ProducerBatch {
-  int32_t last_sequence = -1;
-  int64_t last_offset = -1;
-  int32_t offset_delta = 0;
-  int64_t timestamp = -1;
-
-  int64_t first_offset() const { return last_offset - offset_delta; }
-  int32_t first_sequence() const;
-};
-
-class ProducerEntry {
- public:
-  static constexpr size_t kBatches = 5;
-
-  bool empty() const { return count_ == 0; }
-  // The newest batch; not empty().
-  const ProducerBatch& last() const { return batches_[count_ - 1]; }
-  // Returns the batches before the newest one, oldest first.
-  std::span<const ProducerBatch> earlier() const { return {batches_.data(), empty() ? 0 : count_ - 1}; }
-  const ProducerBatch* find(int16_t of_epoch, int32_t first_sequence, int32_t last_sequence) const;
-  // A new epoch forgets the batches of the old one.
-  void set_epoch(int16_t to);
-  void add(const ProducerBatch& batch);
-
-  int16_t epoch = -1;
-  int32_t coordinator_epoch = -1;
-  int64_t last_timestamp = -1;
-  int64_t transaction_first_offset = -1;  // -1: no transaction is ongoing
-
- private:
-  std::array<ProducerBatch, kBatches> batches_;
-  size_t count_ = 0;
-};
 
 struct ProducerVerdict {
   proto::ErrorCode error = proto::ErrorCode::kNone;
@@ -73,11 +37,6 @@ inline constexpr int64_t kUnknownSegment = -1;
 
 class ProducerState {
  public:
-  // A client can invent ids, and each takes some 200 bytes. With one more, those that wrote longest ago are forgotten
-  // as if they had expired, but for those in a transaction. Apache Kafka has no bound.
-  static constexpr size_t kMostProducers = 64 * 1024;
-  static constexpr size_t kForgottenAtOnce = kMostProducers / 8;
-
   // May this batch (validated, with a producer id) be appended? Coordinators' batches carry no sequence.
   // From transaction_version 2 on each transaction has an epoch of its own, so that a late marker is known.
   ProducerVerdict check(const proto::BatchView& batch, AppendOrigin origin,
@@ -105,17 +64,18 @@ class ProducerState {
   // never goes back from call to call.
   std::optional<LogPosition> first_unstable(int64_t high_watermark);
   // Forgets producers that have written nothing for so long and have no open transaction.
-  void expire(int64_t now_ms, int64_t expiration_ms);
+  void expire(int64_t now_ms, int64_t expiration_ms) { producers_.expire(now_ms, expiration_ms); }
 
+  ProducerTable& table() { return producers_; }
   size_t size() const { return producers_.size(); }
-  const ProducerEntry* find(int64_t producer_id) const;
+  const ProducerEntry* find(int64_t producer_id) const { return producers_.find(producer_id); }
   void put(int64_t producer_id, const ProducerEntry& entry);
   template <class Visit>
   void for_each(Visit&& visit) const {
-    for (const auto& [id, entry] : producers_) visit(id, entry);
+    producers_.for_each(visit);
   }
   // In the order of their ids.
-  std::vector<std::pair<int64_t, ProducerEntry>> sorted() const;
+  std::vector<std::pair<int64_t, const ProducerEntry*>> sorted() const;
 
  private:
   struct Ended {
@@ -129,9 +89,7 @@ class ProducerState {
     std::optional<ProducerEntry> entry;
   };
 
-  void make_room();
-
-  std::unordered_map<int64_t, ProducerEntry> producers_;
+  ProducerTable producers_;
   std::map<int64_t, LogPosition> open_;  // by their first offset
   std::deque<Ended> ended_;              // in the order of their markers
   bool remembering_ = false;

@@ -45,6 +45,10 @@ std::string_view explanation_of(Limit limit) {
     case Limit::kDelegationTokens:
       return "a delegation token would exceed 16 KiB, the requester's tokens 16 MiB, or all tokens 64 MiB; name fewer "
              "renewers, or expire unused tokens";
+    case Limit::kProducerState:
+      return "producers that wrote in the last 5 minutes fill the memory for producer state, or the partition has "
+             "1048576 of them; the client will retry, reuse producers instead of creating new ones, or raise "
+             "pelton.producers.max.bytes";
     case Limit::kCount:
       break;
   }

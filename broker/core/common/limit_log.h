@@ -18,6 +18,7 @@ enum class Limit : uint8_t {
   kGroupProtocols,
   kNamesInRequest,
   kDelegationTokens,
+  kProducerState,
   kCount,
 };
 

@@ -81,6 +81,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "Whether each shard's thread is pinned to one core. If the key is not set, shards are not pinned under a CPU "
          "quota, or when a memory limit leaves cores without a shard.",
          flag<&B::pin_shards>),
+    acts("pelton.producers.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
+         "Memory limit for the sequence state of idempotent and transactional producers in all partitions; -1 = 1/8 of "
+         "the available memory.",
+         number<&B::producers_max_bytes>),
     acts("pelton.request.receive.timeout.ms", at_least(kInt, 0), "0", kLow, kReadOnly,
          "Time a client has to finish sending a request, or the next 1 MiB of it, before its connection is closed; 0 = "
          "no limit.",

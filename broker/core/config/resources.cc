@@ -229,6 +229,7 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   budgets.io_buffers = fixed_per_shard(17 * kMebibyte, 24);
   budgets.groups = configured(config.groups_max_bytes, memory / (tight ? 16 : 8));
   budgets.transactions = configured(config.transactions.max_bytes, memory / (tight ? 32 : 16));
+  budgets.producers = configured(config.producers_max_bytes, memory / 8);
   budgets.fetch_sessions = fixed(64 * kMebibyte, 32);  // 64 MiB hold about 300,000 partitions.
   budgets.compaction_keys = configured(config.log_cleaner_dedupe_bytes, 0);
   if (!is_explicit(config, "log.cleaner.dedupe.buffer.size")) {
@@ -290,10 +291,10 @@ std::vector<std::string> describe_resources(const BrokerConfig& config, const Ho
       fmt::format("Resources: {} cores, {}, memory {} from {}; {} shards, {}", host.cores, quota,
                   mebibytes(budgets.memory), source, config.shards, config.pin_shards ? "pinned" : "not pinned"),
       fmt::format("Memory budgets: per shard, receive buffers {}, read buffers {}, requests {}; in total, groups "
-                  "{}, transactions {}, compaction {}",
+                  "{}, transactions {}, compaction {}, producers {}",
                   mebibytes(budgets.receive_buffers), mebibytes(budgets.read_buffers),
                   mebibytes(budgets.request_memory), mebibytes(budgets.groups), mebibytes(budgets.transactions),
-                  mebibytes(budgets.compaction_keys))};
+                  mebibytes(budgets.compaction_keys), mebibytes(budgets.producers))};
   if (is_derived(config, "socket.request.max.bytes")) {
     lines.push_back(fmt::format(
         "The memory limit lowers socket.request.max.bytes to {}; set that key if a topic's max.message.bytes is larger",

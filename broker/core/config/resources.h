@@ -38,6 +38,7 @@ struct MemoryBudgets {
   // These budgets apply to the whole broker.
   size_t groups = 0;
   size_t transactions = 0;
+  size_t producers = 0;
   size_t fetch_sessions = 0;
   size_t compaction_keys = 0;
   size_t worker_output = 0;

@@ -4,6 +4,7 @@
 
 #include "broker/core/common/descriptors.h"
 #include "broker/core/config/shared_budgets.h"
+#include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
 
@@ -22,6 +23,9 @@ BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
       config_(its_config),
       peers_(peers) {
   shard.set_context(this);
+  storage.producer_budget =
+      peers.empty() ? std::make_shared<storage::ProducerBudget>(memory_budgets(config, shard.count()).producers)
+                    : peers.front()->storage.producer_budget;
 }
 
 BrokerShard::~BrokerShard() = default;

@@ -229,8 +229,8 @@ void FollowedPartition::append() {
   cold_.reset();
   // A released disk reserve is not for records.
   if (log.home()->short_of_space()) log.suspend({ENOSPC});
-  const storage::ReplicatedAppend appended =
-      log.append_replicated(std::exchange(records_, {}), role_.leader_epoch, here.shard.loop().wall_ms());
+  const storage::ReplicatedAppend appended = log.append_replicated(std::exchange(records_, {}), role_.leader_epoch,
+                                                                   here.shard.loop().wall_ms(), leader_high_watermark_);
   if (appended.bytes == 0) {
     // Without an error, the first batch is from a later epoch than this broker knows.
     return on_stored(appended.error != proto::ErrorCode::kNone ? appended.error : proto::ErrorCode::kFencedLeaderEpoch);

@@ -74,6 +74,7 @@ void Background::start() {
   const BrokerConfig& config = here_.config;
   start_retention_timer(first_run_delay_ms(config, config.log_retention_check_interval_ms));
   producer_expiry_.start();
+  producer_eviction_.start();
   if (here_.shard.id() != kCatalogShard) return;
   // As in Apache Kafka, the initial delay does not apply to the high watermark checkpoint.
   int64_t delay_ms = first_run_delay_ms(config, checkpoint_interval_ms(config));

@@ -16,6 +16,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/disk_threads.h"
+#include "broker/replica/maintenance/producer_eviction.h"
 #include "broker/replica/maintenance/producer_expiry.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/core/shard.h"
@@ -95,6 +96,7 @@ class Background {
   uint64_t may_skip_until_ns_ = 0;
   size_t pending_ = 0;  // of the round, on the catalog's shard
   ProducerExpiry producer_expiry_;
+  ProducerEviction producer_eviction_{here_};
 };
 
 }  // namespace pelton::broker

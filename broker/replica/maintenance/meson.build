@@ -6,6 +6,7 @@ sources = files(
   'compactor.cc',
   'disk_space.cc',
   'log_dir_failures.cc',
+  'producer_eviction.cc',
   'producer_expiry.cc',
   'stale_copies.cc',
   'strays.cc',

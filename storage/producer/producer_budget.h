@@ -1,0 +1,74 @@
+// ProducerBudget counts the producers that all logs of a broker remember, and decides whether a log may add one.
+// See "Producer state" in docs/design/produce.md.
+//
+// Any thread may use it. Only the addition or removal of a producer touches it, so shards that compete can each exceed
+// a threshold by one producer.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+namespace pelton::storage {
+
+class ProducerBudget {
+ public:
+  // This covers a node of the hash table and its buckets.
+  static constexpr size_t kBytesPerProducer = 208;
+  // A log can always have this many producers, even if replication or loading has exceeded the budget.
+  static constexpr size_t kGuaranteedPerLog = 16;
+  // This bounds the time for which a snapshot occupies the shard.
+  static constexpr size_t kMaxPerLog = size_t{1} << 20;
+  // A producer may repeat a batch for this long after its last write, so it is not idle before.
+  static constexpr int64_t kRetryWindowMs = 300'000;
+
+  explicit ProducerBudget(size_t bytes = SIZE_MAX) : limit_(bytes / kBytesPerProducer) {}
+
+  // These three count producers.
+  [[nodiscard]] size_t used() const { return used_.load(); }
+  [[nodiscard]] size_t limit() const { return limit_; }
+  [[nodiscard]] size_t equal_share() const;
+
+  [[nodiscard]] bool nearly_full() const { return used() >= limit_ * 7 / 8; }
+  // Returns whether a log that has `count` producers may add one.
+  [[nodiscard]] bool admits(size_t count) const;
+
+  // Returns true for one caller when idle producers have to be evicted. That caller must call end_eviction().
+  bool begin_eviction() { return used() > limit_ * 3 / 4 && !evicting_.load() && !evicting_.exchange(true); }
+  [[nodiscard]] bool above_eviction_target() const { return used() > limit_ * 11 / 16; }
+  void end_eviction() { evicting_ = false; }
+
+  // An overflow means that old batches have named more producers than a leader would have admitted. It lasts until all
+  // of these producers are idle for certain.
+  void note_overflow(int64_t now_ms) { overflow_until_ms_ = now_ms + kRetryWindowMs; }
+  [[nodiscard]] bool overflowed(int64_t now_ms) const { return now_ms < overflow_until_ms_.load(); }
+
+ private:
+  friend class ProducerCharge;
+
+  const size_t limit_;
+  std::atomic<size_t> used_ = 0;
+  std::atomic<size_t> squares_ = 0;  // This is the sum of the squared counts of all logs.
+  std::atomic<size_t> logs_ = 0;
+  std::atomic<int64_t> overflow_until_ms_ = INT64_MIN;
+  std::atomic<bool> evicting_ = false;
+};
+
+// ProducerCharge is one log's part of the budget, which its destructor returns.
+class ProducerCharge {
+ public:
+  explicit ProducerCharge(std::shared_ptr<ProducerBudget> budget);
+  ProducerCharge(const ProducerCharge&) = delete;
+  ProducerCharge& operator=(const ProducerCharge&) = delete;
+  ~ProducerCharge();
+
+  [[nodiscard]] ProducerBudget& budget() const { return *budget_; }
+  void set(size_t count);
+
+ private:
+  std::shared_ptr<ProducerBudget> budget_;
+  size_t count_ = 0;
+};
+
+}  // namespace pelton::storage
