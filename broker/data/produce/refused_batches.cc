@@ -4,6 +4,7 @@
 #include <boost/container_hash/hash.hpp>
 #include <functional>
 #include <utility>
+#include <vector>
 
 #include "broker/core/shard/broker_shard.h"
 #include "proto/records/batch.h"
@@ -17,6 +18,17 @@ constexpr size_t kMaxRefusedNameBytes = 249;  // No topic has a longer name.
 bool is_later_sequence(int32_t sequence, int32_t than) {
   const uint32_t distance = (static_cast<uint32_t>(sequence) - static_cast<uint32_t>(than)) & 0x7fff'ffffU;
   return distance > 0 && distance < (1U << 30U);
+}
+
+// A refusal matters most while the producer's next batches are in flight, so a flood must not displace the newest.
+template <class Entries>
+void drop_oldest_refusals(Entries& entries) {
+  std::vector<typename Entries::iterator> all;
+  all.reserve(entries.size());
+  for (auto at = entries.begin(); at != entries.end(); ++at) all.push_back(at);
+  const auto end = all.begin() + std::ssize(all) / 4;
+  std::ranges::nth_element(all, end, {}, [](const auto& at) { return at->second.until_ns; });
+  std::for_each(all.begin(), end, [&](const auto& at) { entries.erase(at); });
 }
 
 }  // namespace
@@ -61,7 +73,7 @@ size_t RefusedBatches::KeyHash::operator()(const Key<Topic>& key) const noexcept
 
 template <class Topic>
 void RefusedBatches::add(Entries<Topic>& entries, Key<Topic> key, const Entry& entry, uint64_t muted_ns) {
-  if (entries.size() >= kMaxEntries && !entries.contains(key)) entries.erase(entries.begin());
+  if (entries.size() >= kMaxEntries && !entries.contains(key)) drop_oldest_refusals(entries);
   Entry& first = entries.try_emplace(std::move(key), entry).first->second;
   if (first.until_ns <= loop_.now_ns() || entry.epoch > first.epoch) {
     first = entry;

@@ -42,7 +42,7 @@ bool is_sent_again(proto::ErrorCode error);
 
 class RefusedBatches final : public MetadataListener {
  public:
-  // This many batches are remembered by topic id, and as many by name. One more replaces an arbitrary one.
+  // This many batches are remembered by topic id, and as many by name. One more replaces the oldest 1/4.
   static constexpr size_t kMaxEntries = 16 * 1024;
   // The producer may have succeeded on another broker since, so a refusal must not last.
   static constexpr uint64_t kLifetimeNs = 60'000'000'000;
