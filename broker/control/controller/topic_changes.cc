@@ -9,6 +9,7 @@
 #include "broker/control/controller/writer.h"
 #include "broker/core/config/config_size.h"
 #include "broker/core/config/remote_settings.h"
+#include "broker/core/config/resources.h"
 #include "broker/core/metadata/protected_topic.h"
 #include "broker/replica/partition/partition_set.h"
 #include "proto/messages/metadata_records.h"
@@ -97,9 +98,32 @@ std::string take_configs(const NewTopic& topic, const BrokerConfig& defaults, To
   return checked ? std::string() : checked.error();
 }
 
+// Returns why the node cannot take further partitions, or an empty string.
+std::string check_partition_total(const CatalogReplay& state, const ReplicaHome& home, const MetadataRecords& records,
+                                  int64_t added) {
+  int64_t total = added;
+  for (const auto& [directory, count] : state.partitions_by_directory()) total += count;
+  for (const auto& [directory, count] : records.placed()) total += count;
+  if (total <= home.max_partitions) return {};
+  return fmt::format("the broker would have {} partitions, but its limit is {}; delete topics or raise "
+                     "pelton.max.partitions", total, home.max_partitions);
+}
+
+// Returns why the node cannot take a new topic, or an empty string. The broker's own topics are always created.
+std::string check_topic_totals(const CatalogReplay& state, const ReplicaHome& home, const MetadataRecords& records,
+                               std::string_view name, int64_t partitions, const TopicOverrides& overrides) {
+  if (is_internal_topic(name) || name == kRemoteMetadataTopic) return {};
+  // The records that are already planned contain the configurations of the request's earlier topics.
+  const size_t bytes = state.config_totals().bytes + records.bytes() + name.size() + config_bytes(overrides);
+  if (!overrides.empty() && bytes > kMaxConfigBytesInAll) {
+    return fmt::format("all dynamic configurations may total at most {} bytes; remove some first",
+                       kMaxConfigBytesInAll);
+  }
+  return check_partition_total(state, home, records, partitions);
+}
+
 Uuid choose_directory(const CatalogReplay& state, const ReplicaHome& home, MetadataRecords& records) {
   if (home.directories.empty()) return {};
-  if (home.directories.size() == 1) return home.directories.front();
   auto partitions = [&](Uuid id) { return state.partitions_in(id) + records.placed_in(id); };
   Uuid chosen = *std::ranges::min_element(home.directories, {}, partitions);
   ++records.placed_in(chosen);
@@ -137,7 +161,7 @@ TopicOutcome refuse_topic(ErrorCode error, std::string message) {
 }
 
 ReplicaHome replica_home(const BrokerShard& here, const RemovedTopics& removed) {
-  ReplicaHome home{.node_id = here.config.node_id, .removed = &removed};
+  ReplicaHome home{.node_id = here.config.node_id, .removed = &removed, .max_partitions = partition_limit(here.config)};
   std::vector<Uuid> responsive;
   for (const storage::LogDirs::Place& place : here.log_dirs.places()) {
     if (!place.serves_partitions()) continue;
@@ -199,6 +223,9 @@ TopicOutcome plan_create_topic(const CatalogReplay& state, const BrokerConfig& d
     return refuse_topic(ErrorCode::kPolicyViolation,
                         fmt::format("a request may add at most {} partitions", kMaxPartitionsPerRequest));
   }
+  if (auto full = check_topic_totals(state, home, records, topic.name, outcome.partitions, overrides); !full.empty()) {
+    return refuse_topic(ErrorCode::kPolicyViolation, std::move(full));
+  }
   outcome.id = id;
   outcome.added_partitions = outcome.partitions;
   outcome.config = std::move(overrides);
@@ -247,6 +274,9 @@ TopicOutcome plan_create_partitions(
     }
   }
   if (home.cordoned) return refuse_topic(ErrorCode::kInvalidReplicationFactor, kCordoned);
+  if (std::string full = check_partition_total(state, home, records, count - current); !full.empty()) {
+    return refuse_topic(ErrorCode::kPolicyViolation, std::move(full));
+  }
   add_partitions(state, home, topic->id, current, count, records);
   TopicOutcome outcome;
   outcome.id = topic->id;

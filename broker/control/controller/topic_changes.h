@@ -31,6 +31,7 @@ struct ReplicaHome {
   std::vector<Uuid> directories;  // They are online and not cordoned. One that hangs is listed only if all do.
   bool cordoned = false;          // all that are online are: it takes no partition
   const RemovedTopics* removed = nullptr;
+  int64_t max_partitions = INT64_MAX;
 };
 
 ReplicaHome replica_home(const BrokerShard& here, const RemovedTopics& removed);

@@ -19,6 +19,7 @@ enum class Limit : uint8_t {
   kNamesInRequest,
   kDelegationTokens,
   kProducerState,
+  kSharePartitions,
   kCount,
 };
 

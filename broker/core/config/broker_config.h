@@ -148,6 +148,7 @@ struct BrokerConfig {
   int64_t producer_id_expiration_check_interval_ms = 600'000;
   int64_t log_initial_task_delay_ms = -1;       // -1: not set
   int64_t max_startup_time_ms = std::numeric_limits<int64_t>::max();  // server.max.startup.time.ms
+  int64_t max_partitions = -1;                  // pelton.max.partitions; -1 follows from the memory.
   int64_t producers_max_bytes = -1;             // pelton.producers.max.bytes; -1 is a share of the memory.
   int64_t groups_max_bytes = -1;                // pelton.groups.max.bytes; -1 = a share of the machine's memory
   std::string send_path = "auto";               // pelton.fetch.send.path: auto, sendfile, splice, copy

@@ -64,6 +64,10 @@ constexpr BrokerKey kPeltonTable[] = {
     acts("pelton.max.in.flight.requests.per.connection", between(kInt, 1, 10'000), "64", kLow, kReadOnly,
          "At this many in-flight requests, the broker stops reading from the connection.",
          number<&B::max_in_flight_per_connection>),
+    acts("pelton.max.partitions", at_least(kLong, -1), "-1", kLow, kReadOnly,
+         "Number of partitions beyond which a single node creates only internal topics; -1 = one for each 8 KiB of the "
+         "available memory. It has no effect in a cluster.",
+         number<&B::max_partitions>),
     acts("pelton.max.unsent.bytes.per.connection", at_least(kInt, 1), "1048576", kLow, kReadOnly,
          "At this many unsent response bytes, the broker stops reading from the connection.",
          number<&B::max_unsent_bytes_per_connection>),

@@ -230,6 +230,7 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   budgets.groups = configured(config.groups_max_bytes, memory / (tight ? 16 : 8));
   budgets.transactions = configured(config.transactions.max_bytes, memory / (tight ? 32 : 16));
   budgets.producers = configured(config.producers_max_bytes, memory / 8);
+  budgets.share_partitions = memory / 8;
   budgets.fetch_sessions = fixed(64 * kMebibyte, 32);  // 64 MiB hold about 300,000 partitions.
   budgets.compaction_keys = configured(config.log_cleaner_dedupe_bytes, 0);
   if (!is_explicit(config, "log.cleaner.dedupe.buffer.size")) {
@@ -240,6 +241,12 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   budgets.recompressed_batches = fixed(64 * kMebibyte, 8);
   budgets.large_response = fixed_per_shard(kMaxAnswerBytes + kMaxEncodedBytes, 4);
   return budgets;
+}
+
+int64_t partition_limit(const BrokerConfig& config, const HostLimits& host) {
+  constexpr size_t kMemoryPerPartition = 8 * 1024;
+  if (config.max_partitions >= 0) return config.max_partitions;
+  return static_cast<int64_t>(budgeted_memory(config, host) / kMemoryPerPartition);
 }
 
 int worker_thread_count(const BrokerConfig& config, const HostLimits& host) {

@@ -39,6 +39,7 @@ struct MemoryBudgets {
   size_t groups = 0;
   size_t transactions = 0;
   size_t producers = 0;
+  size_t share_partitions = 0;
   size_t fetch_sessions = 0;
   size_t compaction_keys = 0;
   size_t worker_output = 0;
@@ -51,6 +52,9 @@ struct MemoryBudgets {
 
 // The limit is `config.memory_bytes`, in which fit_to_limits() stores the limit of the cgroup.
 MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const HostLimits& host = host_limits());
+
+// Returns the number of partitions up to which a single node creates topics.
+int64_t partition_limit(const BrokerConfig& config, const HostLimits& host = host_limits());
 
 // Returns the number of worker threads for compression and TLS handshakes.
 int worker_thread_count(const BrokerConfig& config, const HostLimits& host = host_limits());

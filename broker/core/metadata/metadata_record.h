@@ -56,6 +56,7 @@ class MetadataRecords {
 
   // Partitions that the change puts into each log directory, for whoever chooses the next one's.
   int64_t& placed_in(Uuid directory) { return placed_[directory]; }
+  const std::map<Uuid, int64_t>& placed() const { return placed_; }
 
   size_t count() const { return ends_.size(); }
   bool empty() const { return ends_.empty(); }

@@ -119,6 +119,7 @@ class CatalogReplay {
   const BrokerRegistration* broker(int32_t id) const;
   // Of this broker's log directory of that id.
   int64_t partitions_in(Uuid directory) const;
+  const std::map<Uuid, int64_t>& partitions_by_directory() const { return partitions_in_; }
   // What the resource sets itself.
   const ConfigTexts& config(ConfigResourceType type, const std::string& name) const;
   const ConfigsByResource& configs() const { return configs_; }

@@ -98,6 +98,10 @@ bool ShareFetchPart::read_slot(ShareSlot& slot) {
     return false;
   }
   slot.error = check_share_leader(here, partition, slot.id.topic_id);
+  // Share consumers retry this error, because they also get it for a partition that is not initialized yet.
+  if (slot.error == ErrorCode::kNone && !owner_.admits(fetch_.limits_.group_id, slot.id)) {
+    slot.error = ErrorCode::kUnknownServerError;
+  }
   if (slot.error != ErrorCode::kNone) return true;
   SharePartition& shared = owner_.find_or_add(fetch_.limits_.group_id, slot.id);
   slot.error = shared.prepare(slot.is_new && !std::exchange(slot.announced, true));

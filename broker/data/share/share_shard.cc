@@ -3,10 +3,21 @@
 #include <string>
 #include <utility>
 
+#include "broker/core/common/limit_log.h"
+#include "broker/core/config/resources.h"
 #include "broker/data/share/share_partition.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker::share {
+namespace {
+
+size_t share_partition_bytes(std::string_view group_id) {
+  constexpr size_t kContainerBytes = 1024;
+  // A call to the coordinator holds a second copy of the group id.
+  return sizeof(SharePartition) + kContainerBytes + 2 * group_id.size();
+}
+
+}  // namespace
 
 ShareShard::ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareStateChannel& channel,
                        DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options,
@@ -17,7 +28,8 @@ ShareShard::ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareS
       dead_letters_(dead_letters),
       produce_(produce),
       send_options_(send_options),
-      remote_(remote) {}
+      remote_(remote),
+      max_partition_bytes_(memory_budgets(here.config, here.shard.count()).share_partitions) {}
 
 ShareShard::~ShareShard() = default;
 
@@ -26,17 +38,25 @@ SharePartition* ShareShard::find(std::string_view group_id, const PartitionId& i
   return found != partitions_.end() ? found->second.get() : nullptr;
 }
 
+bool ShareShard::admits(std::string_view group_id, const PartitionId& id) {
+  if (all_[0].partition_bytes_ < max_partition_bytes_ || find(group_id, id) != nullptr) return true;
+  log_limit(Limit::kSharePartitions, group_id);
+  return false;
+}
+
 SharePartition& ShareShard::find_or_add(std::string_view group_id, const PartitionId& id) {
   if (SharePartition* found = find(group_id, id)) return *found;
   auto added = std::make_unique<SharePartition>(*this, ShareKey{std::string(group_id), id.topic_id, id.index});
   const Key key{added->key().group_id, id};
   ++counters_.share_partitions;
+  all_[0].partition_bytes_ += share_partition_bytes(group_id);
   return *partitions_.emplace(key, std::move(added)).first->second;
 }
 
 void ShareShard::drop(SharePartition& partition) {
   const ShareKey& key = partition.key();
   --counters_.share_partitions;
+  all_[0].partition_bytes_ -= share_partition_bytes(key.group_id);
   partitions_.erase(partitions_.find({key.group_id, {key.topic_id, key.partition}}));
 }
 

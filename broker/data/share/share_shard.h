@@ -4,6 +4,7 @@
 // ServerShard owns it until the event loop has stopped. Without share consumers it allocates nothing and runs no timer.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,6 +47,8 @@ class ShareShard {
 
   // Returns null if the share partition is not in memory.
   SharePartition* find(std::string_view group_id, const PartitionId& id);
+  // Returns whether the share partition is in memory, or the broker's budget has room for it.
+  bool admits(std::string_view group_id, const PartitionId& id);
   SharePartition& find_or_add(std::string_view group_id, const PartitionId& id);
   // Destroys the share partition.
   void drop(SharePartition& partition);
@@ -86,6 +89,8 @@ class ShareShard {
   RemoteReader* remote_;
   ShareCounters counters_;
   SessionUsage session_usage_;  // Only that of shard 0 is used.
+  size_t max_partition_bytes_;
+  std::atomic<size_t> partition_bytes_ = 0;  // That of shard 0 counts the share partitions of all shards.
   ShareSessions sessions_{*this};
   std::map<Key, std::unique_ptr<SharePartition>> partitions_;
   size_t loads_in_flight_ = 0;
