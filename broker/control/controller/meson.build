@@ -13,7 +13,6 @@ sources = files(
   'registration.cc',
   'removed_topics.cc',
   'scram_records.cc',
-  'snapshot_records.cc',
   'token_sweeper.cc',
   'topic_changes.cc',
   'writer.cc',

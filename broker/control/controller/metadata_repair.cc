@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "broker/control/controller/snapshot_records.h"
 #include "broker/core/metadata/metadata_files.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/metadata/snapshot_file.h"
+#include "broker/core/metadata/snapshot_records.h"
 #include "broker/replica/partition/partition_set.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/control/controller/snapshot_records.h"
+#include "broker/core/metadata/snapshot_records.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/snapshot_file.h"
 #include "broker/core/shard/broker_shard.h"

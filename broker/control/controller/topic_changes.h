@@ -73,7 +73,4 @@ TopicOutcome plan_create_partitions(
 // `topic` is in the state. An internal topic can be deleted only if one of its partitions is `unusable`.
 TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable = false);
 
-// The record version of partitions that goes with the finalized features.
-int16_t partition_record_version(const CatalogReplay& state);
-
 }  // namespace pelton::broker

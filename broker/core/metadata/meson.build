@@ -14,6 +14,7 @@ sources = files(
   'scram_users.cc',
   'snapshot.cc',
   'snapshot_file.cc',
+  'snapshot_records.cc',
   'token_store.cc',
   'topology.cc',
   'unsupported_state.cc',

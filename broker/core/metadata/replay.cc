@@ -389,4 +389,14 @@ std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
   return snapshot;
 }
 
+int16_t partition_record_version(const CatalogReplay& state) {
+  auto level = [&](std::string_view feature) {
+    auto found = state.features().find(feature);
+    return found == state.features().end() ? int16_t{0} : found->second;
+  };
+  constexpr int16_t kDirectoriesFrom = 17, kEligibleReplicasFrom = 23;  // of metadata.version
+  int16_t metadata = level("metadata.version");
+  return metadata >= kEligibleReplicasFrom ? 2 : metadata >= kDirectoriesFrom ? 1 : 0;
+}
+
 }  // namespace pelton::broker

@@ -209,4 +209,7 @@ class CatalogReplay {
   proto::Arena arena_;
 };
 
+// The record version of partitions that goes with the finalized features.
+int16_t partition_record_version(const CatalogReplay& state);
+
 }  // namespace pelton::broker

@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "broker/api/services/services.h"
-#include "broker/control/controller/snapshot_records.h"
 #include "broker/control/controller/writer.h"
 #include "broker/coordinator/group/group_coordinator.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/core/metadata/snapshot_records.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/remote/remote_health.h"

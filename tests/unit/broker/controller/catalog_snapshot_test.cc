@@ -1,5 +1,5 @@
 // What a snapshot says, held against the state it was made from and against one that Apache Kafka wrote.
-#include "broker/control/controller/snapshot_records.h"
+#include "broker/core/metadata/snapshot_records.h"
 
 #include <algorithm>
 #include <fstream>

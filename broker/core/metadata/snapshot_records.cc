@@ -1,10 +1,9 @@
-#include "broker/control/controller/snapshot_records.h"
+#include "broker/core/metadata/snapshot_records.h"
 
 #include <utility>
 
-#include "broker/control/controller/registration.h"
-#include "broker/control/controller/topic_changes.h"
 #include "broker/core/metadata/partition_state.h"
+#include "broker/core/metadata/well_known.h"
 #include "proto/messages/metadata_records.h"
 
 namespace pelton::broker {
