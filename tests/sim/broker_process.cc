@@ -250,11 +250,11 @@ bool BrokerProcess::may_turn(size_t shard) const {
 
 bool BrokerProcess::turn_one() {
   if (!alive_) return false;
-  std::vector<size_t> ready;
+  runnable_.clear();
   for (size_t shard = 0; shard < alive_->shards.size(); ++shard)
-    if (may_turn(shard)) ready.push_back(shard);
-  if (ready.empty()) return false;
-  turn(ready[world_.below(ready.size())]);
+    if (may_turn(shard)) runnable_.push_back(shard);
+  if (runnable_.empty()) return false;
+  turn(runnable_[world_.below(runnable_.size())]);
   if (std::exchange(give_up_requested, false) && !std::exchange(gave_up_, true)) {
     gave_up_after_io_error_ = disk_.io_errors() > 0;
     request_stop(Exit::kImmediate);

@@ -30,6 +30,8 @@ class BrokerProcess {
                 const SimIo::Shape& shape, SimBucket* bucket = nullptr);
 
   const SimDisk& disk() const { return disk_; }
+  // A change takes effect at the next startup.
+  broker::BrokerConfig& config() { return config_; }
   bool running() const { return alive_ != nullptr; }
   bool ready() const { return running() && !stopping() && alive_->server->ready(); }
   bool stopping() const { return running() && alive_->stopping; }
@@ -96,6 +98,7 @@ class BrokerProcess {
   std::shared_ptr<const TlsContext> tls_;  // of its second listener
   std::unique_ptr<Process> alive_;
   std::vector<std::unique_ptr<Process>> dead_;
+  std::vector<size_t> runnable_;  // turn_one() reuses its memory.
   uint64_t starts_ = 0;
   uint64_t hopped_ = 0;
   bool stopped_clean_ = false;

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "proto/messages/error_code.h"
+#include "reactor/base/bytes.h"
 
 namespace pelton::sim {
 
@@ -25,6 +26,9 @@ class ExpectedErrors {
   virtual bool uses_deposed_coordinator(uint16_t /*port*/, std::string_view /*transactional_id*/) const {
     return false;
   }
+  // A broker sends batches without checking them. This returns the fetched bytes up to the first batch in which the
+  // simulation has flipped a bit, so that the client fetches that batch again.
+  virtual Bytes intact_prefix(Bytes records) const { return records; }
 
  protected:
   ~ExpectedErrors() = default;

@@ -110,7 +110,7 @@ bool CommittedReader::deliver(const PartitionData& data) {
     for (const auto& one : *data.aborted_transactions) upcoming.emplace(one.first_offset, one.producer_id.value);
   }
   std::set<int64_t> aborting;
-  proto::BatchIterator batches(data.records.bytes);
+  proto::BatchIterator batches(context_.trouble.intact_prefix(data.records.bytes));
   while (auto batch = batches.next()) {
     if (batch->base_offset() != positions_[current_] || batch->last_offset() >= data.last_stable_offset) {
       bug(fmt::format("a fetch at offset {} with the last stable offset {} has returned a batch at offset {}",

@@ -127,7 +127,7 @@ bool Consumer::on_partition(const proto::FetchResponse::PartitionData& data, con
 bool Consumer::on_records(int32_t partition, Bytes records, int64_t high_watermark,
                           const Model::Moment& sent) {
   Position& at = positions_[static_cast<size_t>(partition)];
-  auto batches = read_batches(records);
+  auto batches = read_batches(context_.trouble.intact_prefix(records));
   if (!batches) {
     bug(fmt::format("partition {} at offset {}: {}", partition, at.next, batches.error()));
     return false;

@@ -53,6 +53,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
       "log.cleaner.backoff.ms=900",
       "log.cleaner.threads=3",
       "log.cleaner.min.cleanable.ratio=0.1",
+      fmt::format("pelton.log.verifier.interval.ms={}", world.between(2'000, 6'000)),
   };
   add_share_overrides(sources.overrides);
   if (tiered) add_tiered_overrides(world, sources.overrides);

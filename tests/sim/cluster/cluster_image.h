@@ -24,6 +24,7 @@ struct TopicState {
 
   // A topic that sets the key has had page-cache durability at some time.
   bool always_synced() const { return !configs.contains("flush.messages"); }
+  bool compacted() const { return configs.contains("cleanup.policy") && configs.at("cleanup.policy") == "compact"; }
 };
 
 struct Registration {

@@ -235,21 +235,29 @@ void ControllerQuorum::serve_api_versions(Session& session) {
   respond(session, proto::ApiVersionsResponse{.api_keys = ranges});
 }
 
-// Each node describes only itself, even as a standby.
+// Each node describes only itself and the topics, even as a standby.
 void ControllerQuorum::serve_describe_configs(Session& session) {
   using Response = proto::DescribeConfigsResponse;
   auto request = decode<proto::DescribeConfigsRequest>(session);
-  Response::DescribeConfigsResourceResult config{.name = "unclean.leader.election.enable",
-                                                 .value = controller_.unclean_by_default() ? "true" : "false"};
-  Response::DescribeConfigsResult result;
-  if (denies_describe_configs) {
-    result.error_code = wire(ErrorCode::kClusterAuthorizationFailed);
-  } else if (request.resources.size() != 1 || request.resources[0].resource_name != std::to_string(session.node)) {
-    result.error_code = wire(ErrorCode::kInvalidRequest);
-  } else {
-    result.configs = {&config, 1};
+  Response::DescribeConfigsResourceResult allowed{.name = "unclean.leader.election.enable", .value = "true"};
+  Response::DescribeConfigsResourceResult forbidden{.name = allowed.name, .value = "false"};
+  std::vector<Response::DescribeConfigsResult> results;
+  for (const auto& resource : request.resources) {
+    Response::DescribeConfigsResult& result = results.emplace_back();
+    result.resource_type = resource.resource_type;
+    result.resource_name = resource.resource_name;
+    const std::string name(resource.resource_name);
+    const bool is_topic = resource.resource_type == static_cast<int8_t>(ConfigOwner::kTopic);
+    if (denies_describe_configs) {
+      result.error_code = wire(ErrorCode::kClusterAuthorizationFailed);
+    } else if (is_topic ? !controller_.image().topics.contains(name) : name != std::to_string(session.node)) {
+      result.error_code = wire(is_topic ? ErrorCode::kUnknownTopicOrPartition : ErrorCode::kInvalidRequest);
+    } else {
+      const bool unclean = is_topic ? controller_.allows_unclean(name) : controller_.unclean_by_default();
+      result.configs = {unclean ? &allowed : &forbidden, 1};
+    }
   }
-  respond(session, Response{.results = {&result, 1}});
+  respond(session, Response{.results = results});
 }
 
 void ControllerQuorum::serve_fetch(Session& session) {

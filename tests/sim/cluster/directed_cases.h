@@ -23,5 +23,17 @@ std::span<const DirectedCase> disk_cases();
 std::span<const DirectedCase> failover_cases();
 // Returns the part of them with tiered storage.
 std::span<const DirectedCase> tiered_cases();
+// Returns the part of them in which a replica is refilled.
+std::vector<DirectedCase> refill_cases();
+// Returns the part of them in which replicas heal damaged batches.
+std::vector<DirectedCase> healing_cases();
+// Returns the part of them in which the verifier finds damage.
+std::vector<DirectedCase> verifier_cases();
+// Returns the part of them in which a partition recovers from an unclean election.
+std::vector<DirectedCase> recovery_cases();
+// Returns the part of them in which a broker uses its copy of the metadata.
+std::vector<DirectedCase> metadata_cases();
+// Returns the part of them in which a leader is cut off from its followers.
+std::vector<DirectedCase> handover_cases();
 
 }  // namespace pelton::sim

@@ -24,6 +24,10 @@ void raise_throttles(Cluster& cluster) {
   }
 }
 
+bool is_compacted(const Cluster& cluster, const Route& route) {
+  return cluster.controller.image().topics.at(route.topic).compacted();
+}
+
 }  // namespace
 
 void FaultSchedule::run(uint64_t duration_ns) {
@@ -44,11 +48,16 @@ void FaultSchedule::run(uint64_t duration_ns) {
     cluster_.bucket.on_step = std::bind_front(&Self::on_store_step, this);
   }
   // These faults last long, so fewer seeds have them.
-  for (auto kind :
-       {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away}) {
+  for (auto kind : {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away,
+                    &Self::cut_off_from_peers}) {
     if (!world_.chance(0.2)) continue;
     kinds.push_back(kind);
     after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
+  }
+  // These faults need a healthy cluster, which is rare among the others, so they wait for one.
+  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout}) {
+    if (!world_.chance(0.2)) continue;
+    after(world_.between(kSecond, duration_ns), [this, kind] { waiting_.push_back(kind); });
   }
   uint64_t max_gap_ns = world_.between(500 * kMilli, 2 * kSecond);
   for (uint64_t at_ns = kSecond; at_ns < duration_ns; at_ns += world_.below(max_gap_ns)) {
@@ -66,8 +75,13 @@ void FaultSchedule::run(uint64_t duration_ns) {
   if (cluster_.tiered) raise_throttles(cluster_);
   cluster_.await_none([this] {
     replace_lost_leaders();
-    return cluster_.degradation();
+    return defect();
   });
+}
+
+std::string FaultSchedule::defect() {
+  const std::string found = cluster_.degradation();
+  return found.empty() ? workload_.damage().unhealed() : found;
 }
 
 // Only an operator can continue if the last known leader has lost its log, or cannot tell whether its copy is the
@@ -87,18 +101,37 @@ void FaultSchedule::replace_lost_leaders() {
     if (unverified && last != damaged_broker_) {
       cluster_.adopt(last, route);
     } else if (unverified || (workload_.disks_failed && cluster_.log_directory(last, route).empty())) {
-      cluster_.controller.elect(route, {.any_replica = true});
+      elect_most_complete(route);
     }
   }
+}
+
+// These are the steps of `pelton-cli partition elect --unclean`.
+void FaultSchedule::elect_most_complete(const Route& route) {
+  ModelController& controller = cluster_.controller;
+  const PartitionState before = controller.partition(route);
+  const int32_t best = std::ranges::max(before.replicas, {}, [&](int32_t id) -> std::pair<int32_t, int64_t> {
+    broker::Partition* replica = cluster_.replica(id, route);
+    if (replica == nullptr || !replica->replica()->condition().verified) return {-1, -1};
+    return {replica->log().latest_epoch(), replica->log().next_offset()};
+  });
+  if (!controller.is_online(before, best)) return;
+  controller.reorder(route, united({best}, before.replicas));
+  controller.elect(route, {.any_replica = true});
+  if (controller.partition(route).replicas.size() == before.replicas.size()) controller.reorder(route, before.replicas);
 }
 
 void FaultSchedule::step() {
   cluster_.run_for(world_.between(kMilli, 30 * kMilli));
   while (!actions_.empty() && actions_.begin()->first <= world_.now_ns()) actions_.extract(actions_.begin()).mapped()();
   for (int32_t id : kBrokerIds) supervise(id);
+  if (!waiting_.empty() && may_lose_files()) {
+    (this->*waiting_.back())(cluster_.any_broker());
+    waiting_.pop_back();
+  }
   if (!refilling_) return;
   replace_lost_leaders();
-  refilling_ = !cluster_.degradation().empty();
+  refilling_ = !defect().empty();
 }
 
 void FaultSchedule::supervise(int32_t id) {
@@ -177,6 +210,12 @@ void FaultSchedule::jump_clock(int32_t id) {
 
 // ---------------------------------------------------------------- the network
 
+void FaultSchedule::block(std::pair<MachineId, MachineId> path, uint64_t duration_ns) {
+  cluster_.report.note(fmt::format("{} cannot reach {} for {} ms", path.first, path.second, duration_ns / kMilli));
+  cluster_.network.block(path.first, path.second);
+  after(duration_ns, [this, path] { cluster_.network.unblock(path.first, path.second); });
+}
+
 void FaultSchedule::partition_network(int32_t id) {
   world_.count(Fault::kNetworkPartition);
   uint64_t duration_ns = draw_duration();
@@ -184,10 +223,17 @@ void FaultSchedule::partition_network(int32_t id) {
   for (MachineId peer : {0, 1, 2, 3, kControllerMachine}) {
     for (auto path : {std::pair(id, peer), std::pair(peer, id)}) {
       if (peer == id || !world_.chance(peer == 0 ? 0.15 : share)) continue;
-      cluster_.report.note(fmt::format("{} cannot reach {} for {} ms", path.first, path.second, duration_ns / kMilli));
-      cluster_.network.block(path.first, path.second);
-      after(duration_ns, [this, path] { cluster_.network.unblock(path.first, path.second); });
+      block(path, duration_ns);
     }
+  }
+}
+
+// The controller and the clients still reach the broker. The fault is long enough for a handover.
+void FaultSchedule::cut_off_from_peers(int32_t id) {
+  world_.count(Fault::kUnreachableBroker);
+  const uint64_t duration_ns = world_.between(kReplicaLagNs, 3 * kReplicaLagNs);
+  for (int32_t peer : kBrokerIds) {
+    if (peer != id) block(world_.chance(0.5) ? std::pair(id, peer) : std::pair(peer, id), duration_ns);
   }
 }
 
@@ -285,8 +331,7 @@ void FaultSchedule::hang_disk(int32_t id) {
 }
 
 bool FaultSchedule::may_lose_files() {
-  return std::ranges::none_of(brokers_, [](const auto& entry) { return entry.second.disk_is_bad; }) &&
-         cluster_.degradation().empty();
+  return std::ranges::none_of(brokers_, [](const auto& entry) { return entry.second.disk_is_bad; }) && defect().empty();
 }
 
 void FaultSchedule::lose_files(int32_t id, CrashKind kind) {
@@ -301,6 +346,69 @@ void FaultSchedule::wipe(int32_t id) {
   lose_files(id, CrashKind::kPowerLoss);
   cluster_.report.note(fmt::format("broker {} gets an empty disk", id));
   cluster_.machine(id).disk.wipe();
+}
+
+// One broker loses power earlier, so only one of the two remaining copies may have all committed records.
+void FaultSchedule::lose_disk_in_blackout(int32_t id) {
+  const int32_t early = 1 + (id + static_cast<int32_t>(world_.below(2))) % 3;
+  lose_files(early, CrashKind::kPowerLoss);
+  damaged_broker_ = 0;
+  brokers_[early].restart_ns = UINT64_MAX;
+  after(world_.below(2 * kSessionNs), [this, id] {
+    world_.count(Fault::kDiskLostInBlackout);
+    for (int32_t each : kBrokerIds) take_down(each, CrashKind::kPowerLoss);
+    damaged_broker_ = id;
+    cluster_.report.note(fmt::format("broker {} gets an empty disk", id));
+    cluster_.machine(id).disk.wipe();
+  });
+}
+
+// Every batch keeps an intact copy. A compacted replica may need a refill, so it needs two other replicas.
+void FaultSchedule::corrupt(int32_t id) {
+  enum { kAlone, kWithRestart, kWithSecondDamage, kWithWipe, kVariants };
+  const uint64_t variant = world_.below(kVariants);
+  const int32_t other = 1 + id % 3;
+  for (const Route& route : cluster_.partitions()) {
+    const BrokerIds& replicas = cluster_.controller.partition(route).replicas;
+    if (!workload_.tolerates_damage(route.topic) || !has(replicas, id) || world_.chance(0.5)) continue;
+    const bool compacted = is_compacted(cluster_, route);
+    if (replicas.size() < 3 && (compacted || variant == kWithWipe)) continue;
+    const int64_t offset = damage_batch(id, route);
+    if (variant == kWithSecondDamage && !compacted && has(replicas, other)) damage_batch(other, route, offset);
+  }
+  workload_.disks_failed = refilling_ = true;
+  damaged_broker_ = 0;
+  if (variant == kWithWipe) {
+    lose_files(other, CrashKind::kPowerLoss);
+    cluster_.report.note(fmt::format("broker {} gets an empty disk", other));
+    cluster_.machine(other).disk.wipe();
+  } else if (variant == kWithRestart) {
+    after(world_.below(2 * kSecond), [this, id] {
+      if (damaged_broker_ != 0 || !cluster_.machine(id).process.running()) return;
+      take_down(id, world_.chance(0.5) ? CrashKind::kPowerLoss : CrashKind::kProcessKill);
+    });
+  }
+}
+
+int64_t FaultSchedule::damage_batch(int32_t id, const Route& route, int64_t spared_offset) {
+  Damage& damage = workload_.damage();
+  broker::Partition& replica = *cluster_.replica(id, route);
+  std::vector<StoredBatch> batches = damage.batches(id, route);
+  std::erase_if(batches, [&](const StoredBatch& each) {
+    return each.next_offset > replica.high_watermark().offset || each.base_offset == spared_offset;
+  });
+  if (batches.empty()) return -1;
+  const StoredBatch& batch = batches[world_.below(batches.size())];
+  if (world_.chance(0.2)) {
+    damage.make_unreadable(batch);
+    return batch.base_offset;
+  }
+  using enum BatchField;
+  const BatchField field = std::array{kBaseOffset, kLength, kLeaderEpoch, kMagic, kRecords, kRecords}[world_.below(6)];
+  // Nothing can reveal a base offset that moves within a gap of compaction.
+  const uint64_t lowest = field == kBaseOffset && is_compacted(cluster_, route) ? 16 : 0;
+  damage.flip_bit(batch, field, lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest));
+  return batch.base_offset;
 }
 
 // The other brokers may stop at the same moment, so that the old copies are those of the last known leader.

@@ -1,13 +1,16 @@
 // The random faults and operator actions of a cluster run. Each seed enables a subset of the kinds, and faults overlap.
 //
-// The schedule stays within what replication promises. A broker loses files only while all ISRs are full. Until they
-// are full again, no other broker crashes and no replica moves, because the remaining copies would not be enough.
+// The schedule stays within what replication promises. A fault that loses or damages files begins only while all
+// replicas are in sync and intact. Until they are so again, no further fault crashes another broker or moves a replica,
+// because the remaining copies would not be enough.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <set>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster/workload.h"
@@ -32,6 +35,9 @@ class FaultSchedule {
 
   void step();
   void replace_lost_leaders();
+  void elect_most_complete(const Route& route);
+  // Describes a replica that is not in sync or not intact, or returns an empty text.
+  std::string defect();
   bool may_lose_files();
   void lose_files(int32_t id, CrashKind kind);
   void swap_disk(int32_t id, const SimDisk::FilePtr& contents);
@@ -39,12 +45,14 @@ class FaultSchedule {
   void after(uint64_t delay_ns, std::function<void()> action);
   uint64_t draw_duration();
   void take_down(int32_t id, CrashKind kind);
+  void block(std::pair<MachineId, MachineId> path, uint64_t duration_ns);
 
   void crash(int32_t id);
   void black_out(int32_t);
   void shut_down(int32_t id);
   void pause(int32_t id);
   void partition_network(int32_t id);
+  void cut_off_from_peers(int32_t id);
   void reject_connections(int32_t id);
   void break_connections(int32_t);
   void disturb_controller_requests(int32_t);
@@ -52,6 +60,10 @@ class FaultSchedule {
   void fail_disk(int32_t id);
   void hang_disk(int32_t id);
   void wipe(int32_t id);
+  void lose_disk_in_blackout(int32_t id);
+  void corrupt(int32_t id);
+  // Damages a committed batch that does not begin at `spared_offset`, and returns its base offset, or -1.
+  int64_t damage_batch(int32_t id, const Route& route, int64_t spared_offset = -1);
   void unmount(int32_t id);
   void remount(int32_t id, const SimDisk::FilePtr& contents, uint64_t deadline_ns);
   void restore_backup(int32_t id);
@@ -78,6 +90,7 @@ class FaultSchedule {
   // These run between the brokers' event loop iterations, which an event of the World does not guarantee.
   std::multimap<uint64_t, std::function<void()>> actions_;
   std::set<Fault> aims_;  // One of the next brokers to reach such a step of tiered storage is interrupted.
+  std::vector<void (FaultSchedule::*)(int32_t)> waiting_;  // These begin when files may be lost.
   bool refilling_ = false;
   int32_t damaged_broker_ = 0;  // This broker was the last to lose files.
 };

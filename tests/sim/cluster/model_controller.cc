@@ -206,6 +206,12 @@ bool ModelController::unclean_by_default() const {
   return setting == defaults->second.end() ? unclean_in_file : setting->second == "true";
 }
 
+bool ModelController::allows_unclean(const std::string& topic) const {
+  const Configs& configs = image_.topics.at(topic).configs;
+  auto setting = configs.find("unclean.leader.election.enable");
+  return setting == configs.end() ? unclean_by_default() : setting->second == "true";
+}
+
 void ModelController::change(const Route& route, PartitionState next, const Election& election) {
   TopicState& topic = image_.topics.at(route.topic);
   PartitionState& state = topic.partitions.at(static_cast<size_t>(route.partition));
@@ -213,9 +219,7 @@ void ModelController::change(const Route& route, PartitionState next, const Elec
   size_t min_isr = configured == topic.configs.end() ? ClusterImage::kDefaultMinIsr : std::stoul(configured->second);
   assign_default_directories(next);
   Election allowed = election;
-  auto unclean_setting = topic.configs.find("unclean.leader.election.enable");
-  allowed.any_replica |=
-      unclean_setting != topic.configs.end() ? unclean_setting->second == "true" : unclean_by_default();
+  allowed.any_replica |= allows_unclean(route.topic);
   bool unclean = apply_partition_rules(state, next, min_isr, allowed, [&](int32_t id) {
     // Apache Kafka judges a replica by the directory that it had before this change.
     return has(next.replicas, id) && is_active(id) && is_online(next, id) && is_online(state, id);
@@ -328,6 +332,13 @@ void ModelController::reassign(const Route& route, const BrokerIds& target) {
   next.adding = without(target, next.replicas);
   next.removing = without(next.replicas, target);
   next.replicas = united(target, next.removing);
+  change(route, std::move(next));
+}
+
+void ModelController::reorder(const Route& route, const BrokerIds& replicas) {
+  PartitionState next = partition(route);
+  CHECK(std::ranges::is_permutation(next.replicas, replicas));
+  next.replicas = replicas;
   change(route, std::move(next));
 }
 

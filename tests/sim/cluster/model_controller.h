@@ -48,6 +48,7 @@ class ModelController {
   bool is_online(const PartitionState& state, int32_t broker) const;
   // Returns whether a topic without a setting of its own allows unclean elections.
   bool unclean_by_default() const;
+  bool allows_unclean(const std::string& topic) const;
   uint64_t expired_sessions() const { return expired_sessions_; }
 
   // These are the requests of brokers. The responses point into the request and the controller.
@@ -65,6 +66,7 @@ class ModelController {
   void elect(const Route& route, const Election& election);
   void reassign(const Route& route, const BrokerIds& target);
   void cancel_reassignment(const Route& route);
+  void reorder(const Route& route, const BrokerIds& replicas);
 
   void expire_sessions();
   // A new active controller starts a full session for each unfenced broker.

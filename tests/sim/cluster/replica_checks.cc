@@ -91,7 +91,7 @@ std::string describe_keys(const std::map<int64_t, StoredRecord>& log) {
 
 void compare_partition(Cluster& cluster, const Route& route, bool tombstones_lasted) {
   const Configs& configs = cluster.controller.image().topics.at(route.topic).configs;
-  bool compacted = configs.contains("cleanup.policy") && configs.at("cleanup.policy") == "compact";
+  bool compacted = cluster.controller.image().topics.at(route.topic).compacted();
   std::map<int32_t, std::map<int64_t, StoredRecord>> logs;
   std::map<int64_t, StoredRecord> all;
   for (int32_t id : cluster.controller.partition(route).replicas) {

@@ -49,15 +49,18 @@ std::string Script::read(int32_t broker) {
 
 std::optional<std::string> Script::try_read(int32_t broker, int64_t offset) {
   std::string letters;
+  bool corrupt = false;
   auto collect = [&](Bytes bytes) {
     proto::BatchIterator batches(bytes);
     while (auto next = batches.next()) {
+      corrupt = next->crc() != next->computed_crc();
+      if (corrupt) return;
       proto::RecordIterator records = next->records();
       for (proto::RecordView record; records.next(record);) letters += as_text(*record.value);
     }
   };
   if (caller.call(broker, read_request(route, offset, collect)).error != proto::ErrorCode::kNone) return std::nullopt;
-  return letters;
+  return corrupt ? std::nullopt : std::optional(letters);
 }
 
 std::string Script::stored(int32_t broker) {
@@ -79,6 +82,17 @@ void Script::require_log(std::string_view letters) {
     std::string found = stored(id);
     require(found == letters, fmt::format("broker {} has '{}', but it has '{}'", id, letters, found));
   }
+}
+
+StoredBatch Script::batch_at(int32_t broker, int64_t offset) const {
+  for (const StoredBatch& each : damage.batches(broker, route)) {
+    if (each.next_offset > offset) return each;
+  }
+  report.fail(fmt::format("broker {} has no batch with offset {}", broker, offset));
+}
+
+void Script::await_intact(int32_t broker) {
+  await(fmt::format("broker {} to heal its damage", broker), [&] { return is_intact(broker); });
 }
 
 void Script::await_isr(BrokerIds isr) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "proto/records/batch_builder.h"
+#include "tests/sim/cluster/damage.h"
 #include "tests/sim/cluster/requests.h"
 
 namespace pelton::sim {
@@ -19,6 +20,7 @@ class Script : public Cluster {
   using Cluster::Cluster;
 
   Caller caller{*this};
+  Damage damage{*this};
   Route route{"topic"};
 
   const PartitionState& state() const { return controller.partition(route); }
@@ -34,13 +36,22 @@ class Script : public Cluster {
   void append(int32_t broker, std::string_view letters);
   // Returns what the broker serves to a consumer.
   std::string read(int32_t broker);
-  // Returns the letters that one fetch has from the offset on, or nothing after an error.
+  // Returns the letters that one fetch has from the offset on, or nothing after an error or a wrong CRC.
   std::optional<std::string> try_read(int32_t broker, int64_t offset);
   // Returns what the broker has in its segment files, with + for a commit marker and - for an abort marker.
   std::string stored(int32_t broker);
   int64_t log_start(int32_t broker);
   // Waits until all replicas agree, and requires these contents.
   void require_log(std::string_view letters);
+
+  // These act on the broker's copy of the batch that holds the offset.
+  StoredBatch batch_at(int32_t broker, int64_t offset) const;
+  void flip_bit(int32_t broker, int64_t offset, BatchField field, uint64_t bit = 0) {
+    damage.flip_bit(batch_at(broker, offset), field, bit);
+  }
+  void make_unreadable(int32_t broker, int64_t offset) { damage.make_unreadable(batch_at(broker, offset)); }
+  bool is_intact(int32_t broker) const { return damage.is_intact(broker, route); }
+  void await_intact(int32_t broker);
 
   void await_isr(BrokerIds isr);
   // Waits until the controller has elected the broker and the broker knows it.

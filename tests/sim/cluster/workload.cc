@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -184,6 +185,11 @@ uint64_t Workload::leader_term(uint16_t port, const SharePartition& partition) {
   return static_cast<uint64_t>(epoch) * 1'000 + cluster_.machine(id).process.starts();
 }
 
+bool Workload::tolerates_damage(const std::string& topic) const {
+  if (topic == "synced-b" || topic == "__consumer_offsets" || topic == "__transaction_state") return true;
+  return !shares_ && (topic == "synced-a" || topic == "transactional" || topic == "compacted");
+}
+
 bool Workload::explains(ErrorCode error) const {
   switch (error) {
     case ErrorCode::kNotLeaderOrFollower:
@@ -272,7 +278,7 @@ void Workload::read_from_any_replica(size_t topic) {
   int64_t offset = std::max<int64_t>(model_.known_end(topic, 0) - static_cast<int64_t>(world_.latency(3, 60)), 0);
   if (tiered_ && world_.chance(0.5)) offset = static_cast<int64_t>(world_.below(static_cast<uint64_t>(offset)));
   caller_.send(cluster_.any_broker(), read_request({model_.topics()[topic].name}, offset, [this, topic](Bytes bytes) {
-                 auto batches = read_batches(bytes);
+                 auto batches = read_batches(intact_prefix(bytes));
                  if (!batches) cluster_.report.fail(batches.error());
                  for (const FetchedBatch& batch : *batches) {
                    for (int64_t at = batch.base_offset; const RecordId& id : batch.records)
@@ -299,14 +305,34 @@ void Workload::write_unmodeled() {
   caller_.send(broker, append_request(route, batch, 1));
 }
 
+// Every topic with a steady producer must commit a record that is written from now on.
+void Workload::await_commits() {
+  const auto leader_of = [this](const Route& route) {
+    const int32_t leader = cluster_.controller.partition(route).leader;
+    return leader < 0 ? nullptr : cluster_.replica(leader, route);
+  };
+  std::map<Route, int64_t> ends;
+  for (const char* topic : {"synced-a", "synced-b", "page-cache", "compacted", "scratch"}) {
+    const Route route{topic};
+    ends[route] = leader_of(route)->log().next_offset();
+  }
+  for (const auto& end : ends) {
+    cluster_.await("a commit in " + end.first.topic, [&] {
+      const broker::Partition* leader = leader_of(end.first);
+      return leader != nullptr && leader->high_watermark().offset > end.second;
+    });
+  }
+}
+
 std::string Workload::finish() {
   cluster_.await_healthy();
-  cluster_.await("new records, offsets and transactions",
-                 [this, records = model_.records_acked(), offsets = model_.commits_acked(),
-                  transactions = model_.transactions_committed()] {
-                   return model_.records_acked() > records && model_.commits_acked() > offsets &&
-                          model_.transactions_committed() > transactions;
-                 });
+  const auto has_progress = [this, records = model_.records_acked(), offsets = model_.commits_acked(),
+                             transactions = model_.transactions_committed()] {
+    return model_.records_acked() > records && model_.commits_acked() > offsets &&
+           model_.transactions_committed() > transactions;
+  };
+  await_commits();
+  cluster_.await("new records, offsets and transactions", has_progress);
   context_.producing = false;
   for (const auto& client : clients_) cluster_.await(client->name(), [&] { return client->settled(); });
   for (const auto& client : clients_) client->stop();

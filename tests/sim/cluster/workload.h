@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "tests/sim/client/client.h"
+#include "tests/sim/cluster/damage.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/requests.h"
 #include "tests/sim/share_workload.h"
@@ -32,6 +33,9 @@ class Workload final : private ExpectedErrors {
   bool clocks_jumped = false;
   bool disks_failed = false;
 
+  Damage& damage() { return damage_; }
+  // Returns whether the topic keeps its records on all replicas, and all its readers can repeat a fetch.
+  bool tolerates_damage(const std::string& topic) const;
   void recreate_scratch_topic();
   // Call when the faults have ended. It requires progress, reads everything back, and returns a summary.
   std::string finish();
@@ -42,6 +46,7 @@ class Workload final : private ExpectedErrors {
   bool stalls() const override { return true; }
   bool clocks_differ() const override { return clocks_jumped; }
   bool uses_deposed_coordinator(uint16_t port, std::string_view transactional_id) const override;
+  Bytes intact_prefix(Bytes records) const override { return damage_.intact_prefix(records); }
 
   template <class Kind, class... Args>
   Kind& add(const Route& route, Args&&... args);
@@ -56,10 +61,12 @@ class Workload final : private ExpectedErrors {
   void check_latest(size_t topic);
   void read_from_any_replica(size_t topic);
   void write_unmodeled();
+  void await_commits();
 
   Cluster& cluster_;
   World& world_;
   Caller caller_{cluster_};
+  Damage damage_{cluster_};
   CommitWatch commits_{cluster_};
   Routes routes_{broker_port(kBrokerIds[0])};
   Model model_;

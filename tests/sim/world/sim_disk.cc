@@ -121,6 +121,7 @@ Result<FileFd> SimDisk::open(const std::string& path, OpenMode mode) {
     if (Status begun = begin_file(); !begun) return std::unexpected(begun.error());
     return open_file(make_file(false));
   }
+  if (mode == OpenMode::kCreatePrivate) mode = OpenMode::kCreateNew;
   bool creates = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
   if (place->file != nullptr) {
     if (mode == OpenMode::kCreateNew) return sys_error(EEXIST);
@@ -163,7 +164,7 @@ Result<FileFd> SimDisk::lock(const std::string& path) {
 Result<size_t> SimDisk::pread(FileFd fd, MutableBytes into, uint64_t position) {
   FilePtr from = file(fd);
   CHECK(!is_durable_write(fd) || is_aligned(into.data(), into.size(), position), "a direct read is not aligned");
-  if (read_fails()) return sys_error(EIO);
+  if (read_fails(*from, position, into.size())) return sys_error(EIO);
   return from->read(into, position);
 }
 

@@ -93,10 +93,15 @@ class SimDisk : public FileSystem {
   uint64_t refusals() const { return refusals_; }
   // Whether a read from the device fails now: told to whoever reads.
   bool read_fails();
+  bool read_fails(const SimFile& from, uint64_t position, uint64_t length) {
+    return !from.is_readable(position, length) || read_fails();
+  }
 
   // Lists a directory for a check. Unlike list(), it never fails.
   std::vector<std::string> names_in(const std::string& path) const;
 
+  // The path must exist.
+  FilePtr file_at(const std::string& path) const { return find(path).value().file; }
   // Reads a file for a check. It never fails.
   std::string contents_of(const std::string& path) const;
   // Replaces the disk with an empty one. No process may be using it.

@@ -12,7 +12,18 @@ size_t SimFile::read(MutableBytes into, uint64_t position) const {
   return got;
 }
 
+void SimFile::flip_bits(uint64_t position, uint8_t mask) {
+  for (std::string* bytes : {&data_, &durable_})
+    if (position < bytes->size()) (*bytes)[position] = static_cast<char>((*bytes)[position] ^ mask);
+}
+
+bool SimFile::is_readable(uint64_t position, uint64_t length) const {
+  const uint64_t end = std::min(position + length, size());
+  return std::ranges::none_of(unreadable_, [&](const auto& bad) { return bad.first < end && position < bad.second; });
+}
+
 void SimFile::touch(uint64_t from, uint64_t to) {
+  std::erase_if(unreadable_, [&](const auto& bad) { return from <= bad.first && bad.second <= to; });
   for (uint64_t block = from / kBlock; block * kBlock < to; ++block) dirty_[block] = writes_;
 }
 
@@ -115,6 +126,7 @@ bool SimFile::lose_power(World& world, bool loses_all) {
   }
   data_ = durable_;
   data_.resize(durable_size_, '\0');
+  std::erase_if(unreadable_, [this](const auto& bad) { return bad.first >= durable_size_; });
   durable_ = data_;
   dirty_.clear();
   size_written_ = 0;

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "reactor/base/bytes.h"
@@ -56,6 +57,12 @@ class SimFile {
   // torn: neither what processes saw last nor what was synced.
   bool lose_power(World& world, bool loses_all);
 
+  // Changes a byte in the page cache and on the device, without making its block dirty.
+  void flip_bits(uint64_t position, uint8_t mask);
+  // Reads of this range fail until all of it is written again or cut off.
+  void make_unreadable(uint64_t position, uint64_t length) { unreadable_.emplace_back(position, position + length); }
+  bool is_readable(uint64_t position, uint64_t length) const;
+
   int64_t modified_ms = 0;
   bool is_segment = false;  // It was created as a .log file outside the metadata log.
 
@@ -86,6 +93,7 @@ class SimFile {
   // Syncs may end in another order than they began: which write the device has of a block, of the size.
   std::map<uint64_t, uint64_t> durable_written_;
   uint64_t durable_size_written_ = 0;
+  std::vector<std::pair<uint64_t, uint64_t>> unreadable_;
 };
 
 }  // namespace pelton::sim

@@ -260,7 +260,7 @@ std::optional<Lease> SimIo::lease() {
 }
 
 Lease SimIo::lend() {
-  auto buffer = std::make_unique<uint8_t[]>(shape_.lease_bytes);
+  auto buffer = std::make_unique_for_overwrite<uint8_t[]>(shape_.lease_bytes);
   Lease lent{buffer.get(), 0, shape_.lease_bytes, next_lease_};
   lent_[next_lease_++] = std::move(buffer);
   return lent;
@@ -288,7 +288,7 @@ int64_t SimIo::try_sendfile(SocketFd fd, FileFd file, uint64_t position, size_t 
   auto from = disk_.file(file);
   Side side = socket(fd).side;
   if (!connection.writable(side)) return -EAGAIN;
-  if (disk_.read_fails()) return -EIO;
+  if (disk_.read_fails(*from, position, length)) return -EIO;
   std::vector<uint8_t> bytes(std::min(length, std::max<size_t>(connection.room(side), 1)));
   size_t got = from->read(bytes, position);
   if (got == 0) return 0;
@@ -313,7 +313,7 @@ void SimIo::fill(const Pipe& pipe, FileFd file, uint64_t position, size_t length
   CHECK(pipes_.at(pipe.in).empty(), "a pipe is filled when it is empty");
   end_later(op.done, world_.latency(80 * kMicro, 20 * kMilli),
             [this, from = disk_.file(file), position, length, into = &pipes_.at(pipe.in)]() -> int64_t {
-              if (disk_.read_fails()) return -EIO;
+              if (disk_.read_fails(*from, position, length)) return -EIO;
               into->resize(length);
               into->resize(from->read(*into, position));
               return static_cast<int64_t>(into->size());
@@ -369,14 +369,14 @@ void SimIo::look_up(const char* path, Op& op) {
 }
 
 int64_t SimIo::try_read(FileFd file, MutableBytes into, uint64_t position) {
-  if (!world_.chance(shape_.cached)) return -EAGAIN;
+  if (!cached(file, position, into.size())) return -EAGAIN;
   return static_cast<int64_t>(disk_.file(file)->read(into, position));
 }
 
 void SimIo::read(FileFd file, uint64_t position, ReadOp& op) {
   end_later(op.done, world_.latency(80 * kMicro, 20 * kMilli),
             [this, from = disk_.file(file), position, &op]() -> int64_t {
-              if (disk_.read_fails()) return -EIO;
+              if (disk_.read_fails(*from, position, op.into.size())) return -EIO;
               return static_cast<int64_t>(from->read(op.into, position));
             });
 }
@@ -476,9 +476,8 @@ void SimIo::remove_directory(const char* path, Op& op) {
   });
 }
 
-bool SimIo::cached(FileFd file, uint64_t, size_t) {
-  (void)disk_.file(file);
-  return world_.chance(shape_.cached);
+bool SimIo::cached(FileFd file, uint64_t position, size_t length) {
+  return disk_.file(file)->is_readable(position, length) && world_.chance(shape_.cached);
 }
 
 }  // namespace pelton::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <string_view>
 #include <utility>
 
 
@@ -57,7 +58,7 @@ void World::trace(const char* what, uint64_t a, uint64_t b, uint64_t c) {
   ++trace_length_;
   auto add = [this](uint64_t value) { trace_hash_ = mixed(trace_hash_ ^ value) + 0x9E3779B97F4A7C15u; };
   add(now_ns_);
-  for (const char* at = what; *at != 0; ++at) add(static_cast<uint8_t>(*at));
+  add(std::hash<std::string_view>()(what));
   add(a);
   add(b);
   add(c);

@@ -1,0 +1,9 @@
+#include <vector>
+
+#include "tests/sim/cluster/directed_cases.h"
+
+namespace pelton::sim {
+
+std::vector<DirectedCase> refill_cases() { return {}; }
+
+}  // namespace pelton::sim
