@@ -3,10 +3,12 @@
 import contextlib
 
 from tests.e2e.case import case, expect, expect_equal
+from tests.support import metrics
 from tests.support.cluster import own_cluster
 from tests.support.cluster_load import PLAIN, Load
 from tests.support.cluster_network import Network
 
+_NOT_LEADER_OR_FOLLOWER = 6
 _REQUEST_TIMED_OUT = 7
 
 
@@ -74,3 +76,24 @@ def one_way(context):
             cluster.await_in_sync()
             load.await_progress()
         expect_equal(cluster.read("probe"), [b"before", b"during", b"during"], "values")
+
+
+@case(long=True, brokers=("pelton",))
+def leader_without_followers(context):
+    """Broker 1 accepts no connections from its followers. It hands over, except where that would lose a record."""
+    with _loaded_cluster(context) as (cluster, network, _):
+        old = cluster.brokers[1]
+        cluster.create_topic("early", [[1, 2, 3]], {"min.insync.replicas": 2})
+        for follower in (2, 3):
+            network.drop_requests(cluster.brokers[follower], old)
+        cluster.produce("early", [b"acknowledged"], acks=1)
+        result = cluster.try_produce("probe", [b"undecided"], node=old)
+        expect_equal(result["ErrorCode"], _NOT_LEADER_OR_FOLLOWER, "error of the write that waited")
+        cluster.produce("probe", [b"after"], node=cluster.await_leader("probe", 2))
+        cluster.await_isr("probe", {1, 2, 3})
+        cluster.await_isr("early", {1})
+        for name in ("pelton_isolation_handovers_total", "pelton_isolated_partitions"):
+            cluster.until(lambda name=name: metrics.value(old, name), lambda value: value > 0, name)
+        network.heal()
+        cluster.await_in_sync()
+        expect_equal(cluster.read("early"), [b"acknowledged"], "values that were written with acks=1")

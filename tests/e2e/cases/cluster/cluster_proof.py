@@ -3,6 +3,7 @@
 import time
 
 from tests.e2e.case import case, expect_equal
+from tests.support import brokers, released
 from tests.support.cluster import own_cluster
 from tests.support.cluster_load import PLAIN, TRANSACTIONAL_ID, Load
 
@@ -22,6 +23,28 @@ def kill_and_rolling_restart(context):
         load.await_progress()
         node.start()
     load.verify()
+
+
+@case(brokers=("pelton",), only_with_all="it builds the last release")
+def rolling_upgrade(context):
+    """Each version leads and follows the other. One old broker is killed, and no replica needs a refill."""
+    cluster = own_cluster(context, start=False)
+    for node in cluster.brokers.values():
+        node.binary = released.broker_binary()
+    load = Load(context, cluster.start())
+    for node, end in zip(cluster.brokers.values(), ("stop", "kill9", "stop"), strict=True):
+        getattr(node, end)()
+        load.await_progress()
+        node.binary = brokers.pelton_binary()
+        node.start()
+        cluster.await_in_sync()
+        cluster.elect()
+        cluster.await_leader(PLAIN, node.id, partition=node.id - 1)
+        load.await_progress()
+    load.verify()
+    for node in cluster.brokers.values():
+        refills = [line for line in node.log_file.read_text().splitlines() if " is refilled from " in line]
+        expect_equal(refills, [], f"refills on {node.name}")
 
 
 @case(long=True)
