@@ -247,6 +247,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had to cut committed records. Its log names the files that keep them."
 
+      - alert: PeltonMetadataCopyOutdated
+        expr: pelton_metadata_copy_lag_seconds > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot update its copy of the metadata. Check its disks and its log."
+
+      - alert: PeltonUnsafeControllers
+        expr: pelton_unsafe_controllers > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has controllers that forget eligible leader replicas. Upgrade them."
+
       - alert: PeltonMetadataErrors
         expr: increase(kafka_metadata_errors_total[15m]) > 0
         labels: {severity: warning}

@@ -1,9 +1,11 @@
 #include "broker/control/cluster/membership.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "broker/control/cluster/broker_lifecycle.h"
 #include "broker/control/cluster/join_checks.h"
@@ -24,6 +26,8 @@ constexpr int64_t kMaxControlledShutdownMs = 25'000;
 // After the controller's release, the broker waits this long for the metadata that names the new leaders.
 constexpr int64_t kMaxReleaseLagMs = 1'000;
 constexpr int64_t kDirectoriesPollMs = 10;
+// The shutdown continues after this time even if the copy of the metadata is still being written.
+constexpr int64_t kMaxCopyWaitMs = 2'000;
 
 constinit EventKind broker_registered_event{"broker_registered", "Registered with the controller"};
 constinit EventKind broker_state_event{"broker_state_changed", "A broker changed its state"};
@@ -67,7 +71,9 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     start_timer(leave_timer_, std::min<int64_t>(config().heartbeat_interval_ms, kMaxControlledShutdownMs));
   }
 
-  [[nodiscard]] bool has_left() const override { return stopped() && !publishing_ && failover_.idle(); }
+  [[nodiscard]] bool has_left() const override {
+    return stopped() && !publishing_ && failover_.idle() && (copy_.idle() || now_ns() >= leave_by_ns_);
+  }
   [[nodiscard]] const MembershipStatus& status() const override { return status_; }
 
  private:
@@ -103,7 +109,10 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
       // From here on, the metadata describes the replicas of the other process.
       return fail(fmt::format("another process has registered with node.id {}", here_.config.node_id));
     }
-    if (loaded_) return publish(*state);
+    if (loaded_) {
+      publish(*state);
+      return maintain_copy(*state);
+    }
     status_.applied_end = state->end_offset();
     if (!observer_.caught_up()) return;
     if (!lifecycle_.started()) return register_with(*state);
@@ -117,6 +126,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     if (auto obstacle = find_join_obstacle(state, here_.log_dirs, controller_.to_string())) return fail(*obstacle);
     const auto incarnation = hooks_.prepare(state.broker(here_.config.node_id));
     if (!incarnation) return fail(incarnation.error());
+    check_controllers(state);
     lifecycle_.start(*state.broker_config(), *incarnation, previous_epoch_);
   }
 
@@ -131,10 +141,27 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
 
   void load(CatalogReplay& state) {
     for (const std::string& warning : unenforced_record_warnings(state)) log_warn("{}", warning);
-    if (auto loaded = hooks_.load(state.snapshot()); !loaded) return fail(loaded.error());
+    newest_ = state.snapshot();
+    if (auto loaded = hooks_.load(newest_); !loaded) return fail(loaded.error());
     loaded_ = true;
+    maintain_copy(state);
     producer_ids_.refill();
     await_directories();
+  }
+
+  void maintain_copy(const CatalogReplay& state) {
+    copy_.rewrite_if_due(state, newest_);
+    status_.copy_lag_ns = copy_.lag_ns();
+  }
+
+  void check_controllers(const CatalogReplay& state) {
+    const std::vector<int32_t> unsafe = unsafe_controllers(state);
+    if (std::exchange(status_.unsafe_controllers, unsafe.size()) >= unsafe.size()) return;
+    log_warn(
+        "The controllers [{}] are older than Apache Kafka 4.3. They forget the eligible leader replicas of a partition "
+        "at each directory assignment, so a failure can leave it without a leader or lose committed records. Upgrade "
+        "them to 4.4",
+        fmt::join(unsafe, ", "));
   }
 
   // A replica that has lost records must be reported before the controller can elect it.
@@ -149,6 +176,8 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     if (publishing_) return;
     if (!state.has_changes()) return note_applied(state.end_offset());
     std::shared_ptr<const CatalogSnapshot> next = state.snapshot();
+    newest_ = next;
+    check_controllers(state);
     log_broker_changes(*here_.catalog, *next);
     for (const TopicInfo* topic : next->changes_since(here_.catalog.get()).changed) {
       if (here_.config.remote.enabled) break;
@@ -209,6 +238,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
 
   void stop() {
     status_.state = MemberState::kStopped;
+    leave_by_ns_ = now_ns() + ns_of_ms(kMaxCopyWaitMs);
     here_.shard.loop().timers().cancel(join_timer_);
     here_.shard.loop().timers().cancel(leave_timer_);
     observer_.stop();
@@ -225,7 +255,9 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   MembershipStatus status_;
   PeerAddress controller_;
   ShardProbes probes_{here_, peers_};
-  MetadataObserver observer_{here_, peers_[kCatalogShard], status_, *this};
+  std::shared_ptr<const CatalogSnapshot> newest_;  // Its publication may still be in progress.
+  MetadataCopy copy_{here_};
+  MetadataObserver observer_{here_, peers_[kCatalogShard], status_, copy_, *this};
   BrokerLifecycle lifecycle_{here_, peers_[kCatalogShard], status_, probes_, *this};
   Publication publication_{here_, this, [](void* self, bool) { static_cast<Member*>(self)->on_published(); }};
   FastFailover failover_{here_, peers_[kCatalogShard], status_.controller_id, status_.failover};

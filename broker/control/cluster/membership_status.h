@@ -19,13 +19,15 @@ struct MembershipStatus {
   MemberState state = MemberState::kStarting;
   bool fenced = true;  // This is what the published metadata shows.
   int64_t broker_epoch = -1;
-  int32_t controller_id = -1;      // It is -1 while no active controller is known.
-  int64_t applied_end = 0;         // Every shard has applied the metadata below this offset.
-  int64_t fenced_end = 0;          // The broker has not been fenced in the metadata from this offset on.
-  int64_t high_watermark = 0;      // This is the highest one that a controller has reported.
-  uint64_t last_fetch_ns = 0;      // This is the loop's time of the last successful metadata fetch, or 0.
-  uint64_t last_heartbeat_ns = 0;  // This is the loop's time of the last accepted heartbeat, or 0.
-  uint64_t skipped_records = 0;    // It counts the metadata records that could not be applied.
+  int32_t controller_id = -1;       // It is -1 while no active controller is known.
+  int64_t applied_end = 0;          // Every shard has applied the metadata below this offset.
+  int64_t fenced_end = 0;           // The broker has not been fenced in the metadata from this offset on.
+  int64_t high_watermark = 0;       // This is the highest one that a controller has reported.
+  uint64_t last_fetch_ns = 0;       // This is the loop's time of the last successful metadata fetch, or 0.
+  uint64_t last_heartbeat_ns = 0;   // This is the loop's time of the last accepted heartbeat, or 0.
+  uint64_t skipped_records = 0;     // It counts the metadata records that could not be applied.
+  uint64_t copy_lag_ns = 0;         // See MetadataCopy::lag_ns().
+  uint64_t unsafe_controllers = 0;  // It counts the controllers that forget eligible leader replicas.
   FailoverStatus failover;
 };
 

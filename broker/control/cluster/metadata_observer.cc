@@ -1,11 +1,13 @@
 #include "broker/control/cluster/metadata_observer.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <limits>
 #include <utility>
 
+#include "broker/control/cluster/history_check.h"
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/fetch.h"
@@ -23,6 +25,8 @@ constexpr size_t kRecordsPerIteration = 256;
 constexpr int64_t kObserverBackoffMs = 20;
 constexpr int64_t kMaxObserverBackoffMs = 250;
 constexpr int64_t kMaxMetadataOffset = int64_t{1} << 62;
+// A leader that has lost its majority resigns after 1.5 times controller.quorum.fetch.timeout.ms, or 3 s by default.
+constexpr int64_t kMaxDeposedLeaderMs = 15'000;
 
 constinit EventKind controller_changed_event{"controller_changed", "Found the active controller"};
 constinit EventKind metadata_snapshot_event{"metadata_snapshot_fetched", "Fetched a metadata snapshot"};
@@ -59,13 +63,16 @@ const char* fetch_advice(proto::ErrorCode error) {
 
 }  // namespace
 
-MetadataObserver::MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, Listener& listener)
+MetadataObserver::MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, MetadataCopy& copy,
+                                   Listener& listener)
     : here_(here),
       peers_(peers),
       static_config_(here.config),
       status_(status),
+      copy_(copy),
       listener_(listener),
-      log_([this] { return make_state(); }, here.config.node_id) {}
+      log_([this] { return make_state(); }, here.config.node_id,
+           [this](Bytes batch, MetadataPosition position) { copy_.add(batch, position); }) {}
 
 // Stopping at a record would stop every broker of the cluster at once, and again after each restart.
 std::unique_ptr<CatalogReplay> MetadataObserver::make_state() {
@@ -93,7 +100,8 @@ void MetadataObserver::stop() {
 }
 
 bool MetadataObserver::caught_up() const {
-  return status_.high_watermark > 0 && log_.applied_end() >= status_.high_watermark;
+  return status_.high_watermark > 0 &&
+         log_.applied_end() >= std::max(status_.high_watermark, copy_.last_change().end_offset);
 }
 
 void MetadataObserver::connect_to(PeerAddress address) {
@@ -124,6 +132,10 @@ void MetadataObserver::fetch() {
     request.max_wait_ms = kMetadataWaitMs;
     request.max_bytes = kMetadataFetchBytes;
     request.topics = {&topic, 1};
+    if (!must_check_history()) return;
+    partition.fetch_offset = history_probe_offset(copy_.last_change());
+    partition.last_fetched_epoch = std::min(copy_.last_change().epoch, leader_epoch_);
+    request.max_wait_ms = 0;
   };
   peer_->call<Fetch, proto::FetchResponse>(build, [this](auto& result) {
     result.error ? try_next_controller(std::string(result.error.message())) : on_fetched(result.message);
@@ -133,6 +145,8 @@ void MetadataObserver::fetch() {
 void MetadataObserver::on_fetched(const proto::FetchResponse& response) {
   const auto* partition = only_partition(response.responses);
   if (response.error_code != 0 || partition == nullptr || partition->error_code != 0) return on_rejected(response);
+  if (must_check_history()) return check_history(response);
+  history_checked_ = true;
   if (partition->current_leader.leader_epoch >= leader_epoch_) {
     leader_epoch_ = partition->current_leader.leader_epoch;
     leader_id_ = partition->current_leader.leader_id.value;
@@ -156,7 +170,30 @@ void MetadataObserver::on_fetched(const proto::FetchResponse& response) {
   apply(here_.shard);
 }
 
+bool MetadataObserver::must_check_history() const {
+  return !history_checked_ && (copy_.last_change().end_offset > 0 || copy_.refused());
+}
+
+void MetadataObserver::check_history(const proto::FetchResponse& response) {
+  if (leader_epoch_ < std::max(confirmed_epoch_, copy_.last_change().epoch)) return on_outdated_leader();
+  const History history = judge_history(copy_.last_change(), *only_partition(response.responses));
+  if (history == History::kLost || (history == History::kUnknown && copy_.refused())) return fail_for_lost_history();
+  copy_.end_refusal();
+  history_checked_ = true;
+  outdated_epoch_ = -1;
+  fetch();
+}
+
+// The leader either has an older history, or does not know yet that it has been replaced.
+void MetadataObserver::on_outdated_leader() {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (std::exchange(outdated_epoch_, leader_epoch_) != leader_epoch_) outdated_since_ns_ = now_ns;
+  if (copy_.refused() || now_ns - outdated_since_ns_ > ns_of_ms(kMaxDeposedLeaderMs)) return fail_for_lost_history();
+  try_next_controller(fmt::format("{} leads in the outdated epoch {}", address_.to_string(), leader_epoch_));
+}
+
 void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
+  history_checked_ = false;
   const auto* partition = response.error_code == 0 ? only_partition(response.responses) : nullptr;
   auto error = static_cast<proto::ErrorCode>(partition != nullptr ? partition->error_code : response.error_code);
   if (error == proto::ErrorCode::kInconsistentClusterId && status_.last_fetch_ns == 0) {
@@ -169,14 +206,16 @@ void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
   const char* advice = status_.last_fetch_ns == 0 ? fetch_advice(error) : nullptr;
   if (advice != nullptr) rejection += fmt::format("; {}", advice);
   if (partition == nullptr || advice != nullptr) report_invalid(rejection);
-  if (partition == nullptr || partition->current_leader.leader_epoch < leader_epoch_)
+  // Restored controllers can have a lower epoch. Only a fetch in that epoch shows whether its leader is still active.
+  if (partition == nullptr || partition->current_leader.leader_epoch < (must_check_history() ? 0 : leader_epoch_))
     return try_next_controller(rejection);
-  bool newer = partition->current_leader.leader_epoch > leader_epoch_;
+  const bool changed = partition->current_leader.leader_epoch != leader_epoch_;
+  const bool newer = partition->current_leader.leader_epoch > leader_epoch_;
   leader_epoch_ = partition->current_leader.leader_epoch;
   leader_id_ = partition->current_leader.leader_id.value;
   auto leader = controller_address(leader_id_, static_config_.cluster, response);
   // A leader that has resigned still names itself.
-  if (!leader || (*leader == address_ && !newer)) return try_next_controller(rejection);
+  if (!leader || (*leader == address_ && !changed)) return try_next_controller(rejection);
   connect_to(std::move(*leader));
   here_.start_timer(retry_, ns_of_ms(newer ? 1 : kObserverBackoffMs));
 }
@@ -188,17 +227,19 @@ void MetadataObserver::confirm_leader() {
   status_.last_fetch_ns = here_.shard.loop().now_ns();
   status_.controller_id = leader_id_;
   listener_.on_controller(address_);
-  if (std::exchange(logged_epoch_, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit()) return;
+  if (std::exchange(confirmed_epoch_, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit()) return;
   controller_changed_event.log(
       {{"controller", leader_id_}, {"address", address_.to_string()}, {"epoch", leader_epoch_}});
 }
 
 // Following such a controller would delete the topics that it has forgotten.
 void MetadataObserver::fail_for_lost_history() {
-  listener_.fail(
-      fmt::format("the controller at {} no longer has the metadata that was committed up to offset {}; "
-                  "check whether the controllers were formatted again or restored from a backup",
-                  address_.to_string(), log_.applied_end()));
+  listener_.fail(fmt::format(
+      "the controller at {} no longer has the metadata that was committed up to offset {}, so it was formatted again "
+      "or restored from an older state. Restore the controllers from the brokers' copies with 'pelton-cli log "
+      "restore-metadata' (docs/backup.md). To accept the loss instead, run 'pelton-cli log accept-metadata {}'",
+      address_.to_string(), std::max(log_.applied_end(), copy_.last_change().end_offset),
+      fmt::join(copy_.refuse(), " --path ")));
 }
 
 void MetadataObserver::fetch_snapshot() {
@@ -242,6 +283,7 @@ void MetadataObserver::on_snapshot_piece(const proto::FetchSnapshotResponse& res
 void MetadataObserver::try_next_controller(const std::string& problem) {
   problem_ = printable(problem);
   status_.controller_id = -1;
+  history_checked_ = false;
   log_.roll_back();
   const auto& all = static_config_.cluster.controllers;
   auto next = [&] {

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "broker/control/cluster/membership_status.h"
+#include "broker/control/cluster/metadata_copy.h"
 #include "broker/control/cluster/observed_log.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/peer/peer.h"
@@ -37,7 +38,8 @@ class MetadataObserver {
     ~Listener() = default;
   };
 
-  MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, Listener& listener);
+  MetadataObserver(BrokerShard& here, PeerShard& peers, MembershipStatus& status, MetadataCopy& copy,
+                   Listener& listener);
 
   void start();
   void stop();
@@ -55,6 +57,9 @@ class MetadataObserver {
   void fetch();
   void fetch_snapshot();
   void on_fetched(const proto::FetchResponse& response);
+  [[nodiscard]] bool must_check_history() const;
+  void check_history(const proto::FetchResponse& response);
+  void on_outdated_leader();
   void on_rejected(const proto::FetchResponse& response);
   void on_snapshot_piece(const proto::FetchSnapshotResponse& response);
   void confirm_leader();
@@ -67,6 +72,7 @@ class MetadataObserver {
   PeerShard& peers_;
   const BrokerConfig static_config_;
   MembershipStatus& status_;
+  MetadataCopy& copy_;
   Listener& listener_;
   ObservedLog log_;
   std::unique_ptr<Peer> peer_;
@@ -74,8 +80,11 @@ class MetadataObserver {
   size_t next_controller_ = 0;  // It counts the configured addresses that have been tried.
   int32_t leader_id_ = -1;
   int32_t leader_epoch_ = 0;
-  int32_t logged_epoch_ = -1;
-  int64_t failures_ = 0;  // It counts the requests since the last successful one.
+  int32_t confirmed_epoch_ = -1;  // This is the epoch of the last leader that has served the log.
+  int32_t outdated_epoch_ = -1;   // A leader has served this lower epoch since outdated_since_ns_.
+  uint64_t outdated_since_ns_ = 0;
+  bool history_checked_ = false;  // No request has failed since the last check.
+  int64_t failures_ = 0;          // It counts the requests since the last successful one.
   bool stopped_ = false;
   std::string problem_;
   LogLimiter errors_;

@@ -6,10 +6,26 @@
 #include <limits>
 #include <utility>
 
-namespace pelton::broker {
+#include "proto/messages/metadata_records.h"
 
-ObservedLog::ObservedLog(MakeState make_state, int32_t self)
-    : make_state_(std::move(make_state)), self_(self), state_(make_state_()) {}
+namespace pelton::broker {
+namespace {
+
+// An idle controller writes two NoOpRecords per second.
+bool changes_metadata(const proto::BatchView& batch) {
+  if (batch.control()) return false;
+  proto::RecordIterator records = batch.records();
+  for (proto::RecordView record; records.next(record);) {
+    const auto frame = read_metadata_frame(record.value.value_or(Bytes()));
+    if (!frame || std::cmp_not_equal(frame->type, proto::NoOpRecord::kRecordType)) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+ObservedLog::ObservedLog(MakeState make_state, int32_t self, OnChange on_change)
+    : make_state_(std::move(make_state)), self_(self), on_change_(std::move(on_change)), state_(make_state_()) {}
 
 ObservedLog::Outcome ObservedLog::hold(proto::BatchIterator& batches) {
   while (auto found = batches.next()) {
@@ -86,13 +102,19 @@ Result<bool, std::string> ObservedLog::apply_some(size_t limit) {
     if (!complete) return complete;
     if (!*complete) continue;
     open_.reset();
-    if (!download_) applied_ = held_.front().end;
+    if (!download_) note_applied(held_.front());
     held_bytes_ -= held_.front().bytes.size();
     held_.pop_front();
   }
   if (!download_ || !download_->complete) return true;
   if (Outcome installed = install_snapshot(); !installed) return std::unexpected(installed.error());
   return true;
+}
+
+void ObservedLog::note_applied(const Batch& batch) {
+  applied_ = batch.end;
+  const proto::BatchView view(batch.bytes);
+  if (on_change_ && changes_metadata(view)) on_change_(batch.bytes, {applied_.end_offset, applied_.epoch, view.crc()});
 }
 
 void ObservedLog::note_fencing() {
@@ -107,6 +129,7 @@ ObservedLog::Outcome ObservedLog::install_snapshot() {
   fenced_end_ = applied_.end_offset;
   state_->set_end_offset(applied_.end_offset);
   download_.reset();
+  if (on_change_) on_change_({}, {.end_offset = applied_.end_offset, .epoch = applied_.epoch});
   return {};
 }
 

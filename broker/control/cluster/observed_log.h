@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/core/metadata/metadata_copy_file.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/core/metadata/snapshot_file.h"
 
@@ -22,6 +23,8 @@ class ObservedLog {
  public:
   using Outcome = Result<void, std::string>;
   using MakeState = std::function<std::unique_ptr<CatalogReplay>()>;
+  // It gets each applied batch that changes the metadata, and an empty one for a snapshot.
+  using OnChange = std::function<void(Bytes batch, MetadataPosition position)>;
 
   // The controller's batches have at most 8 MiB.
   static constexpr size_t kMaxHeldBytes = size_t{64} << 20;
@@ -35,7 +38,7 @@ class ObservedLog {
   };
 
   // `self` is the broker that fenced_end() refers to.
-  explicit ObservedLog(MakeState make_state, int32_t self = -1);
+  explicit ObservedLog(MakeState make_state, int32_t self = -1, OnChange on_change = nullptr);
 
   // Returns null while a batch is partly applied, since its records take effect together.
   CatalogReplay* state() { return open_ && !download_ ? nullptr : state_.get(); }
@@ -67,10 +70,12 @@ class ObservedLog {
 
   Outcome hold(proto::BatchIterator& batches);
   void note_fencing();
+  void note_applied(const Batch& batch);
   Outcome install_snapshot();
 
   MakeState make_state_;
   int32_t self_;
+  OnChange on_change_;
   int64_t fenced_end_ = 0;
   std::unique_ptr<CatalogReplay> state_;
   SnapshotName applied_{0, 0};

@@ -3,6 +3,7 @@ sources = files(
   'group_settings.cc',
   'kept_metadata.cc',
   'kept_records.cc',
+  'metadata_copy_file.cc',
   'metadata_files.cc',
   'metadata_record.cc',
   'partition_state.cc',

@@ -178,4 +178,26 @@ std::vector<std::string> unenforced_record_warnings(const CatalogReplay& state) 
   return warnings;
 }
 
+std::vector<int32_t> unsafe_controllers(const CatalogReplay& state) {
+  constexpr int16_t kFirstSafeMetadataVersion = 30;  // This is 4.3-IV0.
+  if (!state.features().contains("eligible.leader.replicas.version")) return {};
+  // A controller that has left the quorum stays registered.
+  QuorumState configured;
+  const auto config = state.broker_config();
+  for (const ControllerAddress& controller : config->cluster.controllers) {
+    if (controller.id >= 0) configured.voters.push_back(controller.id);
+  }
+  const std::vector<int32_t> voters = quorum_voters(state, configured, {});
+  std::vector<int32_t> unsafe;
+  visit_kept<proto::RegisterControllerRecord>(state, [&](const auto& record) {
+    if (!voters.empty() && std::ranges::count(voters, record.controller_id) == 0) return;
+    for (const auto& feature : record.features) {
+      if (feature.name == kMetadataVersionFeature && feature.max_supported_version < kFirstSafeMetadataVersion) {
+        unsafe.push_back(record.controller_id);
+      }
+    }
+  });
+  return unsafe;
+}
+
 }  // namespace pelton::broker

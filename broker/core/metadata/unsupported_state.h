@@ -32,4 +32,8 @@ bool enables_remote_storage(const ConfigTexts& topic_config);
 // Returns a warning for each kind of security record that is stored but has no effect.
 std::vector<std::string> unenforced_record_warnings(const CatalogReplay& state);
 
+// Returns the controllers that forget the eligible leader replicas of a partition when one of its replicas is assigned
+// to a directory. Apache Kafka does that before 4.3.
+std::vector<int32_t> unsafe_controllers(const CatalogReplay& state);
+
 }  // namespace pelton::broker

@@ -22,6 +22,10 @@ void write_membership(MetricText& out, const std::optional<MembershipSample>& me
   if (member && member->metadata_age_ms) out.sample({}, static_cast<double>(*member->metadata_age_ms) / 1e3);
   out.counter("kafka_metadata_errors_total", "Metadata records that this broker could not apply.");
   if (member) out.sample({}, member->status.skipped_records);
+  out.gauge("pelton_metadata_copy_lag_seconds", "Time for which a change has waited for the metadata copy on disk.");
+  if (member) out.sample({}, static_cast<double>(member->status.copy_lag_ns) / 1e9);
+  out.gauge("pelton_unsafe_controllers", "Controllers whose version forgets eligible leader replicas.");
+  if (member) out.sample({}, member->status.unsafe_controllers);
 }
 
 void write_failover(MetricText& out, const std::optional<MembershipSample>& member) {

@@ -9,5 +9,7 @@ Command log_dump_command();
 Command log_verify_command();
 Command log_repair_command();
 Command log_adopt_command();
+Command log_restore_metadata_command();
+Command log_accept_metadata_command();
 
 }  // namespace pelton::cli

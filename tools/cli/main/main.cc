@@ -123,6 +123,8 @@ int run_tool(std::span<const std::string_view> words) {
       log_verify_command(),
       log_repair_command(),
       log_adopt_command(),
+      log_restore_metadata_command(),
+      log_accept_metadata_command(),
       log_restore_command(),
   };
   for (const Command& command : cluster_commands()) commands.push_back(command);
