@@ -1,4 +1,5 @@
 // SyncGroup, Heartbeat and LeaveGroup.
+#include <algorithm>
 #include <utility>
 
 #include "broker/coordinator/classic/classic_groups.h"
@@ -43,6 +44,17 @@ SyncGroupResponse assignment_of(const ClassicGroup& group, const ClassicMember& 
   response.protocol_name = group.protocol_name();
   response.assignment = member.assignment;
   return response;
+}
+
+// Members that were admitted must be able to rebalance, so assignments may exceed the limit by 1/4, and small ones are
+// always stored.
+bool admits_assignments(MemoryGauge& memory, const ClassicGroup& group, const Assignments& assignments) {
+  constexpr size_t kSmallAssignmentBytes = 512;
+  size_t before = 0, after = 0;
+  for (const auto& [id, member] : group.members()) before += member->assignment.size();
+  for (const auto& [id, assignment] : assignments) after += assignment.size();
+  if (after <= std::max(before, group.members().size() * kSmallAssignmentBytes)) return true;
+  return (memory.used() + after - before) / 5 * 4 <= memory.limit() || memory.admits(after - before);
 }
 
 }  // namespace
@@ -112,6 +124,9 @@ void ClassicGroups::sync_completing(Entry& group, const SyncGroupRequest& reques
     if (group.member(assignment.member_id) == nullptr) continue;
     write->assignments.insert_or_assign(std::string(assignment.member_id),
                                         to_blob(assignment.assignment));
+  }
+  if (!admits_assignments(memory_, group, write->assignments)) {
+    return assignment_stored(*write, ErrorCode::kCoordinatorNotAvailable);
   }
   records_.clear();
   add_group_metadata(records_, group, write->assignments);
