@@ -105,6 +105,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects group or transaction requests because of their memory limit."
 
+      - alert: PeltonProducerMemoryFull
+        expr: |
+          sum without (shard) (increase(pelton_producer_batches_rejected_total[5m])) > 0
+          or pelton_producer_memory_bytes > pelton_producer_memory_limit_bytes
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for producers. Reuse them, or raise pelton.producers.max.bytes."
+
       - alert: PeltonConnectionsWaiting
         expr: pelton_listener_connections_waiting > 0
         for: 5m

@@ -237,6 +237,9 @@ void write_storage(MetricText& out, Shards shards) {
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.bytes_written; });
   out.counter("pelton_log_deferred_writes_total", "Appends that were written asynchronously instead of on the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.deferred_writes; });
+  out.counter("pelton_producer_batches_rejected_total",
+              "Batches of new producer ids that were rejected because producer state had no room.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.storage.producers_rejected; });
   out.counter("pelton_journal_writes_total", "Durable writes to the commit journals of the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.storage.journal_writes; });
   out.counter("pelton_journal_written_bytes_total", "Bytes written to the commit journals of the shard.");

@@ -19,6 +19,10 @@ void write_limit_metrics(MetricText& out, const ProcessSample& process) {
   out.gauge("pelton_memory_limit_bytes",
             "Memory from which the budgets are derived: pelton.memory.bytes, the cgroup's limit or the machine's.");
   out.sample({}, process.memory_limit);
+  out.gauge("pelton_producer_memory_bytes", "Memory used by the producer state of all partitions.");
+  out.sample({}, process.producer_memory_used);
+  out.gauge("pelton_producer_memory_limit_bytes", "Memory limit for producer state (pelton.producers.max.bytes).");
+  out.sample({}, process.producer_memory_limit);
   out.gauge("pelton_cpu_limit_cores", "Cores in the affinity mask, or the cgroup's CPU quota if that is lower.");
   out.sample({}, process.cpu_limit);
 }

@@ -17,6 +17,7 @@
 #include "broker/replica/remote/remote_tier.h"
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/quota/quota_shard.h"
+#include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
 namespace {
@@ -99,6 +100,9 @@ void ShardSampler::begin(BrokerShard& here) {
 void ShardSampler::take_process(BrokerShard& here) {
   ProcessSample& process = sample_.process.emplace();
   process.configs = here.catalog->config_totals();
+  const storage::ProducerBudget& producers = *here.storage.producer_budget;
+  process.producer_memory_used = producers.used() * storage::ProducerBudget::kBytesPerProducer;
+  process.producer_memory_limit = producers.limit() * storage::ProducerBudget::kBytesPerProducer;
   for (const auto& place : here.log_dirs.places()) process.offline_log_directories += place.online() ? 0 : 1;
   const HostLimits& host = host_limits();
   process.memory_limit = memory_budgets(here.config, here.shard.count(), host).memory;

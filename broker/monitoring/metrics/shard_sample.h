@@ -80,6 +80,8 @@ struct ProcessSample {
   ConfigTotals configs;
   uint64_t offline_log_directories = 0;
   uint64_t memory_limit = 0;
+  uint64_t producer_memory_used = 0;
+  uint64_t producer_memory_limit = 0;
   double cpu_limit = 0;
 };
 
